@@ -24,5 +24,5 @@ export function withLastingTrouble(
   const now = performance.now()
   const isDown = answers.silence(now) >= OUTAGE_MS
   const trouble = isDown ? answers.failure || 'no answer' : now - since >= START_MS ? starting() : null
-  return [{ ...(stores[0] ?? UNOPENED), trouble }]
+  return [{ ...(stores[0] ?? UNOPENED), trouble: trouble ?? answers.writeTrouble(now) }]
 }

@@ -2,6 +2,7 @@
 
 import type { FastifyPluginAsync } from 'fastify'
 import type { Metadata } from '../../gateway/discovery/metadata.ts'
+import type { Gateway, GatewayOptions } from '../../gateway/gateway.ts'
 import type { JavaServerState } from '../../gateway/java/java-upstream.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'
 import type { ClusterOperationsOptions } from '../../gateway/operations/cluster-operations.ts'
@@ -49,6 +50,8 @@ export interface BackendOptions {
 }
 
 export interface Backend {
+  /** Only of a peer. */
+  readonly createGateway?: ((options: GatewayOptions) => Gateway) | undefined
   /** The name of this gateway. */
   readonly name: string
   readonly upstream: Upstream

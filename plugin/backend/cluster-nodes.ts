@@ -20,18 +20,22 @@ export interface ClusterOptions extends BackendOptions {
 /** In containers, all processes may have the same pid, and on one network the same host name. */
 export const randomName = (stem = '') => `${stem || hostname()}:${randomBytes(3).toString('hex')}`
 
-export function clusterBackend({ config, logger, metadata, transport, shown }: ClusterOptions): NodesBackend {
-  const name = config.name || randomName()
-  const links = new Links({
+export function linksOptionsOf({ config, logger, transport }: ClusterOptions): LinksOptions {
+  return {
     nodes: config.nodes.split(','),
     cluster: config.cluster,
     storeId: config.storeId,
     key: config.clusterKey,
     acceptedKey: config.acceptedClusterKey,
-    name,
+    name: config.name || randomName(),
     logger,
     ...transport
-  })
+  }
+}
+
+export function clusterBackend(options: ClusterOptions, links = new Links(linksOptionsOf(options))): NodesBackend {
+  const { config, metadata, transport, shown } = options
+  const { name } = links.identity
   links.onGateways = () => metadata.set(shown(links.gateways), links.learners)
   const troubles = () => links.troubles()
   const readiness = new Readiness(links.runtime, transport.ownNode?.name)

@@ -57,6 +57,7 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     servesAnyway: () => (own ? (own.servesAnyway?.() ?? false) : true),
     // The groups of Java servers need no nodes.
     whyNoClients: () => (upstreams.javaInUse.length > 0 ? null : (own?.whyNoClients?.() ?? null)),
+    createGateway: own?.createGateway,
     seataServer: own?.seataServer,
     nodes: () => own?.nodes() ?? [],
     leaders: () => own?.leaders() ?? [],

@@ -1,4 +1,5 @@
 // The kinds of problems, and how each is described to people. The console has the Chinese texts, in texts/problems-zh.js.
+import { NO_WRITES } from '../../tc-core/storage/common/port.ts'
 
 /** What is known about a problem. Texts may come from clients. */
 export type Values = Readonly<Record<string, string | number>>
@@ -75,10 +76,12 @@ const KINDS = {
     title: (subjects, detail) =>
       WRONG_DATA.test(detail)
         ? `${they(subjects, 'has', 'have')} the wrong data`
-        : `${they(subjects, 'does', 'do')} not answer`,
+        : detail.includes(NO_WRITES)
+          ? `${they(subjects, 'takes', 'take')} no writes`
+          : `${they(subjects, 'does', 'do')} not answer`,
     detail: ({ where, reason }) => (where ? `${where}: ${reason}` : `${reason}`),
     advice:
-      'Transactions cannot begin or end while the store cannot be used. Unless the reason says otherwise, check the servers of the store, and the network between them and the nodes. If the database or its data is gone, restore a backup: see "A lost store" in docs/guides/operate/on-call.md.'
+      'Transactions cannot begin or end while the store cannot be used. Unless the reason says otherwise, check the servers of the store, their disks and locks, and the network between them and the nodes. If data is missing, follow "A store that loses data" in docs/guides/operate/backup.md.'
   },
   'no-nodes': {
     ...CRITICAL,
@@ -172,6 +175,16 @@ const KINDS = {
     detail: ({ folder }) => `Seata's settings ask for a shared store, but transactions are in ${folder}`,
     advice:
       'Two servers can grant the same row. Let open transactions end, and give all servers the same option kv. If this is the only server, set kv to its folder.'
+  },
+  'store-repaired': {
+    ...CRITICAL,
+    openMs: 0,
+    isError: true,
+    needsStore: true,
+    title: () => 'The store lost its newest writes, and the coordinator has put them back',
+    detail: ({ count, xids }) => `${count} transactions${xids && `, such as ${xids}`}`,
+    advice:
+      'Tables of your services on the same database server may have lost these writes too. Check the data of the transactions that GET /health/detail lists under "repaired", and use synchronous replication.'
   },
   'store-unsafe': {
     ...WARNING,

@@ -13,16 +13,13 @@ import { routeGroupsOf } from '../config/options/routes.ts'
 import { RoutesAddress } from '../http/http-address.ts'
 import { httpOnSeataPort } from '../http/seata-port-http.ts'
 import { limitClients } from '../system/open-files.ts'
-import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
+import { CLOSE_TIMEOUT_MS, DRAIN_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
 import { VERSION } from '../system/version.ts'
 import { joinTracing, spanBufferOf } from '../telemetry/telemetry.ts'
 import { backendOf } from './backend.ts'
 import { type Deployment, hasAlternatives } from './deployment.ts'
 import type { Context } from './features.ts'
 import { otherGateways } from './other-gateways.ts'
-
-/** How long a stopping gateway waits for a quiet moment on each connection, if others go on (ms). */
-const DRAIN_MS = 1_000
 
 export type GatewayContext = Awaited<ReturnType<typeof openGateway>>
 
@@ -46,13 +43,14 @@ export async function openGateway(app: FastifyInstance, common: Context, deploym
   const http = served.size > 0 ? httpOnSeataPort(server) : null
   const { seataServer = systemRuntime.server } = backend
   const runtime = connectingInProcess(tls?.clientsOver(seataServer) ?? { ...systemRuntime, server: seataServer })
-  const gateway = gatewayOf(common, deployment, {
+  const options = gatewayOptionsOf(common, deployment, {
     upstream: backend.upstream,
     tracing,
     http: http?.accept,
     runtime,
     whyNoClients: backend.whyNoClients
   })
+  const gateway = backend.createGateway?.(options) ?? new Gateway(options)
   const address = await gateway.listen().catch(async (error: unknown) => {
     // The node of a peer has opened its ports.
     if (kind === 'peer') await backend.stop(0)
@@ -111,12 +109,12 @@ export async function openGateway(app: FastifyInstance, common: Context, deploym
   }
 }
 
-function gatewayOf(
+function gatewayOptionsOf(
   { config, logger, security, worker }: Context,
   deployment: Deployment,
   more: Pick<GatewayOptions, 'upstream' | 'tracing' | 'http' | 'runtime' | 'whyNoClients'>
-): Gateway {
-  return new Gateway({
+): GatewayOptions {
+  return {
     ...more,
     host: config.host,
     port: config.port,
@@ -129,5 +127,5 @@ function gatewayOf(
     undoLogSaveDays: config.undoLogSaveDays,
     undoLogDeletePeriod: config.undoLogDeletePeriod,
     ...(config.advertise !== '' && { advertise: config.advertise })
-  })
+  }
 }

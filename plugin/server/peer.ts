@@ -1,4 +1,5 @@
 // The backend of a peer: a node in the process of the gateway, as in a worker. The node finds the others in the cluster log, and tells its gateway.
+
 import { randomBytes } from 'node:crypto'
 import type { FastifyBaseLogger } from 'fastify'
 import { type Connect, connectSomePeersWith } from '../../gateway/http/peer-fetch.ts'
@@ -13,7 +14,8 @@ import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import { whenStoreAnswers } from '../../tc-core/node/open-store.ts'
 import type { Storage } from '../../tc-core/storage/common/port.ts'
 import type { BackendOptions, NodesBackend } from '../backend/backend-port.ts'
-import { clusterBackend, randomName } from '../backend/cluster-nodes.ts'
+import { type ClusterOptions, clusterBackend, linksOptionsOf, randomName } from '../backend/cluster-nodes.ts'
+import { buildPeer } from '../backend/peer-parts.ts'
 import type { Config } from '../config/config.ts'
 import { warnOfIgnored } from '../config/ignored-options.ts'
 import { nodeConfig, PLAIN } from '../config/node-config.ts'
@@ -23,10 +25,6 @@ import { openNode } from './node-command.ts'
 import { PrivateTls } from './private-tls.ts'
 import type { Tls } from './security.ts'
 import { wiringOf } from './wiring.ts'
-
-/** How long a start waits for leaders (ms). Afterwards the health says what is wrong. */
-const LEADERS_MS = 10_000
-const POLL_MS = 10
 
 /** Opens the ports of the node. Rejects if one is in use. */
 export async function peerBackend(options: BackendOptions & { readonly tls: Tls | null }): Promise<NodesBackend> {
@@ -48,19 +46,20 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
     throw error
   })
   const { node, storage } = opened
-  links.ownNode.node = node
   const isNode = (address: string) => [...node.log.state.members.values()].some(({ http }) => http === address)
   const disconnect = await connectSomePeersWith(httpOver(tunnels, tls, privateTls), isNode)
-  const cluster = clusterBackend({
+  const clusterOptions: ClusterOptions = {
     ...options,
     config: { ...config, name, nodes: opened.link },
     transport: links,
     shown: (all) => all
-  })
+  }
+  const peer = buildPeer(node, { ...linksOptionsOf(clusterOptions), ownNode: links.ownNode })
+  const cluster = clusterBackend(clusterOptions, peer.links)
   const failedLinks = () =>
     node.health.members.flatMap((one) => (one.up ? [] : `no link to ${one.name} at ${tunnels.tried(one)}`))
   const troubles = () => {
-    const all = [...new Set([...node.troubles, ...cluster.troubles()])]
+    const all = peer.troubles()
     return all.length > 0 ? [...all, ...failedLinks()] : []
   }
 
@@ -85,10 +84,7 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
       if (stopping.signal.aborted) return
       await opened.join()
       warnOfIgnored({ maxTransactions: config.maxTransactions }, node.status, logger)
-      if (!stopping.signal.aborted) await cluster.start()
-      const until = systemRuntime.steady() + LEADERS_MS
-      while (troubles().length > 0 && !stopping.signal.aborted && systemRuntime.steady() < until)
-        await systemRuntime.sleep(POLL_MS)
+      await peer.start(stopping.signal)
     },
     async stop(ms) {
       stopping.abort()
@@ -98,7 +94,8 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
       disconnect()
     },
     troubles,
-    whyNoClients: () => node.linkTrouble ?? cluster.whyNoClients!(),
+    whyNoClients: peer.whyNoClients,
+    createGateway: peer.createGateway,
     health: () => {
       const { store, stores, trouble, members, fragments: replicas } = node.health
       return { ...cluster.health(), ok: troubles().length === 0, store, stores, trouble, members, replicas }

@@ -48,3 +48,6 @@ export async function withTimeout(ms: number, what: string, work: Promise<unknow
   const done = work.catch((error: unknown) => logger.warn({ err: error }, `${what} failed`))
   await withDeadline(systemRuntime, ms, done, () => logger.warn({ ms }, `${what} took too long and was abandoned`))
 }
+
+/** How long a stopping gateway waits for a quiet moment on each connection, if others go on (ms). */
+export const DRAIN_MS = 1_000

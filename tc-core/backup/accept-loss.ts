@@ -13,6 +13,7 @@ import { readAll, retry, writeSlot } from '../replication/slot.ts'
 import { chunked, type Storage } from '../storage/common/port.ts'
 import { MemoryData, openMemory } from '../storage/memory.ts'
 import type { BackupOptions } from './backup.ts'
+import { type Harmed, harmedIn } from './harmed.ts'
 import { removeLateClusterRecords, removeLateRecords } from './late-records.ts'
 import { type Access, StoreCalls } from './store-calls.ts'
 import { readState } from './stored-state.ts'
@@ -26,11 +27,14 @@ export interface Gap {
   readonly had: number
   /** Transactions that were open, and that the store does not know. */
   readonly xids: readonly string[]
+  /** Up to this record, nobody remembers what the lost ones contained. */
+  readonly forgotten: number
 }
 
 export interface Loss {
   readonly reports: readonly (HaltReport & { readonly url: string })[]
   readonly gaps: readonly Gap[]
+  readonly harmed: readonly Harmed[]
   /** Records of the cluster log that a further store still has. */
   readonly recovered: number
   /** Further stores that the nodes had, and that the cluster log does not name. Their fragments are given up. */
@@ -59,10 +63,10 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
     const readReports = async () => (await Promise.all(stores.map(reportsOf))).flat()
     const reports = await readReports()
     if (reports.length === 0) return false
-    const { gaps, fence } = await findGaps(whole, stores, reports, calls)
+    const { gaps, harmed, fence } = await findGaps(whole, stores, reports, calls)
     const own = reports.filter(({ id }) => whole.version === 0 || id === whole.fullId)
     const forgottenStores = Math.max(0, ...own.map((report) => (report.stores ?? 0) - stores.length))
-    await agree({ reports, gaps, forgottenStores, recovered: missing.length, isEmpty: whole.version === 0 })
+    await agree({ reports, gaps, harmed, forgottenStores, recovered: missing.length, isEmpty: whole.version === 0 })
     // The question may have been open for long. Further nodes may have reported the same loss meanwhile.
     const present = new Set((await readReports()).map(nameOf))
     if (!reports.some((report) => present.has(nameOf(report))))
@@ -89,7 +93,7 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
       return protocol < AUTOMATION_PROTOCOL ? [] : [...ends, { type: EventNoted.code, ...event }]
     })
     // The halt notes go last, so that an interrupted command can be repeated.
-    for (const note of ['seen', 'halt'] as const)
+    for (const note of ['seen', 'rollCall', 'halt'] as const)
       for (const meta of metas) await retry(meta, () => meta.lane.delete([meta.keys[note]]))
     return true
   })
@@ -141,6 +145,7 @@ async function findGaps(
   )
   const last = Math.max(layout.known - 1, ...known.keys())
   const gaps: Gap[] = []
+  const harmed: Harmed[][] = []
   let fence = 0
   for (let fragment = 0; fragment <= last; fragment++) {
     const { state, index: has } = await readState(calls.access(stores[layout.of(fragment)]!, fragment), fragment)
@@ -149,8 +154,10 @@ async function findGaps(
     const xids = [...new Set(told.flatMap(({ xids }) => xids))].filter(
       (xid) => !state.sessions.get(xid) && !state.outcomes.get(xid)
     )
-    if (had > has || xids.length > 0) gaps.push({ fragment, has, had, xids })
+    const forgotten = Math.min(had, ...told.map(({ recentFrom = had + 1 }) => recentFrom - 1))
+    harmed.push(harmedIn(state, told))
+    if (had > has || xids.length > 0) gaps.push({ fragment, has, had, xids, forgotten })
     fence = Math.max(fence, state.fence)
   }
-  return { gaps, fence }
+  return { gaps, harmed: harmed.flat(), fence }
 }

@@ -92,7 +92,8 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
     for (const [key, value] of records) if (key !== head) await batch.set(meta, key, value)
     await batch.write()
     // Nodes may have noted that the store was emptied.
-    for (const access of metas) await retry(access, () => access.lane.delete([meta.keys.halt, meta.keys.seen]))
+    for (const access of metas)
+      await retry(access, () => access.lane.delete([meta.keys.halt, meta.keys.seen, meta.keys.rollCall]))
     await retry(meta, () => meta.lane.set(head, records.get(head)!))
     for (const { access, key } of markers.slice(1)) await retry(access, () => access.lane.delete([key]))
     return log.fullId

@@ -12,6 +12,7 @@ import {
   type OpenInFragment
 } from '../link/group-state.ts'
 import type { Replica } from '../replica/replica.ts'
+import type { Journal } from '../replication/journal.ts'
 import { Abandoned } from '../replication/slot.ts'
 import type { Storage, StorageError } from '../storage/common/port.ts'
 
@@ -25,6 +26,7 @@ const CHANGE_MS = 4_000
 
 export interface GroupKeeperOptions {
   readonly storage: Storage
+  readonly journal?: Journal
   readonly onLoss?: (error: StorageError) => void
   readonly cluster: string
   readonly node: string
@@ -49,6 +51,7 @@ export class GroupKeeper implements GroupRecord {
       lane: storage.lane('groups'),
       storage,
       onLoss,
+      journal: this.#options.journal,
       cluster,
       node,
       writer,

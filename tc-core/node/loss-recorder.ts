@@ -1,12 +1,17 @@
 // Writes down a loss that this process has noticed, with what it still remembers, so that a restart does not accept it silently.
+
 import type { Clock } from '../base/runtime.ts'
-import { addReport, Halted, type KnownFragment } from '../cluster/metadata/halt.ts'
+import { addReport, Halted, type KnownFragment, packTransactions } from '../cluster/metadata/halt.ts'
 import type { Replica } from '../replica/replica.ts'
 import { DataLost } from '../replication/anchor.ts'
+import type { Journal } from '../replication/journal.ts'
+import { Keys } from '../replication/keys.ts'
 import type { Storage, StorageError } from '../storage/common/port.ts'
+import { transactionsIn } from './store-repair/transactions.ts'
 
 /** Transactions in one report. All reports together have to fit into one value of any store. */
 export const MAX_XIDS = 400
+const MAX_RECENT_BYTES = 80 * 1024
 const RETRY_MS = 100
 /** Nodes notice a loss at the same moment, and overwrite each other's reports. */
 const ROUNDS = 4
@@ -16,6 +21,7 @@ export interface Holdings {
   fullId(): string
   stores(): number
   replicasIn(store: number): (readonly [fragment: number, replica: Replica])[]
+  isLinked?(node: string): boolean
   closed(): boolean
 }
 
@@ -24,8 +30,10 @@ export class LossRecorder {
   readonly errors = new Map<number, StorageError>()
   readonly #process: { readonly cluster: string; readonly node: string; readonly clock: Clock }
   readonly #holdings: Holdings
+  readonly #journal: Journal
 
-  constructor(cluster: string, node: string, clock: Clock, holdings: Holdings) {
+  constructor(cluster: string, node: string, clock: Clock, holdings: Holdings, journal: Journal) {
+    this.#journal = journal
     this.#process = { cluster, node, clock }
     this.#holdings = holdings
   }
@@ -65,7 +73,11 @@ export class LossRecorder {
     return replicas.map(([fragment, { reached, roughState }]) => {
       // The newest ones are those that a store loses.
       const xids = Array.from(roughState.sessions.values(), ({ xid }) => xid)
-      return { fragment, index: reached.index, xids: xids.slice(Math.max(0, xids.length - share)) }
+      const records = this.#journal.recordsOf(new Keys(this.#process.cluster, fragment))
+      const from = records.findLast(({ n }, i) => records[i - 1]?.n !== n - 1)?.n ?? reached.index + 1
+      const open = xids.slice(-MAX_RECENT_BYTES).map((xid) => [xid, 0, 0] as const)
+      const recent = packTransactions([...open, ...transactionsIn(records)], from, MAX_RECENT_BYTES / replicas.length)
+      return { fragment, index: reached.index, xids: xids.slice(Math.max(0, xids.length - share)), ...recent }
     })
   }
 }

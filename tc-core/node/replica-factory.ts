@@ -5,22 +5,32 @@ import { DEFAULT_SNAPSHOTS } from '../base/defaults.ts'
 import { DEFAULT_LIMITS, type Limits } from '../base/limits.ts'
 import type { Logger } from '../base/logger.ts'
 import { type Runtime, systemRuntime } from '../base/runtime.ts'
+import { withDeadline } from '../base/timing.ts'
 import { ListedNames } from '../base/transaction-names.ts'
+import type { StoreHealth } from '../cluster/stores/store-health.ts'
 import type { StoreAccess } from '../cluster/stores/stores.ts'
 import { DEFAULT_SETTINGS, type Settings } from '../core/step/settings.ts'
 import { type LockHomes, onlyHome } from '../link/lock-homes.ts'
 import { LockLayout } from '../link/lock-layout.ts'
 import type { NodeMetrics } from '../replica/common/metrics.ts'
 import type { ReplicaOptions, SnapshotPolicy } from '../replica/common/replica-options.ts'
+import { DataLost } from '../replication/anchor.ts'
+import { Journal } from '../replication/journal.ts'
 import type { Storage, StorageError } from '../storage/common/port.ts'
 import { FencedStorage } from '../storage/fenced.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import { type Holdings, LossRecorder } from './loss-recorder.ts'
+import { CheckedStorage } from './store-repair/checked-storage.ts'
+import { StoreRepair } from './store-repair/store-repair.ts'
 
 /** Appends that any leader may have in flight. No record contains this number, so it must stay the same in every version. */
 const WINDOW = 2
 /** Appends in flight to the store. A second one would only make records smaller. */
 const INFLIGHT = 1
+/** How long a stop waits for a repair of the store, and for the report of a loss (ms). */
+const REPAIR_MS = 3_000
+const REPORT_MS = 1_000
+const POLL_MS = 50
 
 export interface NodeOptions extends Pick<ReplicaOptions, 'without'> {
   readonly cluster: string
@@ -63,6 +73,8 @@ export class ReplicaFactory {
   /** The limits of this process. */
   readonly limits: Limits
   readonly losses: LossRecorder
+  readonly repair: StoreRepair
+  #recording: Promise<void> | undefined
   readonly #fenced: FencedStorage
   /** The newest layout of homes that the node has read. */
   readonly layout = new LockLayout()
@@ -71,12 +83,17 @@ export class ReplicaFactory {
 
   constructor(options: NodeOptions, storage: Storage, holdings: Holdings) {
     const { cluster, name: node, logger, metrics, runtime: clock = systemRuntime } = options
-    const fenced = (this.#fenced = new FencedStorage(storage, logger))
+    const journal = new Journal(clock, storage)
+    const onLoss = (error: StorageError): void => this.#onLoss(fenced, storage, 0)(error)
+    const common = { cluster, node, writer: clock.id(), storage, journal, onLoss, clock, logger }
+    const repair = (this.repair = new StoreRepair({ ...common, ...holdings }))
+    const abandoned = () => holdings.closed() || this.losses.errors.size > 0
+    const fenced = (this.#fenced = new FencedStorage(new CheckedStorage({ ...common, repair, abandoned }), logger))
     const measured: Storage = metrics?.measured(fenced) ?? fenced
     this.#options = options
-    this.losses = new LossRecorder(cluster, node, clock, holdings)
-    const onLoss = this.#onLoss(fenced, storage, 0)
-    this.shared = { cluster, node, writer: clock.id(), storage: measured, onLoss, clock, logger }
+    const fullId = () => holdings.fullId() || repair.storedId
+    this.losses = new LossRecorder(cluster, node, clock, { ...holdings, fullId }, journal)
+    this.shared = { ...common, storage: measured }
     this.limits = options.settings?.limits ?? DEFAULT_LIMITS
     const option = new ListedNames(options.settings?.loadControl)
     this.listed = { option, current: option }
@@ -92,8 +109,27 @@ export class ReplicaFactory {
   #onLoss(fenced: FencedStorage, storage: Storage, store: number) {
     return (error: StorageError) => {
       fenced.fence(error)
-      void this.losses.record(storage, store, error)
+      if (!this.losses.errors.has(store)) this.#recording = this.losses.record(storage, store, error)
     }
+  }
+
+  /** For a process that stops: what it knows of a loss must first be back in the store, or in a report. */
+  async settleLoss(): Promise<void> {
+    const { clock, node, onLoss } = this.shared
+    const isNeeded = () => this.repair.rollCall.names.has(node) && this.losses.errors.size === 0
+    for (const until = clock.steady() + REPAIR_MS; isNeeded() && clock.steady() < until; ) await clock.sleep(POLL_MS)
+    if (isNeeded()) onLoss(new DataLost(`${node} was stopped before the repair had ended`))
+    if (this.#recording) await withDeadline(clock, REPORT_MS, this.#recording)
+  }
+
+  get knowsOfLoss(): boolean {
+    return this.repair.rollCall.isOpen || this.losses.errors.size > 0
+  }
+
+  /** What the calls of this process have shown of a store. */
+  healthOf(store: StoreHealth): StoreHealth {
+    const trouble = store.trouble ?? this.#options.metrics?.writeTrouble(store.store) ?? null
+    return { ...store, trouble, ...this.repair.report }
   }
 
   optionsFor({

@@ -57,6 +57,7 @@ export class SingleNode implements Upstream {
   readonly #create: (fragment: number) => Standalone
   readonly #historySettings: HistorySettings | undefined
   readonly #layout: LayoutWatch
+  readonly #factory: ReplicaFactory
   readonly #members: MemberWatch
   readonly #strays: StrayRequests
   #open: readonly number[] = []
@@ -100,6 +101,7 @@ export class SingleNode implements Upstream {
       replicasIn: () => this.#fragments.map(({ replica }, fragment) => [fragment, replica]),
       closed: () => this.#isClosed
     })
+    this.#factory = factory
     const { shared } = factory
     this.#storage = shared.storage
     this.#members = new MemberWatch(shared.storage, shared.clock)
@@ -171,10 +173,12 @@ export class SingleNode implements Upstream {
     this.#layout.start()
     this.#members.start()
     await Promise.all(this.#fragments.map((fragment) => fragment.start()))
+    this.#factory.repair.rollCall.started()
   }
 
   /** Waits for appends in flight, at most `ms`, and closes the store. */
   async stop(ms: number): Promise<void> {
+    if (this.#factory.knowsOfLoss) await this.#factory.settleLoss()
     this.#isClosed = true
     this.#layout.stop()
     this.#members.stop()
@@ -244,7 +248,7 @@ export class SingleNode implements Upstream {
           trouble: this.#layout.storeFailure,
           fragments: fragments.map(({ fragment }) => fragment)
         })
-      ],
+      ].map((store) => this.#factory.healthOf(store)),
       fsyncs: flushes ?? null,
       fragments
     }

@@ -43,7 +43,7 @@ export function lastChunkAnchor(keys: Keys, index: number, chunks: number): Anch
   return { key: keys.chunk(index, chunks - 1), prefix: ANY_VALUE, trimmedAt: index + 1 }
 }
 
-function manifestAnchor(keys: Keys, { k, index }: Cover): Anchor {
+export function manifestAnchor(keys: Keys, { k, index }: Cover): Anchor {
   return { key: keys.manifest(k), prefix: manifestPrefix(index), trimmedAt: Number.POSITIVE_INFINITY }
 }
 
@@ -78,7 +78,9 @@ export async function isNextTaken(log: LogContext): Promise<boolean> {
   const anchor = anchorOf(log)
   const names = [keys.entry(position.index + 1), ...(anchor ? [anchor.key] : [])]
   const [next, found] = await retry(log, () => log.lane.getMany(names))
-  if (!anchor || isExpected(anchor, found) || !log.storage?.linearizableReads) return next !== null
+  if (!anchor || isExpected(anchor, found)) return next !== null
+  log.journal?.doubt()
+  if (!log.storage?.linearizableReads) return next !== null
   const cover = await explainMissing(log, anchor)
   return next !== null || (cover !== null && cover.index > anchor.trimmedAt)
 }
@@ -99,6 +101,8 @@ export async function explainMissing(
   let misses = 0
   let probe: typeof own
   const explained = await retry(log, async () => {
+    // If the store can be repaired, the next call waits for that.
+    log.journal?.doubt()
     if (misses >= READS_BEFORE_PROBE) probe ??= await writeProbe(log, anchor)
     while (cover.index < anchor.trimmedAt) {
       const k = cover.k + 1

@@ -1,6 +1,7 @@
 // What follows a barrier record: write the snapshot's chunks, then its manifest, and only then trim what it covers.
 
 import { crc32 } from 'node:zlib'
+import { lastingCopy } from '../base/lasting-copy.ts'
 import { type Anchor, chunkAnchor, confirmAnchor, retryBelowSnapshot, snapshotAnchor, writeAnchored } from './anchor.ts'
 import { deleteChunks, sweep } from './chunk-sweep.ts'
 import type { LogContext } from './context.ts'
@@ -52,6 +53,8 @@ export async function saveSnapshot(
     const table = await writer.write(() => ranges.next().value ?? null)
     content = { ...content, delta: { base: source.delta.base, table } }
   }
+  // A failover that nobody has noticed may have taken records, and the manifest would hide that.
+  log.journal?.doubt()
   await saveTerms(log)
   if (!keeps(log, 'manifest-first')) await deleteRecords(log, index)
   const { position, keys } = log
@@ -97,6 +100,7 @@ class ChunkWriter {
         await log.lane.set(key, bytes)
         await confirmAnchor(log, this.anchor)
       })
+      if (log.storage?.primary) log.journal?.keep('chunk', log.keys, this.#written - 1, lastingCopy(bytes), this.#index)
       this.anchor = chunkAnchor(key, bytes, this.#index)
       if (log.abandoned()) throw new Abandoned()
     }

@@ -1,6 +1,7 @@
 // The context of a fragment's log: its position, its store, and the state machine that its records drive.
 
 import type { Storage, StorageError } from '../storage/common/port.ts'
+import type { Journal } from './journal.ts'
 import type { Keys } from './keys.ts'
 import { type LogEnd, NO_RECORDS } from './log-end.ts'
 import type { Header, Record } from './record.ts'
@@ -72,9 +73,11 @@ export interface Position {
 export interface LogAccess extends SlotOptions {
   readonly keys: Keys
   /** Default: a store on the network whose reads may be stale. */
-  readonly storage?: Pick<Storage, 'linearizableReads' | 'embedded'> | undefined
+  readonly storage?: Pick<Storage, 'linearizableReads' | 'embedded' | 'primary'> | undefined
   /** The store has certainly lost what it had confirmed: see anchor.ts. */
   readonly onLoss?: ((error: StorageError) => void) | undefined
+  /** Is told what the store has confirmed, and when it seems to lack some of that. */
+  readonly journal?: Journal | undefined
   readonly position?: Pick<Position, 'manifest' | 'snapshot'>
 }
 

@@ -1,5 +1,7 @@
 // Reads the log forward: the newest snapshot first, then all records up to the end.
+
 import { SeataError } from '../base/errors.ts'
+import { lastingCopy } from '../base/lasting-copy.ts'
 import { isExpected } from '../storage/common/port.ts'
 import { anchorOf, explainMissing, reportLoss } from './anchor.ts'
 import { type LogContext, MAX_BATCH, type Position } from './context.ts'
@@ -7,7 +9,7 @@ import { loadSnapshot } from './load-snapshot.ts'
 import { decodeRecord, type Record, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
 import { retry } from './slot.ts'
-import { chunksOf, type Manifest, manifestAt, newestManifest, readHint } from './snapshots.ts'
+import { chunksOf, encodeManifest, type Manifest, manifestAt, newestManifest, readHint } from './snapshots.ts'
 import { beginTerm, endOf, isForked, loadTerms } from './terms.ts'
 
 /** Reads from the current position to the end of the log. Throws SEATA_RECORD_CORRUPT and SEATA_SNAPSHOT_CORRUPT. */
@@ -49,6 +51,7 @@ export async function readOn(log: LogContext): Promise<boolean> {
     return true
   }
   if (!isAnchored && (newer?.index ?? position.snapshot) < anchor.trimmedAt) {
+    log.journal?.doubt()
     // Without linearizable reads this proves nothing, and a claim finds out more.
     if (!log.storage?.linearizableReads) return false
     await explainMissing(log, anchor)
@@ -61,6 +64,7 @@ export async function readOn(log: LogContext): Promise<boolean> {
       if (!bytes && keeps(log, 'stop-at-hole')) break
       if (!bytes) continue
       const record = decodeRecord(bytes, first + i, names[i]!)
+      log.journal?.keep('record', keys, record.index, lastingCopy(bytes))
       if (passRecord(log, record)) records.push(record)
       read++
     }
@@ -99,6 +103,7 @@ export function advance(position: Position, { kind, index, term, writer, payload
 
 export function noteManifest(log: LogContext, manifest: Manifest): void {
   const { position } = log
+  log.journal?.keep('manifest', log.keys, manifest.k, encodeManifest(manifest))
   position.manifest = manifest.k
   position.snapshot = manifest.index
   position.chunks = chunksOf(manifest)

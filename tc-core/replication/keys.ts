@@ -11,86 +11,106 @@
 // Numbers are padded, so that an ordered store keeps neighbours together.
 
 export class Keys {
-  readonly #prefix: string
+  readonly prefix: string
+  readonly isFragment: boolean
 
   constructor(cluster: string, fragment: number | string) {
-    this.#prefix = `{${cluster}:${fragment}}`
+    this.prefix = `{${cluster}:${fragment}}`
+    this.isFragment = typeof fragment === 'number'
   }
 
   get hint(): string {
-    return `${this.#prefix}:hint`
+    return `${this.prefix}:hint`
   }
 
   get swept(): string {
-    return `${this.#prefix}:swept`
+    return `${this.prefix}:swept`
   }
 
   get terms(): string {
-    return `${this.#prefix}:terms`
+    return `${this.prefix}:terms`
   }
 
   get alive(): string {
-    return `${this.#prefix}:alive`
+    return `${this.prefix}:alive`
   }
 
   /** Only beside the cluster log: a value by which a node recognizes a read that is up to date. */
   probe(node: string): string {
-    return `${this.#prefix}:probe:${node}`
+    return `${this.prefix}:probe:${node}`
   }
 
   /** Only beside the cluster log, and in its place in further stores: see cluster/stores/identity.ts. */
   get storeId(): string {
-    return `${this.#prefix}:store-id`
+    return `${this.prefix}:store-id`
   }
 
   get storeOwner(): string {
-    return `${this.#prefix}:store-owner`
+    return `${this.prefix}:store-owner`
   }
 
   /** Only beside the cluster log: see cluster/metadata/checkpoint.ts. */
   checkpoint(format: string): string {
-    return `${this.#prefix}:checkpoint:${format}`
+    return `${this.prefix}:checkpoint:${format}`
   }
 
   /** Why no process may use this store: see cluster/metadata/halt.ts. */
   get halt(): string {
-    return `${this.#prefix}:halt`
+    return `${this.prefix}:halt`
+  }
+
+  /** Only beside the cluster log: see node/store-repair/roll-call.ts. */
+  get rollCall(): string {
+    return `${this.prefix}:roll-call`
+  }
+
+  answer(node: string): string {
+    return `${this.prefix}:answer:${node}`
+  }
+
+  get repaired(): string {
+    return `${this.prefix}:repaired`
   }
 
   /** How far the logs in other stores have got, and a copy of a record of the cluster log: see cluster/stores/witness.ts. */
   get seen(): string {
-    return `${this.#prefix}:seen`
+    return `${this.prefix}:seen`
   }
 
   copy(index: number): string {
-    return `${this.#prefix}:copy:${pad(index)}`
+    return `${this.prefix}:copy:${pad(index)}`
   }
 
   /** Only in further stores, while a backup is written to them: see backup/restore.ts. */
   get restoring(): string {
-    return `${this.#prefix}:restoring`
+    return `${this.prefix}:restoring`
   }
 
   entry(index: number): string {
-    return `${this.#prefix}:e:${pad(index)}`
+    return `${this.prefix}:e:${pad(index)}`
   }
 
   manifest(k: number): string {
-    return `${this.#prefix}:s:${pad(k)}`
+    return `${this.prefix}:s:${pad(k)}`
   }
 
   chunk(index: number, chunk: number): string {
-    return `${this.#prefix}:c:${pad(index)}:${pad(chunk)}`
+    return `${this.prefix}:c:${pad(index)}:${pad(chunk)}`
   }
 
   counts(n: number): string {
-    return `${this.#prefix}:n:${pad(n)}`
+    return `${this.prefix}:n:${pad(n)}`
   }
 
   history(n: number): string {
-    return `${this.#prefix}:h:${pad(n)}`
+    return `${this.prefix}:h:${pad(n)}`
   }
 }
+
+export const isSegmentKey = (key: string): boolean => /\}:[hn]:\d+$/.test(key)
+
+/** Once such a key is deleted, it is never needed again. */
+export const isTrimmableKey = (key: string): boolean => /\}:[echn]:[\d:]+$/.test(key)
 
 function pad(n: number): string {
   return String(n).padStart(14, '0')

@@ -54,6 +54,7 @@ export class Connection {
   #stream: ByteStream | null = null
   #ready = false
   #id = 0
+  dials = 0
   #turn: number
   /** Requests that wait for a connection. */
   #early: (() => void)[] = []
@@ -74,6 +75,7 @@ export class Connection {
     const { gateways, applicationId, resources } = this.#options
     const stream = this.#machine.connect(gateways[this.#turn++ % gateways.length]!)
     this.#stream = stream
+    this.dials++
     const reader = new FrameReader(
       (frame) => this.#frame(stream, frame),
       () => {}
@@ -88,6 +90,7 @@ export class Connection {
       }
       this.#request({ type: 101, ...identity }, (answer) => {
         if (!answer) return
+        if (answer.identified === false) return void stream.destroy()
         stop()
         this.#request({ type: 103, ...identity, resourceIds: resources.join(',') }, () => {})
         this.#ready = true

@@ -5,7 +5,9 @@ import { SIZES } from '../../tc-core/base/limits.ts'
 import {
   checkExpected,
   checkSize,
+  isExpected,
   type Lane,
+  type Primary,
   type Storage,
   StorageError,
   ValueMissing
@@ -36,7 +38,11 @@ export interface KvConditions {
 
 export const NORMAL: KvConditions = { lost: 0.0005, applied: 0.0005, late: 0.0005, slow: 0, silent: false }
 
+type CallKind = keyof Lane | 'insert'
+
 interface Call {
+  /** The failovers before it was made. */
+  readonly era: number
   readonly machine: Machine
   /** The first key if there are several. */
   readonly key: string
@@ -77,7 +83,7 @@ export class Kv {
   /** How often each key was deleted. Snapshots are so frequent here that a late write may arrive after both deletions of a chunk. */
   readonly #deletions = new Map<string, number>()
   /** Called for every call before it is sent. */
-  onCall: (machine: Machine, kind: keyof Lane, key: string) => void = () => {}
+  onCall: (machine: Machine, kind: CallKind, key: string) => void = () => {}
   /** Called when a deleted key is written again. */
   onReuse: (key: string) => void = () => {}
   /** Called when a key is added for the second time, whatever has removed it. */
@@ -99,6 +105,8 @@ export class Kv {
   readonly #held: Call[] = []
   /** Selects keys that are never deleted: an injected bug. */
   isUndeletable: (key: string) => boolean = () => false
+  onAdd: (key: string, value: Buffer) => void = () => {}
+  #era = 0
   calls = 0
   errors = 0
 
@@ -130,6 +138,29 @@ export class Kv {
   goBack(older: ReadonlyMap<string, Buffer>): void {
     this.values.clear()
     for (const [key, value] of older) this.values.set(key, value)
+  }
+
+  /** Another server takes over with these values. Late writes end with the server that had got them. */
+  failOver(older: ReadonlyMap<string, Buffer>): void {
+    this.goBack(older)
+    this.#era++
+  }
+
+  primary(machine: Machine): Primary {
+    const queue: Queue = { calls: [], lastArrival: 0, lastAnswer: 0 }
+    const { values } = this
+    return {
+      read: (keys, bytes) =>
+        this.#call(machine, queue, 'getMany', '', () => keys.map((key) => values.get(key)?.subarray(0, bytes) ?? null)),
+      insert: (writes, after) => {
+        this.onCall(machine, 'insert', writes[0]!.key)
+        return this.#call(machine, queue, 'insert', writes[0]!.key, () => {
+          if (writes.some(({ key }) => values.has(key)) || (after && !isExpected(after, values.get(after.key))))
+            return false
+          return writes.every(({ key, value }) => this.#add(key, value))
+        })
+      }
+    }
   }
 
   /** If reads may be stale, the host reads the keys with this prefix as they are now, until the returned function is called. */
@@ -165,7 +196,7 @@ export class Kv {
   #lane(machine: Machine): Lane {
     const queue: Queue = { calls: [], lastArrival: 0, lastAnswer: 0 }
     const { values, deleted } = this
-    const call = <T>(kind: keyof Lane, key: string, effect: () => T) => {
+    const call = <T>(kind: CallKind, key: string, effect: () => T) => {
       const made = this.#call(machine, queue, kind, key, effect)
       this.onCall(machine, kind, key)
       return made
@@ -212,6 +243,7 @@ export class Kv {
   #add(key: string, value: Buffer): boolean {
     if (this.values.has(key)) return false
     this.values.set(key, value)
+    this.onAdd(key, value)
     if (this.deleted.has(key)) this.onReuse(key)
     if (this.#ever.has(key)) this.onRewrite(key)
     else {
@@ -221,12 +253,13 @@ export class Kv {
     return true
   }
 
-  #call<T>(machine: Machine, lane: Queue, kind: keyof Lane, key: string, effect: () => T): Promise<T> {
+  #call<T>(machine: Machine, lane: Queue, kind: CallKind, key: string, effect: () => T): Promise<T> {
     this.calls++
     this.#time.mix(crc32(key))
     return new Promise<T>((resolve, reject) => {
       const timeout = this.#time.after(CALL_MS, () => this.#timeOut(call))
       const call: Call = {
+        era: this.#era,
         machine,
         key,
         lane,
@@ -303,6 +336,7 @@ export class Kv {
   }
 
   #applyLate(call: Call): void {
+    if (call.era < this.#era) return
     try {
       call.effect()
     } catch (error) {

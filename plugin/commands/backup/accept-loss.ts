@@ -1,5 +1,7 @@
 // The command `accept-loss`.
+
 import { acceptLoss, type Loss } from '../../../tc-core/backup/accept-loss.ts'
+import type { Harmed } from '../../../tc-core/backup/harmed.ts'
 import { systemRuntime as clock } from '../../../tc-core/base/runtime.ts'
 import { isManagedEtcd, urlsOf } from '../../config/options/values.ts'
 import { invalid } from '../../system/invalid.ts'
@@ -15,7 +17,7 @@ const MOVED =
 
 export function defineAcceptLoss(command: Command, { env, terminal }: Context): void {
   const about =
-    'If a store loses data that it had confirmed as written, the coordinator refuses to use that store. This command shows what is known to be missing, asks for confirmation, and then lets the coordinator use the store again.'
+    'If a store loses data that it had confirmed as written, the coordinator refuses to use that store. This command lists the transactions that may be harmed, asks for confirmation, and then lets the coordinator use the store again.'
   withStoreOptions(command, about, 'default')
     .example('accept-loss --kv postgres://seata@db/seata')
     .option('--yes', 'do not ask for confirmation')
@@ -44,15 +46,28 @@ export function defineAcceptLoss(command: Command, { env, terminal }: Context): 
     )
 }
 
-function describe({ reports, gaps, forgottenStores, recovered, isEmpty }: Loss): string[] {
+const STORED = {
+  nothing: 'is missing',
+  undecided: 'is undecided in the store, and will be rolled back unless its caller still commits',
+  commit: 'is committed in the store',
+  rollback: 'is rolled back in the store'
+}
+
+function lineOf({ xid, stored, told }: Harmed): string {
+  if (told.length > 0) return `  The transaction ${xid} ${STORED[stored]}. Confirmed outcome: ${told.join(' and ')}.`
+  return `  The open transaction ${xid} ${STORED[stored]}.`
+}
+
+function describe({ reports, gaps, harmed, forgottenStores, recovered, isEmpty }: Loss): string[] {
   return [
     ...reports.map(({ at, node, url, evidence }) => `${new Date(at).toISOString()}, ${node} about ${url}: ${evidence}`),
-    ...gaps.flatMap(({ fragment, has, had, xids }) => [
+    ...gaps.flatMap(({ fragment, has, had, forgotten }) => [
       had > has
         ? `Fragment ${fragment} lacks the records ${has + 1} to ${had}.`
         : `Fragment ${fragment} has other records than before.`,
-      ...xids.map((xid) => `  The open transaction ${xid} is missing.`)
+      ...(forgotten > has ? [`  No process remembers the transactions of the records up to ${forgotten}.`] : [])
     ]),
+    ...(harmed.length > 0 ? ['These transactions may be harmed. Save this list:', ...harmed.map(lineOf)] : []),
     ...(recovered > 0 ? [`${recovered} changes of the cluster will be recovered from a further store.`] : []),
     ...(forgottenStores > 0
       ? [`Further stores that are given up with all their transactions: ${forgottenStores}.`]

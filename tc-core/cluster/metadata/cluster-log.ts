@@ -4,6 +4,7 @@
 
 import { Writer } from '../../base/bytes.ts'
 import { SeataError } from '../../base/errors.ts'
+import { lastingCopy } from '../../base/lasting-copy.ts'
 import { Protocol, UnsupportedProtocol } from '../../link/protocol.ts'
 import { generationOf, isWanted, storeIdOf, withGeneration } from '../../link/store-id.ts'
 import { type Anchor, explainMissing, recordAnchor, writeAnchored } from '../../replication/anchor.ts'
@@ -154,6 +155,7 @@ export class ClusterLog {
       if (!anchor && last && !values[0] && String(last) !== FIRST_STORE)
         throw new SeataError('SEATA_STORE_REFUSED', ['in the option kv', NOT_FIRST])
       if (anchor && !isExpected(anchor, last)) {
+        options.journal?.doubt()
         if (!options.storage?.linearizableReads) return this.#obey(note)
         await explainMissing(options, anchor)
         continue
@@ -259,6 +261,7 @@ export class ClusterLog {
   #advance(record: Header, bytes: Buffer): void {
     const { index } = record
     this.#record = bytes
+    this.#options.journal?.keep('record', this.#keys, index, lastingCopy(bytes))
     this.#protocol.inUse = this.state.protocol
     if (index === 1) this.#clusterId = record.writer.toString(16)
     this.#fullId = withGeneration(this.storeId, this.state.stores.generation)

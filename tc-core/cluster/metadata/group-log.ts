@@ -39,6 +39,7 @@ export class GroupLog {
   }
 
   #take(record: Record): void {
+    this.#options.journal?.keep('record', this.#keys, record.index, encodeRecord(record))
     this.#state = JSON.parse(record.payload.toString()) as GroupState
     this.#index = record.index
     this.#anchor = recordAnchor(this.#keys, record)

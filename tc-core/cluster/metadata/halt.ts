@@ -1,5 +1,6 @@
 // The note in a store that keeps every process from using it, also after a restart, until an operator accepts the loss. It is in the store that it is
 // about, so it goes away by itself when the newest data is brought back.
+import { deflateSync, inflateSync } from 'node:zlib'
 import { errorText } from '../../base/errors.ts'
 import { isSameOrigin } from '../../link/store-id.ts'
 import { Keys } from '../../replication/keys.ts'
@@ -14,6 +15,34 @@ export interface KnownFragment {
   readonly index: number
   /** Some of its open transactions. */
   readonly xids: readonly string[]
+  /** What its newest records have changed: see `packTransactions`. Versions before 0.6 leave it out. */
+  readonly recent?: string
+  /** `recent` is complete from this record on. */
+  readonly recentFrom?: number
+}
+
+/** The last confirmed record that has changed a transaction, and its last confirmed status. 0: not known. */
+export type KnownTransaction = readonly [xid: string, index: number, status: number]
+
+/**
+ * As many of the last ones as fit into `bytes`.
+ * @param from the first record that `all` covers
+ */
+export function packTransactions(
+  all: readonly KnownTransaction[],
+  from: number,
+  bytes: number
+): Pick<KnownFragment, 'recent' | 'recentFrom'> {
+  for (let count = all.length; ; ) {
+    const recent = deflateSync(JSON.stringify(all.slice(all.length - count))).toString('base64')
+    const left = all.at(-count - 1)
+    if (recent.length <= bytes || count === 0) return { recent, recentFrom: Math.max(from, left ? left[1] + 1 : 0) }
+    count = Math.floor((0.9 * count * bytes) / recent.length)
+  }
+}
+
+export function unpackTransactions({ recent }: KnownFragment): KnownTransaction[] {
+  return recent ? JSON.parse(String(inflateSync(Buffer.from(recent, 'base64')))) : []
 }
 
 export interface HaltReport {

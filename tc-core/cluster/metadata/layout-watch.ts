@@ -1,8 +1,10 @@
 // Follows the cluster log for a single process. Workers or nodes that use the same store for a while may add fragments, and their transactions are this
 // process's when it leads again. The log also tells whether the store is still the same.
+
 import type { Logger } from '../../base/logger.ts'
 import { type Clock, every } from '../../base/runtime.ts'
 import { reportLoss } from '../../replication/anchor.ts'
+import type { Journal } from '../../replication/journal.ts'
 import { Abandoned } from '../../replication/slot.ts'
 import type { Storage, StorageError } from '../../storage/common/port.ts'
 import { type Grown, SEVERAL_STORES } from './bootstrap.ts'
@@ -12,6 +14,7 @@ const POLL_INTERVAL_MS = 1_000
 
 export interface LayoutWatchOptions {
   readonly storage: Storage
+  readonly journal?: Journal
   /** The id that the store had at the start; empty if it was not read. */
   readonly storeId: string
   readonly cluster: string
@@ -42,6 +45,7 @@ export class LayoutWatch {
       lane: storage.lane('meta'),
       storage,
       onLoss,
+      journal: options.journal,
       cluster,
       node,
       writer,

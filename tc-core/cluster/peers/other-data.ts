@@ -37,6 +37,11 @@ export class OtherData {
     return [...this.#nodes.keys()].filter((link) => this.isOther(link))
   }
 
+  /** How far that node has read the same cluster log; undefined if it has not said so. */
+  versionAt(link: Link): number | undefined {
+    return this.isOther(link) ? 0 : this.#nodes.get(link)?.version
+  }
+
   isOther(link: Link): boolean {
     const id = this.#nodes.get(link)?.id
     return id !== undefined && this.#log.version > 0 && id !== this.#log.fullId

@@ -1,5 +1,5 @@
 // What a process reports about a store and its members, for health checks, alerts, metrics and operators.
-import { list, object, oneOf, orNull, type TypeOf, text, whole } from '../../base/json-schema.ts'
+import { list, object, oneOf, orNull, type TypeOf, text, time, whole } from '../../base/json-schema.ts'
 
 const MEMBER = object(
   {
@@ -18,6 +18,17 @@ const MEMBER = object(
   }
 )
 
+export const MAX_REPAIRED_XIDS = 1_000
+
+const REPAIRED = object(
+  {
+    at: time('When the last repair began'),
+    xids: list(text('An XID'), `Transactions whose writes were put back, at most ${MAX_REPAIRED_XIDS}. The log has all`)
+  },
+  'For an hour after the store has lost writes, and got them back'
+)
+export type Repaired = TypeOf<typeof REPAIRED>
+
 export const STORE = object(
   {
     store: whole('Number of the store. 0 is the first one, which has the cluster log'),
@@ -30,7 +41,10 @@ export const STORE = object(
     quotaBytes: orNull(whole('Of the same member'))
   },
   'A store',
-  { lostBy: list(text('Name of a node'), 'Only if other nodes can use it: those that have the `trouble`') }
+  {
+    repaired: REPAIRED,
+    lostBy: list(text('Name of a node'), 'Only if other nodes can use it: those that have the `trouble`')
+  }
 )
 export type StoreHealth = TypeOf<typeof STORE>
 

@@ -96,30 +96,33 @@ function keyOf({ applicationId, transactionServiceGroup }: Names): string {
 class StoreCalls {
   readonly durations = new Histograms('operation', SECONDS)
   readonly errors = new Counters()
-  readonly #answers: StoreAnswers
+  readonly answers: StoreAnswers
 
   constructor(answers = new StoreAnswers()) {
-    this.#answers = answers
+    this.answers = answers
   }
 
   async time<T>(operation: string, call: () => Promise<T>): Promise<T> {
     const start = performance.now()
-    this.#answers.called(start)
+    const isAppend = operation === 'setIfAbsent'
+    let failure = ''
+    this.answers.called(start, isAppend)
     try {
       const result = await call()
-      this.#answers.answered(performance.now())
+      this.answers.answered(performance.now())
       return result
     } catch (error) {
       // Usually the earlier record was trimmed: that is an answer, and no error.
       if (error instanceof ValueMissing) {
-        this.#answers.answered(performance.now())
+        this.answers.answered(performance.now())
         throw error
       }
-      if (error instanceof ValueTooLarge) this.#answers.answered(performance.now())
-      else this.#answers.failed((error as Error).message)
+      if (error instanceof ValueTooLarge) this.answers.answered(performance.now())
+      else this.answers.failed((failure = (error as Error).message))
       this.errors.add(`${operation} ${kindOf(error)}`)
       throw error
     } finally {
+      if (isAppend) this.answers.appendEnded(performance.now(), failure)
       this.durations.add(operation, (performance.now() - start) / 1000)
     }
   }
@@ -216,6 +219,10 @@ export class NodeMetrics {
     const calls = this.#stores.get(store) ?? new StoreCalls()
     this.#stores.set(store, calls)
     return new MeasuredStorage(storage, (operation, call) => calls.time(operation, call))
+  }
+
+  writeTrouble(store: number): string | null {
+    return this.#stores.get(store)?.answers.writeTrouble(performance.now()) ?? null
   }
 
   families(node: string, fragments: () => readonly FragmentHealth[]): Family[] {

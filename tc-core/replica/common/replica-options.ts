@@ -8,6 +8,7 @@ import type { HomeMessage } from '../../core/model/lock-messages.ts'
 import type { Settings } from '../../core/step/settings.ts'
 import type { HistorySettings } from '../../history/settings.ts'
 import type { Callee } from '../../link/contract.ts'
+import type { Journal } from '../../replication/journal.ts'
 import type { Rule } from '../../replication/rules.ts'
 import type { Storage, StorageError } from '../../storage/common/port.ts'
 import type { MemoryUse } from '../../telemetry/memory.ts'
@@ -39,6 +40,7 @@ export interface ReplicaOptions {
   readonly storage: Storage
   /** The store has lost data that it had confirmed. */
   readonly onLoss?: ((error: StorageError) => void) | undefined
+  readonly journal?: Journal | undefined
   readonly settings: Settings
   readonly snapshots: SnapshotPolicy
   readonly clock: Clock

@@ -15,7 +15,7 @@ import {
 } from '../../replication/context.ts'
 import { passRecord } from '../../replication/follow.ts'
 import { Keys } from '../../replication/keys.ts'
-import { decodeRecord, type Record, RecordKind } from '../../replication/record.ts'
+import { decodeRecord, indexOf, type Record, RecordKind } from '../../replication/record.ts'
 import { Abandoned } from '../../replication/slot.ts'
 import type { StorageError } from '../../storage/common/port.ts'
 import { memory } from '../../telemetry/memory.ts'
@@ -94,6 +94,7 @@ export class LogView {
       position: this.position,
       storage,
       onLoss: options.onLoss,
+      journal: storage.embedded ? undefined : options.journal,
       readAhead: storage.embedded ? EMBEDDED_READ_AHEAD : 1,
       sleep: (ms) => this.#sleep(ms),
       progress: (part, done, of) => this.replay.report(this.log, part, done, of),
@@ -103,7 +104,10 @@ export class LogView {
         if (!this.#over) events.trouble(error)
       },
       abandoned: () => this.#over,
-      confirmed: (bytes) => options.confirmed?.(bytes),
+      confirmed: (bytes) => {
+        this.log.journal?.keep('record', this.log.keys, indexOf(bytes), lastingCopy(bytes))
+        options.confirmed?.(bytes)
+      },
       machine: {
         apply: (record) => this.#applyAll([record]),
         applyAll: (records) => this.#applyAll(records),
@@ -170,14 +174,16 @@ export class LogView {
 
   /**
    * Accepts the next record from the leader, and applies it a little later. Throws SEATA_RECORD_CORRUPT if it is not the next one.
-   * @param bytes are not kept: the payload is copied
+   * @param bytes are copied
    */
   receive(bytes: Buffer): void {
-    const record = decodeRecord(bytes, this.position.index + 1, 'of a link')
+    const copy = lastingCopy(bytes)
+    const record = decodeRecord(copy, this.position.index + 1, 'of a link')
+    this.log.journal?.keep('record', this.log.keys, record.index, copy)
     if (!passRecord(this.log, record)) return
     // Elections depend on who leads.
     if (record.kind === RecordKind.Lead) return this.#applyAll([record])
-    this.#waiting.add({ ...record, payload: lastingCopy(record.payload) })
+    this.#waiting.add(record)
     this.#applyDue()
   }
 

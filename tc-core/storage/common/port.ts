@@ -45,6 +45,17 @@ export interface StoreMember {
   readonly unsafe?: readonly string[]
 }
 
+/** What it takes to repair a store. Such a store never writes a value whose anchor is missing. */
+export interface Primary {
+  /**
+   * Never stale.
+   * @param bytes of each value; default: all
+   */
+  read(keys: readonly string[], bytes?: number): Promise<(Buffer | null)[]>
+  /** Writes all values or none. False: one of the keys exists, or `after` is missing. */
+  insert(values: readonly { readonly key: string; readonly value: Buffer }[], after?: Expected): Promise<boolean>
+}
+
 export interface Storage {
   /** The URL without secrets, for logs and messages. */
   readonly url: string
@@ -56,6 +67,8 @@ export interface Storage {
   readonly embedded?: boolean
   /** Number of flushes to disk since the store was opened, if the engine knows it. */
   readonly flushes?: number
+  /** Only of an SQL store. */
+  readonly primary?: Primary | undefined
   /** Returns a lane for `name`, a fragment. */
   lane(name: string): Lane
   /** Names the shard that has a key now, if the store has shards. */
@@ -90,6 +103,10 @@ export abstract class StorageWrapper implements Storage {
     return this.inner.embedded ?? false
   }
 
+  get primary(): Primary | undefined {
+    return this.inner.primary
+  }
+
   members(): Promise<StoreMember[][]> | undefined {
     return this.inner.members?.()
   }
@@ -118,6 +135,9 @@ export class ValueMissing extends StorageError {
 export class StoreUnavailable extends StorageError {
   override readonly name = 'StoreUnavailable'
 }
+
+/** Begins the reason of an outage in which the store can still be read. */
+export const NO_WRITES = 'it takes no writes'
 
 /** {@link Storage.maxValueBytes} of engines that would accept larger values. It limits the memory and time that one value costs. */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024

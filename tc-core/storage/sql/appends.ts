@@ -2,9 +2,10 @@
 
 import { isExpected, ValueMissing } from '../common/port.ts'
 import { WriteGroups } from '../common/write-groups.ts'
-import { type Channel, refuseReadOnly } from './channel.ts'
+import type { Channel } from './channel.ts'
 import { confirmVisible } from './confirmed.ts'
 import type { Connection, Write } from './dialect.ts'
+import { refuseReadOnly } from './session.ts'
 
 /** Of one value, and of all values of a statement. */
 export const MAX_BYTES = 1536 * 1024
@@ -47,16 +48,15 @@ export class Appends {
   }
 }
 
-/** Writes even if `after` is missing: where reads may be stale, only a record without its predecessor proves a loss. See replication/anchor.ts. */
+/** Never writes without `after`: the value could take the place of a lost one that is about to be put back. */
 async function writeAlone(connection: Connection, { key, value, after }: Write): Promise<boolean | ValueMissing> {
-  const isWritten = (await connection.insert([{ key, value }])).length > 0
+  if ((await connection.insert([{ key, value, after }])).length > 0) return true
   const rows = await connection.read(after ? [key, after.key] : [key], true)
   const found = (key: string) => rows.find(({ k }) => String(k) === key)?.v
-  if (!isWritten) {
-    await refuseReadOnly(connection)
-    if (!found(key)) throw new Error(`${key} was deleted during the write`)
-    // The row may be from an earlier attempt, which the caller then takes for a success.
-    await confirmVisible(connection)
-  }
-  return !after || isExpected(after, found(after.key)) ? isWritten : new ValueMissing(`${after.key} is missing`)
+  await refuseReadOnly(connection)
+  if (after && !isExpected(after, found(after.key))) return new ValueMissing(`${after.key} is missing`)
+  if (!found(key)) throw new Error(`${key} or its anchor has changed during the write`)
+  // The row may be from an earlier attempt, which the caller then takes for a success.
+  await confirmVisible(connection)
+  return false
 }

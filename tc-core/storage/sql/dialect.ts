@@ -27,10 +27,16 @@ export interface Connection {
   /** Finds or creates the table, and checks it. To be called once, before all calls that use it. */
   prepare(): Promise<void>
   isReadOnly(): Promise<boolean>
-  /** Resolves with the keys that it wrote: none that existed or whose `after` is missing. If there is such a one, it may leave out others too. */
-  insert(writes: readonly Write[]): Promise<readonly string[]>
-  /** @param locks the rows are locked for a moment, so that no proxy sends the read to a replica */
-  read(keys: readonly string[], locks?: boolean): Promise<readonly Row[]>
+  /**
+   * Resolves with the keys that it wrote: none that existed or whose `after` is missing. If there is such a one, it may leave out others too.
+   * @param isAtomic if one key exists, it writes none
+   */
+  insert(writes: readonly Write[], isAtomic?: boolean): Promise<readonly string[]>
+  /**
+   * @param locks the rows are locked for a moment, so that no proxy sends the read to a replica
+   * @param bytes of each value; default: all
+   */
+  read(keys: readonly string[], locks?: boolean, bytes?: number): Promise<readonly Row[]>
   set(key: string, value: Buffer): Promise<unknown>
   delete(keys: readonly string[]): Promise<unknown>
   settings(): Promise<Settings>

@@ -90,12 +90,14 @@ function connectionOf(client: Client): Connection {
           ? `(SELECT LEFT(a.v, ${after.prefix.length}) FROM ${TABLE} a WHERE a.k = ${hex(after.key)}) = ${hex(after.prefix)}`
           : []
       )
-      const sql = `INSERT INTO ${TABLE} SELECT * FROM (${rows.join(' UNION ALL ')}) n WHERE ${[WRITABLE, ...anchors].join(' AND ')}`
+      const sql = `INSERT INTO ${TABLE} SELECT * FROM (${rows.join(' UNION ALL ')}) n WHERE ${[WRITABLE, ...new Set(anchors)].join(' AND ')}`
       const result = await query<ResultSetHeader>(sql).catch(unless(DUPLICATE_KEY))
       return result?.affectedRows === writes.length ? writes.map(({ key }) => key) : []
     },
-    read: (keys, locks) =>
-      query<Row[]>(`SELECT k, v FROM ${TABLE} WHERE k IN (${keys.map(hex).join()})${locks ? ' FOR UPDATE' : ''}`),
+    read: (keys, locks, bytes) =>
+      query<Row[]>(
+        `SELECT k, ${bytes ? `LEFT(v, ${bytes})` : 'v'} AS v FROM ${TABLE} WHERE k IN (${keys.map(hex).join()})${locks ? ' FOR UPDATE' : ''}`
+      ),
     set: (key, value) =>
       query(
         `INSERT INTO ${TABLE} VALUES (${hex(key)}, IF(${WRITABLE}, ${hex(value)}, NULL)) ON DUPLICATE KEY UPDATE v = VALUES(v)`

@@ -31,6 +31,7 @@ END $$`
  * would use up all connections. And the warning that a commit is not confirmed must reach us.
  */
 const GUARDED = `(SELECT set_config('lock_timeout', '1s', true) || set_config('client_min_messages', 'warning', true)) <> ''`
+const DUPLICATE_KEY = '23505'
 
 export async function postgres(): Promise<Dialect> {
   const { default: pg } = await import('pg').catch(missingDriver('pg'))
@@ -90,21 +91,25 @@ function connectionOf(client: Client, table: { name: string }, searchPath: strin
     },
     isReadOnly: async () =>
       (await query(`SELECT current_setting('transaction_read_only') AS is FOR UPDATE`))[0].is === 'on',
-    async insert(writes) {
+    async insert(writes, isAtomic) {
       const rows = writes.map(
         (_, i) => `($${4 * i + 1}::text, $${4 * i + 2}::bytea, $${4 * i + 3}::text, $${4 * i + 4}::bytea)`
       )
       const written = await query(
         `INSERT INTO ${table.name} SELECT k, v FROM (VALUES ${rows.join()}) n (k, v, anchor, prefix)
          WHERE ${GUARDED} AND (anchor IS NULL OR (SELECT substr(a.v, 1, length(prefix)) FROM ${table.name} a WHERE a.k = anchor) = prefix)
-         ON CONFLICT (k) DO NOTHING RETURNING k`,
+         ${isAtomic ? '' : 'ON CONFLICT (k) DO NOTHING'} RETURNING k`,
         writes.flatMap(({ key, value, after }) => [key, value, after?.key ?? null, after?.prefix ?? null])
-      )
+      ).catch((error: DatabaseError) => (error.code === DUPLICATE_KEY ? [] : Promise.reject(error)))
       return written.map(({ k }) => k)
     },
-    async read(keys, locks) {
-      const lock = locks ? ` AND ${GUARDED} FOR UPDATE` : ''
-      const rows = await query(`SELECT k, encode(v, 'base64') AS v FROM ${table.name} WHERE k = ANY($1)${lock}`, [keys])
+    async read(keys, locks, bytes) {
+      const value = bytes ? `substr(v, 1, ${bytes})` : 'v'
+      const lock = locks ? ` AND ${GUARDED} ORDER BY k FOR UPDATE` : ''
+      const rows = await query(
+        `SELECT k, encode(${value}, 'base64') AS v FROM ${table.name} WHERE k = ANY($1)${lock}`,
+        [keys]
+      )
       return rows.map(({ k, v }) => ({ k, v: Buffer.from(v, 'base64') }))
     },
     set: (key, value) =>

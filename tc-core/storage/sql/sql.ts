@@ -1,18 +1,29 @@
 // A store in one table of MySQL, MariaDB or PostgreSQL. Appends, other writes and reads each have a connection, so that none waits for the others.
 
-import { formatAddress } from '../../base/address.ts'
 import { SeataError } from '../../base/errors.ts'
 import { systemRuntime } from '../../base/runtime.ts'
 import { withoutLogin } from '../../base/secrets.ts'
 import { type Kind, LaneQueue } from '../common/lane-queue.ts'
-import { checkSize, chunked, type Lane, type Storage, type StoreMember, StoreUnavailable } from '../common/port.ts'
+import {
+  checkSize,
+  chunked,
+  type Lane,
+  NO_WRITES,
+  type Primary,
+  type Storage,
+  StorageError,
+  type StoreMember,
+  StoreUnavailable
+} from '../common/port.ts'
 import { Appends, MAX_BYTES } from './appends.ts'
-import { Channel, refuseReadOnly } from './channel.ts'
+import { Channel } from './channel.ts'
 import { ConfirmedKeys, confirmVisible } from './confirmed.ts'
 import { type Connection, type Dialect, type Settings, SetupError, type Write } from './dialect.ts'
 import { Logins } from './logins.ts'
 import { mysql } from './mysql.ts'
 import { postgres } from './postgres.ts'
+import { nameOf, ServerChoice } from './server-choice.ts'
+import { refuseReadOnly } from './session.ts'
 import { parseSqlUrl, type SqlAddress } from './url.ts'
 
 const PREPARE_MS = 30_000
@@ -78,6 +89,20 @@ class SqlStorage implements Storage {
   /** Not by default: a proxy may send reads to a replica, and a primary may not know that it was replaced. */
   readonly linearizableReads: boolean
   readonly maxValueBytes = MAX_BYTES
+  readonly primary: Primary = {
+    read: (keys, bytes) =>
+      this.#read(keys, true, bytes).catch(async ({ message, cause }: Error) => {
+        // A dump's lock on the table also stops a locking read.
+        await this.#read([''])
+        throw new StorageError(`${NO_WRITES}: ${message}`, { cause })
+      }),
+    insert: async (values, after) => {
+      const writes = values.map((one) => ({ ...one, after }))
+      // For a single row, a key that exists need not cause an error in the server's log.
+      return (await this.#channels.writes.run((it) => it.insert(writes, writes.length > 1))).length > 0
+    }
+  }
+  readonly #choice: ServerChoice
   readonly #channels: Readonly<Record<'appends' | 'writes' | 'reads', Channel>>
   readonly #appends: Appends
   readonly #queues = new Map<string, LaneQueue>()
@@ -86,7 +111,8 @@ class SqlStorage implements Storage {
 
   constructor(dialect: Dialect, address: SqlAddress) {
     const logins = new Logins(systemRuntime, (error) => needsPerson(dialect, error))
-    const channel = () => new Channel(dialect, address, logins)
+    this.#choice = new ServerChoice(dialect, address)
+    const channel = () => new Channel(this.#choice, logins)
     this.url = address.shown
     this.linearizableReads = address.linearizableReads
     this.#channels = { appends: channel(), writes: channel(), reads: channel() }
@@ -138,11 +164,11 @@ class SqlStorage implements Storage {
     return isWritten
   }
 
-  async #read(keys: readonly string[]): Promise<(Buffer | null)[]> {
+  async #read(keys: readonly string[], locks = false, bytes?: number): Promise<(Buffer | null)[]> {
     const values: (Buffer | null)[] = []
     for (const some of chunked(keys, MAX_READS)) {
       const found = await this.#channels.reads.run(async (connection) => {
-        const rows = new Map((await connection.read(some)).map(({ k, v }) => [String(k), v]))
+        const rows = new Map((await connection.read(some, locks, bytes)).map(({ k, v }) => [String(k), v]))
         if (this.#settings.hasStandby) await this.#confirmed.confirm(connection, [...rows.keys()])
         return rows
       })
@@ -160,7 +186,9 @@ class SqlStorage implements Storage {
       return null
     })
     const trouble = await asked.catch(({ message }: Error) => message)
-    const address = formatAddress({ address: reads.server.host, port: reads.server.port })
+    this.#choice.watch()
+    const { server, conflict } = this.#choice
+    const address = nameOf(server)
     const unknown = { lag: null, usedBytes: null, quotaBytes: null }
     return [
       [
@@ -170,13 +198,13 @@ class SqlStorage implements Storage {
           role: trouble === null ? 'leader' : 'unknown',
           trouble,
           ...unknown,
-          unsafe: this.#settings.unsafe
+          unsafe: this.#settings.unsafe.concat(conflict ?? [])
         }
       ]
     ]
   }
 
-  async close(): Promise<void> {
-    await Promise.all(Object.values(this.#channels).map((channel) => channel.close()))
+  close(): Promise<void> {
+    return this.#choice.close()
   }
 }

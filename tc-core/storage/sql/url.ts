@@ -15,7 +15,7 @@ export interface Server {
 export interface SqlAddress {
   /** Without the login and the options. */
   readonly shown: string
-  /** The first one that accepts writes is used. */
+  /** See server-choice.ts. */
   readonly servers: readonly Server[]
   readonly user: string
   readonly password: string

@@ -1,5 +1,6 @@
 // Planted bugs for the rules of peers and of store generations, each with the episode that reveals it.
 
+import { Readiness } from '../../../plugin/backend/readiness.ts'
 import { every } from '../../../tc-core/base/runtime.ts'
 import { Repair } from '../../../tc-core/cluster/automation/repair.ts'
 import { ClusterLog } from '../../../tc-core/cluster/metadata/cluster-log.ts'
@@ -9,6 +10,11 @@ import { OtherData } from '../../../tc-core/cluster/peers/other-data.ts'
 import { Seniority } from '../../../tc-core/cluster/peers/seniority.ts'
 import { StoreHeartbeat } from '../../../tc-core/cluster/peers/store-heartbeat.ts'
 import { Strangers } from '../../../tc-core/cluster/peers/strangers.ts'
+import { CheckedStorage } from '../../../tc-core/node/store-repair/checked-storage.ts'
+import { LostWrites } from '../../../tc-core/node/store-repair/lost-writes.ts'
+import { RollCall } from '../../../tc-core/node/store-repair/roll-call.ts'
+import { StoreRepair } from '../../../tc-core/node/store-repair/store-repair.ts'
+import { Journal } from '../../../tc-core/replication/journal.ts'
 import type { Storage } from '../../../tc-core/storage/common/port.ts'
 import type { Machine } from '../machine.ts'
 
@@ -30,7 +36,19 @@ export const PEER_BUGS = {
   checkpoint: bug('a start begins at the checkpoint of the cluster log', 'age', /a start takes/),
   generation: bug('the id of a restored store differs from that of the former one', 'outdatedStore', /new store id/),
   outvoted: bug('of two generations that meet, the smaller side leads nothing', 'outdatedStore', /serves beside/),
-  'outdated-halts': bug('a store that the cluster has left is closed for good', 'outdatedStore', /has gone on/)
+  'outdated-halts': bug('a store that the cluster has left is closed for good', 'outdatedStore', /has gone on/),
+  'sends-away': bug('a peer that is cut off sends outside clients away', 'outsideClients', /keeps its clients/),
+  'puts-back': bug('peers put back what a failover has lost', 'failover', /has lost data|after a failover/),
+  'fork-halts': bug('other bytes at the key of a lost value halt the peers', 'forkedStore', /stays lost|ended without/),
+  'put-back-anchored': bug('a value returns only behind the one that it builds on', 'failover', /a hole/),
+  'joins-behind': bug('a new peer waits for the records that members have', 'failover', /meta.* is another value/),
+  'roll-call': bug('a repair ends only when every member has answered', 'lostZone', /ended without/),
+  'fresh-answers': bug('an answer counts only for its own roll call', 'lostZone', /ended without/),
+  'same-process': bug('a restarted node does not answer for its predecessor', 'lostNode', /ended without/),
+  'trimmed-ignored': bug('what a snapshot covers is not lost', 'freeze', /has lost nothing|has lost data/),
+  'trims-again': bug('trimmed records that return are deleted again', 'failover', /never trimmed/),
+  'restore-stays': bug('old values are never put back', 'deliberateRestore', /restore is undone/),
+  'repair-alerts': bug('every repair is reported', 'failover', /raises no alert/)
 } as const
 export type PeerBug = keyof typeof PEER_BUGS
 
@@ -41,6 +59,7 @@ export const TRUSTED = 'trusted'
 
 const { change } = ClusterLog.prototype
 const { has } = Strangers.prototype
+const { repairable } = LostWrites.prototype
 const { propose } = Repair.prototype
 
 type Patch = readonly [object, object]
@@ -68,7 +87,23 @@ const PATCHES: Partial<Record<PeerBug, Patch>> = {
   }),
   generation: patch(StoreLayout.prototype, { apply: () => {} }),
   outvoted: patch(OtherData.prototype, { objection: null }),
-  'outdated-halts': patch(OtherData.prototype, { checkOutdated: () => null })
+  'outdated-halts': patch(OtherData.prototype, { checkOutdated: () => null }),
+  'sends-away': patch(Readiness.prototype, { whyNot: () => null }),
+  'puts-back': patch(LostWrites.prototype, { putBack: async () => false }),
+  'fork-halts': patch(LostWrites.prototype, {
+    repairable(wrong) {
+      return [...wrong.values()].some(Boolean) ? [] : repairable.call(this, wrong)
+    }
+  }),
+  'put-back-anchored': patch(LostWrites.prototype, { anchorOf: async () => undefined }),
+  'joins-behind': patch(OtherData.prototype, { versionAt: () => 0 }),
+  'roll-call': patch(RollCall.prototype, { absent: () => [] }),
+  'fresh-answers': patch(RollCall.prototype, { absent: ({ names }, answers) => names.filter((_, i) => !answers[i]) }),
+  'same-process': patch(RollCall.prototype, { mayAnswer: true }),
+  'trimmed-ignored': patch(LostWrites.prototype, { isTrimmed: () => false }),
+  'trims-again': patch(CheckedStorage.prototype, { repeatChores: async () => {} }),
+  'restore-stays': patch(Journal.prototype, { isExpired: () => false }),
+  'repair-alerts': patch(StoreRepair.prototype, { report: {} })
 }
 
 const TRUSTING = patch(Strangers.prototype, {

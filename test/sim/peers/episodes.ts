@@ -7,12 +7,18 @@ import { TRUSTED } from './bugs.ts'
 import type { Peer } from './peer.ts'
 import type { Site } from './site.ts'
 
-const leaderOf = ({ peers, world }: Site) => [...peers].find(({ leads }) => leads) ?? world.random.pick([...peers])
-const othersThan = (peer: Peer, { peers }: Site) => [...peers].filter((other) => other !== peer)
-const hostsOf = (peers: Iterable<Peer>) => Array.from(peers, ({ machine }) => machine.host)
+export const leaderOf = ({ peers, world }: Site) =>
+  [...peers].find(({ leads }) => leads) ?? world.random.pick([...peers])
+export const othersThan = (peer: Peer, { peers }: Site) => [...peers].filter((other) => other !== peer)
+export const hostsOf = (peers: Iterable<Peer>) => Array.from(peers, ({ machine }) => machine.host)
 
 /** Returns the function that ends it. */
-function separate({ world: { network, random } }: Site, host: string, others: readonly string[], mayRefuse = true) {
+export function separate(
+  { world: { network, random } }: Site,
+  host: string,
+  others: readonly string[],
+  mayRefuse = true
+) {
   const [begin, end] = mayRefuse && random.next() < 0.5 ? (['refuse', 'allow'] as const) : (['cut', 'heal'] as const)
   const routes = others.flatMap((other) => both(host, other))
   for (const route of routes) network[begin](...route)
@@ -81,7 +87,7 @@ async function cutOff(site: Site): Promise<void> {
 }
 
 /** Several faults at once. */
-async function storm(site: Site): Promise<void> {
+export async function storm(site: Site): Promise<void> {
   const { world, kv } = site
   const { random, network } = world
   const conditions = (more: object) => {

@@ -6,7 +6,7 @@ import { putRecord } from './age.ts'
 import type { Site } from './site.ts'
 
 /** Lasting names, because only such nodes meet those of another generation. */
-const NODES = [1, 2, 3].map((n) => ({ node: `n${n}`, host: `10.0.1.${n}` }))
+export const NODES = [1, 2, 3].map((n) => ({ node: `n${n}`, host: `10.0.1.${n}` }))
 
 export async function outdatedStore(site: Site): Promise<void> {
   const { world } = site

@@ -1,6 +1,10 @@
 // One replica of an app: a node, its gateway and the app's client in one simulated process.
-import { Gateway } from '../../../gateway/gateway.ts'
-import { Links } from '../../../gateway/nodes/links.ts'
+
+import type { Gateway } from '../../../gateway/gateway.ts'
+import type { Links } from '../../../gateway/nodes/links.ts'
+import { buildPeer, type PeerParts } from '../../../plugin/backend/peer-parts.ts'
+import { DRAIN_TIMEOUT_MS } from '../../../plugin/system/shutdown.ts'
+import type { Address } from '../../../tc-core/base/address.ts'
 import { connectingInProcess } from '../../../tc-core/base/in-process.ts'
 import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
 import type { Runtime } from '../../../tc-core/base/runtime.ts'
@@ -9,6 +13,7 @@ import { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
 import { NodeBeside } from '../../../tc-core/node/node-beside.ts'
 import type { Crowding } from '../../../tc-core/telemetry/memory.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
+import type { Message } from '../client.ts'
 import { Machine } from '../machine.ts'
 import { PLAIN } from '../names.ts'
 import { App } from '../workload.ts'
@@ -35,6 +40,10 @@ export class Peer {
   /** Null until it has started. */
   app: App | null = null
   crowding: Crowding = 'none'
+  readonly options: PeerOptions
+  readonly address: Address
+  readonly #parts: PeerParts
+  readonly #stopping = new AbortController()
   readonly #site: Site
   readonly #gateway: Gateway
 
@@ -42,6 +51,8 @@ export class Peer {
     const { network, random, statementMs, rules, bug } = site.world
     this.#site = site
     this.name = name
+    this.options = options
+    this.address = { host, port: SEATA_PORT }
     const machine = (this.machine = new Machine(name, host, network, random))
     const { connect, server } = connectingInProcess({
       id: () => (bug === 'own-client-id' ? 0n : machine.id()),
@@ -53,7 +64,7 @@ export class Peer {
     const common = { cluster: 'sim', logger: site.logger(name), runtime: machine }
     const ownNode = new NodeBeside(options.node ?? transientName(name))
     this.store = new SqlStore(site.kv, machine, statementMs)
-    this.node = ownNode.node = new ClusterNode({
+    this.node = new ClusterNode({
       ...common,
       name: ownNode.name,
       storage: storageWith(bug, this.store.storage, machine),
@@ -63,20 +74,24 @@ export class Peer {
       rules,
       hasStoredKey: options.node === undefined,
       settings: { retryPeriod: 300, rpcTcRequestTimeout: 1_500 },
-      snapshots: { records: 200 },
+      snapshots: { records: site.world.snapshotRecords },
       crowding: () => (bug === 'makes-room' ? 'none' : this.crowding)
     })
-    this.links = new Links({ ...common, name, ...(!options.node && { ownNode }), nodes: [`${host}:${LINK_PORT}`] })
-    this.#gateway = new Gateway({
+    this.#parts = buildPeer(this.node, {
+      ...common,
+      name,
+      ...(!options.node && { ownNode }),
+      nodes: [`${host}:${LINK_PORT}`]
+    })
+    this.links = this.#parts.links
+    this.#gateway = this.#parts.createGateway({
       ...common,
       host,
       port: SEATA_PORT,
       nearRows: true,
       limits: DEFAULT_LIMITS,
-      upstream: this.links,
       undoLogSaveDays: 7,
-      undoLogDeletePeriod: 86_400_000,
-      drain: 0
+      undoLogDeletePeriod: 86_400_000
     })
     this.#start().catch((error) => {
       if (error.code !== 'SEATA_STORE_WRONG') throw error
@@ -86,33 +101,16 @@ export class Peer {
 
   async #start(): Promise<void> {
     const { machine } = this
-    const { world, judges } = this.#site
     await Promise.all([this.node.listen(), this.#gateway.listen()])
     await this.node.start(`${machine.host}:7191`)
-    this.links.start()
+    await this.#parts.start(this.#stopping.signal)
     this.links.announce(this.#gateway.advertised, `${machine.host}:7091`)
-    this.app = new App(machine, {
-      gateways: [{ host: machine.host, port: SEATA_PORT }],
-      turn: 0,
-      judges,
-      random: world.random,
-      names: { ...PLAIN, application: () => 'shop' },
-      version: '2.3.0',
-      unstable: false,
-      longTransactions: false,
-      operated: false,
-      thinkMs: 400,
-      called: (call) => this.#site.called(this, call),
-      // The client is paused together with its gateway. Progress is judged by orders.
-      unanswered: () => {},
-      trace: world.trace
-    })
-    this.app.reliable = true
+    this.app = appOf(this.#site, machine, [this.address], (call) => this.#site.called(this, call))
     void this.app.loop()
   }
 
   get isReady(): boolean {
-    return this.app !== null && this.node.troubles.length + this.links.troubles().length === 0
+    return this.app !== null && this.#parts.troubles().length === 0
   }
 
   get leads(): boolean {
@@ -123,9 +121,8 @@ export class Peer {
   async order(): Promise<boolean> {
     const xid = await this.app?.begin(10_000)
     if (!xid || (await this.app!.register(xid, BranchType.TCC, PLAIN.resources[0]!, [])) === null) return false
-    return (
-      (await this.app!.end(xid, 'commit')) && this.#site.judges.history.transactions.get(xid)!.decision === 'commit'
-    )
+    if (!(await this.app!.end(xid, 'commit'))) return false
+    return this.#site.replication.isForked || this.#site.judges.history.transactions.get(xid)!.decision === 'commit'
   }
 
   /** In the order of `app.close()`. */
@@ -133,9 +130,10 @@ export class Peer {
     this.#site.peers.delete(this)
     if (this.app) this.app.stopping = true
     this.links.withdraw()
-    await this.#gateway.stop(1_000)
+    await this.#gateway.stop(DRAIN_TIMEOUT_MS)
+    this.#stopping.abort()
     this.links.close()
-    await this.node.stop(5_000)
+    await this.node.stop(DRAIN_TIMEOUT_MS)
     this.kill()
   }
 
@@ -145,4 +143,30 @@ export class Peer {
     if (vanishes) this.#site.world.network.poweredOff.add(this.machine.host)
     this.machine.kill()
   }
+}
+
+export function appOf(
+  { world, judges }: Site,
+  machine: Machine,
+  gateways: readonly Address[],
+  called: (call: Message) => void
+): App {
+  const app = new App(machine, {
+    gateways,
+    turn: 0,
+    judges,
+    random: world.random,
+    names: { ...PLAIN, application: () => 'shop' },
+    version: '2.3.0',
+    unstable: false,
+    longTransactions: false,
+    operated: false,
+    thinkMs: 400,
+    called,
+    // The client is paused together with its gateway. Progress is judged by orders.
+    unanswered: () => {},
+    trace: world.trace
+  })
+  app.reliable = true
+  return app
 }

@@ -1,10 +1,12 @@
 // One store with the peers that use it, and their judges. A copy of the store is another site on the same network.
+
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { Breach } from '../../tc-core/core/judge.ts'
 import type { Message } from '../client.ts'
 import { Judges } from '../judges.ts'
 import { Kv } from '../kv.ts'
 import { Peer, type PeerOptions } from './peer.ts'
+import { Replication } from './replication.ts'
 import type { PeersWorld } from './world.ts'
 
 /** Errors that the faults of a run explain. */
@@ -17,6 +19,14 @@ export class Site {
   readonly judges: Judges
   /** Those that run, the oldest first. */
   readonly peers = new Set<Peer>()
+  readonly everStarted: Peer[] = []
+  readonly replication: Replication
+  /** The store loses writes, and not all peers can take part in its repair. */
+  mayHalt = false
+  // What the peers have logged: who has halted, the transactions of repairs, and the end of the last one.
+  readonly halted = new Set<string>()
+  readonly named = new Set<string>()
+  repairedAt = Number.NEGATIVE_INFINITY
   /** No fault is under way, so each branch must end where it began. */
   isCalm = false
   /** The cluster has gone on with another generation of this store. */
@@ -32,6 +42,7 @@ export class Site {
       this.#written.push([key, value])
       this.judges.history.first(key, value)
     })
+    this.replication = new Replication(this)
   }
 
   /** What a dump, a snapshot or a database branch gives. */
@@ -48,12 +59,14 @@ export class Site {
     this.world.network.poweredOff.delete(host)
     const peer = new Peer(this, `${this.name}${number}`, host, options)
     this.peers.add(peer)
+    this.everStarted.push(peer)
     this.world.trace(`${peer.name} starts at ${host}`)
     return peer
   }
 
   /** Judges who gets phase two. */
   called(peer: Peer, { xid, branchId, applicationData }: Message): void {
+    if (this.replication.isForked) return
     const logged = this.judges.history.transactions.get(xid)
     if (!logged?.decision) throw new Breach(`${peer.name} runs a branch of ${xid}, which another store has decided`)
     const owner = [...this.peers].find(({ name }) => applicationData?.startsWith(`${name}-`))
@@ -66,9 +79,17 @@ export class Site {
     const { trace, fail } = this.world
     const line = (fields: object, text: string) =>
       `${name} says: ${text} ${JSON.stringify(fields, (_, value) => (value instanceof Error ? value.message : value))}`
-    const info = (fields: object, text: string) => trace(line(fields, text))
+    const info = (fields: object, text: string) => {
+      trace(line(fields, text))
+      for (const xid of (fields as { xids?: string[] }).xids ?? []) this.named.add(xid)
+      if (text.startsWith('the store has lost data')) this.halted.add(name)
+      if (!text.startsWith('the store is repaired')) return
+      this.repairedAt = this.world.time.now
+      if (this.replication.failedOverAt < 0) fail(new Breach(`${name} repairs a store that has lost nothing`))
+    }
     const error = (fields: object, text: string) => {
       info(fields, text)
+      if (this.mayHalt && (this.halted.has(name) || this.replication.isForked)) return
       if (!EXPECTED.test(text) && !this.isOutdated) fail(new Breach(line(fields, text)))
     }
     return { debug: () => {}, info, warn: info, error }

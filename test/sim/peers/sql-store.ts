@@ -1,7 +1,7 @@
 // The simulated store as the SQL engine reaches it: appends, other writes and reads each have one connection, on which
 // statements wait in line.
 import { type Kind, LaneQueue } from '../../../tc-core/storage/common/lane-queue.ts'
-import { chunked, type Lane, type Storage } from '../../../tc-core/storage/common/port.ts'
+import { chunked, type Lane, type Primary, type Storage } from '../../../tc-core/storage/common/port.ts'
 import type { Kv } from '../kv.ts'
 import type { Machine } from '../machine.ts'
 
@@ -24,7 +24,12 @@ export class SqlStore {
     this.#plain = kv.storage(machine)
     this.#machine = machine
     this.#statementMs = statementMs
-    this.storage = { ...this.#plain, lane: (name) => this.#lane(name) }
+    const { read, insert } = kv.primary(machine)
+    const primary: Primary = {
+      read: async (keys, bytes) => (keys.length > 0 ? this.#statement('reads', () => read(keys, bytes)) : []),
+      insert: (...args) => this.#statement('writes', () => insert(...args))
+    }
+    this.storage = { ...this.#plain, primary, lane: (name) => this.#lane(name) }
   }
 
   #statement<T>(connection: string, work: () => Promise<T>): Promise<T> {

@@ -1,5 +1,6 @@
 // One run with peers: the replicas of an app go through a few episodes of their life. The judges of the other runs
 // watch every transaction, and after each episode all replicas must serve again in time.
+
 import type { PlacementRules } from '../../../tc-core/cluster/metadata/placement.ts'
 import { Breach } from '../../tc-core/core/judge.ts'
 import { type Random, random } from '../../tc-core/core/random.ts'
@@ -9,13 +10,18 @@ import type { Outcome, RunOptions } from '../world.ts'
 import { ageStore } from './age.ts'
 import { isPeerBug, PEER_BUGS, type PeerBug, plant } from './bugs.ts'
 import { EPISODES } from './episodes.ts'
+import { deliberateRestore, FAILOVERS, lostNode } from './failovers.ts'
 import { outdatedStore } from './generations.ts'
+import { outsideClients } from './outside-clients.ts'
 import { Site } from './site.ts'
 
 /** Calls of one process that may wait for the store. */
 const MAX_OPEN_CALLS = 40
 const MAX_START_STATEMENTS = 150
 const MAX_RUN_MS = 900_000
+const ALL: typeof EPISODES = { ...EPISODES, ...FAILOVERS, outsideClients }
+/** Failovers have the most variants. */
+const DRAWN = [...Object.keys(ALL), 'failover', 'failover', 'failover', 'failoverInStorm']
 
 export class PeersWorld {
   readonly time = new Time()
@@ -24,6 +30,9 @@ export class PeersWorld {
   readonly statementMs: number
   readonly rules: PlacementRules
   readonly bug: PeerBug | undefined
+  readonly aim: RunOptions['aim']
+  readonly snapshotRecords: number
+  #isDone = false
   starts = 0
   /** Branches that were seen to end in the process that had registered them. */
   ownBranches = 0
@@ -40,6 +49,8 @@ export class PeersWorld {
     this.network = new Network(this.time, random(seed * 16 + 2))
     this.statementMs = this.random.pick([1, 1, 5, 20, 50, 200])
     this.rules = { fragments: this.random.pick([1, 1, 2]), lockParts: 1, replicas: 3 }
+    this.aim = options.aim ?? without
+    this.snapshotRecords = seed % 2 === 0 ? 15 : 200
     this.#site = new Site('shop', this)
   }
 
@@ -47,6 +58,13 @@ export class PeersWorld {
 
   readonly fail = (error: unknown): void => {
     this.#breach ??= error instanceof Breach ? error.message : String((error as Error)?.stack ?? error)
+  }
+
+  /** Ends the run without a breach, and never resolves. */
+  end(how?: 'halts'): Promise<never> {
+    if (how) this.#begin(how)
+    this.#isDone = true
+    return new Promise(() => {})
   }
 
   pause(ms: number): Promise<void> {
@@ -68,12 +86,11 @@ export class PeersWorld {
   async run(): Promise<Outcome> {
     const { time, fail } = this
     const heal = plant(this.bug)
-    let isDone = false
     process.on('unhandledRejection', fail).on('uncaughtException', fail)
     time.at(MAX_RUN_MS, () => fail(new Breach('the run does not end')))
-    time.at(0, () => void this.#live().then(() => (isDone = true), fail))
+    time.at(0, () => void this.#live().then(() => this.end(), fail))
     this.#watchQueues()
-    await time.run(() => isDone || this.#breach !== null).catch(fail)
+    await time.run(() => this.#isDone || this.#breach !== null).catch(fail)
     process.off('unhandledRejection', fail).off('uncaughtException', fail)
     heal()
     const { seed, aim } = this.#options
@@ -89,22 +106,23 @@ export class PeersWorld {
   }
 
   async #live(): Promise<void> {
-    const { random } = this
+    const { random, aim } = this
     const site = this.#site
-    const { without, aim = without } = this.#options
     const aimed = isPeerBug(aim) ? PEER_BUGS[aim].episode : undefined
     const has = (episode: string, share: number) =>
       (aimed ? aimed === episode : random.next() < share) && this.#begin(episode)
     this.trace(`a statement takes up to ${this.statementMs} ms`)
     if (has('outdatedStore', 0.06)) return outdatedStore(site)
+    if (has('lostNode', 0.03)) return lostNode(site)
+    if (has('deliberateRestore', 0.02)) return deliberateRestore(site)
     if (has('age', 0.06)) await this.#startOnOldStore()
     for (let count = random.pick([1, 2, 2, 3, 3, 5]); site.peers.size < count; ) site.start()
     await site.serves('after the start')
     await this.#calm('after the start')
     for (let left = 1 + random.below(2); left > 0 && this.#options.faults !== false; left--) {
-      const name = aimed && aimed in EPISODES ? aimed : random.pick(Object.keys(EPISODES))
+      const name = aimed && aimed in ALL ? aimed : random.pick(DRAWN)
       this.#begin(name)
-      await EPISODES[name]!(site)
+      await ALL[name]!(site)
       await site.serves(`after ${name}`, 10_000)
       await this.#calm(`after ${name}`)
     }

@@ -116,6 +116,7 @@ export const names = {
   'alert.overdue': 'A transaction is long past its timeout',
   'alert.node-lost': 'A node is lost',
   'alert.store-unshared': 'The store is not shared',
+  'alert.store-repaired': 'Lost writes were put back',
   'alert.store-unsafe': 'The store can lose data',
   'alert.store-login': 'The store refuses new logins',
   'alert.certificate': 'A certificate must be renewed',

@@ -117,6 +117,7 @@ export const names = {
   'alert.overdue': '事务早已超时却未回滚',
   'alert.node-lost': '节点没有响应',
   'alert.store-unshared': '存储未与其他服务器共享',
+  'alert.store-repaired': '丢失的写入已补回',
   'alert.store-unsafe': '存储可能丢失已确认的数据',
   'alert.store-login': '存储拒绝新的登录',
   'alert.certificate': '证书需要续期',

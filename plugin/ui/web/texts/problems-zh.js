@@ -2,7 +2,10 @@
 
 /** @type {Record<import('../../../problems/kinds.ts').Kind, [string, string]>} */
 export const PROBLEMS_ZH = {
-  'store-outage': ['{reason}', '请检查存储服务器，以及它们与节点之间的网络。如果数据已丢失，请从备份恢复。'],
+  'store-outage': [
+    '{reason}',
+    '请检查存储服务器，以及它们与节点之间的网络。如果数据已丢失，请先运行 accept-loss 查看受影响的事务。'
+  ],
   'no-nodes': ['{reason}', '请启动节点，或检查节点与网关之间的网络。'],
   upstream: ['{reason}', '其事务分组的请求会失败。请启动这些服务端，或检查网络和 upstream 选项。'],
   'node-failing': ['{reason}', '详情见该节点的日志。请排除原因；如果没有恢复，请重启节点。'],
@@ -28,6 +31,10 @@ export const PROBLEMS_ZH = {
   'store-unshared': [
     'Seata 的配置要求共享存储，但事务保存在 {folder} 中。',
     '两台服务器可能授予同一行的锁。请等待未完成的事务结束，再为所有服务器设置相同的 kv 选项。如果只有这一台，请把 kv 设为它的目录。'
+  ],
+  'store-repaired': [
+    '涉及 {count} 个事务：{xids}',
+    '同一数据库服务器上的业务表可能也丢失了这些写入。请核对 GET /health/detail 中 repaired 所列事务的数据，并改用同步复制。'
   ],
   'store-unsafe': ['成员 {member}：{reason}', '事务和锁可能无声无息地丢失。请修改该设置，并写入配置文件。'],
   'store-at-risk': ['已失去成员 {members}。', '在失联的成员恢复或被替换之前，不要停止其他成员或节点。'],

@@ -1,0 +1,42 @@
+// Builds a peer around its node: the links, the gateway, their readiness and their start. It uses only the runtimes that
+// it is given, so the simulator runs it too.
+import { Gateway, type GatewayOptions } from '../../gateway/gateway.ts'
+import { Links, type LinksOptions } from '../../gateway/nodes/links.ts'
+import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
+import type { NodeBeside } from '../../tc-core/node/node-beside.ts'
+import { DRAIN_MS } from '../system/shutdown.ts'
+import { Readiness } from './readiness.ts'
+
+/** How long a start waits for leaders (ms). Afterwards the health says what is wrong. */
+const LEADERS_MS = 10_000
+const POLL_MS = 10
+
+export interface PeerParts {
+  readonly links: Links
+  troubles(): string[]
+  whyNoClients(): string | null
+  /** @param options without an upstream, it is the links */
+  createGateway(options: Omit<GatewayOptions, 'upstream' | 'drain'> & Partial<GatewayOptions>): Gateway
+  /** To be called when the node has joined. */
+  start(signal: AbortSignal): Promise<void>
+}
+
+export function buildPeer(node: ClusterNode, options: LinksOptions & { readonly ownNode?: NodeBeside }): PeerParts {
+  if (options.ownNode) options.ownNode.node = node
+  const links = new Links(options)
+  const clock = links.runtime
+  const readiness = new Readiness(clock, options.ownNode?.name)
+  const troubles = () => [...new Set([...node.troubles, ...links.troubles()])]
+  const whyNoClients = () => node.linkTrouble ?? readiness.whyNot(links.reach)
+  return {
+    links,
+    troubles,
+    whyNoClients,
+    createGateway: (more) => new Gateway({ upstream: links, whyNoClients, ...more, drain: DRAIN_MS }),
+    async start(signal) {
+      if (!signal.aborted) links.start()
+      const until = clock.steady() + LEADERS_MS
+      while (troubles().length > 0 && !signal.aborted && clock.steady() < until) await clock.sleep(POLL_MS)
+    }
+  }
+}

@@ -1,0 +1,124 @@
+// A store whose calls wait for a check whenever it may have failed over, and fail while it is being repaired.
+import type { Clock } from '../../base/runtime.ts'
+import type { Journal } from '../../replication/journal.ts'
+import { isSegmentKey, isTrimmableKey } from '../../replication/keys.ts'
+import { retry } from '../../replication/slot.ts'
+import { type Lane, type Storage, StorageWrapper } from '../../storage/common/port.ts'
+import type { StoreRepair } from './store-repair.ts'
+
+interface Options {
+  readonly storage: Storage
+  readonly journal: Journal
+  readonly repair: StoreRepair
+  readonly clock: Clock
+  /** The process has stopped, or halted. */
+  abandoned(): boolean
+}
+
+export class CheckedStorage extends StorageWrapper {
+  protected readonly inner: Storage
+  readonly #options: Options
+  /** The calls that wait for the running check, in order. */
+  readonly #held: { go(): void; fail(error: unknown): void }[] = []
+
+  constructor(options: Options) {
+    super()
+    this.inner = options.storage
+    this.#options = options
+  }
+
+  lane(name: string): Lane {
+    const plain = this.inner.lane(name)
+    // Heartbeats go on, so that nobody takes a process that repairs for dead.
+    if (name === 'pulse' || this.embedded) return plain
+    const checked = this.#checked(plain, name === 'meta')
+    // The store may not be open yet.
+    const lane = () => (this.#options.repair.isPossible ? checked : plain)
+    return {
+      setIfAbsent: (key, value, after) => lane().setIfAbsent(key, value, after),
+      get: (key) => lane().get(key),
+      getMany: (keys) => lane().getMany(keys),
+      set: (key, value) => lane().set(key, value),
+      delete: (keys) => lane().delete(keys)
+    }
+  }
+
+  #checked(lane: Lane, isMeta: boolean): Lane {
+    const { journal, repair, clock } = this.#options
+    // Callers may use their buffers again at once.
+    const lasting = (value: Uint8Array) => (this.#mustWait ? Buffer.from(value) : value)
+    return {
+      setIfAbsent: async (key, value, after) => {
+        const segment = isSegmentKey(key) && Buffer.from(value)
+        const bytes = segment || lasting(value)
+        const isWritten = await this.#call(() => lane.setIfAbsent(key, bytes, after))
+        if (isWritten && segment) journal.keepChore('segment', key, segment)
+        return isWritten
+      },
+      get: (key) => this.#call(() => lane.get(key)),
+      getMany: async (keys) => {
+        if (!isMeta) return this.#call(() => lane.getMany(keys))
+        // The cluster log is read every second, so watching for a roll call needs no statement of its own.
+        const since = clock.steady()
+        const [note, ...values] = await this.#call(() => lane.getMany([repair.keys.rollCall, ...keys]))
+        if (this.#held.length === 0) repair.notice(note, since)
+        return values
+      },
+      set: (key, value) => {
+        const bytes = lasting(value)
+        return this.#call(() => lane.set(key, bytes))
+      },
+      delete: async (keys) => {
+        await this.#call(() => lane.delete(keys))
+        if (keys.length > 0 && keys.every(isTrimmableKey))
+          journal.keepChore('deletion', '', Buffer.from(JSON.stringify(keys)))
+      }
+    }
+  }
+
+  get #mustWait(): boolean {
+    return this.#options.journal.isInDoubt || this.#held.length > 0
+  }
+
+  #call<T>(work: () => Promise<T>): Promise<T> {
+    if (!this.#mustWait) return work().catch(this.#failed)
+    return new Promise((resolve, fail) => {
+      if (this.#held.push({ go: () => resolve(work().catch(this.#failed)), fail }) === 1) void this.#check()
+    })
+  }
+
+  readonly #failed = (error: unknown): never => {
+    this.#options.journal.doubt()
+    throw error
+  }
+
+  /** Callers retry, and so drive a repair from step to step. */
+  async #check(): Promise<void> {
+    const { journal, repair } = this.#options
+    journal.isInDoubt = false
+    try {
+      const isRepaired = await repair.check()
+      for (const { go } of this.#held.splice(0)) go()
+      if (isRepaired) this.repeatChores().catch(() => {})
+    } catch (error) {
+      journal.doubt()
+      for (const { fail } of this.#held.splice(0)) fail(error)
+    }
+  }
+
+  /** Closes the gaps in the history and the counts, and deletes again what the failover has brought back. */
+  async repeatChores(): Promise<void> {
+    const { journal, clock, abandoned } = this.#options
+    const lane = this.inner.lane('chores')
+    const access = { lane, abandoned, sleep: (ms: number) => clock.sleep(ms), onTrouble: () => {} }
+    for (const { kind, key, bytes } of journal.chores) {
+      const repeat = async () =>
+        kind === 'deletion' ? lane.delete(JSON.parse(String(bytes))) : this.primary!.insert([{ key, value: bytes }])
+      if (!abandoned()) await retry(access, () => this.#call(repeat))
+    }
+  }
+
+  close(): Promise<void> {
+    return this.inner.close()
+  }
+}

@@ -1,0 +1,145 @@
+// After a loss, nobody knows what the others had confirmed. Even a follower may have taken over, unseen, on the far side
+// of a split network. So every process that may have written must say that the store has all it knows. Call and answers
+// are in the store itself: they bind processes that start later, and a second failover takes an answer away before it
+// takes the values for which that answer vouches.
+import type { Clock } from '../../base/runtime.ts'
+import { isTransient } from '../../cluster/metadata/transient.ts'
+import { MAX_REPAIRED_XIDS, type Repaired } from '../../cluster/stores/store-health.ts'
+import type { Keys } from '../../replication/keys.ts'
+import type { Lane } from '../../storage/common/port.ts'
+
+/** How long a repair is reported (ms). */
+export const REPORTED_MS = 3_600_000
+
+export interface Call {
+  readonly id: string
+  /** Higher than that of every call that its author has seen. A second failover can bring an earlier call back. */
+  readonly round: number
+  readonly names: readonly string[]
+  /** At most so long before the call, the store still had the lost data (ms). */
+  readonly age: number
+  /** Unix ms. */
+  readonly at: number
+  readonly isOver?: boolean
+}
+
+interface Answer {
+  readonly id: string
+  readonly xids: readonly string[]
+}
+
+export const parse = <T>(bytes: Buffer | null | undefined): T | null => (bytes ? JSON.parse(String(bytes)) : null)
+
+export interface RollCallOptions {
+  /** It reads from the primary. */
+  readonly lane: Lane
+  readonly keys: Keys
+  readonly node: string
+  readonly writer: bigint
+  readonly clock: Clock
+}
+
+/** The part of one process in the roll calls. */
+export class RollCall {
+  /** Who has to answer, as far as this process knows. Empty unless a call is open. */
+  readonly names = new Set<string>()
+  /** The transactions of the records that this process has found missing. */
+  readonly xids = new Set<string>()
+  readonly #options: RollCallOptions
+  #round = 0
+  // Times on the steady clock (ms).
+  #startedAt = Number.POSITIVE_INFINITY
+  /** No call was open yet. */
+  #calmAt = Number.NEGATIVE_INFINITY
+  /** The failover came after this. */
+  #wholeAt = Number.NEGATIVE_INFINITY
+
+  constructor(options: RollCallOptions) {
+    this.#options = options
+  }
+
+  get isOpen(): boolean {
+    return this.names.size > 0
+  }
+
+  /** The process has read its logs. */
+  started(): void {
+    this.#startedAt = this.#options.clock.steady()
+  }
+
+  /** A read that began at that time has shown no open call. */
+  calm(at: number): void {
+    if (!this.isOpen) this.#calmAt = at
+  }
+
+  /** A process that has inherited its name since the failover does not know what its predecessor wrote. */
+  get mayAnswer(): boolean {
+    return isTransient(this.#options.node) || this.#startedAt <= this.#wholeAt
+  }
+
+  /** @param wholeAt when this process got the newest of the values that are missing */
+  noteLoss(names: Iterable<string>, wholeAt: number): void {
+    for (const name of names) this.names.add(name)
+    this.#wholeAt = Math.max(this.#wholeAt, wholeAt)
+  }
+
+  /** No call that is known so far can end the present loss: its answers may be older. */
+  outdate(stored: Call | null): void {
+    this.#round = Math.max(this.#round, stored?.round ?? 0) + 1
+  }
+
+  withdraw(): Promise<void> {
+    const { keys, node } = this.#options
+    return this.#write(keys.answer(node), null)
+  }
+
+  /** Resolves with the call that counts, after writing a new one if necessary; with null if none is open any more. */
+  async join(stored: Call | null, isWhole: boolean): Promise<Call | null> {
+    const { keys, writer, clock } = this.#options
+    if (stored && !stored.isOver) this.noteLoss(stored.names, this.#calmAt - stored.age)
+    const names = [...this.names]
+    const counts = stored && stored.round >= this.#round && names.every((name) => stored.names.includes(name))
+    this.#round = Math.max(this.#round, stored?.round ?? 0)
+    if (!this.isOpen || (counts && stored.isOver && isWhole)) return this.#close()
+    if (counts && !stored.isOver) return stored
+    const age = Math.min(clock.steady() - this.#wholeAt, Number.MAX_SAFE_INTEGER)
+    const call = { id: `${writer}:${++this.#round}`, round: this.#round, names, age, at: clock.now() }
+    await this.#write(keys.rollCall, call)
+    return call
+  }
+
+  #close(): null {
+    this.names.clear()
+    this.xids.clear()
+    return null
+  }
+
+  /** To be called when the store has all that this process knows. Resolves with those whose answers are missing. */
+  async answer(call: Call): Promise<string[]> {
+    const { lane, keys, node } = this.#options
+    const answers = (await lane.getMany(call.names.map((name) => keys.answer(name)))).map(parse<Answer>)
+    const absent = this.absent(call, answers)
+    if (absent.length === 0) await this.#end(call, answers)
+    else if (absent.includes(node) && this.mayAnswer)
+      await this.#write(keys.answer(node), { id: call.id, xids: [...this.xids].slice(0, MAX_REPAIRED_XIDS) })
+    return absent
+  }
+
+  absent({ id, names }: Call, answers: readonly (Answer | null)[]): string[] {
+    return names.filter((_, i) => answers[i]?.id !== id)
+  }
+
+  async #end(call: Call, answers: readonly (Answer | null)[]): Promise<void> {
+    const { lane, keys } = this.#options
+    const { at } = call
+    const last = parse<Repaired>(await lane.get(keys.repaired))
+    const lists = [...answers, last && at - last.at < REPORTED_MS ? last : null]
+    const xids = [...new Set(lists.flatMap((one) => one?.xids ?? []))].slice(0, MAX_REPAIRED_XIDS)
+    await this.#write(keys.repaired, { at, xids })
+    await this.#write(keys.rollCall, { ...call, isOver: true })
+  }
+
+  #write(key: string, value: Call | Answer | Repaired | null): Promise<void> {
+    return this.#options.lane.set(key, Buffer.from(JSON.stringify(value)))
+  }
+}

@@ -1,0 +1,31 @@
+// Finds the transactions that the records of a journal have changed.
+import { Reader } from '../../base/bytes.ts'
+import type { KnownTransaction } from '../../cluster/metadata/halt.ts'
+import { readEffect, SessionEnded, StatusChanged } from '../../core/model/effects.ts'
+import { type Entry, keyOf } from '../../replication/journal.ts'
+import { decodeRecord, type Record } from '../../replication/record.ts'
+
+export const recordOf = (entry: Entry): Record => decodeRecord(entry.bytes, entry.n, keyOf(entry))
+
+/** @param records of one fragment, the oldest first. The result is in the order of the last changes */
+export function transactionsIn(records: readonly Entry[]): KnownTransaction[] {
+  const known = new Map<string, KnownTransaction>()
+  let newestTerm = 0
+  for (const { index, term, payload } of records.map(recordOf)) {
+    if (term < newestTerm) continue
+    newestTerm = term
+    try {
+      for (const r = new Reader(payload); r.left > 0; ) {
+        const effect = readEffect(r)
+        const { xid } = effect
+        const isStatus = effect.type === StatusChanged.code || effect.type === SessionEnded.code
+        const status = isStatus ? effect.status : (known.get(xid)?.[2] ?? 0)
+        known.delete(xid)
+        if (xid !== '') known.set(xid, [xid, index, status])
+      }
+    } catch {
+      // An effect of a later version has stopped the fragment. It must not stop the report too.
+    }
+  }
+  return [...known.values()]
+}
