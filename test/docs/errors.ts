@@ -221,7 +221,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_STORE_LOST_DATA: [
     'Records that the store had confirmed as written are missing.',
-    'Follow the steps for [a store that loses data](reference/stores.md#a-store-that-loses-data).'
+    'Follow the steps for [a store that loses data](guides/operate/backup.md#a-store-that-loses-data).'
   ],
   SEATA_STORE_MOVED: [
     'This store was closed, because its data was moved or restored to another store.',
@@ -233,7 +233,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_RESCUE_REFUSED: [
     'The command `rescue` cannot safely rebuild etcd from this folder.',
-    'Read the reason in the message, and follow [the steps for a lost majority](reference/stores.md#etcd-started-by-the-nodes).'
+    'Read the reason in the message, and follow [the steps for a lost majority](reference/managed-etcd.md).'
   ],
   SEATA_RECORD_CORRUPT: [
     'A log record in the store is damaged, or was written by a newer version.',

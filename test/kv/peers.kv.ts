@@ -58,7 +58,7 @@ async function holdRow(t: ExecutionContext, first: { port: number }) {
 
 for (const [name, start] of Object.entries(STORES))
   for (const count of [2, 5])
-    (count === 2 && name === 'MariaDB' ? test.serial : longTest)(
+    (count === 2 && name !== 'raftkv' ? test.serial : longTest)(
       `${count} peers on ${name}: nothing is lost while they and the store are killed`,
       async (t) => {
         const store = await start(t)
@@ -84,7 +84,7 @@ for (const [name, start] of Object.entries(STORES))
       }
     )
 
-longTest('scaling and replacing lose nothing, and those that are gone are forgotten', async (t) => {
+test.serial('scaling and replacing lose nothing, and those that are gone are forgotten', async (t) => {
   const { url } = await database(t)
   const peers = new Peers(t, url)
   await peers.start()
@@ -130,7 +130,7 @@ longTest(
   }
 )
 
-longTest(
+test.serial(
   'a peer that was forgotten during a pause joins again, and a new one can have the address of a killed one',
   async (t) => {
     const peers = new Peers(t, (await database(t)).url)
@@ -173,7 +173,7 @@ test.serial(
   }
 )
 
-longTest('operators see all peers at each one, and processes without the key get nothing', async (t) => {
+test.serial('operators see all peers at each one, and processes without the key get nothing', async (t) => {
   const { url, server } = await database(t)
   const peers = new Peers(t, url)
   await peers.growTo(2)
@@ -193,7 +193,7 @@ longTest('operators see all peers at each one, and processes without the key get
   t.regex((await peers.get('/health/detail', stranger)).trouble, /another cluster key/)
 })
 
-longTest('a backup of running peers is restored in another kind of database', async (t) => {
+test.serial('a backup of running peers is restored in another kind of database', async (t) => {
   const [from, to] = await Promise.all([database(t), database(t, 'MariaDB')])
   const { isHeldAt } = await holdRow(t, await new Peers(t, from.url).start())
   const file = join(temporaryDirectory(t), 'backup')
@@ -202,7 +202,7 @@ longTest('a backup of running peers is restored in another kind of database', as
   await isHeldAt(await new Peers(t, to.url).start())
 })
 
-longTest('the command of the manual, given twice, serves the same transactions', async (t) => {
+test.serial('the command of the manual, given twice, serves the same transactions', async (t) => {
   const peers = new Peers(t, (await database(t, 'MariaDB')).url)
   const [, rest] = /^fastify-seata start --kv mysql:\S+ (.*)/.exec(commandsOf('docs/guides/operate/peers.md')[0]!)!
   const { isHeldAt } = await holdRow(t, await peers.start(...rest!.split(' ')))
@@ -239,7 +239,7 @@ longTest('two peers need few statements: under load at both, and when they are i
   t.true(each <= 0.5)
 })
 
-longTest('on etcd, a peer that cannot link sends its clients away, and the other goes on', async (t) => {
+test.serial('on etcd, a peer that cannot link sends its clients away, and the other goes on', async (t) => {
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
   const peers = new Peers(t, etcd.url, '--peers')
@@ -257,7 +257,7 @@ longTest('on etcd, a peer that cannot link sends its clients away, and the other
   await isHeldAt(await peers.start())
 })
 
-longTest('a peer that has created a dropped table again stops when an older one reports the loss', async (t) => {
+test.serial('a peer that has created a dropped table again stops when an older one reports the loss', async (t) => {
   const { url } = await database(t, 'MariaDB')
   const peers = new Peers(t, url)
   const older = await peers.start()

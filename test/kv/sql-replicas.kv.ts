@@ -7,12 +7,12 @@ import { openStorage } from '../../tc-core/storage/open.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { conclude } from '../e2e/judged.ts'
 import { Peers } from '../e2e/peers.ts'
-import { runCommand } from '../support/command.ts'
 import { runSql } from '../support/databases.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { connect } from '../support/processes.ts'
 import { SqlServer } from '../support/sql-server.ts'
+import { movingAddress } from './failing-over.ts'
 
 const VALUE = Buffer.from('value')
 const WAITING = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
@@ -32,26 +32,6 @@ async function open(t: ExecutionContext, url: string) {
   const storage = await openStorage(url)
   t.teardown(() => storage.close())
   return storage
-}
-
-/** An address that leads to one server after the other, like a name in DNS. */
-async function movingAddress(t: ExecutionContext, target: number) {
-  const sockets: Socket[] = []
-  const server = createServer({ noDelay: true }, (near) => {
-    const far = dial({ host: '127.0.0.1', port: target, noDelay: true })
-    sockets.push(
-      near.on('error', () => far.destroy()),
-      far.on('error', () => near.destroy())
-    )
-    near.pipe(far).pipe(near)
-  })
-  const moveTo = (port: number) => {
-    target = port
-    for (const socket of sockets.splice(0)) socket.destroy()
-  }
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  t.teardown(() => server.close() && moveTo(target))
-  return { port: (server.address() as AddressInfo).port, moveTo }
 }
 
 for (const isPooled of [false, true])
@@ -92,7 +72,7 @@ longTest('retries leave no sessions behind while the standby is away', async (t)
   await eventually(async () => (await primary.sql(busy)).length === 1)
 })
 
-longTest('peers lose nothing when the standby is away, returns, and takes over', async (t) => {
+test.serial('peers lose nothing when the standby is away, returns, and takes over', async (t) => {
   const { primary, standby, both } = await withStandby(t)
   const peers = new Peers(t, both, '--snapshot-records', '100')
   await peers.growTo(2)
@@ -131,43 +111,27 @@ longTest(
 )
 
 for (const product of ['PostgreSQL', 'MariaDB'] as const)
-  longTest(
-    `${product}: a moment at a lagging replica only pauses the service, but its promotion is noticed as a loss`,
-    async (t) => {
-      const primary = await SqlServer.start(t, product)
-      const url = await primary.createDatabase('seata')
-      const replica = await primary.replica(t)
-      const isPostgres = product === 'PostgreSQL'
-      const address = await movingAddress(t, primary.port)
-      const peers = new Peers(t, url.replace(`:${primary.port}`, `:${address.port}`))
-      await peers.growTo(2)
-      const says = (text: RegExp) =>
-        eventually(async () => text.test(JSON.stringify(await peers.get('/api/v1/cluster'))), String(text))
-      const run = peers.load()
-      const rows = `SELECT k FROM ${isPostgres ? 'fastify_seata.' : ''}fastify_seata_log`
-      await eventually(async () => (await runSql(replica.url('seata'), rows).catch(() => [])).length > 50)
-      await (isPostgres ? replica.set('primary_conninfo', '') : replica.sql('STOP SLAVE'))
-      await run.load.more(200)
-      address.moveTo(replica.port)
-      await says(/read-only/)
-      address.moveTo(primary.port)
-      await run.load.more(200)
-      await conclude(t, peers, run)
-      await replica.sql(isPostgres ? 'SELECT pg_promote()' : 'SET GLOBAL read_only = 0')
-      address.moveTo(replica.port)
-      const client = await connect(t, peers.all[0]!)
-      await client.registerTM()
-      t.like(await client.begin(), { resultCode: 0 })
-      await says(/lost data/)
-      const promoted = replica.url('seata')
-      const halts = async () => (await runSql(promoted, `${rows} WHERE k LIKE '%:halt'`)).length > 0
-      await eventually(halts, 'the record of the loss')
-      await peers.end('SIGTERM', ...peers.all)
-      await runCommand(['accept-loss', '--kv', promoted, '--yes'])
-      await peers.start()
-      await peers.settled()
-    }
-  )
+  longTest(`${product}: a moment at a lagging replica only pauses the service, and costs no transaction`, async (t) => {
+    const primary = await SqlServer.start(t, product)
+    const url = await primary.createDatabase('seata')
+    const replica = await primary.replica(t)
+    const isPostgres = product === 'PostgreSQL'
+    const address = await movingAddress(t, primary.port)
+    const peers = new Peers(t, url.replace(`:${primary.port}`, `:${address.port}`))
+    await peers.growTo(2)
+    const says = (text: RegExp) =>
+      eventually(async () => text.test(JSON.stringify(await peers.get('/api/v1/cluster'))), String(text))
+    const run = peers.load()
+    const rows = `SELECT k FROM ${isPostgres ? 'fastify_seata.' : ''}fastify_seata_log`
+    await eventually(async () => (await runSql(replica.url('seata'), rows).catch(() => [])).length > 50)
+    await (isPostgres ? replica.set('primary_conninfo', '') : replica.sql('STOP SLAVE'))
+    await run.load.more(200)
+    address.moveTo(replica.port)
+    await says(/read-only/)
+    address.moveTo(primary.port)
+    await run.load.more(200)
+    await conclude(t, peers, run)
+  })
 
 longTest(
   'MariaDB: a row that waits for the semi-synchronous replica is not confirmed, and the fallback is reported',

@@ -17,7 +17,7 @@ const START_MS = 180_000
 const NOBODY = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined
 
 /** What a store needs in MariaDB and MySQL, with a small redo log. */
-const STORE_SETTINGS = ['--log-bin=binlog', '--sync-binlog=1', '--innodb-log-file-size=16M']
+const STORE_SETTINGS = ['--log-bin=binlog', '--sync-binlog=1', '--log-slave-updates', '--innodb-log-file-size=16M']
 
 interface Options {
   /** Further flags of the server. */
@@ -179,11 +179,15 @@ export class SqlServer {
     await this.sql('SELECT pg_reload_conf()')
   }
 
-  /** Starts a read-only, asynchronous replica of PostgreSQL or MariaDB. */
+  /** Starts a read-only, asynchronous replica. */
   async replica(t: TestContext): Promise<SqlServer> {
     if (this.dialect === 'mysql') {
       const replica = await SqlServer.start(t, this.product)
-      await replica.sql(`SET GLOBAL read_only = 1, GLOBAL rpl_semi_sync_slave_enabled = 1;
+      if (this.product === 'MySQL')
+        await replica.sql(`SET GLOBAL read_only = 1;
+        CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = ${this.port}, SOURCE_USER = 'root'; START REPLICA`)
+      else
+        await replica.sql(`SET GLOBAL read_only = 1, GLOBAL rpl_semi_sync_slave_enabled = 1;
         CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = ${this.port}, MASTER_USER = 'root'; START SLAVE`)
       return replica
     }

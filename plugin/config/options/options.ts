@@ -224,7 +224,7 @@ const TABLE = [
     holds: 'addresses',
     pattern: `^(${HOST}(,${HOST})*)?$`,
     form: 'HOST,HOST,… or HOST:PORT,HOST:PORT,…',
-    doc: 'Addresses of the nodes with which you create a cluster on `--kv etcd:DIR`, in which the nodes run etcd themselves. Give every node the same list. Each node finds its own machine in the list and listens on that address, unless you set `host` and `link`. If you change the port in `link` from 9091, write the addresses as `HOST:PORT` with that port. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
+    doc: 'Addresses of the nodes with which you create a cluster on `--kv etcd:DIR`, in which the nodes run etcd themselves. Give every node the same list. Each node finds its own machine in the list and listens on that address, unless you set `host` and `link`. If you change the port in `link` from 9091, write the addresses as `HOST:PORT` with that port. See [stores](reference/managed-etcd.md).',
     of: ['node']
   }),
   integer(
@@ -232,12 +232,12 @@ const TABLE = [
     0,
     0,
     65_534,
-    "First of four consecutive ports for etcd, if [the nodes run etcd themselves](reference/stores.md#etcd-started-by-the-nodes) (`--kv etcd:DIR`). With the value `0`, the node derives etcd's ports from its own `link` port: for 9091, they are 10091, 11091, 12091 and 13091.",
+    "First of four consecutive ports for etcd, if [the nodes run etcd themselves](reference/managed-etcd.md) (`--kv etcd:DIR`). With the value `0`, the node derives etcd's ports from its own `link` port: for 9091, they are 10091, 11091, 12091 and 13091.",
     ['node']
   ),
   text({
     key: 'etcdCertName',
-    doc: "Makes etcd accept a connection only if the caller's TLS certificate contains this DNS name or IP address. This option applies if the nodes run etcd themselves (`--kv etcd:DIR`) and `tlsCa` is set. If you give no name, the nodes choose a name that all their certificates share. The value `*` accepts every certificate signed by an authority in `tlsCa`. See [stores](reference/stores.md#who-may-use-this-etcd).",
+    doc: "Makes etcd accept a connection only if the caller's TLS certificate contains this DNS name or IP address. This option applies if the nodes run etcd themselves (`--kv etcd:DIR`) and `tlsCa` is set. If you give no name, the nodes choose a name that all their certificates share. The value `*` accepts every certificate signed by an authority in `tlsCa`. See [stores](reference/managed-etcd.md#who-may-use-this-etcd).",
     of: ['node']
   }),
   {

@@ -44,8 +44,10 @@ test('a limited number of registrations wait for the first seconds of a start, a
   let retries = 0
   const register = () => door.refuseRegistration({} as ClientSession, () => retries++)
   t.is(Array.from({ length: 1_001 }, register).filter((answer) => answer === LATER).length, 1_000)
+  await clock.advance(100)
+  t.is(register(), LATER)
   await clock.advance(PARK_MS)
-  t.is(retries, 1_000)
+  t.is(retries, 1_001)
   t.regex(String(register()), /takes no clients now: it is starting/)
 })
 

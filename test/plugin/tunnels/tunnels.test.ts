@@ -1,11 +1,11 @@
 // Tunnels through the Seata port: who gets a connection, and which of a peer's addresses is used.
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { PassThrough } from 'node:stream'
 import test, { type ExecutionContext } from 'ava'
 import { Directory } from '../../../plugin/tunnels/directory.ts'
-import { Entrance, MAX_UNDECIDED } from '../../../plugin/tunnels/entrance.ts'
-import { TARGETS, type Target } from '../../../plugin/tunnels/protocol.ts'
+import { Entrance, MAX_TUNNELS, MAX_UNDECIDED } from '../../../plugin/tunnels/entrance.ts'
+import { TARGETS, type Target, TUNNEL } from '../../../plugin/tunnels/protocol.ts'
 import { Route } from '../../../plugin/tunnels/route.ts'
 import { ownAddresses, parseAddress } from '../../../tc-core/base/address.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
@@ -96,4 +96,21 @@ test('the contact of a peer that was removed is deleted, and is back when that p
 test('bridges of containers come last among the own addresses', (t) => {
   const interfaces = () => ({ docker0: [{ address: '172.17.0.1' }], eth0: [{ address: '10.0.0.1' }] }) as never
   t.deepEqual(ownAddresses('0.0.0.0', interfaces), ['10.0.0.1', '172.17.0.1'])
+})
+
+test('limit: open tunnels, each of which gives its place back', (t) => {
+  const entrance = new Entrance()
+  const accepted: Socket[] = []
+  entrance.targets.set(TARGETS[0], (socket) => accepted.push(socket))
+  for (let round = 0; round < 2; round++) {
+    for (let n = 0; n < MAX_TUNNELS + 2; n++) {
+      const socket = new EventEmitter() as Socket
+      Object.assign(socket, { write() {}, pause() {}, resume() {}, destroy: () => socket.emit('close') })
+      entrance.offer(socket, () => t.fail())
+      socket.emit('data', Buffer.concat([Buffer.of(TUNNEL, 0), entrance.token]))
+      socket.emit('data', Buffer.of(0))
+    }
+    t.is(accepted.length, MAX_TUNNELS)
+    for (const socket of accepted.splice(0)) socket.destroy()
+  }
 })

@@ -6,6 +6,8 @@ import { MAX_QUEUED_MS, MAX_WAITERS, TICK_MS } from '../../../tc-core/load-contr
 import { NodeMetrics } from '../../../tc-core/replica/common/metrics.ts'
 import type { Lane } from '../../../tc-core/storage/common/port.ts'
 import { MemoryLane, openMemory } from '../../../tc-core/storage/memory.ts'
+import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
+import { GlobalCommit, GlobalReport, GlobalRollback } from '../../../tc-core/wire/messages/index.ts'
 import { fragmentIn } from '../../../tc-core/wire/xid.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 import { BEGIN, Buyers, javaWithRow } from './buyers.ts'
@@ -153,4 +155,14 @@ test('a gateway keeps the limit in front of a Java server, and says why it refus
   t.regex((await client.ask({ ...BEGIN, timeout: 20 })).msg, /too many transactions \[buy\] wait for their turn/)
   t.deepEqual(await buyers.end(), [])
   t.is(buyers.conflicts, 0)
+})
+
+test('every way to end a transaction gives its place back at once', async (t) => {
+  const [client] = (await cluster('buy=1')).clients
+  for (const { code: type } of [GlobalReport, GlobalRollback, GlobalCommit, GlobalReport]) {
+    const since = client.machine.steady()
+    const { xid } = await client.ask(BEGIN)
+    t.true(client.machine.steady() - since < 200)
+    t.like(await client.ask({ type, xid, extraData: '', globalStatus: GlobalStatus.Committed }), { resultCode: 1 })
+  }
 })

@@ -1,4 +1,5 @@
 // A store that goes back in time under running processes: they acknowledge nothing more, say why, and write nothing but a note of the loss.
+
 import test from 'ava'
 import { ClusterLog } from '../../../tc-core/cluster/metadata/cluster-log.ts'
 import { FragmentAdded } from '../../../tc-core/cluster/metadata/cluster-state.ts'
@@ -6,6 +7,7 @@ import { Keys } from '../../../tc-core/replication/keys.ts'
 import { encodeRecord, RecordKind } from '../../../tc-core/replication/record.ts'
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
+import { GlobalCommit, GlobalRollback } from '../../../tc-core/wire/messages/index.ts'
 import { controlled, gate } from '../../support/storage.ts'
 import { accept } from '../backup/accept.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
@@ -435,4 +437,25 @@ test('with storeId, nodes and gateways refuse an empty store and another one', a
   await cluster.node(2, { storeId })
   t.is(await (await cluster.gatewayTo([1], { storeId })).committed(), 12)
   t.is(await (await cluster.gatewayTo([1], { storeId: '0000-0000-0000-0001' })).committed(), 0)
+})
+
+test('after a loss, every open or missing transaction is named with its confirmed outcome', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1 })
+  const { client } = await cluster.single({ storage: { ...openMemory(cluster.data), embedded: false } })
+  const end = (xid: string, { code }: { code: number }) => client.ask({ type: code, xid, extraData: '' })
+  await end(await client.begin(), GlobalCommit)
+  const [committed, open] = [await client.begin(), await client.begin()]
+  const restore = cluster.backUp()
+  await end(committed, GlobalCommit)
+  const missing = await client.begin()
+  await end(missing, GlobalRollback)
+  restore()
+  // This commit is in the leader's memory, and is never confirmed.
+  end(open, GlobalCommit).catch(() => {})
+  await cluster.advance(1_000)
+  t.deepEqual((await accept(cluster))!.harmed, [
+    { xid: committed, stored: 'undecided', told: ['commit'] },
+    { xid: open, stored: 'undecided', told: [] },
+    { xid: missing, stored: 'nothing', told: ['rollback'] }
+  ])
 })

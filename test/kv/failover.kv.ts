@@ -1,0 +1,117 @@
+// Peers on databases whose asynchronous replica takes over without the newest writes, and on those that are in the way.
+import test, { type ExecutionContext } from 'ava'
+import mysql2 from 'mysql2/promise'
+import { openStorage } from '../../tc-core/storage/open.ts'
+import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { conclude } from '../e2e/judged.ts'
+import { Peers } from '../e2e/peers.ts'
+import { runCommand } from '../support/command.ts'
+import { eventually } from '../support/eventually.ts'
+import { connect } from '../support/processes.ts'
+import { runs } from '../support/runs.ts'
+import { type Product, SqlServer } from '../support/sql-server.ts'
+import { FailingOver, movingAddress } from './failing-over.ts'
+
+const PRODUCTS: readonly Product[] = ['PostgreSQL', process.env.MYSQLD ? 'MySQL' : 'MariaDB']
+const FAILOVERS = runs(2, 5)
+
+const reports = (peers: Peers, text: RegExp) =>
+  eventually(async () => text.test(JSON.stringify(await peers.get('/api/v1/problems'))), String(text))
+
+async function clientOf(t: ExecutionContext, peer: { port: number }) {
+  const client = (await connect(t, peer)).keepAlive()
+  await Promise.all([client.registerTM(), client.registerRM('db')])
+  return client
+}
+
+for (const product of PRODUCTS)
+  test.serial(`${product}: two peers with two fragments survive ${FAILOVERS} failovers that lose writes`, async (t) => {
+    const database = await FailingOver.start(t, product)
+    const peers = new Peers(t, database.url, '--fragments', '2', '--snapshot-records', '100')
+    await peers.growTo(2)
+    await peers.settled()
+    for (let round = 0; round < FAILOVERS; round++) {
+      const failOver = await database.lag()
+      const run = peers.load()
+      await run.load.more(150)
+      const [lost] = run.judge.transactions.keys()
+      await failOver()
+      const since = performance.now()
+      await run.load.more(50)
+      t.log(`50 more transactions ${Math.round(performance.now() - since)} ms after the promotion`)
+      await eventually(
+        async () => (await peers.get('/health/detail')).stores[0].repaired?.xids.includes(lost),
+        'its XID'
+      )
+      // Only processes that read the store from its beginning show that it is whole.
+      if (round === FAILOVERS - 1) {
+        await peers.end('SIGKILL', ...peers.all)
+        await peers.growTo(2)
+      }
+      await conclude(t, peers, run)
+    }
+    await reports(peers, /store-repaired/)
+  })
+
+test.serial('a process without peers repairs its store too', async (t) => {
+  const database = await FailingOver.start(t, 'PostgreSQL')
+  const single = new Peers(t, database.url, '--peers=false')
+  const first = await single.start()
+  const failOver = await database.lag()
+  const { xid } = await (await clientOf(t, first)).begin('lost', 600_000)
+  await failOver()
+  await reports(single, new RegExp(`store-repaired.*${xid}`))
+  await single.end('SIGKILL', first)
+  t.like(await (await clientOf(t, await single.start())).status(xid), { globalStatus: GlobalStatus.Begin })
+})
+
+test.serial('if a peer dies with the primary, the other halts, and accept-loss names what may be harmed', async (t) => {
+  const database = await FailingOver.start(t, 'PostgreSQL')
+  const peers = new Peers(t, database.url)
+  await peers.growTo(2)
+  await peers.settled()
+  const failOver = await database.lag()
+  const leader = await peers.leader()
+  const client = await clientOf(t, leader)
+  const { xid } = await client.begin('open', 600_000)
+  await client.register(xid, 'db', BranchType.AT, 't:1')
+  await failOver(() => peers.end('SIGKILL', peers.all.find((peer) => peer !== leader)!))
+  await reports(peers, /has lost data.*writes of peer:\S+ may be missing/)
+  await peers.end('SIGTERM', leader)
+  t.true((await runCommand(['accept-loss', '--kv', database.url, '--yes'])).join().includes(`${xid} is undecided`))
+  const next = await clientOf(t, await peers.start())
+  await peers.settled()
+  t.true((await next.register((await next.begin()).xid, 'db', BranchType.AT, 't:1')).msg.includes(xid))
+})
+
+for (const product of PRODUCTS)
+  test.serial(`${product}: listed servers that accept writes must share them`, async (t) => {
+    const [old, current] = await Promise.all([SqlServer.start(t, product), SqlServer.start(t, product)])
+    const [, url] = await Promise.all([old.createDatabase(), current.createDatabase()])
+    const behind = ({ port }: { port: number }) => url.replace('@', `@127.0.0.1:${port},`)
+    await (await openStorage(behind(await movingAddress(t, current.port)))).close()
+    await old.kill()
+    const running = await openStorage(behind(old))
+    t.teardown(() => running.close())
+    await running.lane('0').set('a', Buffer.of(1))
+    await running.members!()
+    await old.start()
+    await t.throwsAsync(openStorage(behind(old)), { message: /accept writes, but do not share them/ })
+    await eventually(async () => /do not share/.test((await running.members!()!)[0]![0]!.unsafe!.join()), 'the warning')
+    // The connection for appends is opened only now.
+    t.false(await running.lane('0').setIfAbsent('a', Buffer.of(2)))
+  })
+
+test.serial('a table that a dump has locked is reported as a store that takes no writes', async (t) => {
+  const url = await (await SqlServer.start(t, 'MariaDB')).createDatabase()
+  const peers = new Peers(t, url)
+  await peers.growTo(2)
+  const run = peers.load()
+  await run.load.more(50)
+  const dump = await mysql2.createConnection(url)
+  await dump.query('LOCK TABLES fastify_seata_log READ')
+  await reports(peers, /^(?!.*(no-leader|node-failing)).*The store takes no writes/)
+  await dump.end()
+  await run.load.more(50)
+  await conclude(t, peers, run)
+})
