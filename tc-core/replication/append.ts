@@ -83,7 +83,10 @@ export class Appender {
     log.position.mayHaveRetried = false
     // Check after the write: the store may lose its data while the write is retried.
     return writing.then(async (outcome) => {
-      if (outcome.kind === 'written') await confirmTail(log)
+      if (outcome.kind !== 'written') return outcome
+      // A whole repair may pass during the check, and must put this record back too.
+      log.journal?.keep('record', log.keys, index, bytes)
+      await confirmTail(log)
       return outcome
     })
   }

@@ -47,6 +47,7 @@ for (const product of PRODUCTS)
       if (round === FAILOVERS - 1) {
         await peers.end('SIGKILL', ...peers.all)
         await peers.growTo(2)
+        await run.load.more(50)
       }
       await conclude(t, peers, run)
     }
