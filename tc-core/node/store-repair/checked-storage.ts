@@ -3,7 +3,7 @@ import type { Clock } from '../../base/runtime.ts'
 import type { Journal } from '../../replication/journal.ts'
 import { isSegmentKey, isTrimmableKey } from '../../replication/keys.ts'
 import { retry } from '../../replication/slot.ts'
-import { type Lane, type Storage, StorageWrapper } from '../../storage/common/port.ts'
+import { type Lane, type Storage, StorageError, StorageWrapper } from '../../storage/common/port.ts'
 import type { StoreRepair } from './store-repair.ts'
 
 interface Options {
@@ -20,6 +20,8 @@ export class CheckedStorage extends StorageWrapper {
   readonly #options: Options
   /** The calls that wait for the running check, in order. */
   readonly #held: { go(): void; fail(error: unknown): void }[] = []
+  /** Counts the steps of repairs. */
+  #steps = 0
 
   constructor(options: Options) {
     super()
@@ -81,15 +83,23 @@ export class CheckedStorage extends StorageWrapper {
   }
 
   #call<T>(work: () => Promise<T>): Promise<T> {
-    if (!this.#mustWait) return work().catch(this.#failed)
+    if (!this.#mustWait) return this.#run(work)
     return new Promise((resolve, fail) => {
-      if (this.#held.push({ go: () => resolve(work().catch(this.#failed)), fail }) === 1) void this.#check()
+      if (this.#held.push({ go: () => resolve(this.#run(work)), fail }) === 1) void this.#check()
     })
   }
 
-  readonly #failed = (error: unknown): never => {
-    this.#options.journal.doubt()
-    throw error
+  async #run<T>(work: () => Promise<T>): Promise<T> {
+    const steps = this.#steps
+    try {
+      const result = await work()
+      // It may come from the former primary, and this process has vouched for the store without it.
+      if (steps !== this.#steps) throw new StorageError('the answer is from before a repair of the store')
+      return result
+    } catch (error) {
+      this.#options.journal.doubt()
+      throw error
+    }
   }
 
   /** Callers retry, and so drive a repair from step to step. */
@@ -101,6 +111,7 @@ export class CheckedStorage extends StorageWrapper {
       for (const { go } of this.#held.splice(0)) go()
       if (isRepaired) this.repeatChores().catch(() => {})
     } catch (error) {
+      if (repair.rollCall.isOpen) this.#steps++
       journal.doubt()
       for (const { fail } of this.#held.splice(0)) fail(error)
     }
