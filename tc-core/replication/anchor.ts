@@ -172,9 +172,9 @@ export async function confirmAnchor(log: LogAccess, anchor: Anchor | undefined):
 }
 
 /** Retries a call that deletes or skips what the newest snapshot replaces. In an older state of the store, the same keys are still needed. */
-export function retryBelowSnapshot(log: LogContext, call: () => Promise<void>): Promise<void> {
+export function retryBelowSnapshot(log: LogContext, call: (cover?: string) => Promise<void>): Promise<void> {
   return retry(log, async () => {
     await confirmAnchor(log, snapshotAnchor(log))
-    await call()
+    await call(snapshotAnchor(log)?.key)
   })
 }

@@ -137,7 +137,7 @@ async function deleteRecords(log: LogContext, upTo: number): Promise<void> {
     const stay = new Set(keeps(log, 'lead-stays') ? position.leads : [])
     const gone: string[] = []
     for (let i = first; i <= last; i++) if (!stay.has(i)) gone.push(keys.entry(i))
-    await retryBelowSnapshot(log, () => lane.delete(gone))
+    await retryBelowSnapshot(log, (cover) => lane.delete(gone, cover))
     position.trimmed = last
     await log.sleep(TRIM_PAUSE_MS)
     if (log.abandoned()) return

@@ -115,7 +115,7 @@ export async function deleteChunks(log: LogContext, index: number, count: number
   for (let end = all; end > 0; end -= DELETE_BATCH) {
     const first = Math.max(0, end - DELETE_BATCH)
     const names = Array.from({ length: end - first }, (_, i) => keys.chunk(index, first + i))
-    await retryBelowSnapshot(log, () => lane.delete(names))
+    await retryBelowSnapshot(log, (cover) => lane.delete(names, cover))
     await log.sleep(DELETE_PAUSE_MS)
     if (log.abandoned()) throw new Abandoned()
   }

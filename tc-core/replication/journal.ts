@@ -36,6 +36,7 @@ export interface Entry extends Series {
 /** A call on which no decision depends: a segment of the history or the counts, or a deletion of the keys in `bytes`. */
 export interface Chore {
   readonly kind: 'segment' | 'deletion'
+  /** Of a deletion, its cover if it has one. */
   readonly key: string
   readonly bytes: Buffer
   readonly at: number

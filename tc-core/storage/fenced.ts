@@ -40,7 +40,7 @@ export class FencedStorage extends StorageWrapper {
       get: (key) => refusal() ?? lane.get(key),
       getMany: (keys) => refusal() ?? lane.getMany(keys),
       set: (key, value) => refusal() ?? lane.set(key, value),
-      delete: (keys) => refusal() ?? lane.delete(keys)
+      delete: (keys, cover) => refusal() ?? lane.delete(keys, cover)
     }
   }
 

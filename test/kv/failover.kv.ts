@@ -103,6 +103,19 @@ for (const product of PRODUCTS)
     t.false(await running.lane('0').setIfAbsent('a', Buffer.of(2)))
   })
 
+for (const product of PRODUCTS)
+  test.serial(`${product}: nothing is written or deleted without the value that it depends on`, async (t) => {
+    const storage = await openStorage(await (await SqlServer.start(t, product)).createDatabase())
+    t.teardown(() => storage.close())
+    const [lane, value] = [storage.lane('0'), Buffer.from('value')]
+    const insert = (...keys: string[]) => storage.primary!.insert(keys.map((key) => ({ key, value })))
+    t.deepEqual([await insert('a', 'b'), await insert('b', 'c')], [true, false])
+    await t.throwsAsync(lane.setIfAbsent('d', value, { key: 'c', prefix: Buffer.from('v') }), { name: 'ValueMissing' })
+    await lane.delete(['a'], 'c')
+    await lane.delete(['b'], 'a')
+    t.deepEqual(await storage.primary!.read(['a', 'b', 'c', 'd'], 2), [Buffer.from('va'), null, null, null])
+  })
+
 test.serial('a table that a dump has locked is reported as a store that takes no writes', async (t) => {
   const url = await (await SqlServer.start(t, 'MariaDB')).createDatabase()
   const peers = new Peers(t, url)

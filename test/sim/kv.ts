@@ -222,11 +222,13 @@ export class Kv {
           if ((this.#deletions.get(key) ?? 0) > 1) this.restored.add(key)
         })
       },
-      delete: (keys) => {
+      delete: (keys, cover) => {
         const names = [...keys]
         // A deletion may fail half-way, and the error does not say where.
         const upTo = this.#random.next() < 0.9 ? names.length : this.#random.below(names.length + 1)
         return call('delete', names[0] ?? '', () => {
+          // Only SQL stores check this, and only they fail over.
+          if (cover && this.#era > 0 && !values.has(cover)) return
           for (const key of names.slice(0, upTo)) {
             if (this.isUndeletable(key)) continue
             const value = values.get(key)

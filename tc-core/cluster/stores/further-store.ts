@@ -60,7 +60,7 @@ export class FurtherStore extends StorageWrapper {
       get: async (key) => lane().get(key),
       getMany: async (keys) => lane().getMany(keys),
       set: async (key, value) => lane().set(key, value),
-      delete: async (keys) => lane().delete(keys)
+      delete: async (keys, cover) => lane().delete(keys, cover)
     }
   }
 

@@ -41,7 +41,7 @@ export class CheckedStorage extends StorageWrapper {
       get: (key) => lane().get(key),
       getMany: (keys) => lane().getMany(keys),
       set: (key, value) => lane().set(key, value),
-      delete: (keys) => lane().delete(keys)
+      delete: (keys, cover) => lane().delete(keys, cover)
     }
   }
 
@@ -70,10 +70,10 @@ export class CheckedStorage extends StorageWrapper {
         const bytes = lasting(value)
         return this.#call(() => lane.set(key, bytes))
       },
-      delete: async (keys) => {
-        await this.#call(() => lane.delete(keys))
+      delete: async (keys, cover) => {
+        await this.#call(() => lane.delete(keys, cover))
         if (keys.length > 0 && keys.every(isTrimmableKey))
-          journal.keepChore('deletion', '', Buffer.from(JSON.stringify(keys)))
+          journal.keepChore('deletion', cover ?? '', Buffer.from(JSON.stringify(keys)))
       }
     }
   }
@@ -124,7 +124,9 @@ export class CheckedStorage extends StorageWrapper {
     const access = { lane, abandoned, sleep: (ms: number) => clock.sleep(ms), onTrouble: () => {} }
     for (const { kind, key, bytes } of journal.chores) {
       const repeat = async () =>
-        kind === 'deletion' ? lane.delete(JSON.parse(String(bytes))) : this.primary!.insert([{ key, value: bytes }])
+        kind === 'deletion'
+          ? lane.delete(JSON.parse(String(bytes)), key || undefined)
+          : this.primary!.insert([{ key, value: bytes }])
       if (!abandoned()) await retry(access, () => this.#call(repeat))
     }
   }

@@ -352,7 +352,7 @@ class MeasuredStorage extends StorageWrapper {
       get: (key) => time('get', () => lane.get(key)),
       getMany: (keys) => time('getMany', () => lane.getMany(keys)),
       set: (key, value) => time('set', () => lane.set(key, value)),
-      delete: (keys) => time('delete', () => lane.delete(keys))
+      delete: (keys, cover) => time('delete', () => lane.delete(keys, cover))
     }
   }
 

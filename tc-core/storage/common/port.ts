@@ -16,7 +16,8 @@ export interface Lane {
   getMany(keys: readonly string[]): Promise<(Buffer | null)[]>
   /** Overwrites the value. The write is durable when the promise resolves. */
   set(key: string, value: Uint8Array): Promise<void>
-  delete(keys: readonly string[]): Promise<void>
+  /** @param cover the key that replaces them. An SQL store deletes nothing if a failover has just taken it */
+  delete(keys: readonly string[], cover?: string): Promise<void>
 }
 
 /** A value that the store should have, identified by its first bytes: at most 255, and fewer than the value has. */

@@ -38,7 +38,7 @@ export interface Connection {
    */
   read(keys: readonly string[], locks?: boolean, bytes?: number): Promise<readonly Row[]>
   set(key: string, value: Buffer): Promise<unknown>
-  delete(keys: readonly string[]): Promise<unknown>
+  delete(keys: readonly string[], cover?: string): Promise<unknown>
   settings(): Promise<Settings>
   /** Any statement, for what lies beside the store. */
   query(sql: string): Promise<readonly Record<string, unknown>[]>

@@ -102,7 +102,10 @@ function connectionOf(client: Client): Connection {
       query(
         `INSERT INTO ${TABLE} VALUES (${hex(key)}, IF(${WRITABLE}, ${hex(value)}, NULL)) ON DUPLICATE KEY UPDATE v = VALUES(v)`
       ),
-    delete: (keys) => query(`DELETE FROM ${TABLE} WHERE k IN (${keys.map(hex).join()})`),
+    delete: (keys, cover) =>
+      query(
+        `DELETE d FROM ${TABLE} d${cover ? ` JOIN ${TABLE} c ON c.k = ${hex(cover)}` : ''} WHERE d.k IN (${keys.map(hex).join()})`
+      ),
     async settings() {
       const semiSync = ['enabled', 'wait_point', 'timeout'].map((name) => `rpl_semi_sync_master_${name}`)
       const settings = await show('VARIABLES', [

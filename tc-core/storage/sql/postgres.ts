@@ -117,7 +117,12 @@ function connectionOf(client: Client, table: { name: string }, searchPath: strin
         key,
         value
       ]),
-    delete: (keys) => query(`DELETE FROM ${table.name} WHERE ${GUARDED} AND k = ANY($1)`, [keys]),
+    delete: (keys, cover) =>
+      query(
+        `DELETE FROM ${table.name} WHERE ${GUARDED} AND k = ANY($1)
+         AND ($2::text IS NULL OR EXISTS (SELECT FROM ${table.name} c WHERE c.k = $2))`,
+        [keys, cover ?? null]
+      ),
     async settings() {
       const [{ fsync, commit, standbys }] = await query(
         `SELECT current_setting('fsync') AS fsync, current_setting('synchronous_commit') AS commit, current_setting('synchronous_standby_names') AS standbys`

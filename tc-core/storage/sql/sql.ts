@@ -151,9 +151,9 @@ class SqlStorage implements Storage {
       set: async (key, bytes) => void (await write(bytes, (value) => writes.run((it) => it.set(key, value)))),
       get: (key) => inOrder('read', async () => (await this.#read([key]))[0]!),
       getMany: (keys) => inOrder('read', () => this.#read(keys)),
-      delete: (keys) =>
+      delete: (keys, cover) =>
         inOrder('write', async () => {
-          for (const some of chunked(keys, MAX_DELETES)) await writes.run((it) => it.delete(some))
+          for (const some of chunked(keys, MAX_DELETES)) await writes.run((it) => it.delete(some, cover))
         })
     }
   }

@@ -47,6 +47,7 @@ export const PEER_BUGS = {
   'same-process': bug('a restarted node does not answer for its predecessor', 'lostNode', /ended without/),
   'trimmed-ignored': bug('what a snapshot covers is not lost', 'freeze', /has lost nothing|has lost data/),
   'trims-again': bug('trimmed records that return are deleted again', 'failover', /never trimmed/),
+  'trim-covered': bug('a deletion takes effect only while the store has its snapshot', 'failover', /a hole/),
   'restore-stays': bug('old values are never put back', 'deliberateRestore', /restore is undone/),
   'repair-alerts': bug('every repair is reported', 'failover', /raises no alert/)
 } as const
@@ -142,6 +143,7 @@ export function storageWith(name: PeerBug | undefined, storage: Storage, machine
       return {
         ...lane,
         get: async (key) => (name === 'checkpoint' && key.includes(':checkpoint:') ? null : lane.get(key)),
+        delete: (keys, cover) => lane.delete(keys, name === 'trim-covered' ? undefined : cover),
         getMany(keys) {
           if (purpose === 'pulse') watched = keys.slice(1)
           return lane.getMany(keys)

@@ -8,6 +8,10 @@ import { NODES } from './generations.ts'
 import type { Site } from './site.ts'
 
 async function outage({ world, kv }: Site, promote: () => void): Promise<void> {
+  if (world.aim === 'trim-covered') {
+    await new Promise<void>((hit) => (kv.onCall = (_, kind, key) => kind === 'delete' && key.includes(':e:') && hit()))
+    return promote()
+  }
   // Behind a proxy, no call need fail.
   const ms = world.random.pick([0, 300, 1_500, 4_000])
   kv.conditions = { ...NORMAL, silent: ms > 0 }

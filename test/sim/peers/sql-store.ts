@@ -83,7 +83,7 @@ export class SqlStore {
         const value = Buffer.from(bytes)
         return inOrder('write', () => this.#statement('writes', () => lane.set(key, value)))
       },
-      delete: (keys) => inOrder('write', () => this.#statement('writes', () => lane.delete(keys)))
+      delete: (keys, cover) => inOrder('write', () => this.#statement('writes', () => lane.delete(keys, cover)))
     }
   }
 }
