@@ -113,10 +113,10 @@ export class HotRows {
     const start = () => {
       const run = new Run(this.#host.clock.steady())
       this.#beginning.set(request, { key, application, name, run })
-      limit?.running.add(run)
+      limit?.queue.running.add(run)
     }
     limit?.advance(now)
-    if (!limit || limit.hasRoom) {
+    if (!limit || limit.queue.hasRoom) {
       start()
       return false
     }
@@ -128,8 +128,8 @@ export class HotRows {
       refusal: ['SEATA_HOT_ROW', row],
       start
     })
-    const waiting = [...this.#limits.values()].reduce((sum, { waiters }) => sum + waiters.length, 0)
-    if (waiting < MAX_WAITERS) limit.waiters.push(waiter)
+    const waiting = [...this.#limits.values()].reduce((sum, { queue }) => sum + queue.waiters.length, 0)
+    if (waiting < MAX_WAITERS) limit.queue.add(waiter)
     else limit.overflow(waiter)
     return true
   }
@@ -216,7 +216,7 @@ export class HotRows {
       const fields = { application: kind.application, transactionName: kind.name, reason: limit.whyLifted }
       this.#host.logger.info(fields, 'the limit for a hot row is lifted')
     }
-    for (const waiter of limit.waiters.splice(0)) waiter.admit()
+    for (const waiter of limit.queue.waiters.splice(0)) waiter.admit()
   }
 
   /** Who is limited, and why. */
@@ -230,7 +230,7 @@ export class HotRows {
         name,
         row: rowOf(baseline.hottest),
         limit: limit.size,
-        waiting: limit.waiters.length,
+        waiting: limit.queue.waiters.length,
         before,
         after
       }
@@ -239,7 +239,7 @@ export class HotRows {
 
   stop(): void {
     this.#stopTicks?.()
-    for (const { waiters } of this.#limits.values()) for (const waiter of waiters.splice(0)) waiter.giveBack()
+    for (const { queue } of this.#limits.values()) queue.giveBack()
   }
 }
 

@@ -1,10 +1,11 @@
-// The limit for one hot row: which transactions run, which begins wait, and when it should be lifted.
+// The limit for one hot row: the size of its queue, and when it should be lifted.
 import type { Baseline } from './baseline.ts'
+import { Queue } from './queue.ts'
 import { type Outcome, type Run, Tally } from './run.ts'
 import { Search } from './search.ts'
 import type { Waiter } from './waiter.ts'
 
-/** A transaction gives up its place after so many times the usual duration, but not before this time (ms): it may be abandoned, or wait for a nested one. */
+/** A transaction gives up its place after so many times the usual duration, but not before this time (ms). */
 const SLOW_FACTOR = 4
 const MIN_SLOW_MS = 100
 /** The usual duration is a moving average over about so many transactions. */
@@ -22,8 +23,7 @@ const COOLED = 0.7
 const PAUSE_FACTOR = 50
 
 export class Limit {
-  readonly running = new Set<Run>()
-  waiters: Waiter[] = []
+  readonly queue: Queue<Run> = new Queue(() => this.size)
   /** Why it should be lifted; empty while it helps. */
   whyLifted = ''
   /** Of the time in which begins have waited. */
@@ -48,17 +48,13 @@ export class Limit {
   add(baseline: Baseline, running: readonly Run[]): void {
     this.#baselines.push(baseline)
     this.#search = new Search(this.rateBefore)
-    for (const run of running) this.running.add(run)
+    for (const run of running) this.queue.running.add(run)
     // Little's law.
     this.#usualMs = (running.length * baseline.ms) / baseline.ends
   }
 
   get size(): number {
     return this.#search.size
-  }
-
-  get hasRoom(): boolean {
-    return this.running.size < this.size
   }
 
   /** Commits per ms without a limit. */
@@ -84,7 +80,7 @@ export class Limit {
 
   /** To be called before each change. */
   advance(now: number): void {
-    if (this.waiters.length > 0) {
+    if (this.queue.waiters.length > 0) {
       this.#waitedAt = now
       this.total.ms += now - this.#now
     }
@@ -94,18 +90,18 @@ export class Limit {
 
   /** A size is not judged by transactions that were admitted under a larger one. */
   get #isInEffect(): boolean {
-    return this.waiters.length > 0 && this.running.size <= this.size
+    return this.queue.waiters.length > 0 && this.queue.running.size <= this.size
   }
 
   ended(run: Run, outcome: Outcome): void {
-    if (this.waiters.length > 0) this.total.add(outcome)
+    if (this.queue.waiters.length > 0) this.total.add(outcome)
     // Failures also count while nobody waits, or the trial of a size that admits all callers would never end.
-    if (outcome === 'failed' ? this.running.size <= this.size : this.#isInEffect) this.#search.ended(outcome)
+    if (outcome === 'failed' ? this.queue.running.size <= this.size : this.#isInEffect) this.#search.ended(outcome)
     this.#usualMs += (Math.min(this.#now - run.since, this.#slowMs) - this.#usualMs) / AVERAGED
-    this.running.delete(run)
+    this.queue.running.delete(run)
     if (this.#holder?.run === run) this.#holder = null
     this.#watchRow(run)
-    this.#admit()
+    this.queue.admit()
   }
 
   get #slowMs(): number {
@@ -127,16 +123,14 @@ export class Limit {
 
   tick(): void {
     const now = this.#now
-    for (const run of this.running) if (now - run.since > this.#slowMs) this.running.delete(run)
+    this.queue.takeOverdue(now, this.#slowMs)
     this.#helpHolder()
-    if (this.#search.step() && this.size >= this.running.size + this.waiters.length)
+    if (this.#search.step() && this.size >= this.queue.running.size + this.queue.waiters.length)
       this.whyLifted = 'it does not commit more'
     if (now - this.#waitedAt > IDLE_MS) this.whyLifted = 'no begin has to wait'
     if (now - this.#since > MAX_AGE_MS) this.whyLifted = 'it is measured again'
-    this.#admit()
-    const late = this.waiters.filter(({ until }) => until <= now)
-    if (late.length > 0) this.waiters = this.waiters.filter(({ until }) => until > now)
-    for (const waiter of late) this.overflow(waiter)
+    this.queue.admit()
+    for (const waiter of this.queue.takeLate(now)) this.overflow(waiter)
   }
 
   /** A transaction has got the rows that it asked for. */
@@ -144,13 +138,12 @@ export class Limit {
     if (this.#wantsRow(run)) this.#holder = { run, since: now, helpedAt: now }
   }
 
-  /** A slow holder may wait for a nested begin, and all before that one would fail. So the first begin since it got the row jumps the queue. */
+  /** The nested begin of a slow holder needs no free place. */
   #helpHolder(): void {
     const holder = this.#holder
     if (!holder || this.#now - holder.helpedAt < Math.max(MIN_SLOW_MS, SLOW_FACTOR / this.rateBefore)) return
     holder.helpedAt = this.#now
-    const nested = this.waiters.findIndex(({ since }) => since >= holder.since)
-    if (nested >= 0) this.waiters.splice(nested, 1)[0]!.admit()
+    this.queue.takeNested(holder.since)?.admit()
   }
 
   /** A begin cannot wait any longer. Admitting it would bring the conflicts back, but it only fails here if it would probably fail anyway. */
@@ -159,9 +152,5 @@ export class Limit {
     if (this.failedShareBefore >= 0.5 && this.whyLifted === '') return waiter.fail()
     if (this.#now - this.#since > SETTLE_MS) this.whyLifted ||= 'begins wait too long'
     waiter.admit()
-  }
-
-  #admit(): void {
-    while (this.hasRoom && this.waiters.length > 0) this.waiters.shift()!.admit()
   }
 }
