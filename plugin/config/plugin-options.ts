@@ -76,11 +76,11 @@ export type PluginOptions = {
   consoleUrl?: string
   /** Number of fragments with which a new cluster starts. A fragment is a shard of the transactions, with its own leader. An existing cluster ignores this option, and adds fragments by itself. Allowed: a whole number, 1 to 128. Default: `1`. */
   fragments?: Integer
-  /** Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different fragment (docs/reference/glossary.md) (shard), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need to set the option, because the cluster spreads the locks of busy tables automatically. Allowed: a whole number, 1 to 1024. Default: `1`. */
+  /** Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different fragment (docs/reference/glossary.md), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need to set the option, because the cluster spreads the locks of busy tables automatically. Allowed: a whole number, 1 to 1024. Default: `1`. */
   lockParts?: Integer
   /** @deprecated No effect. */
   shardingStrategy?: string
-  /** How a gateway chooses the fragment (docs/reference/glossary.md) (shard) in which a new transaction begins. Locking a row takes fewer messages if the transaction runs in the fragment that manages the lock. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks. Default: `rows`. */
+  /** How a gateway chooses the fragment (docs/reference/glossary.md) in which a new transaction begins. Locking a row takes fewer messages if the transaction runs in the fragment that manages the lock. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks. Default: `rows`. */
   beginAffinity?: Choice<'rows' | 'none'>
   /** Keeps recent tracing spans in memory, so that the web console can show them on its Traces page (docs/guides/operate/tracing.md). A gateway keeps spans only if it serves the console. Default: `true`. */
   consoleTraces?: Switch
@@ -106,7 +106,7 @@ export type PluginOptions = {
   separateApplications?: Switch
   /** Limits how many transactions of a given name run at once, so that they do not compete for the same hot row (docs/guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. If you give a name without a number, the coordinator finds a limit by itself once it sees lock conflicts. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers. Allowed: transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none. */
   loadControl?: List
-  /** Lets a branch wait at the coordinator for a row that another transaction has locked. Waiting branches get the lock in turn. With the value `200`, for example, a branch gives up if one transaction keeps the lock for 200 ms, or after 1,000 ms (five times the value) in the queue. With the value `0`, the branch gets a lock conflict at once. See waiting for a lock (docs/reference/load-control.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
+  /** Lets a branch wait at the coordinator for a row that another transaction has locked. Waiting branches get the lock in turn. With the value `200`, for example, a branch gives up if one transaction keeps the lock for 200 ms, or after 1,000 ms (five times the value) in the queue. With the value `0`, the branch gets a lock conflict at once. See waiting for a lock (docs/guides/operate/hot-rows.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
   /** If a database reports an XA branch as unknown (`XAER_NOTA`), the coordinator keeps retrying the commit or rollback for this many ms after the timeout of the transaction. Then it treats the branch as finished. A transaction whose timeout is longer than this value is retried until it is twice as old as its timeout. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration
@@ -126,7 +126,7 @@ export type PluginOptions = {
   historyDays?: Duration
   /** Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. The value `0` turns the history off. Allowed: a whole number of bytes, 0 or more. Default: `268435456`. */
   historyBytes?: Size
-  /** Maximum number of open transactions in one fragment (docs/reference/glossary.md) (shard). When a fragment is full, new transactions begin in other fragments. When all fragments are full, new transactions are refused. In an existing cluster, change the cluster setting of the same name (docs/guides/operate/cluster.md#settings) instead. Allowed: a whole number, 1 to 2147483647. Default: `500000`. */
+  /** Maximum number of open transactions in one fragment (docs/reference/glossary.md). When a fragment is full, new transactions begin in other fragments. When all fragments are full, new transactions are refused. In an existing cluster, change the cluster setting of the same name (docs/guides/operate/cluster.md#settings) instead. Allowed: a whole number, 1 to 2147483647. Default: `500000`. */
   maxTransactions?: Integer
   /** Maximum number of branches in one transaction. The coordinator refuses further ones. Allowed: a whole number, 1 to 2147483647. Default: `5000`. */
   maxBranches?: Integer
@@ -136,7 +136,7 @@ export type PluginOptions = {
   maxNameBytes?: Size
   /** Maximum size in bytes of the data that a client stores with a branch, such as the arguments of a TCC action. The coordinator refuses a branch that exceeds this limit. Allowed: a whole number of bytes, 1 to 2147483647. Default: `64000`. */
   maxApplicationDataBytes?: Size
-  /** Number of recently ended transactions whose outcome each fragment (docs/reference/glossary.md) (shard) remembers. The coordinator uses these outcomes to answer a client that repeats a commit or rollback request. Allowed: a whole number, 1 to 2147483647. Default: `1000000`. */
+  /** Number of recently ended transactions whose outcome each fragment (docs/reference/glossary.md) remembers. The coordinator uses these outcomes to answer a client that repeats a commit or rollback request. Allowed: a whole number, 1 to 2147483647. Default: `1000000`. */
   maxOutcomes?: Integer
   /** Maximum number of client connections. The server closes further ones. Allowed: a whole number, 1 to 2147483647. Default: `10000`. */
   maxClients?: Integer

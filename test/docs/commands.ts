@@ -18,19 +18,30 @@ const optionsOf = (command: Command) => command.createHelp().visibleOptions(comm
 const rowsOf = (options: Command['options']) =>
   options.map(({ flags, description }) => [code(flags), marked(description)])
 
+/** Flags that so many commands describe alike are explained once. */
+const MIN_SHARING = 4
+const isServer = (command: Command) => optionsOf(command).some(({ helpGroupHeading }) => helpGroupHeading === COMMON)
+const ownRowsOf = (command: Command) =>
+  isServer(command) ? [] : rowsOf(optionsOf(command).filter(({ helpGroupHeading }) => helpGroupHeading !== CONNECTION))
+const allRows = [...commands.values()].flatMap(ownRowsOf)
+const isShared = (row: string[]) => allRows.filter((other) => other.join() === row.join()).length >= MIN_SHARING
+const sharedRows = [...new Map(allRows.filter(isShared).map((row) => [row.join(), row])).values()]
+
 function sectionOf(command: Command): string {
-  const options = optionsOf(command)
-  const has = (heading: string) => options.some(({ helpGroupHeading }) => helpGroupHeading === heading)
-  const own = options.filter(({ helpGroupHeading: heading }) =>
-    has(COMMON) ? heading === COMMON : heading !== CONNECTION
-  )
+  const own = ownRowsOf(command)
+  const shared = own.filter(isShared).map(([flags]) => `[${flags}](#shared-options)`)
+  if (optionsOf(command).some(({ helpGroupHeading }) => helpGroupHeading === CONNECTION))
+    shared.push('the [connection options](#connection-options)')
   const named = command.registeredArguments.filter(({ description }) => description !== '')
   // The description of an argument is also part of the error for a missing argument, which stays short.
   const more = command.name() === 'leave' ? ', or of a lost peer or gateway' : ''
-  const rows = [...named.map((one) => [code(one.name()), marked(one.description + more)]), ...rowsOf(own)]
+  const rows = [
+    ...named.map((one) => [code(one.name()), marked(one.description + more)]),
+    ...own.filter((row) => !isShared(row))
+  ]
   const subcommands = command.commands.map((one) => [code(`${one.name()} ${one.usage()}`), marked(one.description())])
   // The second paragraph of a server's help only leads to the manual.
-  const description = has(COMMON) ? command.description().split('\n')[0]! : command.description()
+  const description = isServer(command) ? command.description().split('\n')[0]! : command.description()
   return [
     `### ${command.name()}`,
     code(command.createHelp().commandUsage(command)),
@@ -38,9 +49,8 @@ function sectionOf(command: Command): string {
     ['```text', ...command.examples, '```'].join('\n'),
     subcommands.length > 0 && tableOf(['command', 'what it does'], subcommands),
     rows.length > 0 && tableOf(['argument or option', 'meaning'], rows),
-    has(COMMON) &&
-      'The table shows only the most common options. [Configuration](configuration.md) describes every option.',
-    has(CONNECTION) && 'This command also takes the [connection options](#connection-options).'
+    isServer(command) && '[Configuration](./configuration.md) describes every option.',
+    shared.length > 0 && `It also takes ${new Intl.ListFormat('en-GB').format(shared)}.`
   ]
     .filter(Boolean)
     .join('\n\n')
@@ -65,9 +75,7 @@ The package installs one program, \`fastify-seata\`. This page describes each of
 
 ${index.join('\n')}
 
-The descriptions mention three kinds of coordinator processes. *Peers* are identical processes that share one *store*,
-the coordinator's database. A cluster divides the work instead: *gateways* hold the client connections, and *nodes*
-process the transactions. The [glossary](./glossary.md) explains the other terms.
+The [glossary](./glossary.md) explains the terms.
 
 A command exits with 0 if it succeeds, with 1 if it fails, and with 2 if its arguments or options are wrong.
 
@@ -81,6 +89,10 @@ coordinator's address and your credentials. Instead of a flag, you can set the e
 Use the variables for secrets, because other users of the machine can see command-line flags.
 
 ${tableOf(['option', 'meaning'], rowsOf(connection))}
+
+## Shared options
+
+${tableOf(['option', 'meaning'], sharedRows)}
 
 ${sections.join('\n\n')}
 `

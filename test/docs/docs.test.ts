@@ -32,7 +32,7 @@ test('generated pages, tables and types are fresh; npm run docs writes them', (t
 })
 
 test('a translation says that a model made it, and has the code and the sections of its original', (t) => {
-  t.is(TRANSLATIONS.length, 4)
+  t.is(TRANSLATIONS.length, 5)
   const partsOf = (page: string) => ({
     blocks: read(page).match(FENCED),
     spans: spansOf(page).sort(),

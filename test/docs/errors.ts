@@ -25,7 +25,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Roll back, and retry the whole transaction.'
   ],
   SEATA_LOCK_HOME_SILENT: [
-    'Row locks are divided among the [fragments](reference/glossary.md) (shards) of a cluster. This branch needs a lock from a fragment whose leader did not answer in time.',
+    'Row locks are divided among the [fragments](reference/glossary.md) of a cluster. This branch needs a lock from a fragment whose leader did not answer in time.',
     'Retry. If the error persists, look for a missing node with `fastify-seata status`.'
   ],
   SEATA_APPLICATION_DATA_TOO_LONG: [
@@ -127,10 +127,10 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_OVERLOADED: [
     'More requests are waiting at this server than its limits allow.',
-    'Retry later. Check the latency of the store, or [add capacity](guides/operate/scaling.md).'
+    'Retry later. Check the latency of the store, or [add capacity](guides/operate/cluster.md#scale-out).'
   ],
   SEATA_UNAVAILABLE: [
-    'Each transaction belongs to a [fragment](reference/glossary.md) (shard), whose requests are processed by one node, the leader. The fragment in the message has lost its leader. No other node took over in time, because the other nodes or the store are down.',
+    'Each transaction belongs to a [fragment](reference/glossary.md), whose requests are processed by one node, the leader. The fragment in the message has lost its leader. No other node took over in time, because the other nodes or the store are down.',
     'Run `fastify-seata status`, and restart the nodes or the store that it reports as down. If a commit got this error, repeat the commit to learn the outcome.'
   ],
   SEATA_UPSTREAM_IS_GATEWAY: [
@@ -237,7 +237,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_RECORD_CORRUPT: [
     'A log record in the store is damaged, or was written by a newer version.',
-    'If you have gone back to an earlier version, see [the upgrade notes](reference/versions.md). Otherwise restore a backup.'
+    'If you have gone back to an earlier version, see [the upgrade notes](CHANGELOG.md). Otherwise restore a backup.'
   ],
   SEATA_VALUE_TOO_LARGE: [
     'The store refuses a value because of its size.',
@@ -295,8 +295,7 @@ It then sends one of these statuses, which the Java client reads as "outcome unk
 Neither Java clients before version 1.7 nor the Go client (seata-go) would recognize such an answer as a failure. The
 coordinator therefore [answers those clients differently](reference/compatibility.md#java-before-17).
 
-Some messages mention a *fragment*, which is a shard of the transactions, with its own leader. The
-[glossary](reference/glossary.md) explains the other terms.
+The [glossary](reference/glossary.md) explains the terms.
 
 ${sections.join('\n\n')}
 `

@@ -8,7 +8,7 @@ import { connect, startApp } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { Guide } from './guide.ts'
-import { blocksOf, commandsOf, ROOT, read } from './markdown.ts'
+import { blocksOf, commandsOf, ROOT } from './markdown.ts'
 
 test('npm ci does not warn if the Node.js of the system is too old', (t) => {
   const cwd = temporaryDirectory(t)
@@ -25,7 +25,7 @@ test('npm ci does not warn if the Node.js of the system is too old', (t) => {
 
 test('the start prints what the tutorial shows, and SIGTERM to npm stops the server', async (t) => {
   const guide = new Guide(t, { 'npm start': 'npm start -- --kv sqlite:/var/lib/seata' })
-  const output = (await guide.run(commandWith('npm start'))) + (await guide.follow('docs/tutorials/java.md'))
+  const output = (await guide.run('npm start')) + (await guide.follow('docs/tutorials/java.md'))
   const shapeOf = (text: string) => text.replace(/:\d+/g, ':PORT')
   t.true(shapeOf(output).includes(shapeOf(blocksOf('docs/tutorials/java.md', 'text')[0]!)), output)
   const [npm] = guide.servers
@@ -59,10 +59,10 @@ const linesOf = (text: string) =>
 
 const commandWith = (word: string) => commandsOf('README.md').find((command) => command.includes(word))!
 
-test('the first transaction of the README is the example, and prints what it shows', async (t) => {
-  t.true(read('examples/first-route/app.ts').includes(blocksOf('README.md', 'ts')[0]!))
+test('the example of a first route prints what its page shows', async (t) => {
+  const [shown] = blocksOf('examples/first-route/README.md', 'text')
   const guide = new Guide(t, { 'npx node': 'npx node --import ./test/docs/from-source.ts' })
-  t.deepEqual(linesOf(await guide.run(commandWith('first-route'))), linesOf(blocksOf('README.md', 'text')[0]!))
+  t.deepEqual(linesOf(await guide.run('npx node examples/first-route/app.ts')), linesOf(shown!))
 })
 
 // Our coordinator speaks the protocol of a Java server. test/java has the gateway in front of real ones.

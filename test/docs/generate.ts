@@ -79,15 +79,8 @@ a successful start, the first line of the log shows how the process has understo
 ## Options
 
 In each table, the last column lists the commands that accept the option. In that column, *plugin* means a Fastify app
-that registers the plugin. The descriptions use these terms from the [glossary](reference/glossary.md):
-
-- A *gateway* holds the connections of clients, and forwards their requests to nodes.
-- A *node* processes transactions, and writes them to the *store*, which is the coordinator's database.
-- A *peer* is one of several identical processes that share a store. You run a peer with the command \`start\`.
-- A *server* is any fastify-seata process that accepts clients, such as a peer or a gateway. Seata's own coordinator is
-  called the *Java server*.
-- A *fragment* is a shard of the transactions. The node that processes a fragment's requests is its *leader*.
-- A *transaction group* is the name by which a client chooses its coordinator (\`tx-service-group\`).
+that registers the plugin. A *server* is any of our processes that accepts clients, and Seata's own coordinator is the
+*Java server*. The [glossary](reference/glossary.md) explains the other terms.
 
 ${optionTables()}
 

@@ -56,7 +56,7 @@ test('every page that code and examples name exists', (t) => {
 
 test('the index lists every page, and every picture is used', (t) => {
   const listed = ['docs/README.md', ...linksOf('docs/README.md')]
-  // The other pages directly in docs/ only point to the new place of a page that a release has named.
+  // docs/kubernetes.md only points to the new place of a page that the chart names.
   for (const page of PAGES.filter((page) => /^docs\/([A-Z]|.*\/)/.test(page))) t.true(listed.includes(page), page)
   const used = PAGES.flatMap(linksOf)
   for (const path of globSync('docs/images/*', { cwd: ROOT })) t.true(used.includes(path), path)

@@ -6,7 +6,7 @@ const FIRST_MINUTE = 'test/docs/first-minute.process.ts'
 
 /** The tests that read each page. A translation has the same code as its original. */
 export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
-  'README.md': [FIRST_MINUTE, 'test/ui/demo.ui.ts'],
+  'README.md': [FIRST_MINUTE, 'test/docs/plugin-page.process.ts', 'test/ui/demo.ui.ts'],
   'docs/guides/operate/access.md': [GUIDES],
   'docs/guides/operate/backup.md': [WITH_STORES],
   'docs/guides/operate/copy-a-database.md': ['test/kv/database-copy.kv.ts'],
@@ -23,7 +23,6 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/tutorials/checkout.md': ['test/plugin/client/shop/shop-cases.ts'],
   'docs/guides/node/messages.md': ['test/plugin/client/branches/checkout-cases.ts'],
   'docs/guides/node/testing.md': ['test/plugin/client/libraries/frameworks.kv.ts'],
-  'docs/reference/client.md': ['test/docs/node-client.process.ts'],
   'docs/guides/node/frameworks.md': ['test/plugin/client/libraries/frameworks.kv.ts'],
   'docs/guides/node/routes.md': ['test/docs/node-routes.process.ts'],
   'docs/guides/operate/on-call.md': [GUIDES, WITH_STORES],
@@ -37,7 +36,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/guides/java/tracing.md': ['test/java/trace-hook.java.ts'],
   'docs/guides/operate/tracing.md': [GUIDES, 'test/tracing/http.process.ts'],
   'docs/guides/operate/upgrading.md': [GUIDES],
-  'docs/reference/versions.md': ['test/upgrade/client.upgrade.ts'],
+  'docs/CHANGELOG.md': ['test/upgrade/client.upgrade.ts'],
   'docs/tutorials/node.md': [FIRST_MINUTE]
 }
 

@@ -378,7 +378,7 @@ const TABLE = [
     1,
     1,
     MAX_LOCK_PARTS,
-    'Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different [fragment](reference/glossary.md) (shard), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need to set the option, because the cluster spreads the locks of busy tables automatically.',
+    'Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different [fragment](reference/glossary.md), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need to set the option, because the cluster spreads the locks of busy tables automatically.',
     CORE
   ),
   integer(
@@ -386,7 +386,7 @@ const TABLE = [
     3,
     1,
     9,
-    'Number of nodes that hold a copy of each [fragment](reference/glossary.md) (shard) in a new cluster. In an existing cluster, change the [cluster setting of the same name](guides/operate/cluster.md#settings) instead.',
+    'Number of nodes that hold a copy of each [fragment](reference/glossary.md) in a new cluster. In an existing cluster, change the [cluster setting of the same name](guides/operate/cluster.md#settings) instead.',
     ['node']
   ),
   {
@@ -404,7 +404,7 @@ const TABLE = [
     type: 'string',
     default: 'rows',
     values: ['rows', 'none'],
-    doc: 'How a gateway chooses the [fragment](reference/glossary.md) (shard) in which a new transaction begins. Locking a row takes fewer messages if the transaction runs in the fragment that manages the lock. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks.',
+    doc: 'How a gateway chooses the [fragment](reference/glossary.md) in which a new transaction begins. Locking a row takes fewer messages if the transaction runs in the fragment that manages the lock. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks.',
     of: FRONT
   },
   {
@@ -515,7 +515,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Lets a branch wait at the coordinator for a row that another transaction has locked. Waiting branches get the lock in turn. With the value `200`, for example, a branch gives up if one transaction keeps the lock for 200 ms, or after 1,000 ms (five times the value) in the queue. With the value `0`, the branch gets a lock conflict at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
+    'Lets a branch wait at the coordinator for a row that another transaction has locked. Waiting branches get the lock in turn. With the value `200`, for example, a branch gives up if one transaction keeps the lock for 200 ms, or after 1,000 ms (five times the value) in the queue. With the value `0`, the branch gets a lock conflict at once. See [waiting for a lock](guides/operate/hot-rows.md#a-queue-for-the-lock).',
     CORE,
     'ms'
   ),
@@ -602,7 +602,7 @@ const TABLE = [
   limit(
     'maxTransactions',
     CORE,
-    'Maximum number of open transactions in one [fragment](reference/glossary.md) (shard). When a fragment is full, new transactions begin in other fragments. When all fragments are full, new transactions are refused. In an existing cluster, change the [cluster setting of the same name](guides/operate/cluster.md#settings) instead.'
+    'Maximum number of open transactions in one [fragment](reference/glossary.md). When a fragment is full, new transactions begin in other fragments. When all fragments are full, new transactions are refused. In an existing cluster, change the [cluster setting of the same name](guides/operate/cluster.md#settings) instead.'
   ),
   limit('maxBranches', CORE, 'Maximum number of branches in one transaction. The coordinator refuses further ones.'),
   limit(
@@ -625,7 +625,7 @@ const TABLE = [
   limit(
     'maxOutcomes',
     CORE,
-    'Number of recently ended transactions whose outcome each [fragment](reference/glossary.md) (shard) remembers. The coordinator uses these outcomes to answer a client that repeats a commit or rollback request.'
+    'Number of recently ended transactions whose outcome each [fragment](reference/glossary.md) remembers. The coordinator uses these outcomes to answer a client that repeats a commit or rollback request.'
   ),
   limit('maxClients', FRONT, 'Maximum number of client connections. The server closes further ones.'),
   limit(

@@ -120,7 +120,7 @@ export const RAFT_ROWS: readonly Row[] = [
   {
     keys: ['server.raft.multiRaftEnabled', COUNT],
     options: ['fragments'],
-    doc: 'for each Raft group in your Seata configuration, fastify-seata creates one [fragment](reference/glossary.md) (a shard of the transactions). If you list groups under `server.raft.groups`, you can omit `groupCount`. If you set `groupCount` anyway, it must equal the number of listed groups',
+    doc: 'for each Raft group in your Seata configuration, fastify-seata creates one [fragment](reference/glossary.md). If you list groups under `server.raft.groups`, you can omit `groupCount`. If you set `groupCount` anyway, it must equal the number of listed groups',
     values: fragments,
     unused: 'server.raft.multiRaftEnabled is false'
   },

@@ -115,7 +115,7 @@ test('alerts of other versions are problems too, and so is a process that cannot
 })
 
 test('the manual explains every kind, in both languages', (t) => {
-  for (const name of ['guides/operate/on-call.md', 'zh-CN/on-call.md']) {
+  for (const name of ['reference/alerts.md', 'zh-CN/alerts.md']) {
     const page = readFileSync(new URL(`../../../docs/${name}`, import.meta.url), 'utf8')
     t.deepEqual(
       KIND_NAMES.filter((kind) => !page.includes(`\`${kind}\``)),
