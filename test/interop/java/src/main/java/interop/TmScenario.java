@@ -2,6 +2,7 @@
 package interop;
 
 import org.apache.seata.core.model.GlobalStatus;
+import org.apache.seata.core.protocol.Version;
 
 final class TmScenario implements Checks.Scenario {
     @Override
@@ -16,7 +17,9 @@ final class TmScenario implements Checks.Scenario {
         checks.equal("rollback", rolledBack.rollback(), GlobalStatus.Rollbacked);
         rolledBack.checkEnd(checks, GlobalStatus.Rollbacked);
         checks.oneOf("rollback again", rolledBack.rollback(), GlobalStatus.Rollbacked, GlobalStatus.Finished);
-        checks.equal("commit of a rolled back one fails", rolledBack.commitFails(), true);
+        boolean isOld = Version.getCurrent().matches("1\\.[0-6]\\..*");
+        if (isOld) checks.equal("commit after its own rollback", rolledBack.commit(), GlobalStatus.Finished);
+        else checks.equal("commit of a rolled back one fails", rolledBack.commitFails(), true);
 
         Transaction unknown = new Transaction(committed.xid().replaceFirst("\\d+$", "1234567890"));
         checks.equal("status of an unknown one", unknown.status(), GlobalStatus.Finished);
