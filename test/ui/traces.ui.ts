@@ -186,3 +186,34 @@ test.serial('traces of a few spans and of 2,000 can be filtered, opened, searche
   t.is(resourceSpans[0].scopeSpans[0].spans.length, all.length)
   t.deepEqual(problems, [])
 })
+
+test.serial('six hours are read every four minutes, but soon after a failed or incomplete answer', async (t) => {
+  const { port, api } = await startShop(t)
+  const young = await api.dashboard('range=21600000')
+  const whole = { ...young, from: young.to - 21_600_000, reasons: [], unavailable: [] }
+  const answers = [{ status: 504 }, { json: { ...whole, unavailable: ['lost-node'] } }]
+  const { page } = await open(t, 'about:blank')
+  await page.route('**/api/v1/traces?*', (route) => route.fulfill(answers.shift() ?? { json: whole }))
+  // Counted in the page, because a request reaches the test only later.
+  await page.addInitScript(`{
+    const send = fetch
+    window.reads = 0
+    window.fetch = (url, init) => ((reads += String(url).includes('/traces?')), send(url, init))
+  }`)
+  await page.clock.install({ time: 0 })
+  await page.clock.pauseAt(young.to)
+  await page.goto(`http://127.0.0.1:${port}/ui/#/traces?range=21600000`)
+  const readsAfter = async (ms: number) => {
+    await page.clock.runFor(ms)
+    return page.evaluate('reads')
+  }
+  await eventually(async () => (await readsAfter(50)) === 1, 'the first read')
+  await page.getByText('The server answered 504').waitFor()
+  t.is(await readsAfter(10_000), 2)
+  await page.getByText('lost-node').waitFor()
+  t.is(await readsAfter(20_000), 3)
+  await page.getByText('lost-node').waitFor({ state: 'detached' })
+  await page.evaluate('document.dispatchEvent(new Event("visibilitychange"))')
+  t.is(await readsAfter(120_000), 3)
+  t.is(await readsAfter(130_000), 4)
+})

@@ -19,6 +19,7 @@ const RANGES = [300_000, 900_000, 3_600_000, 21_600_000, 86_400_000, 604_800_000
 const MINUTE_MS = 60_000
 const USUAL_RANGE = 900_000
 const REFRESH_MS = 10_000
+const INCOMPLETE_REFRESH_MS = 20_000
 const MAX_REFRESH_MS = 300_000
 const OUTCOMES = /** @type {const} */ (['committed', 'rolled-back', 'stuck', 'refused', 'finished', 'open'])
 
@@ -26,20 +27,18 @@ const OUTCOMES = /** @type {const} */ (['committed', 'rolled-back', 'stuck', 're
 const isPointing = () => document.querySelector('.scatter:hover, .traces:hover') !== null
 
 /**
- * A longer period costs the leaders more, and changes less.
- * @param {URLSearchParams} query
+ * How many refreshes are left out after this answer. A longer period costs the leaders more, and changes less.
+ * @param {Dashboard} data
  */
-function refreshMs(query) {
-  const end = Number(query.get('to') ?? Math.ceil(Date.now() / MINUTE_MS) * MINUTE_MS)
-  const period = query.has('from') ? end - Number(query.get('from')) : Number(query.get('range'))
-  // Whole steps, because each change restarts the timer.
-  return Math.min(REFRESH_MS * Math.max(1, Math.floor(period / USUAL_RANGE) || 1), MAX_REFRESH_MS)
+function skipsAfter({ from, to, reasons, unavailable }) {
+  const most = reasons.length + unavailable.length > 0 ? INCOMPLETE_REFRESH_MS : MAX_REFRESH_MS
+  return Math.min(Math.round((to - from) / USUAL_RANGE), most / REFRESH_MS) - 1
 }
 
 export function TracesPage() {
   const { query } = route.value
   const live = /** @type {import('../server/live.js').Live<Dashboard>} */ (
-    useData(`api/v1/traces?${query}`, { every: refreshMs(query), hold: isPointing })
+    useData(`api/v1/traces?${query}`, { every: REFRESH_MS, skips: skipsAfter, hold: isPointing })
   )
   const { data, busy } = live
   const isEmpty = data?.traces === 0 && data.total.count === 0 && data.next === null

@@ -14,11 +14,12 @@ const TRUSTED_MS = 15_000
 /**
  * @template T
  * @param {string | null} path null: nothing to read
- * @param {{ every?: number, hold?: () => boolean, event?: string, stream?: string }} [options] every: time between two reads in ms. hold: tells that the
- * user is reading what would change. event: the name under which the server sends the same data, on the stream with this query
+ * @param {{ every?: number, skips?: (data: T) => number, hold?: () => boolean, event?: string, stream?: string }} [options]
+ * every: time between two reads in ms. skips: how many reads are left out after these data. hold: tells that the user
+ * is reading what would change. event: the name under which the server sends the same data, on the stream with this query
  * @returns {Live<T>}
  */
-export function useData(path, { every = 5_000, hold, event, stream = '' } = {}) {
+export function useData(path, { every = 5_000, skips, hold, event, stream = '' } = {}) {
   const [state, setState] = useState(
     /** @type {Omit<Live<T>, 'reload' | 'busy'> & { path: string | null }} */ ({
       data: null,
@@ -29,18 +30,21 @@ export function useData(path, { every = 5_000, hold, event, stream = '' } = {}) 
   )
   const running = useRef(/** @type {AbortController | null} */ (null))
   const newest = useRef(0)
+  const keptUntil = useRef(0)
   const take = useCallback(
     (/** @type {T} */ data) => {
       // An answer that is still on its way is older than this.
       running.current?.abort()
       running.current = null
       newest.current = Date.now()
+      keptUntil.current = skips ? Date.now() + skips(data) * every : 0
       setState({ data, error: null, at: serverTime(), path })
     },
     [path]
   )
   const read = useCallback(async () => {
     if (path === null) return
+    keptUntil.current = 0
     running.current?.abort()
     const abort = new AbortController()
     running.current = abort
@@ -64,6 +68,7 @@ export function useData(path, { every = 5_000, hold, event, stream = '' } = {}) 
   const isStreamed = useStream(event, stream, take)
   useEffect(() => {
     const update = () => {
+      if (Date.now() < keptUntil.current) return
       const isFresh = isStreamed.current && Date.now() - newest.current < TRUSTED_MS
       // A slow answer is waited for: a new request would only make the server slower.
       if (!document.hidden && !isFresh && running.current === null && !hold?.()) read()
