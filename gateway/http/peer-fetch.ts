@@ -6,7 +6,8 @@ import type { buildConnector } from 'undici'
 import { formatAddress } from '../../tc-core/base/address.ts'
 import { type HttpAnswer, type HttpRequest, httpRequest } from '../../tc-core/base/http-client.ts'
 import { isInNoProxy, proxyVariables } from '../../tc-core/base/proxy.ts'
-import { UNTRACED_HEADERS, untraced } from '../../tc-core/base/untraced.ts'
+import { untraced, untracedHeaders } from '../../tc-core/base/untraced.ts'
+import { openTelemetry } from '../../tc-core/telemetry/tracing.ts'
 import { type Fetch, fetchOver } from './outside-fetch.ts'
 
 export type Connect = buildConnector.connector
@@ -53,7 +54,7 @@ export function requestPeer(url: string, request: HttpRequest): Promise<HttpAnsw
 
 /** For answers that are read as a stream. It has no limits: all others use {@link requestPeer}. */
 export const peerFetch: Fetch = (url, init) =>
-  untraced(() => send(url, { ...init, headers: { ...UNTRACED_HEADERS, ...init?.headers } }))
+  untraced(() => send(url, { ...init, headers: { ...untracedHeaders(openTelemetry), ...init?.headers } }))
 
 const send: Fetch = async (url, init) => {
   const connect = connects.at(-1)

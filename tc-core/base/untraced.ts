@@ -1,15 +1,28 @@
 // Keeps our own calls out of the traces of an app that instruments its libraries. Our spans name their parents
 // themselves, so they are not affected.
-import { contextManager } from './app-sdk.ts'
+import type * as Api from '@opentelemetry/api'
+import { contextManager, hasTracerProvider } from './app-sdk.ts'
+import { formatTraceparent } from './traceparent.ts'
 
 /** The key of `suppressTracing` in @opentelemetry/core, which the app's SDK has and we do not depend on. */
 const SUPPRESS = Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING')
 
+/** A sampler that ignores the parent, and goes only by a ratio, ranks this trace id last. */
+const UNSAMPLED = { traceId: 'ffffffff000000000000000000000000', spanId: '0000000000000001', traceFlags: 0 }
+
 /**
- * For requests to our other processes, whose HTTP servers may be instrumented. The parent is not sampled, and a sampler
- * that goes only by a ratio ranks this trace id last.
+ * For requests to our other processes, whose HTTP servers may be instrumented. They name a parent that is not sampled,
+ * also in the format of the app's propagator, because its replicas may read only B3 or X-Ray.
  */
-export const UNTRACED_HEADERS = { traceparent: '00-ffffffff000000000000000000000000-0000000000000001-00' } as const
+export function untracedHeaders(
+  api: () => Pick<typeof Api, 'propagation' | 'trace' | 'ROOT_CONTEXT'>
+): Record<string, string> {
+  const headers = { traceparent: formatTraceparent(UNSAMPLED) }
+  if (!hasTracerProvider()) return headers
+  const { propagation, trace, ROOT_CONTEXT } = api()
+  propagation.inject(trace.setSpanContext(ROOT_CONTEXT, UNSAMPLED), headers)
+  return headers
+}
 
 /** Also applies to the timers and sockets that `work` creates, so it must not call the app's code. */
 export function untraced<T>(work: () => T): T {

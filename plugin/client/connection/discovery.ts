@@ -1,11 +1,12 @@
 // Follows the servers of a cluster over HTTP, as Java's clients do with `registry.type: raft`.
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
+import * as api from '@opentelemetry/api'
 import { type Address, formatAddress } from '../../../tc-core/base/address.ts'
 import { fieldsOf, type HttpAnswer, type HttpRequest, httpRequest } from '../../../tc-core/base/http-client.ts'
 import type { Runtime } from '../../../tc-core/base/runtime.ts'
 import { backoff, pause } from '../../../tc-core/base/timing.ts'
-import { UNTRACED_HEADERS } from '../../../tc-core/base/untraced.ts'
+import { untracedHeaders } from '../../../tc-core/base/untraced.ts'
 import { SeataError } from '../common/errors.ts'
 import type { Registry, Settings } from '../common/options.ts'
 import type { Cluster } from './servers.ts'
@@ -121,7 +122,7 @@ export class Discovery {
     const headers = { ...request.headers, ...(this.#token && { authorization: this.#token }) }
     const limits = { timeoutMs: QUERY_TIMEOUT_MS, maxBytes: MAX_ANSWER_BYTES, signal: this.#stop.signal }
     // Like the Seata port, these servers are reached without a proxy and with the option `tls`.
-    const sent = { ...limits, ...request, headers: { ...UNTRACED_HEADERS, ...headers } }
+    const sent = { ...limits, ...request, headers: { ...untracedHeaders(() => api), ...headers } }
     return httpRequest(url, sent, async (url, { body, ...init }) => {
       const response = await new Promise<IncomingMessage>((resolve, reject) => {
         const options = { ...(this.#settings.tls as https.RequestOptions), ...init, agent: false }
