@@ -40,7 +40,7 @@ export type PluginOptions = {
   storeId?: string
   /** Name of the cluster. Coordinators with different names keep separate data, even in the same store. Allowed: up to 64 letters, digits, dots, dashes and underscores. Default: `default`. */
   cluster?: string
-  /** Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. Without a key, the behavior depends on the deployment. In a cluster, the nodes accept connections from any process. In a deployment of peers, the peers still authenticate each other, with a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags. */
+  /** Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. Without a key, the nodes of a cluster accept connections from any process. See the cluster key (docs/guides/operate/security.md#the-cluster-key). */
   clusterKey?: string
   /** Whether connections must be encrypted. This option applies once you have set a certificate in `tlsCert`. The value `optional` accepts both TLS and unencrypted connections, while `required` accepts only TLS. The value `verified` requires TLS and a client certificate signed by an authority in `tlsCa`. Default: `optional`. */
   tls?: Choice<'optional' | 'required' | 'verified'>

@@ -130,7 +130,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Retry later. Check the latency of the store, or [add capacity](guides/operate/cluster.md#scale-out).'
   ],
   SEATA_UNAVAILABLE: [
-    'Each transaction belongs to a [fragment](reference/glossary.md), whose requests are processed by one node, the leader. The fragment in the message has lost its leader. No other node took over in time, because the other nodes or the store are down.',
+    'The [fragment](reference/glossary.md) in the message has lost its leader. No other node took over in time, because the other nodes or the store are down.',
     'Run `fastify-seata status`, and restart the nodes or the store that it reports as down. If a commit got this error, repeat the commit to learn the outcome.'
   ],
   SEATA_UPSTREAM_IS_GATEWAY: [

@@ -251,7 +251,7 @@ const TABLE = [
   text({
     key: 'clusterKey',
     holds: 'secret',
-    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. Without a key, the behavior depends on the deployment. In a cluster, the nodes accept connections from any process. In a deployment of peers, the peers still authenticate each other, with a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
+    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. Without a key, the nodes of a cluster accept connections from any process. See [the cluster key](guides/operate/security.md#the-cluster-key).'
   }),
   {
     key: 'workers',
