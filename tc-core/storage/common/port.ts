@@ -137,9 +137,6 @@ export class StoreUnavailable extends StorageError {
   override readonly name = 'StoreUnavailable'
 }
 
-/** Begins the reason of an outage in which the store can still be read. */
-export const NO_WRITES = 'it takes no writes'
-
 /** {@link Storage.maxValueBytes} of engines that would accept larger values. It limits the memory and time that one value costs. */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024
 

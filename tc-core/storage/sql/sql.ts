@@ -4,11 +4,11 @@ import { SeataError } from '../../base/errors.ts'
 import { systemRuntime } from '../../base/runtime.ts'
 import { withoutLogin } from '../../base/secrets.ts'
 import { type Kind, LaneQueue } from '../common/lane-queue.ts'
+import { NO_WRITES } from '../common/no-writes.ts'
 import {
   checkSize,
   chunked,
   type Lane,
-  NO_WRITES,
   type Primary,
   type Storage,
   StorageError,
