@@ -1,5 +1,5 @@
 // The kinds of problems, and how each is described to people. The console has the Chinese texts, in texts/problems-zh.js.
-import { NO_WRITES } from '../../tc-core/storage/common/no-writes.ts'
+import { NO_WRITES } from '../../tc-core/base/no-writes.ts'
 
 /** What is known about a problem. Texts may come from clients. */
 export type Values = Readonly<Record<string, string | number>>

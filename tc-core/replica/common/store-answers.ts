@@ -1,5 +1,5 @@
 // For how long the store has not answered this process, judged by all its calls. Even an idle process calls the store every second or two.
-import { NO_WRITES } from '../../storage/common/no-writes.ts'
+import { NO_WRITES } from '../../base/no-writes.ts'
 
 /** Appends that have failed for this long are an outage, and one that is not retried for as long was given up (ms). */
 const NO_WRITES_MS = 2_000

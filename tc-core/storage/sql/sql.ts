@@ -1,10 +1,10 @@
 // A store in one table of MySQL, MariaDB or PostgreSQL. Appends, other writes and reads each have a connection, so that none waits for the others.
 
 import { SeataError } from '../../base/errors.ts'
+import { NO_WRITES } from '../../base/no-writes.ts'
 import { systemRuntime } from '../../base/runtime.ts'
 import { withoutLogin } from '../../base/secrets.ts'
 import { type Kind, LaneQueue } from '../common/lane-queue.ts'
-import { NO_WRITES } from '../common/no-writes.ts'
 import {
   checkSize,
   chunked,

@@ -1,4 +1,4 @@
-// Not in port.ts, because the console's type check reaches this file, and has no types of Node.js.
+// Not in the storage port, because the console's type check reaches this file, and has no types of Node.js.
 
 /** Begins the reason of an outage in which the store can still be read. */
 export const NO_WRITES = 'it takes no writes'
