@@ -54,7 +54,8 @@ export async function saveSnapshot(
     content = { ...content, delta: { base: source.delta.base, table } }
   }
   // A failover that nobody has noticed may have taken records, and the manifest would hide that.
-  log.journal?.doubt()
+  const primary = log.storage?.primary
+  if (primary && !(await primary.read([log.keys.entry(index)], 1).catch(() => []))[0]) log.journal?.doubt()
   await saveTerms(log)
   if (!keeps(log, 'manifest-first')) await deleteRecords(log, index)
   const { position, keys } = log

@@ -137,7 +137,7 @@ longTest(
     await n1.restart(on(a))
     await lose()
     t.deepEqual(
-      (await accept('y')).flatMap((line) => /open transaction (\S+)/.exec(line)?.[1] ?? []).sort(),
+      (await accept('y')).flatMap((line) => /transaction (\S+) is missing/.exec(line)?.[1] ?? []).sort(),
       lost.xids.sort()
     )
     t.regex((await accept('y')).join(), /No loss is recorded/)
