@@ -3,10 +3,23 @@ import { AsyncResource } from 'node:async_hooks'
 
 type Callback = (error: unknown, ...results: unknown[]) => void
 
-/** The same object with some members replaced. Its other methods run on the original, so they do not call the replacements. */
-export function withMembers<T extends object>(target: T, members: Readonly<Record<PropertyKey, unknown>>): T {
+/**
+ * The same object with some members replaced. Its other methods run on the original, so they do not call the replacements.
+ * @param isShared other wrappers have the same target, so this one remembers what is assigned to it. Sequelize would
+ * not release a connection whose `uuid` another of its transactions has cleared
+ */
+export function withMembers<T extends object>(target: T, members: Record<PropertyKey, unknown>, isShared = false): T {
+  const assigned = new Map<PropertyKey, unknown>()
   const wrapper = new Proxy(target, {
+    set(_, name, value) {
+      const member = Object.getOwnPropertyDescriptor(members, name)
+      const isKept = isShared || member?.writable
+      if (isKept) assigned.set(name, value)
+      // A patch of `query` calls our member, which must not call the patch again.
+      return (isKept && member !== undefined) || Reflect.set(target, name, value)
+    },
     get(_, name) {
+      if (assigned.has(name)) return assigned.get(name)
       if (Object.hasOwn(members, name)) return members[name]
       const value = Reflect.get(target, name)
       if (typeof value !== 'function' || name === 'constructor' || Object.hasOwn(target, name)) return value

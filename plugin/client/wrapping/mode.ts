@@ -2,8 +2,8 @@
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 
-/** Sends a statement of the user as it is. */
-export type Send = () => Promise<unknown>
+/** Sends a statement of the user as it is. Only a connection of mysql2 takes a function that edits its text. */
+export type Send = (edit?: (sql: string) => string) => Promise<unknown>
 
 /** Gets the statements of one connection before the driver does. */
 export interface Interceptor {

@@ -3,7 +3,7 @@ import { READ_ONLY } from '../databases/mysql.ts'
 import type { Callback, ConnectionConfig, Pool } from '../databases/mysql-driver.ts'
 import { ownUse, PLAIN_POOL } from '../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
-import { type Interceptor, type Mode, unsupported } from './mode.ts'
+import { type Interceptor, type Mode, type Send, unsupported } from './mode.ts'
 import {
   type Arguments,
   type Command,
@@ -107,14 +107,14 @@ class WrappedConnection {
   readonly #pool: Pool
   readonly #mode: Mode
 
-  constructor(connection: Connection, pool: Pool, mode: Mode, interceptor = mode.intercept(connection)) {
+  constructor(connection: Connection, pool: Pool, mode: Mode, borrowed?: Interceptor) {
     this.connection = connection
     this.#pool = pool
     this.#mode = mode
-    this.interceptor = interceptor
+    this.interceptor = borrowed ?? mode.intercept(connection)
     const send = (method: Method, ...args: Arguments) =>
       this.#send(sqlOf(connection, method, args), args, (...args) => connection[method](...args))
-    this.wrapper = withMembers(connection, {
+    const members = {
       query: (...args: Arguments) => send('query', ...args),
       execute: (...args: Arguments) => send('execute', ...args),
       beginTransaction: (callback: unknown) => send('query', 'START TRANSACTION', callback),
@@ -128,7 +128,8 @@ class WrappedConnection {
       [Symbol.dispose]: () => this.release(),
       end: (callback: unknown) => this.end(inCallerContext(callback)),
       destroy: () => this.interceptor.release(() => connection.destroy(), true)
-    })
+    }
+    this.wrapper = withMembers(connection, members, borrowed !== undefined)
   }
 
   end(callback: unknown): void {
@@ -148,9 +149,9 @@ class WrappedConnection {
     if (this.interceptor.passes(sql)) return callPlainly(call, args)
     const transaction = this.#mode.current() ?? this.interceptor.owner
     const statement = new Statement(commandOf(this.#pool, args), callbackOf(args), transaction)
-    const start: Start = (callback) => call(...withCallback(args, callback))
-    const outcome = this.interceptor.run(sql, () => statement.send(this.connection, start), statement.isStream)
-    return statement.report(outcome)
+    const send: Send = (edit) =>
+      statement.send(this.connection, (callback) => call(...edited(withCallback(args, callback), edit)))
+    return statement.report(this.interceptor.run(sql, send, statement.isStream))
   }
 
   #prepare(options: unknown, callback: Callback | undefined): unknown {
@@ -158,7 +159,9 @@ class WrappedConnection {
       const prepared = result as Prepared | undefined
       if (!prepared) return callback?.(error)
       const execute = (values: unknown, callback: unknown) =>
-        this.#send(prepared.query, [prepared.query, values, callback], (_, ...rest) => prepared.execute(...rest))
+        this.#send(prepared.query, [prepared.query, values, callback], (sql, ...rest) =>
+          sql === prepared.query ? prepared.execute(...rest) : this.connection.execute(sql, ...rest)
+        )
       callback?.(error, withMembers(prepared, { execute }))
     })
   }
@@ -179,6 +182,11 @@ class BorrowedConnection extends WrappedConnection {
     this.release()
     void deliver(Promise.resolve(), callback)
   }
+}
+
+function edited([sql, ...rest]: Arguments, edit: Parameters<Send>[0]): Arguments {
+  if (!edit) return [sql, ...rest]
+  return [typeof sql === 'string' ? edit(sql) : { ...sql, sql: edit(sql.sql!) }, ...rest]
 }
 
 /** The text in which statements and tables are looked for. The values of a query can add names to it. */

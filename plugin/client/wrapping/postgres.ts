@@ -11,6 +11,8 @@ interface Config {
   handleError?(error: unknown, connection: unknown): void
   /** Of pg-query-stream. */
   readonly cursor?: Config
+  readonly destroyed?: boolean
+  on?(event: string, listener: () => void): unknown
 }
 
 type Arguments = [config: string | Config, values?: unknown, callback?: unknown]
@@ -45,7 +47,8 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
     return known.get(client)!
   }
 
-  const borrow = () => mode.borrow?.()?.then(({ connection, interceptor }) => wrap(connection as Client, interceptor))
+  const borrow = () =>
+    mode.borrow?.()?.then(({ connection, interceptor }) => wrap(connection as Client, interceptor, true))
   const take = () => borrow() ?? ownUse(() => pool.connect()).then(wrapped)
 
   return {
@@ -71,18 +74,25 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
         const { client, interceptor, wrapper } = await take()
         // Without a listener, a connection that breaks ends the process. The statement reports the error.
         client.on('error', ignore)
-        return interceptor.runOnce(transaction, sql, send(client)).finally(() => {
-          wrapper.release()
+        let fatal: unknown
+        try {
+          return await interceptor.runOnce(transaction, sql, send(client))
+        } catch (error) {
+          // The server closes the connection next, and the pool must not hand it out meanwhile.
+          if ((error as { severity?: string })?.severity === 'FATAL') fatal = error
+          throw error
+        } finally {
+          wrapper.release(fatal)
           client.off('error', ignore)
-        })
+        }
       })
       return deliver(result, callback)
     }
   }
 }
 
-function wrap(client: Client, interceptor: Interceptor): Wrapped {
-  return { client, interceptor, wrapper: withMembers(client, clientMembers(client, interceptor)) }
+function wrap(client: Client, interceptor: Interceptor, isShared = false): Wrapped {
+  return { client, interceptor, wrapper: withMembers(client, clientMembers(client, interceptor), isShared) }
 }
 
 function clientMembers(client: Client, interceptor: Interceptor) {
@@ -95,10 +105,13 @@ function clientMembers(client: Client, interceptor: Interceptor) {
       let isStarted = false
       const start = () => {
         isStarted = true
-        void client.query(...bound)
+        // Nobody would close its cursor any more.
+        if (!stream.destroyed) void client.query(...bound)
       }
-      // The driver reports the errors of a stream that it has.
-      interceptor.stream(sql, start).catch((error) => isStarted || stream.handleError?.(error, client.connection))
+      // The driver reports the errors of a stream that it has. A rollback must not crash a program that only pipes it.
+      interceptor
+        .stream(sql, start)
+        .catch((error) => (isStarted ? stream.on?.('error', ignore) : stream.handleError?.(error, client.connection)))
       return stream
     },
 

@@ -16,6 +16,7 @@ import {
 } from '../common/engine.ts'
 import { rollbackCameFirst } from '../common/undo-log.ts'
 import { type Catalog, type MysqlTable, pathOf } from './catalog.ts'
+import { asksForDiagnostics, type Diagnostics, readDiagnostics, withDiagnostics } from './diagnostics.ts'
 import { type Names, namesIn, noNames } from './names.ts'
 import { LOG, REFUSED, STOP_CAPTURE, startCapture, TAKE } from './objects.ts'
 import { imagesBetween } from './recent-images.ts'
@@ -63,6 +64,8 @@ interface Local {
   readonly names: Names
   /** How many of its images need no further check. */
   checked: number
+  /** Of its last statement, if our check has overwritten them. */
+  diagnostics?: Diagnostics | undefined
   /** The error with which the server has rolled it back. */
   lostBy?: unknown
 }
@@ -125,8 +128,10 @@ export class MysqlCapture implements Capture {
     if (!local.isFinal) await this.#checkBefore(sql, names)
     for (const name of names.all) local.names.all.add(name)
     for (const name of names.targets) local.names.targets.add(name)
+    const diagnostics = asksForDiagnostics(sql) ? local.diagnostics : undefined
+    local.diagnostics = diagnostics
     try {
-      return await send()
+      return await send(diagnostics && ((text) => withDiagnostics(text, diagnostics)))
     } catch (error) {
       if (errnoOf(error) === DEADLOCK) local.lostBy = error
       throw await this.#explained(error, names)
@@ -142,10 +147,14 @@ export class MysqlCapture implements Capture {
     try {
       const result = await this.send(send, sql)
       hasRun = true
-      const [count, catalog] = await Promise.all([this.#countImages(), this.#watch.current()])
+      const [[diagnostics, count], catalog] = await Promise.all([
+        readDiagnostics(this.#connection, result),
+        this.#watch.current()
+      ])
       const images = await imagesBetween(this.#connection, local.id, catalog.database, local.checked, count)
       await check(finalOf(images, local.isFinal ? local.names : noNames(), catalog))
       local.checked = count
+      local.diagnostics = diagnostics
       return result
     } catch (error) {
       // A procedure that fails keeps its earlier changes, which no check has seen.

@@ -16,7 +16,7 @@ async function startShop(t: ExecutionContext, { pool, port, dialect }: XaDatabas
 
 const config = { transaction: { timeout: 600_000 } }
 
-for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle', 'Knex']) {
+for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle', 'Knex', 'Sequelize']) {
   const only = name === 'Prisma' ? 'postgres' : undefined
 
   xaTest(

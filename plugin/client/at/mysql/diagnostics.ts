@@ -1,0 +1,47 @@
+// Our check of a statement overwrites what the session remembers about it, and no SQL can set that again.
+// So if the next statement asks for it, the answers are written into its text.
+import { type Queryable, query, type Rows, textLiteral } from '../../databases/mysql-driver.ts'
+
+export interface Diagnostics {
+  readonly rowCount: number
+  readonly foundRows: number
+  readonly warnings: Rows
+}
+
+type Header = { readonly affectedRows?: number; readonly warningStatus?: number }
+
+/** Quoted texts and comments are found too, so that nothing in them is replaced. */
+const TOKEN =
+  /'[^'\\]*(?:\\.[^'\\]*)*'|"[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`|\/\*.*?\*\/|(?:#|--\s)[^\n]*|\b(row_count|found_rows)\s*\(\s*\)|[()]/gis
+const SHOW_WARNINGS = /^\s*show\s+warnings\b/i
+
+export function asksForDiagnostics(sql: string): boolean {
+  return /\b(row_count|found_rows)\s*\(/i.test(sql) || SHOW_WARNINGS.test(sql)
+}
+
+/** Also counts the images, to save a round trip. @param result of the statement that has just run */
+export async function readDiagnostics(connection: Queryable, result: unknown): Promise<[Diagnostics, images: number]> {
+  const { affectedRows = -1, warningStatus } = [(result as Header[])[0]].flat().at(-1) ?? {}
+  const warnings = warningStatus ? await query(connection, 'SHOW WARNINGS') : []
+  const [[foundRows, images] = []] = await query(connection, 'SELECT FOUND_ROWS(), @seata_rows')
+  return [{ rowCount: Number(affectedRows), foundRows: Number(foundRows), warnings }, Number(images)]
+}
+
+export function withDiagnostics(sql: string, { rowCount, foundRows, warnings }: Diagnostics): string {
+  if (SHOW_WARNINGS.test(sql)) {
+    const rows = warnings.map(([level, code, text]) => ` UNION ALL SELECT '${level}', ${code}, ${textLiteral(text!)}`)
+    const columns = `SELECT '' AS Level, 0 AS Code, ${textLiteral('')} AS Message FROM DUAL WHERE 0`
+    return sql.replace(SHOW_WARNINGS, columns + rows.join(''))
+  }
+  let depth = 0
+  return sql.replace(TOKEN, (token, name: string | undefined, at: number) => {
+    depth += Number(token === '(') - Number(token === ')')
+    if (!name) return token
+    const value = /^row/i.test(name) ? rowCount : foundRows
+    const isColumn =
+      depth === 0 &&
+      /^\s*select(\s.*,)?\s*$/is.test(sql.slice(0, at)) &&
+      /^\s*($|[,;]|from\b)/i.test(sql.slice(at + token.length))
+    return isColumn ? `${value} AS \`${token}\`` : `(${value})`
+  })
+}
