@@ -46,7 +46,8 @@ export class Databases {
         app,
         own: app.copy(ownSize(app.size)),
         reserve: app.copy(1),
-        spare: app.copy(app.size)
+        // The step of each request may have one, and want another for a query of its own.
+        spare: app.copy(app.size + 1)
       })
     return this.#byPool.get(original)!
   }

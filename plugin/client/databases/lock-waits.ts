@@ -11,6 +11,10 @@ const LIKELY_CAUSES =
 /** The mark is in the message, because Prisma keeps only that. */
 const MARK = ' (a conflict in a global transaction)'
 
+const MYSQL_LIMITS = ['innodb_lock_wait_timeout', 'lock_wait_timeout']
+/** Undoes `limitLockWaits` on MySQL. */
+export const RESTORE_LOCK_WAITS = `SET ${MYSQL_LIMITS.map((name) => `${name} = CAST(@seata_${name} AS UNSIGNED)`)}`
+
 /** For the transaction on PostgreSQL, and for the session on MySQL. A shorter limit of the application stays. */
 export function limitLockWaits(dialect: Dialect, ms: number): string {
   if (dialect === 'postgres') {
@@ -18,7 +22,7 @@ export function limitLockWaits(dialect: Dialect, ms: number): string {
     return `SELECT set_config('lock_timeout', least(${current}, ${ms})::int::text, true)`
   }
   const limit = (name: string) => `${name} = CAST(LEAST(@@${name}, ${Math.ceil(ms / 1000)}) AS UNSIGNED)`
-  return `SET ${limit('innodb_lock_wait_timeout')}, ${limit('lock_wait_timeout')}`
+  return `SET ${MYSQL_LIMITS.map((name) => `@seata_${name} = @@${name}, ${limit(name)}`)}`
 }
 
 export function codeOf(error: unknown): unknown {

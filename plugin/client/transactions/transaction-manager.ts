@@ -29,6 +29,7 @@ export class TransactionManager implements Transactions {
   readonly #lockChecks = new AsyncLocalStorage<Scope>()
   readonly #onWrite = new AsyncLocalStorage<() => void>()
   readonly #served = new AsyncLocalStorage<string>()
+  readonly #suspended = new AsyncLocalStorage<readonly Scope[]>()
   #isClosing = false
   #isAbandoned = false
 
@@ -84,6 +85,14 @@ export class TransactionManager implements Transactions {
     return this.#served.getStore() ?? ''
   }
 
+  get suspendedXids(): string[] {
+    return this.#stillSuspended().map(({ xid }) => xid)
+  }
+
+  #stillSuspended(): Scope[] {
+    return this.#suspended.getStore()?.filter(({ isEnded }) => !isEnded) ?? []
+  }
+
   inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T {
     return this.#phaseOne.run({ xid, onNested }, callback)
   }
@@ -121,8 +130,10 @@ export class TransactionManager implements Transactions {
     checkWork(work)
     const committing = this.current()?.committing
     if (committing && !IGNORE_OUTER.includes(options.propagation)) await committing
-    const scope = await this.#open(options, this.current())
-    return await (scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined)))
+    const outer = this.current()
+    const scope = await this.#open(options, outer)
+    const run = () => (scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined)))
+    return await (outer && !scope?.isNested ? this.#suspended.run([...this.#stillSuspended(), outer], run) : run())
   }
 
   async join<T>(xid: string, work: Work<T>): Promise<T> {

@@ -134,6 +134,8 @@ export interface Transactions {
   onBehalfOf<T>(xid: string, callback: () => T): T
   /** That XID for the calling code, or an empty text. */
   readonly servedXid: string
+  /** The open transactions that the calling code has left with `requiresNew` or `notSupported`. */
+  readonly suspendedXids: readonly string[]
   /** Calls phase one of an action. The listener is told whenever that adds a further branch to the transaction, or passes its XID on. */
   inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T
   readonly isInPhaseOne: boolean

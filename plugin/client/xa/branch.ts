@@ -221,6 +221,8 @@ export class XaBranch implements OpenBranch {
 
   #rollback(): Promise<unknown> {
     const link = this.#link!
+    // PostgreSQL undoes settings that an ORM makes once for each connection. MySQL keeps those that nobody has reset.
+    this.#connection!.mustClose ||= this.#connection!.session.hasSettings
     return answeredWithin(WAIT_TIMEOUT_MS, link, this.#open!.begun.rollback()).catch(link.destroy)
   }
 

@@ -46,7 +46,6 @@ export class XaConnection implements Interceptor {
   #letGo: (() => void) | undefined
   /** For a connection that the application has taken from the original pool. */
   #giveBack: (() => void) | undefined
-  readonly #isBorrowed: boolean
   #isReleased = false
   #open: OpenLocal | undefined
   /** A local transaction has begun outside of global transactions. */
@@ -61,7 +60,6 @@ export class XaConnection implements Interceptor {
     this.#branches = branches
     this.#shared = borrowed
     this.#letGo = borrowed?.use()
-    this.#isBorrowed = borrowed !== undefined
   }
 
   get owner(): ManagedTransaction | undefined {
@@ -125,10 +123,15 @@ export class XaConnection implements Interceptor {
     open?.tracked.end(false)
     this.#open = undefined
     this.#settings = []
-    this.#isReleased = this.#isBorrowed
     if (!this.#shared) return release(false)
+    // Until the pool has it back, a second release would give the open branch to another request.
+    this.#isReleased = true
+    this.#shared.session.forget(this)
     if (isClosing) this.#shared.mustClose = true
-    this.#giveBack = () => release(false)
+    this.#giveBack = () => {
+      this.#isReleased = false
+      release(false)
+    }
     this.#letGo!()
     this.#shared = undefined
   }
@@ -148,11 +151,15 @@ export class XaConnection implements Interceptor {
     const branch = this.#branches.branchOf(transaction)
     const refusal = this.#refusalOf(sql, kind, branch)
     if (refusal) throw unsupported(refusal, transaction)
-    branch.adopt(this.#share())
+    const { session } = branch.adopt(this.#share())
     if (kind !== 'other') return this.#control(branch, sql, kind)
     this.#open?.tracked.noteStatement(sql)
     if (!isPlainRead(sql, engine.dialect)) transactions.extending(transaction.xid)
-    return branch.run(this.#open?.local, sql, send, isStream)
+    const sendIfAdmitted = () => {
+      const refusal = session.admit(this, sql, engine.dialect)
+      return refusal ? Promise.reject(unsupported(refusal, transaction)) : send()
+    }
+    return branch.run(this.#open?.local, sql, sendIfAdmitted, isStream)
   }
 
   #refusalOf(sql: string, kind: Kind, branch: XaBranch): string | undefined {

@@ -1,5 +1,4 @@
 // Gives all code of a request the one connection of its branch.
-import type { EventEmitter } from 'node:events'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { SeataError } from '../common/errors.ts'
 import { type Database, WAIT_TIMEOUT_MS } from '../databases/database.ts'
@@ -37,7 +36,7 @@ export class XaMode implements Mode, Branches {
   }
 
   passes(sql: string): boolean {
-    if (this.current() || this.#needsSpare(this.transactions.servedXid)) return false
+    if (this.current() || this.#needsSpare()) return false
     this.noteOutside(sql)
     return true
   }
@@ -70,12 +69,15 @@ export class XaMode implements Mode, Branches {
         const branch = this.branchOf(transaction)
         return this.#lend(branch.connection ?? branch.adopt(this.#take(this.#poolFor(branch.transaction))))
       })
-    // A step that runs outside of its transaction.
-    if (this.#needsSpare(this.transactions.servedXid)) return this.#lend(this.#take(this.#resource.pools.spare))
+    if (this.#needsSpare()) return this.#lend(this.#take(this.#resource.pools.spare))
   }
 
-  #needsSpare(xid: string): boolean {
-    return this.#parts.databases.holders.lockTimeoutOf(xid) !== undefined && this.#resource.pools.app.isExhausted
+  /** A transaction that holds rows also waits for its steps, and for work that has suspended it. */
+  #needsSpare(xid = ''): boolean {
+    if (!this.#resource.pools.app.isExhausted) return false
+    const { servedXid, suspendedXids } = this.transactions
+    const { holders } = this.#parts.databases
+    return [xid, servedXid, ...suspendedXids].some((one) => holders.lockTimeoutOf(one) !== undefined)
   }
 
   #poolFor({ xid, isLauncher }: ManagedTransaction): Database | Promise<Database> {
@@ -101,9 +103,7 @@ export class XaMode implements Mode, Branches {
         const text = `no connection to the database became free within ${WAIT_TIMEOUT_MS} ms: the pool is too small, or its users wait for a row`
         throw new SeataError('SEATA_LOCK_CONFLICT', text, { xid: this.current()?.xid })
       })
-      // Each of its users may listen for its errors.
-      const connection = (link.connection as EventEmitter).setMaxListeners(0)
-      return { connection, interceptor: new XaConnection(link, this, shared) }
+      return { connection: link.connection, interceptor: new XaConnection(link, this, shared) }
     } finally {
       letGo()
     }

@@ -1,7 +1,7 @@
 // XA on MySQL. A prepared branch is detached from its connection, so any process can finish it.
 import { FENCE_TABLE } from '../branches/fence/table.ts'
 import type { Session } from '../databases/database.ts'
-import { limitLockWaits } from '../databases/lock-waits.ts'
+import { limitLockWaits, RESTORE_LOCK_WAITS } from '../databases/lock-waits.ts'
 import { type CallbackConnection, destroy } from '../databases/mysql.ts'
 import { errnoOf, type Queryable, query, type Rows } from '../databases/mysql-driver.ts'
 import { isDdl, isWriting, tablesIn } from '../databases/statements.ts'
@@ -85,9 +85,7 @@ export class MysqlEngine implements Engine {
 
   async begin(link: Link, key: BranchKey, asked: Level | undefined, lockTimeout: number): Promise<Begun> {
     const id = idOf(key)
-    const [[setting, autocommit, rowWait, tableWait] = []] = await link.send(
-      'SELECT @@transaction_isolation, @@autocommit, @@innodb_lock_wait_timeout, @@lock_wait_timeout'
-    )
+    const [[setting, autocommit] = []] = await link.send('SELECT @@transaction_isolation, @@autocommit')
     if (autocommit !== '1') throw unsupported('XA needs connections with autocommit = 1', key)
     const defaultLevel = levelIn(setting!)!
     // With REPEATABLE READ, all local transactions of the request would share the first one's snapshot. One that locks
@@ -102,7 +100,7 @@ export class MysqlEngine implements Engine {
     )
     const end = async (verb: string) => {
       await link.send(`XA ${verb} ${id}`)
-      await link.send(`SET innodb_lock_wait_timeout = ${rowWait}, lock_wait_timeout = ${tableWait}`).catch(link.destroy)
+      await link.send(RESTORE_LOCK_WAITS).catch(link.destroy)
     }
     return {
       defaultLevel,

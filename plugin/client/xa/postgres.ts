@@ -1,4 +1,5 @@
 // XA on PostgreSQL, with prepared transactions. It keeps no state in the session, so it works behind PgBouncer.
+import type { EventEmitter } from 'node:events'
 import { FENCE_TABLE } from '../branches/fence/table.ts'
 import type { Session } from '../databases/database.ts'
 import { codeOf, limitLockWaits } from '../databases/lock-waits.ts'
@@ -24,6 +25,8 @@ import {
 type Result = { readonly rows: (string | null)[][] }
 
 interface Client {
+  /** The native client has none. */
+  readonly connection?: EventEmitter
   query(query: object): Promise<Result | Result[]>
   end(): Promise<void>
 }
@@ -50,7 +53,7 @@ export class PostgresEngine implements Engine {
       connection,
       send: async (...statements) =>
         [await client.query({ text: statements.join('; '), rowMode: 'array', types: AS_TEXT })].flat().at(-1)!.rows,
-      destroy: () => void client.end().catch(() => {})
+      destroy: () => void close(client).catch(() => {})
     }
   }
 
@@ -129,6 +132,13 @@ export class PostgresEngine implements Engine {
       return format === String(FORMAT) ? keysIn(parts.map((part) => Buffer.from(part, 'base64')).join('')) : []
     })
   }
+}
+
+/** A cursor closes only when the server is ready again. Its reader would hang, and never release the connection. */
+async function close(client: Client): Promise<void> {
+  await client.end()
+  client.connection?.on('newListener', (event, listener) => event === 'readyForQuery' && setImmediate(listener, {}))
+  client.connection?.emit('readyForQuery', {})
 }
 
 /** As Java's driver spells it. */

@@ -4,11 +4,14 @@ import type { Dialect } from '../databases/database.ts'
 import { isPlainRead } from '../databases/statements.ts'
 import type { Send } from '../wrapping/mode.ts'
 import type { Link } from './engine.ts'
+import { settingsIn } from './session-state.ts'
 
 interface Local {
   readonly savepoint: string
   /** How many changes had been made before each of its savepoints, ours and the application's. */
   readonly marks: Map<string, number>
+  /** The statements that undo its SET LOCAL. */
+  readonly resets: string[]
 }
 
 const SAVEPOINT_STATEMENT = /(?:^|;|\*\/)\s*(savepoint|rollback(?:\s+\w+)?\s+to(?:\s+savepoint)?)\s+["`]?([^\s;"`]+)/gim
@@ -21,7 +24,7 @@ export class Savepoints {
   /** The sender of each change since the oldest open local transaction began. */
   readonly #changes: (object | undefined)[] = []
   #count = 0
-  /** The release of the newest savepoint, which travels with the next statement of ours. */
+  /** The release of the newest savepoint, or resets. They travel with the next statement of ours. */
   #unsent: string[] = []
 
   /** @param lose called when the branch no longer holds what the application was told */
@@ -49,17 +52,29 @@ export class Savepoints {
   async within(sender: object, sql: string, send: Send): Promise<unknown> {
     if (!this.#locals.has(sender)) {
       const savepoint = await this.#set()
-      this.#locals.set(sender, { savepoint, marks: new Map([[savepoint, this.#changes.length]]) })
+      this.#locals.set(sender, { savepoint, marks: new Map([[savepoint, this.#changes.length]]), resets: [] })
     }
     // Later, it would also release the savepoints that the application sets meanwhile.
     if (this.#unsent.length > 0) await this.#send()
-    const { marks } = this.#locals.get(sender)!
+    const { marks, resets } = this.#locals.get(sender)!
     for (const [, verb, name] of sql.matchAll(SAVEPOINT_STATEMENT)) {
       if (/^savepoint/i.test(verb!)) marks.set(name!.toLowerCase(), this.#changes.length)
       else this.#checkUndo(sender, marks.get(name!.toLowerCase()) ?? 0)
     }
     if (!isPlainRead(sql, this.#dialect)) this.#changes.push(sender)
-    return send()
+    const own = await this.#resetsFor(sql)
+    const result = await send()
+    resets.unshift(...own)
+    return result
+  }
+
+  async #resetsFor(sql: string): Promise<string[]> {
+    const names = settingsIn(sql, this.#dialect).flatMap(({ name, isLocal }) => (isLocal ? name : []))
+    if (names.length === 0) return []
+    const [values] = await this.#link.send(
+      `SELECT ${names.map((name) => `quote_nullable(current_setting('${name}', true))`)}`
+    )
+    return names.map((name, i) => `SELECT set_config('${name}', ${values![i]}, true)`).reverse()
   }
 
   async end(sender: object, isCommit: boolean): Promise<void> {
@@ -78,6 +93,8 @@ export class Savepoints {
       this.#changes.length = Math.min(mark, this.#changes.length)
       await this.#send(`ROLLBACK TO SAVEPOINT ${savepoint}`, release)
     }
+    // Not yet, because deferred triggers may need the settings if no further statement comes.
+    if (isCommit) this.#unsent = local.resets
     if (this.#locals.size === 0) this.#changes.length = 0
   }
 

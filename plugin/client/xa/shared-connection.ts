@@ -1,8 +1,13 @@
 // One connection that all code of a request uses. It goes back to its pool when the last user has let go.
+import type { EventEmitter } from 'node:events'
 import type { Link } from './engine.ts'
+import { SessionState } from './session-state.ts'
+
+const ignore = () => {}
 
 export class SharedConnection {
   readonly link: Promise<Link>
+  readonly session = new SessionState()
   /** The branch to which its statements belong. */
   owner: object | undefined
   /** A user has asked for that, but others may still need it. */
@@ -14,9 +19,12 @@ export class SharedConnection {
   constructor(lend: (use: (link: Link) => Promise<void>) => Promise<void>) {
     this.link = new Promise((resolve, reject) => {
       lend(async (link) => {
+        // Each user may listen for its errors. It may also break when all have released it, and none listens.
+        const connection = (link.connection as EventEmitter).setMaxListeners(0).on('error', ignore)
         resolve(link)
         await this.#unused.promise
         if (this.mustClose) link.destroy()
+        else connection.off('error', ignore)
       }).catch(reject)
     })
   }

@@ -166,7 +166,7 @@ class AtConnection implements Interceptor {
 
   #enqueue(work: Send): Promise<unknown> {
     this.#queued++
-    const result = this.#last.then(work).finally(() => this.#queued--)
+    const result = this.#last.then(() => work()).finally(() => this.#queued--)
     this.#last = result.catch(ignore)
     return result
   }

@@ -6,7 +6,7 @@ import { Slots } from '../../common/slots.ts'
 import type { Branch, PhaseTwoResult } from '../../connection/resource.ts'
 import { type Database, type Session, type Statement, WAIT_TIMEOUT_MS } from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
-import { explainConflict, limitLockWaits } from '../../databases/lock-waits.ts'
+import { explainConflict, limitLockWaits, RESTORE_LOCK_WAITS } from '../../databases/lock-waits.ts'
 import { findOwnTable, isDuplicateKey, isMissingTable } from '../../databases/own-tables.ts'
 import type { RowHolders } from '../../databases/row-holders.ts'
 import { type Handler, runHandler } from './handler-client.ts'
@@ -197,8 +197,9 @@ export class Fence {
     if (lockTimeout !== undefined)
       return this.#pools.spare
         .transaction(async (session) => {
-          await session.query(limitLockWaits(this.database.dialect, lockTimeout))
-          return work(session)
+          const { dialect } = this.database
+          await session.query(limitLockWaits(dialect, lockTimeout))
+          return work(session).finally(() => dialect === 'mysql' && session.query(RESTORE_LOCK_WAITS).catch(() => {}))
         })
         .catch((error) => Promise.reject(explainConflict(error)))
     const run = () => this.#pools.app.transaction(work)

@@ -1,6 +1,7 @@
 // XA on real databases. One file runs these tests, so that each database server starts once.
 import './setup-cases.ts'
 import './local-cases.ts'
+import './connection-cases.ts'
 import './wait-cases.ts'
 import './recovery-cases.ts'
 import './orm-cases.ts'

@@ -1,0 +1,231 @@
+// The one connection of a request: when it breaks, is released twice, or keeps state for one of its users.
+import { finished } from 'node:stream/promises'
+import { eventually } from '../../../support/eventually.ts'
+import { requireIn } from '../at/orms/orms.ts'
+import { install } from '../libraries/install.ts'
+import { add, rowsOf, take, type XaDatabase, xaTest } from './harness.ts'
+
+const UNSUPPORTED = { code: 'SEATA_STATEMENT_UNSUPPORTED' }
+const SERIES = 'SELECT generate_series(1, 1000) AS id'
+
+const connect = (pool: any) => pool.connect?.() ?? pool.getConnection()
+const resultOf = async (one: any, value: string) => rowsOf(await one.query(`SELECT ${value} AS result`))[0].result
+
+async function cursors() {
+  const require = requireIn(await install('pg-query-stream'))
+  return { Cursor: require('pg-cursor'), QueryStream: require('pg-query-stream') }
+}
+
+/** Returns a function that makes the server close the connection, and waits until the driver has noticed. */
+async function killerOf(one: any, { dialect, sql }: XaDatabase) {
+  const id = await resultOf(one, dialect === 'mysql' ? 'CONNECTION_ID()' : 'pg_backend_pid()')
+  const closed = new Promise((resolve) => one.connection.stream.once('close', resolve))
+  return () => Promise.all([closed, sql(dialect === 'mysql' ? `KILL ${id}` : `SELECT pg_terminate_backend(${id})`)])
+}
+
+xaTest('a connection that breaks after its release fails only its transaction', async (t, database) => {
+  const { pool, commit } = await database.service({ size: 1 })
+  for (const isEarly of [false, true]) {
+    const early = isEarly && (await connect(pool))
+    const work = async () => {
+      const one = early || (await connect(pool))
+      await one.query(add(1))
+      const kill = await killerOf(one, database)
+      one.release()
+      await kill()
+    }
+    await t.throwsAsync(commit(work), { code: 'SEATA_ROLLED_BACK' })
+  }
+  await commit(() => pool.query(add(2)))
+  t.deepEqual(await database.entries(), [2])
+})
+
+xaTest(
+  'a read whose backend is terminated leaves no broken connection in the pool',
+  async (t, { service, sql }) => {
+    await sql('CREATE VIEW fatal AS SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(600)::text')
+    const { pool, commit } = await service({ size: 1 })
+    await commit(async () => {
+      await t.throwsAsync(pool.query('SELECT * FROM fatal'), { code: '57P01' })
+      await pool.query(add(1))
+    })
+  },
+  'postgres'
+)
+
+xaTest(
+  'a connection can be patched to log its queries',
+  async (t, { service, entries }) => {
+    const { pool, commit } = await service({ size: 1 })
+    const logged: string[] = []
+    const work = async (id: number) => {
+      const one = await pool.connect()
+      const { query, release } = one
+      one.query = (sql: string) => logged.push(sql) && query.call(one, sql)
+      one.release = () => release.call(Object.assign(one, { query, release }))
+      await one.query(add(id)).finally(() => one.release())
+    }
+    await work(1)
+    await commit(() => Promise.all([work(2), work(3)]))
+    await work(4)
+    t.deepEqual([await entries(), logged], [[1, 2, 3, 4], [1, 2, 3, 4].map(add)])
+  },
+  'postgres'
+)
+
+xaTest('a second release does not give an open branch to another request', async (t, { service, entries }) => {
+  const { pool, plain, rollBack, transactions } = await service({ size: 2 })
+  const one = await connect(pool)
+  await rollBack(async () => {
+    await one.query(add(1))
+    one.release()
+    one.release()
+    await transactions.outside(() => plain.query(add(2)))
+  })
+  t.deepEqual(await entries(), [2])
+})
+
+xaTest(
+  'cursors and streams of pg can be read, left early, or fail',
+  async (t, { service, entries }) => {
+    const [{ pool, commit, onConnection }, { Cursor, QueryStream }] = [await service({ size: 1 }), await cursors()]
+    const work = async (one: any) => {
+      await pool.query(add(1))
+      const cursor = one.query(new Cursor('SELECT id FROM entry'))
+      t.deepEqual(await cursor.read(1), [{ id: 1 }])
+      await cursor.close()
+      t.is((await one.query(new QueryStream(SERIES)).toArray()).length, 1000)
+      for await (const _ of one.query(new QueryStream(SERIES))) break
+      await t.throwsAsync(one.query(new QueryStream('SELECT 1 / 0')).toArray(), { code: '22012' })
+      await t.throwsAsync(one.query(new QueryStream('SELECT pg_advisory_lock(1)')).toArray(), UNSUPPORTED)
+      one.query(new QueryStream(SERIES)).destroy()
+      await one.query(add(2))
+    }
+    await commit(() => onConnection(work))
+    t.deepEqual(await entries(), [1, 2])
+  },
+  'postgres'
+)
+
+xaTest(
+  'a rollback ends a stream of pg, so that its reader releases the connection',
+  async (t, { service, entries }) => {
+    const [{ pool, commit, rollBack }, { QueryStream }] = [await service({ size: 1 }), await cursors()]
+    let [one, stream]: any[] = []
+    await rollBack(async () => {
+      one = await pool.connect()
+      stream = one.query(new QueryStream(SERIES))
+      await new Promise((resolve) => stream.once('readable', resolve))
+    })
+    // Like a pipe, this listens for no error.
+    stream.resume()
+    await eventually(() => stream.closed, 'the end of the stream').finally(() => one.release())
+    await t.throwsAsync(finished(stream))
+    await commit(() => pool.query(add(1)))
+    t.deepEqual(await entries(), [1])
+  },
+  'postgres'
+)
+
+xaTest(
+  'SET LOCAL ends with its local transaction',
+  async (t, { service }) => {
+    const { pool, commit, local } = await service({ lockTimeout: 1000 })
+    const settings = (one: any) =>
+      resultOf(
+        one,
+        "ARRAY[current_user::text, current_setting('search_path'), coalesce(current_setting('app.admin', true), '')]"
+      )
+    await commit(async () => {
+      const before = await settings(pool)
+      await local(async (one) => {
+        await one.query("SET LOCAL search_path = 'tenant'; SET LOCAL ROLE pg_monitor")
+        for (const value of ['maybe', 'yes']) await one.query("SELECT set_config('app.admin', $1, TRUE)", [value])
+        t.deepEqual(await settings(one), ['pg_monitor', 'tenant', 'yes'])
+        await t.throwsAsync(pool.query('SELECT 1'), UNSUPPORTED)
+      })
+      t.deepEqual(await settings(pool), before)
+    })
+  },
+  'postgres'
+)
+
+xaTest(
+  'a connection whose settings a rollback has left in doubt is not used again',
+  async (t, { service, dialect }) => {
+    const { pool, rollBack, onConnection } = await service({ size: 1 })
+    const id = () => resultOf(pool, dialect === 'mysql' ? 'CONNECTION_ID()' : 'pg_backend_pid()')
+    const first = await id()
+    await rollBack(() => pool.query(add(1)))
+    t.is(await id(), first)
+    await rollBack(() =>
+      onConnection((one) => one.query(dialect === 'mysql' ? 'SET foreign_key_checks = 0' : 'SET search_path = tenant'))
+    )
+    t.not(await id(), first)
+  }
+)
+
+xaTest('a connection never gets the last id or the setting of another one', async (t, { service, sql, dialect }) => {
+  await sql('CREATE TABLE orders (id SERIAL PRIMARY KEY)')
+  const { commit, onConnection } = await service()
+  const [lastId, tenant] = dialect === 'mysql' ? ['LAST_INSERT_ID()', '@tenant'] : ['lastval()::int', 'app.tenant']
+  const order = 'INSERT INTO orders VALUES (DEFAULT)'
+  await commit(() =>
+    onConnection(async (first) => {
+      await onConnection(async (second) => {
+        for (const one of [first, second]) await one.query(order)
+        t.is(await resultOf(second, lastId), 2)
+        await t.throwsAsync(resultOf(first, lastId), UNSUPPORTED)
+        await first.query(order)
+        t.is(await resultOf(first, lastId), 3)
+        await second.query(`SET ${tenant} = 'a'`)
+        await t.throwsAsync(first.query(`SET ${tenant} = 'b'`), UNSUPPORTED)
+      })
+      await first.query(`SET ${tenant} = 'b'`)
+    })
+  )
+})
+
+xaTest('a request that has the last connection can work outside its transaction', async (t, { service, entries }) => {
+  const { api, pool, plain, rollBack } = await service({ size: 1 })
+  const step = api.step('log', { fence: plain, nested: 'outside', run: () => pool.query(add(3)), compensate() {} })
+  await rollBack(async () => {
+    await pool.query(take(1))
+    await api.transaction({ propagation: 'requiresNew' }, () => pool.query(add(1)))
+    await api.transaction({ propagation: 'notSupported' }, () => pool.query(add(2)))
+    await step()
+  })
+  t.deepEqual(await entries(), [1, 2, 3])
+})
+
+xaTest(
+  'the short lock timeout of a step does not stay on its connection',
+  async (t, { service }) => {
+    const { api, pool, plain } = await service({ lockTimeout: 600_000 })
+    const run = (_: unknown, { client }: any) => resultOf(client, '@@lock_wait_timeout')
+    const step = api.step('look', { fence: plain, run, compensate() {} })
+    const limitWith = (timeout: number) => api.transaction({ timeout }, () => pool.query(take(1)).then(() => step({})))
+    t.true((await limitWith(600_000)) <= 300)
+    t.is(await limitWith(6_000_000), 600)
+  },
+  'MySQL'
+)
+
+xaTest(
+  'a rollback ends a stream of mysql2',
+  async (t, database) => {
+    const { pool, commit, rollBack } = await database.service({ size: 1 })
+    const sql =
+      "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 999) SELECT REPEAT('x', 50000) FROM n"
+    let stream: any
+    await rollBack(async () => {
+      await pool.query(add(2))
+      stream = pool.pool.query(sql).stream()
+      await new Promise((resolve) => stream.once('readable', resolve))
+    })
+    await t.throwsAsync(stream.toArray())
+    await commit(() => pool.query(add(1)))
+    t.deepEqual(await database.entries(), [1])
+  },
+  'MySQL'
+)
