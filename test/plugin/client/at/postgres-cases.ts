@@ -557,9 +557,9 @@ pgTest('a connection takes part again after PREPARE TRANSACTION', async (t, data
   const service = await database.service({ size: 1 })
   await service.onConnection(async (connection) => {
     await connection.query('BEGIN')
-    // The server of the tests refuses it, which ends the local transaction as well.
-    await t.throwsAsync(connection.query("PREPARE TRANSACTION 'one'"))
+    await connection.query("PREPARE TRANSACTION 'one'")
   })
+  await database.sql("ROLLBACK PREPARED 'one'")
   t.is(await service.rollBack(() => service.pool.query('DELETE FROM child')), 'rolledBack')
 })
 
