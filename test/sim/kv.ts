@@ -152,9 +152,10 @@ export class Kv {
     return {
       read: (keys, bytes) =>
         this.#call(machine, queue, 'getMany', '', () => keys.map((key) => values.get(key)?.subarray(0, bytes) ?? null)),
-      insert: (writes, after) => {
+      insert: (writes, after, guard) => {
         this.onCall(machine, 'insert', writes[0]!.key)
         return this.#call(machine, queue, 'insert', writes[0]!.key, () => {
+          if (guard && !isExpected(guard, values.get(guard.key))) return false
           if (writes.some(({ key }) => values.has(key)) || (after && !isExpected(after, values.get(after.key))))
             return false
           return writes.every(({ key, value }) => this.#add(key, value))

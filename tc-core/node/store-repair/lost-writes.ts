@@ -89,14 +89,14 @@ export class LostWrites {
   }
 
   /** Goes as far as the store has what the values build on. Others may put back the rest. False: it wrote nothing. */
-  async putBack({ entries, cover }: Tail): Promise<boolean> {
+  async putBack({ entries, cover }: Tail, call: Expected): Promise<boolean> {
     let done = 0
     while (done < entries.length) {
       const after = await this.anchorOf(entries[done]!, cover)
       const batch = batchOf(entries.slice(done, done + MAX_VALUES))
       if (after === null || batch.some(({ isDropped }) => isDropped)) break
       const writes = batch.map((entry) => ({ key: keyOf(entry), value: entry.bytes }))
-      if (!(await this.#primary.insert(writes, after))) break
+      if (!(await this.#primary.insert(writes, after, call))) break
       done += batch.length
     }
     return done > 0

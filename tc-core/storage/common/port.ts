@@ -53,8 +53,12 @@ export interface Primary {
    * @param bytes of each value; default: all
    */
   read(keys: readonly string[], bytes?: number): Promise<(Buffer | null)[]>
-  /** Writes all values or none. False: one of the keys exists, or `after` is missing. */
-  insert(values: readonly { readonly key: string; readonly value: Buffer }[], after?: Expected): Promise<boolean>
+  /** Writes all values or none. False: one of the keys exists, or `after` or `guard` is missing. */
+  insert(
+    values: readonly { readonly key: string; readonly value: Buffer }[],
+    after?: Expected,
+    guard?: Expected
+  ): Promise<boolean>
 }
 
 export interface Storage {

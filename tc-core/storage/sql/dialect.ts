@@ -30,8 +30,9 @@ export interface Connection {
   /**
    * Resolves with the keys that it wrote: none that existed or whose `after` is missing. If there is such a one, it may leave out others too.
    * @param isAtomic if one key exists, it writes none
+   * @param guard a further anchor of all writes
    */
-  insert(writes: readonly Write[], isAtomic?: boolean): Promise<readonly string[]>
+  insert(writes: readonly Write[], isAtomic?: boolean, guard?: Expected): Promise<readonly string[]>
   /**
    * @param locks the rows are locked for a moment, so that no proxy sends the read to a replica
    * @param bytes of each value; default: all

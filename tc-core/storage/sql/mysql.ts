@@ -83,9 +83,9 @@ function connectionOf(client: Client): Connection {
         throw new SetupError(`the table ${TABLE} differs from what "fastify-seata store-sql mysql" prints`)
     },
     isReadOnly: async () => Number((await query(`SELECT ${WRITABLE} AS writable FOR UPDATE`))[0]!.writable) === 0,
-    async insert(writes) {
+    async insert(writes, _isAtomic, guard) {
       const rows = writes.map(({ key, value }) => `SELECT ${hex(key)} k, ${hex(value)} v`)
-      const anchors = writes.flatMap(({ after }) =>
+      const anchors = [...writes, { after: guard }].flatMap(({ after }) =>
         after
           ? `(SELECT LEFT(a.v, ${after.prefix.length}) FROM ${TABLE} a WHERE a.k = ${hex(after.key)}) = ${hex(after.prefix)}`
           : []

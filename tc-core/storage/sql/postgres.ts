@@ -91,15 +91,19 @@ function connectionOf(client: Client, table: { name: string }, searchPath: strin
     },
     isReadOnly: async () =>
       (await query(`SELECT current_setting('transaction_read_only') AS is FOR UPDATE`))[0].is === 'on',
-    async insert(writes, isAtomic) {
+    async insert(writes, isAtomic, guard) {
+      const [key, head] = [`$${4 * writes.length + 1}`, `$${4 * writes.length + 2}::bytea`]
       const rows = writes.map(
         (_, i) => `($${4 * i + 1}::text, $${4 * i + 2}::bytea, $${4 * i + 3}::text, $${4 * i + 4}::bytea)`
       )
       const written = await query(
         `INSERT INTO ${table.name} SELECT k, v FROM (VALUES ${rows.join()}) n (k, v, anchor, prefix)
          WHERE ${GUARDED} AND (anchor IS NULL OR (SELECT substr(a.v, 1, length(prefix)) FROM ${table.name} a WHERE a.k = anchor) = prefix)
+         ${guard ? `AND (SELECT substr(g.v, 1, length(${head})) FROM ${table.name} g WHERE g.k = ${key}) = ${head}` : ''}
          ${isAtomic ? '' : 'ON CONFLICT (k) DO NOTHING'} RETURNING k`,
-        writes.flatMap(({ key, value, after }) => [key, value, after?.key ?? null, after?.prefix ?? null])
+        writes
+          .flatMap(({ key, value, after }) => [key, value, after?.key ?? null, after?.prefix ?? null])
+          .concat(guard ? [guard.key, guard.prefix] : [])
       ).catch((error: DatabaseError) => (error.code === DUPLICATE_KEY ? [] : Promise.reject(error)))
       return written.map(({ k }) => k)
     },

@@ -96,10 +96,10 @@ class SqlStorage implements Storage {
         await this.#read([''])
         throw new StorageError(`${NO_WRITES}: ${message}`, { cause })
       }),
-    insert: async (values, after) => {
+    insert: async (values, after, guard) => {
       const writes = values.map((one) => ({ ...one, after }))
       // For a single row, a key that exists need not cause an error in the server's log.
-      return (await this.#channels.writes.run((it) => it.insert(writes, writes.length > 1))).length > 0
+      return (await this.#channels.writes.run((it) => it.insert(writes, writes.length > 1, guard))).length > 0
     }
   }
   readonly #choice: ServerChoice

@@ -50,7 +50,8 @@ export class PeersWorld {
     this.statementMs = this.random.pick([1, 1, 5, 20, 50, 200])
     this.rules = { fragments: this.random.pick([1, 1, 2]), lockParts: 1, replicas: 3 }
     this.aim = options.aim ?? without
-    this.snapshotRecords = seed % 2 === 0 ? 15 : 200
+    // On the slowest store, such snapshots would never pause, and leaders would keep losing their leads.
+    this.snapshotRecords = seed % 2 === 0 && this.statementMs <= 50 ? 15 : 200
     this.#site = new Site('shop', this)
   }
 
