@@ -20,7 +20,7 @@ test('the same with an operator who acts at random: no RM is called for a stoppe
   for (let seed = 1; seed <= seeds; seed++) {
     const world = new PhaseTwoWorld(seed, true)
     t.notThrows(() => {
-      for (let n = 0; n < 500; n++) world.walk()
+      for (let n = 0; n < 750; n++) world.walk()
       world.settle()
     }, `seed ${seed}`)
     for (const [action, count] of Object.entries(world.acts)) acts[action] = (acts[action] ?? 0) + count
