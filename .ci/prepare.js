@@ -1,12 +1,12 @@
-// Builds dist/: the compiled sources, the libraries of the web console, and the commands' OpenTelemetry SDK.
+// Builds dist/: the bundled sources, their types, and the libraries of the web console.
 // npm runs this before it packs the project, or installs it from a git URL.
 import { spawnSync } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { build } from 'esbuild'
+import { bundle } from './bundle.js'
 
-function compile() {
-  const args = ['node_modules/typescript/bin/tsc', '-p', '.tsconfig.build.json']
+function writeTypes() {
+  const args = ['node_modules/typescript/bin/tsc', '-p', '.tsconfig.build.json', '--emitDeclarationOnly']
   const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' })
   if (status !== 0) process.exit(status ?? 1)
 }
@@ -16,22 +16,6 @@ async function copyLibraries() {
   const { COPIES, installedAt, LIBRARIES } = await import('../dist/plugin/ui/libraries.js')
   for (const [library, name] of Object.entries(LIBRARIES)) cpSync(installedAt(library), join(COPIES, name))
   return Object.keys(LIBRARIES).map(installedAt)
-}
-
-/** Returns the files that it has bundled. */
-async function bundleSdk() {
-  const { metafile } = await build({
-    entryPoints: ['plugin/telemetry/sdk.ts'],
-    outdir: 'dist/plugin/telemetry',
-    chunkNames: 'sdk/[hash]',
-    external: Object.keys(JSON.parse(readFileSync('package.json', 'utf8')).dependencies),
-    bundle: true,
-    splitting: true,
-    platform: 'node',
-    format: 'esm',
-    metafile: true
-  })
-  return Object.keys(metafile.inputs)
 }
 
 function writeLicenses(files) {
@@ -48,5 +32,5 @@ function writeLicenses(files) {
 }
 
 rmSync('dist', { recursive: true, force: true })
-compile()
-writeLicenses([...(await copyLibraries()), ...(await bundleSdk())])
+writeTypes()
+writeLicenses([...(await bundle()), ...(await copyLibraries())])

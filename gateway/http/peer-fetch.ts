@@ -39,9 +39,14 @@ export function connectPeersWith(own: Connect): () => void {
 }
 
 /** The same for some addresses, given as `host:port`. Others are reached as before. */
-export async function connectSomePeersWith(own: Connect, applies: (address: string) => boolean): Promise<() => void> {
-  const undici = await import('undici')
-  const usual = connects.at(-1) ?? undici.buildConnector({})
+export function connectSomePeersWith(own: Connect, applies: (address: string) => boolean): () => void {
+  // undici has over a hundred files, which a peer may never need.
+  const usual: Connect =
+    connects.at(-1) ??
+    ((target, then) =>
+      void import('undici')
+        .then((undici) => undici.buildConnector({})(target, then))
+        .catch((error) => then(error, null)))
   return connectPeersWith((target, then) => {
     const address = formatAddress({ host: target.hostname, port: Number(target.port) })
     return (applies(address) ? own : usual)(target, then)

@@ -88,7 +88,8 @@ export async function openNode(
   const { host, port } = parseAddress(config.link)!
   const metrics = new NodeMetrics()
   const name = config.name || (topology?.isShared ? nameWithPort(hostname(), port) : hostname())
-  const common = await openContext(config, app.log, worker, true)
+  // A peer's gateway serves the metrics of its node, and may be inside an app.
+  const common = await openContext(config, app.log, worker, !isTransient(name))
   const { security, shutdown, families } = common
   const { tls } = security
   const runtime = wiring?.links.runtime ?? tls?.links

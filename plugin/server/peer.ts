@@ -47,7 +47,7 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
   })
   const { node, storage } = opened
   const isNode = (address: string) => [...node.log.state.members.values()].some(({ http }) => http === address)
-  const disconnect = await connectSomePeersWith(httpOver(tunnels, tls, privateTls), isNode)
+  const disconnect = connectSomePeersWith(httpOver(tunnels, tls, privateTls), isNode)
   const clusterOptions: ClusterOptions = {
     ...options,
     config: { ...config, name, nodes: opened.link },
