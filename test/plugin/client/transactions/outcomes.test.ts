@@ -136,15 +136,6 @@ test('the retries of a rollback count toward maxRequests, and end at the timeout
   t.is(await clock.run(api.transaction({}, nothing)), 'result')
 })
 
-test("the rollback at the timeout waits for the coordinator's own deadline", async (t) => {
-  const { api, server, clock } = await scripted(t)
-  const ended = t.throwsAsync(api.transaction({ timeout: 1_000 }, () => new Promise(nothing)))
-  await clock.advance(1_100)
-  t.deepEqual(server.names, ['GlobalBegin'])
-  await clock.run(ended)
-  t.deepEqual(server.names, ['GlobalBegin', 'GlobalRollback'])
-})
-
 test('at the timeout it is rolled back, the signal is aborted, and the caller does not wait for the work', async (t) => {
   const { api, server, clock } = await scripted(t)
   let signal!: AbortSignal
