@@ -40,7 +40,7 @@ export type PluginOptions = {
   storeId?: string
   /** Name of the cluster. Coordinators with different names keep separate data, even in the same store. Allowed: up to 64 letters, digits, dots, dashes and underscores. Default: `default`. */
   cluster?: string
-  /** Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. Without a key, the nodes of a cluster accept connections from any process. See the cluster key (docs/guides/operate/security.md#the-cluster-key). */
+  /** Secret with which all peers, nodes and gateways authenticate each other. Without a key, the nodes of a cluster accept connections from any process. See the cluster key (docs/guides/operate/security.md#the-cluster-key). */
   clusterKey?: string
   /** Whether connections must be encrypted. This option applies once you have set a certificate in `tlsCert`. The value `optional` accepts both TLS and unencrypted connections, while `required` accepts only TLS. The value `verified` requires TLS and a client certificate signed by an authority in `tlsCa`. Default: `optional`. */
   tls?: Choice<'optional' | 'required' | 'verified'>
@@ -74,13 +74,13 @@ export type PluginOptions = {
   alertSecret?: string
   /** Address at which people open the web console, such as `https://seata.example.com/ui/`. Links in alerts and traces use this address. If you do not set this option, each process links to its own console, if it has one. Allowed: http://… or https://…. */
   consoleUrl?: string
-  /** Number of fragments with which a new cluster starts. A fragment is a shard of the transactions, with its own leader. An existing cluster ignores this option, and adds fragments by itself. Allowed: a whole number, 1 to 128. Default: `1`. */
+  /** Number of fragments with which a new cluster starts. An existing cluster ignores this option, and adds fragments by itself. Allowed: a whole number, 1 to 128. Default: `1`. */
   fragments?: Integer
   /** Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different fragment (docs/reference/glossary.md), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need to set the option, because the cluster spreads the locks of busy tables automatically. Allowed: a whole number, 1 to 1024. Default: `1`. */
   lockParts?: Integer
   /** @deprecated No effect. */
   shardingStrategy?: string
-  /** How a gateway chooses the fragment (docs/reference/glossary.md) in which a new transaction begins. Locking a row takes fewer messages if the transaction runs in the fragment that manages the lock. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks. Default: `rows`. */
+  /** How a gateway chooses the fragment (docs/reference/glossary.md) in which a new transaction begins. Locking a row takes fewer messages if the transaction runs in the fragment that manages the lock. With the value `rows`, the gateway prefers the fragment in which earlier transactions of the same name got their locks. With the value `none`, the gateway chooses without regard to locks. Default: `rows`. */
   beginAffinity?: Choice<'rows' | 'none'>
   /** Keeps recent tracing spans in memory, so that the web console can show them on its Traces page (docs/guides/operate/tracing.md). A gateway keeps spans only if it serves the console. Default: `true`. */
   consoleTraces?: Switch
@@ -100,19 +100,19 @@ export type PluginOptions = {
   maxRollbackRetryTimeout?: Duration
   /** Releases the row locks of a transaction whose rollback has failed. Other transactions may then build on data that should have been undone. Default: `false`. */
   rollbackFailedUnlockEnable?: Switch
-  /** Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to 2.6. These clients can ask for a commit despite such a failure. Without this option, the transaction then commits without the failed branch. See XA (docs/reference/compatibility.md#xa-with-java-24-to-26). Default: `false`. */
+  /** Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to 2.6. See XA (docs/reference/compatibility.md#xa-with-java-24-to-26). Default: `false`. */
   rollbackFailedXa?: Switch
   /** Lets an application commit or roll back only the transactions that it began. This option also prevents an application from reporting that another application's branch has succeeded or failed. See rules for clients (docs/guides/operate/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
   /** Limits how many transactions of a given name run at once, so that they do not compete for the same hot row (docs/guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. If you give a name without a number, the coordinator finds a limit by itself once it sees lock conflicts. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers. Allowed: transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none. */
   loadControl?: List
-  /** Lets a branch wait at the coordinator for a row that another transaction has locked. Waiting branches get the lock in turn. With the value `200`, for example, a branch gives up if one transaction keeps the lock for 200 ms, or after 1,000 ms (five times the value) in the queue. With the value `0`, the branch gets a lock conflict at once. See waiting for a lock (docs/guides/operate/hot-rows.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
+  /** Lets a branch wait at the coordinator for a row that another transaction has locked. With the value `0`, the branch gets a lock conflict at once. See waiting for a lock (docs/guides/operate/hot-rows.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
   /** If a database reports an XA branch as unknown (`XAER_NOTA`), the coordinator keeps retrying the commit or rollback for this many ms after the timeout of the transaction. Then it treats the branch as finished. A transaction whose timeout is longer than this value is retried until it is twice as old as its timeout. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration
   /** Time in ms that the coordinator waits for a service to commit or roll back a branch. Allowed: a whole number of ms, 100 or more. Default: `15000`. */
   rpcTcRequestTimeout?: Duration
-  /** Number of days for which services in AT mode keep leftover undo logs. An undo log holds the old values of changed rows, and is normally deleted when its transaction ends. The coordinator regularly tells the services to delete any undo logs that have passed this age. Allowed: a whole number of days, 1 to 32767. Default: `7`. */
+  /** Number of days for which services in AT mode keep leftover undo logs. The coordinator regularly tells the services to delete any undo logs that have passed this age. Allowed: a whole number of days, 1 to 32767. Default: `7`. */
   undoLogSaveDays?: Duration
   /** Interval in ms at which the coordinator tells services in AT mode to delete old undo logs. Allowed: a whole number of ms, 1000 to 2147483647. Default: `86400000`. */
   undoLogDeletePeriod?: Duration

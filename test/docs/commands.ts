@@ -6,6 +6,9 @@ import { tableOf } from './table.ts'
 const CONTEXT = { args: [], env: {}, terminal: { print() {}, ask: null } }
 const CONNECTION = 'Connection:'
 const COMMON = 'Common options:'
+/** Its help lists the settings, which have their table in the guide. */
+const CLUSTER =
+  'Shows the nodes, fragments and settings of a cluster. Run `cluster events` to see who has changed the cluster, and why. Run `cluster set` to change a [setting](../guides/operate/cluster.md#settings) or a [limit](../guides/operate/hot-rows.md#set-a-limit) while the cluster runs.'
 
 const commands = new Map<string, Command>()
 for (const [name] of Object.values(COMMANDS).flat()) commands.set(name, await loadCommand(name, CONTEXT))
@@ -32,11 +35,10 @@ function sectionOf(command: Command): string {
   const shared = own.filter(isShared).map(([flags]) => `[${flags}](#shared-options)`)
   if (optionsOf(command).some(({ helpGroupHeading }) => helpGroupHeading === CONNECTION))
     shared.push('the [connection options](#connection-options)')
-  const named = command.registeredArguments.filter(({ description }) => description !== '')
-  // The description of an argument is also part of the error for a missing argument, which stays short.
-  const more = command.name() === 'leave' ? ', or of a lost peer or gateway' : ''
+  // The usage and the example already show a name or a URL.
+  const named = command.registeredArguments.filter(({ description }) => !/^$|^the (name|URL) of/.test(description))
   const rows = [
-    ...named.map((one) => [code(one.name()), marked(one.description + more)]),
+    ...named.map((one) => [code(one.name()), marked(one.description)]),
     ...own.filter((row) => !isShared(row))
   ]
   const subcommands = command.commands.map((one) => [code(`${one.name()} ${one.usage()}`), marked(one.description())])
@@ -45,7 +47,7 @@ function sectionOf(command: Command): string {
   return [
     `### ${command.name()}`,
     code(command.createHelp().commandUsage(command)),
-    marked(description),
+    command.name() === 'cluster' ? CLUSTER : marked(description),
     ['```text', ...command.examples, '```'].join('\n'),
     subcommands.length > 0 && tableOf(['command', 'what it does'], subcommands),
     rows.length > 0 && tableOf(['argument or option', 'meaning'], rows),

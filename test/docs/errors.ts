@@ -3,7 +3,8 @@ import { ERRORS, type ErrorCode } from '../../tc-core/base/errors.ts'
 import { exceptionOrdinal } from '../../tc-core/wire/messages/codes.ts'
 import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 
-const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string]>> = {
+/** The cause is null if the message already says it. */
+const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string | null, remedy: string]>> = {
   SEATA_GLOBAL_NOT_EXIST: [
     'The coordinator does not know this transaction. Either the transaction has already ended, usually because it timed out, or it began at another coordinator.',
     'Look up the transaction with `tx show XID`. If it timed out, raise its timeout. If it began at another coordinator, connect all services to the same coordinator.'
@@ -32,10 +33,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'The data of a branch, such as the arguments of a TCC action, is too large.',
     'Pass an id instead of the data, or raise `maxApplicationDataBytes`.'
   ],
-  SEATA_TOO_MANY_BRANCHES: [
-    'The transaction has reached its limit of branches.',
-    'Group statements into fewer local transactions, or raise `maxBranches`.'
-  ],
+  SEATA_TOO_MANY_BRANCHES: [null, 'Group statements into fewer local transactions, or raise `maxBranches`.'],
   SEATA_TOO_MANY_LOCK_KEYS: [
     'One branch has changed too many rows. The *lock key* in the message is the list of all rows that the branch asks to lock.',
     'Change fewer rows in each local transaction, or raise `maxLockKeys`.'
@@ -48,12 +46,9 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'The primary keys and the data of one branch together exceed a fixed limit.',
     'Split the work into several local transactions.'
   ],
-  SEATA_BRANCH_NAME_TOO_LONG: [
-    'The resource id, the client id or a table name of a branch is too long.',
-    'Shorten the id or table name that the message mentions.'
-  ],
+  SEATA_BRANCH_NAME_TOO_LONG: [null, 'Shorten the id or table name that the message mentions.'],
   SEATA_BRANCH_MEMORY_FULL: [
-    'The coordinator has too little memory for another branch.',
+    null,
     'Retry later. Free memory by resolving stuck transactions, or give the coordinator more [memory](reference/processes.md#memory).'
   ],
   SEATA_BRANCH_UNCERTAIN: [
@@ -69,7 +64,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Give the data source or TCC action a name.'
   ],
   SEATA_TOO_MANY_TRANSACTIONS: [
-    'The coordinator has reached its limit of open transactions.',
+    null,
     'Look for old transactions with `tx list --older-than 10m`, or raise `maxTransactions`.'
   ],
   SEATA_RM_BEHIND: [
@@ -77,23 +72,20 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Retry later. Find the slow service on the Traces page of the web console.'
   ],
   SEATA_QUEUE_TOO_LONG: [
-    'Too many transactions with the same name are waiting to begin, because the option `loadControl` limits how many of them run at once. The message shows the name in brackets.',
+    null,
     'Retry later, or make these transactions faster. See [hot rows](guides/operate/hot-rows.md).'
   ],
-  SEATA_HOT_ROW: [
-    'Many transactions want to change this row, so the coordinator queues them (option `loadControl`). That queue is too long.',
-    'Retry later. See [hot rows](guides/operate/hot-rows.md).'
-  ],
+  SEATA_HOT_ROW: [null, 'Retry later. See [hot rows](guides/operate/hot-rows.md).'],
   SEATA_MEMORY_FULL: [
-    'The coordinator has too little memory for another transaction.',
+    null,
     'Retry later. Free memory by resolving stuck transactions, or give the coordinator more [memory](reference/processes.md#memory).'
   ],
   SEATA_RATE_LIMITED: [
-    'Clients begin transactions faster than your rate limit allows.',
+    null,
     'Retry later, or raise `beginRate` or the [rates in the access file](guides/operate/access.md#rates).'
   ],
   SEATA_SHUTTING_DOWN: [
-    'This server is stopping.',
+    null,
     'Retry at another server. To avoid this error, let Java clients find their servers through a [service registry](guides/java/registries.md). A stopping server leaves the registry first, so the clients have time to switch.'
   ],
   SEATA_NAME_TOO_LONG: [
@@ -116,17 +108,14 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'No instance of the service that must commit or roll back a branch is connected.',
     'Start that service. The coordinator retries until the service connects.'
   ],
-  SEATA_XID_INVALID: ['The XID in the request is malformed.', 'Pass XIDs between services unchanged.'],
+  SEATA_XID_INVALID: [null, 'Pass XIDs between services unchanged.'],
   SEATA_STORE_UNAVAILABLE: [
-    'The coordinator cannot reach its store.',
+    null,
     'Repair the store. If a commit got this error, [repeat the commit to learn the outcome](concepts/failover.md#while-the-store-is-away).'
   ],
-  SEATA_LOCK_STORE_DOWN: [
-    'The cluster has several stores, and the store that keeps the locks of these rows is down.',
-    'Find that store with `fastify-seata cluster`, and bring it back.'
-  ],
+  SEATA_LOCK_STORE_DOWN: [null, 'Find the store that is down with `fastify-seata cluster`, and bring it back.'],
   SEATA_OVERLOADED: [
-    'More requests are waiting at this server than its limits allow.',
+    null,
     'Retry later. Check the latency of the store, or [add capacity](guides/operate/cluster.md#scale-out).'
   ],
   SEATA_UNAVAILABLE: [
@@ -141,28 +130,19 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     "No access rule admits this client, or the client's access key is wrong.",
     "Read the reason in the server's log, and correct the client or [the rules](guides/operate/access.md#rules-for-seata-clients)."
   ],
-  SEATA_RESOURCE_REFUSED: [
-    'The access rule for this client does not list this database or TCC action.',
-    'Add the resource id from the message to `resources` in that rule.'
-  ],
+  SEATA_RESOURCE_REFUSED: [null, 'Add the resource id from the message to `resources` in that rule.'],
   SEATA_REGISTRATION_TOO_LARGE: [
-    'A client connected with an application id or transaction group that is too long. Or its resource ids (the names of its databases and TCC actions) exceed a size limit.',
+    null,
     'The message says which value is too long. Shorten that value. See [the limits](reference/configuration.md#limits).'
   ],
   SEATA_BODY_UNREADABLE: [
     'A request is damaged, or is too large after decompression.',
     'Check the version, serializer and compressor of the client against [what is supported](reference/compatibility.md).'
   ],
-  SEATA_CODEC_UNKNOWN: [
-    'The client uses an unsupported serializer, such as Kryo.',
-    "Set the client's `transport.serialization` to `seata`."
-  ],
-  SEATA_COMPRESSOR_UNKNOWN: [
-    'The client uses an unsupported compressor.',
-    "Set the client's `transport.compressor` to `none` or `gzip`."
-  ],
+  SEATA_CODEC_UNKNOWN: [null, "Set the client's `transport.serialization` to `seata`."],
+  SEATA_COMPRESSOR_UNKNOWN: [null, "Set the client's `transport.compressor` to `none` or `gzip`."],
   SEATA_NOT_A_REQUEST: [
-    'The client sent a kind of message that a coordinator does not accept.',
+    null,
     'Use a [tested client](reference/compatibility.md#tested-clients), or report this error to the authors of your client.'
   ],
   SEATA_FRAME_INVALID: [
@@ -173,78 +153,63 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'A client sent a request before it had registered on this connection.',
     "Let the client reconnect. If the error repeats, look in the server's log for a refused registration."
   ],
-  SEATA_TRANSPORT_UNKNOWN: ['The client uses gRPC.', "Set the client's `transport.protocol` to `seata`."],
+  SEATA_TRANSPORT_UNKNOWN: [null, "Set the client's `transport.protocol` to `seata`."],
   SEATA_IDLE: [
-    'A client has stopped sending heartbeats.',
+    null,
     "Check whether the client is frozen or has lost its network connection. Keep the client's setting `transport.heartbeat` on."
   ],
-  SEATA_TOO_MANY_CLIENTS: [
-    'The server has reached its limit of connections.',
-    'Raise `maxClients` and `ulimit -n`, or add servers.'
-  ],
+  SEATA_TOO_MANY_CLIENTS: [null, 'Raise `maxClients` and `ulimit -n`, or add servers.'],
   SEATA_TOO_MUCH_HELD: [
-    'The gateway is buffering too much data, and this client has the largest share. Either the client sends incomplete requests, or it does not read the answers. The message gives four values, in this order: the bytes buffered for all clients, the kind of data (`unfinished requests` or `unread answers`), the limit, and the bytes buffered for this client.',
+    'The gateway is buffering too much data, and this client has the largest share. Either the client sends incomplete requests, or it does not read the answers.',
     'Check that client and its network.'
   ],
-  SEATA_XID_TAKEN: ['A newly generated transaction id was already in use.', 'You need not do anything.'],
+  SEATA_XID_TAKEN: [null, 'You need not do anything.'],
   SEATA_OPTION_INVALID: [
     'An option is unknown, has an invalid value, or conflicts with another.',
     'Correct the [option](reference/configuration.md) that the message names.'
   ],
   SEATA_STORE_OPEN_FAILED: [
-    'The process cannot open its store.',
+    null,
     "Check the store's URL and credentials. For a local store, check the permissions of its folder. Then test the store with `fastify-seata kv-check URL`."
   ],
   SEATA_STORE_WRONG: [
-    'The `storeId` option tells the process which store to expect. The store that the process opened has a different id, or is empty.',
+    null,
     'Check that the `kv` and `cluster` options point to the right store and cluster. If you have restored a backup, set the option `storeId` to the id that the command `restore` printed.'
   ],
   SEATA_STORE_REFUSED: [
     "The configured stores do not match this cluster. For example, a store belongs to another cluster, or one of the cluster's stores is missing.",
     "Set the options `kv`, `stores` and `join` to the same values as on the cluster's other processes."
   ],
-  SEATA_RESTORE_UNFINISHED: [
-    'A restore into this store is still running, or was interrupted.',
-    'Wait for the restore to finish. If it was interrupted, run it again.'
-  ],
+  SEATA_RESTORE_UNFINISHED: [null, 'Wait for the restore to finish. If it was interrupted, run it again.'],
   SEATA_BACKUP_FAILED: [
-    'The command could not read the whole store, or could not write the file.',
+    null,
     'Fix the problem that the message describes, and back up to a file that does not exist yet.'
   ],
   SEATA_BACKUP_DAMAGED: [
     'The file is incomplete or damaged, or is not a backup that this version can read.',
     'Copy the file again, or use another backup.'
   ],
-  SEATA_RESTORE_FAILED: [
-    'The command could not write the backup into the store, for example because the store already contains data.',
-    '[Restore](guides/operate/backup.md#restore) into an empty store.'
-  ],
+  SEATA_RESTORE_FAILED: [null, '[Restore](guides/operate/backup.md#restore) into an empty store.'],
   SEATA_STORE_LOST_DATA: [
     'Records that the store had confirmed as written are missing.',
     'Follow the steps for [a store that loses data](guides/operate/backup.md#a-store-that-loses-data).'
   ],
-  SEATA_STORE_MOVED: [
-    'This store was closed, because its data was moved or restored to another store.',
-    'Set the option `kv` to the new store.'
-  ],
+  SEATA_STORE_MOVED: [null, 'Set the option `kv` to the new store.'],
   SEATA_ACCEPT_FAILED: [
     'The command `accept-loss` could not make the store usable again.',
     'Fix the problem that the message describes, or restore a backup.'
   ],
   SEATA_RESCUE_REFUSED: [
-    'The command `rescue` cannot safely rebuild etcd from this folder.',
+    null,
     'Read the reason in the message, and follow [the steps for a lost majority](reference/managed-etcd.md).'
   ],
   SEATA_RECORD_CORRUPT: [
     'A log record in the store is damaged, or was written by a newer version.',
     'If you have gone back to an earlier version, see [the upgrade notes](CHANGELOG.md). Otherwise restore a backup.'
   ],
-  SEATA_VALUE_TOO_LARGE: [
-    'The store refuses a value because of its size.',
-    "Raise the store's size limit, such as `max_allowed_packet` in MySQL."
-  ],
+  SEATA_VALUE_TOO_LARGE: [null, "Raise the store's size limit, such as `max_allowed_packet` in MySQL."],
   SEATA_SNAPSHOT_CORRUPT: [
-    'A snapshot in the store is damaged or incomplete.',
+    null,
     'Check the disks of the store, and [restore a backup](guides/operate/backup.md#restore).'
   ]
 }
@@ -265,8 +230,10 @@ function sectionOf([code, entry]: [string, Entry]): string {
   const text = entry.text.replaceAll('%s', '…')
   const lines = [
     text !== '…' && `Message: \`${'wrapper' in entry ? `${entry.wrapper}[${text}]` : text}\``,
-    'exception' in entry && `Seata's exception code: ${entry.exception} (${exceptionOrdinal(entry.exception, V2_0_0)})`,
-    `Cause: ${advice[0]}`,
+    'exception' in entry &&
+      entry.exception !== 'Unknown' &&
+      `Seata's exception code: ${entry.exception} (${exceptionOrdinal(entry.exception, V2_0_0)})`,
+    advice[0] && `Cause: ${advice[0]}`,
     `Remedy: ${advice[1]}`
   ]
   return `### ${code}\n\n- ${lines.filter(Boolean).join('\n- ')}`
@@ -282,18 +249,12 @@ export function errorsPage(): string {
 This page lists the errors of the coordinator. The client for Node.js has [its own list](reference/client.md#errors).
 
 Search this page for the message that you see. A client receives only the message and Seata's exception code, not the
-\`SEATA_…\` name that this page uses as a heading. Each entry shows the exception code with its number in parentheses.
-These are the numbers of Seata 2.0 and later; earlier versions number some codes differently.
+\`SEATA_…\` name that this page uses as a heading. Each entry shows the exception code with its number in parentheses,
+unless it is Unknown (0). These are the numbers of Seata 2.0 and later; earlier versions number some codes differently.
 
-Commits and rollbacks are a special case. Their answers also contain the transaction's status, and the Java client reads
-only that status. Sometimes the coordinator cannot determine the state of a transaction, for example during an outage.
-It then sends one of these statuses, which the Java client reads as "outcome unknown":
-
-- A commit gets the status \`Finished\`, which makes the Java client raise the error \`CommitHeuristic\`.
-- A rollback or a status request gets the status \`UnKnown\`.
-
-Neither Java clients before version 1.7 nor the Go client (seata-go) would recognize such an answer as a failure. The
-coordinator therefore [answers those clients differently](reference/compatibility.md#java-before-17).
+The Java client reads only the status in the answer to a commit or rollback. If the outcome is
+[unknown](concepts/failover.md#while-the-store-is-away), a commit gets the status \`Finished\`, and a rollback or a status
+request gets \`UnKnown\`.
 
 The [glossary](reference/glossary.md) explains the terms.
 

@@ -4,6 +4,9 @@ import { dirname, join } from 'node:path'
 import test from 'ava'
 import { FENCED, PAGES, ROOT, read } from './markdown.ts'
 
+/** Messages of released versions name these pages, which now only point to their new places. */
+const MOVED = ['http-api', 'kubernetes', 'on-call', 'reference/versions', 'upgrading'].map((name) => `docs/${name}.md`)
+
 const proseOf = (page: string) => read(page).replace(FENCED, '')
 
 /** As GitHub makes them of the headings. */
@@ -56,8 +59,8 @@ test('every page that code and examples name exists', (t) => {
 
 test('the index lists every page, and every picture is used', (t) => {
   const listed = ['docs/README.md', ...linksOf('docs/README.md')]
-  // docs/kubernetes.md only points to the new place of a page that the chart names.
-  for (const page of PAGES.filter((page) => /^docs\/([A-Z]|.*\/)/.test(page))) t.true(listed.includes(page), page)
+  const unlisted = PAGES.filter((page) => page.startsWith('docs/') && !listed.includes(page))
+  t.deepEqual(unlisted.sort(), MOVED)
   const used = PAGES.flatMap(linksOf)
   for (const path of globSync('docs/images/*', { cwd: ROOT })) t.true(used.includes(path), path)
 })

@@ -32,10 +32,9 @@ Seata's files unchanged, and translates their settings into [our options](refere
 
 Which files you pass to \`--config\` depends on your setup:
 
-- For Seata 1.5 and later, pass \`application.yml\`, \`application.properties\`, or the folder that contains them.
-  Like Seata's server, fastify-seata also reads the files listed in \`spring.config.import\`, and the file of each
-  active Spring *profile*. A profile is a named variant of the configuration, such as \`prod\` in
-  \`application-prod.yml\`.
+- For Seata 1.5 and later, pass \`application.yml\`, \`application.properties\`, or the folder that contains them. Like
+  Seata's server, fastify-seata also reads the files listed in \`spring.config.import\`, and the file of each active
+  Spring profile.
 - For earlier versions, pass \`registry.conf\`. If \`registry.conf\` does not refer to \`file.conf\`, pass \`file.conf\`
   too.
 - If your settings are in Seata's \`config.txt\`, or in a configuration center other than Nacos, copy the settings into
@@ -53,8 +52,8 @@ unknown setting causes a warning, and an invalid value prevents the startup.
 - Seata's server listens on all addresses, but fastify-seata only on 127.0.0.1. Add \`--host 0.0.0.0\` if clients are on
   other machines.
 - If your configuration has \`store.mode: db\`, the fastify-seata processes that you start with it run as
-  [peers](guides/java/migration.md#servers-in-db-mode): identical processes that keep their data in your existing
-  database. To use another store, set the option [\`kv\`](reference/stores.md), which overrides \`store.mode\`.
+  [peers](guides/java/migration.md#servers-in-db-mode) on your existing database. To use another store, set the option
+  [\`kv\`](reference/stores.md), which overrides \`store.mode\`.
 - Seata's settings for the console's login and for TLS have no effect. The log warns about these settings until you set
   up fastify-seata's own [logins](guides/operate/access.md) and [TLS](guides/operate/security.md#tls).
 
@@ -82,11 +81,9 @@ seconds. It can miss an idle server that is not in Nacos if it may not lock tabl
 
 - As in Spring, \`max-commit-retry-timeout\`, \`maxCommitRetryTimeout\` and \`MAX_COMMIT_RETRY_TIMEOUT\` are the same
   setting. The prefix \`seata.\` is optional, and keys may be nested or joined with dots.
-- A value can contain a placeholder, such as \`\${DB_HOST:localhost}\`. The process replaces this placeholder with the
-  environment variable or setting \`DB_HOST\`, or with the default \`localhost\` if \`DB_HOST\` is not set.
-- If a placeholder has neither a value nor a default, the process refuses to start. The exceptions are Spring
-  settings that select further files to read, such as \`spring.profiles.active\` and \`spring.config.import\`. For these
-  settings, the process logs a warning and starts anyway.
+- A value can contain a placeholder, such as \`\${DB_HOST:localhost}\`.
+- If a placeholder has neither a value nor a default, the process refuses to start. In the settings that select further
+  files, it causes only a warning.
 - An empty value clears a setting, even if a source of [lower precedence](#order) gives the setting a value.
 - You can add fastify-seata's own options to a Seata configuration file, either at the top level or below the key
   \`seata\`. In a file that you import with \`spring.config.import\`, the options must be below \`seata\`.
@@ -109,21 +106,17 @@ If several sources have the same setting, the source that comes later in this li
 
 These features of Spring Boot's configuration are supported:
 
-- A *profile* is a named variant of the configuration, such as \`prod\`. You can activate profiles with the keys
-  \`active\`, \`include\`, \`group\` and \`default\` below \`spring.profiles\`. The values of these keys may contain
-  placeholders. A profile that you activate in one file is active for all files.
-- A YAML file can contain several *documents*, separated by \`---\`. To apply a document only when certain profiles are
-  active, set \`on-profile\` to a profile's name, or to an expression such as \`prod & !eu\`. The older key
-  \`spring.profiles\` also restricts a document to a profile. To apply a document only in Kubernetes, set
-  \`on-cloud-platform: kubernetes\`.
+- You can activate profiles with the keys \`active\`, \`include\`, \`group\` and \`default\` below \`spring.profiles\`.
+- To apply a YAML document only when certain profiles are active, set \`on-profile\` to a profile's name, or to an
+  expression such as \`prod & !eu\`. The older key \`spring.profiles\` also restricts a document to a profile. To apply a
+  document only in Kubernetes, set \`on-cloud-platform: kubernetes\`.
 - A configuration location, such as the value of \`spring.config.import\`, can be a file or a folder. As in Spring,
-  \`config/*/\` reads every subfolder of \`config\`, and \`settings[.yaml]\` reads the file \`settings\` as YAML. You can
-  use the prefixes \`file:\`, \`optional:\` (the location may be missing) and \`configtree:\` (a folder with one file per
-  setting). The prefix \`classpath:\` stands for the folder of your first configuration file.
+  \`config/*/\` reads every subfolder of \`config\`, and \`settings[.yaml]\` reads the file \`settings\` as YAML. You can use
+  the prefixes \`file:\`, \`optional:\` and \`configtree:\`. The prefix \`classpath:\` stands for the folder of your first
+  configuration file.
 
 The process logs a warning if a configuration location does not exist, or has an unsupported prefix such as
-\`configserver:\`. The process also warns about files that you may have forgotten to pass: an unread
-\`application.properties\` or \`config/application.yml\` next to your configuration file.
+\`configserver:\`.
 
 ## Variables
 
@@ -159,8 +152,7 @@ The process ignores the following settings in Nacos:
 - The folder of a local store (\`store.file.dir\`), and a cluster node's own address (in \`server.raft.serverAddr\`). If
   these came from Nacos, a process that started while Nacos was down could use the wrong folder or address. Set the
   folder with the \`kv\` option, and the address with the \`link\` option.
-- Values for placeholders. If one of your files contains \`\${DB_HOST}\`, the process does not look for \`DB_HOST\` in
-  Nacos, so the file means the same even when Nacos is down.
+- Values for placeholders.
 
 ## Settings with an effect
 

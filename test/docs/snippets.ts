@@ -19,6 +19,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/guides/node/at.md': ['test/plugin/client/at/orms/orms.kv.ts'],
   'docs/guides/node/orms.md': ['test/plugin/client/at/orms/orms.ts'],
   'docs/guides/node/xa.md': ['test/plugin/client/xa/setup-cases.ts'],
+  'docs/reference/xa.md': ['test/plugin/client/xa/recovery-cases.ts'],
   'docs/guides/node/tcc.md': ['test/plugin/client/branches/page-cases.ts'],
   'docs/tutorials/checkout.md': ['test/plugin/client/shop/shop-cases.ts'],
   'docs/guides/node/messages.md': ['test/plugin/client/branches/checkout-cases.ts'],

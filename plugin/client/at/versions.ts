@@ -1,5 +1,6 @@
 // Version columns in a rollback. Others may have read the undecided version, so it must never come back for another
-// state of the row: the rollback writes the next number instead of the old one.
+// state of the row: the rollback writes the next number instead of the old one. The undo logs of the transaction's
+// earlier branches get that number too, or their rollbacks would mistake it for another writer's change.
 import { AMBIGUOUS_COLUMN } from './common/assigned-versions.ts'
 import { type Change, idOf, netOf, type Row } from './common/changes.ts'
 import type { Constraints, Table } from './common/engine.ts'

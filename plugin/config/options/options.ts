@@ -237,7 +237,7 @@ const TABLE = [
   ),
   text({
     key: 'etcdCertName',
-    doc: "Makes etcd accept a connection only if the caller's TLS certificate contains this DNS name or IP address. This option applies if the nodes run etcd themselves (`--kv etcd:DIR`) and `tlsCa` is set. If you give no name, the nodes choose a name that all their certificates share. The value `*` accepts every certificate signed by an authority in `tlsCa`. See [stores](reference/managed-etcd.md#who-may-use-this-etcd).",
+    doc: "Makes etcd accept a connection only if the caller's TLS certificate contains this DNS name or IP address. This option applies if the nodes run etcd themselves (`--kv etcd:DIR`) and `tlsCa` is set. The value `*` accepts every certificate signed by an authority in `tlsCa`. See [stores](reference/managed-etcd.md#who-may-use-this-etcd).",
     of: ['node']
   }),
   {
@@ -251,7 +251,7 @@ const TABLE = [
   text({
     key: 'clusterKey',
     holds: 'secret',
-    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. Without a key, the nodes of a cluster accept connections from any process. See [the cluster key](guides/operate/security.md#the-cluster-key).'
+    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Without a key, the nodes of a cluster accept connections from any process. See [the cluster key](guides/operate/security.md#the-cluster-key).'
   }),
   {
     key: 'workers',
@@ -368,7 +368,7 @@ const TABLE = [
       1,
       1,
       128,
-      'Number of fragments with which a new cluster starts. A fragment is a shard of the transactions, with its own leader. An existing cluster ignores this option, and adds fragments by itself.',
+      'Number of fragments with which a new cluster starts. An existing cluster ignores this option, and adds fragments by itself.',
       CORE
     ),
     defaults: { node: 8 }
@@ -404,7 +404,7 @@ const TABLE = [
     type: 'string',
     default: 'rows',
     values: ['rows', 'none'],
-    doc: 'How a gateway chooses the [fragment](reference/glossary.md) in which a new transaction begins. Locking a row takes fewer messages if the transaction runs in the fragment that manages the lock. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks.',
+    doc: 'How a gateway chooses the [fragment](reference/glossary.md) in which a new transaction begins. Locking a row takes fewer messages if the transaction runs in the fragment that manages the lock. With the value `rows`, the gateway prefers the fragment in which earlier transactions of the same name got their locks. With the value `none`, the gateway chooses without regard to locks.',
     of: FRONT
   },
   {
@@ -491,7 +491,7 @@ const TABLE = [
     key: 'rollbackFailedXa',
     type: 'boolean',
     default: DEFAULT_POLICY.rollbackFailedXa,
-    doc: 'Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to 2.6. These clients can ask for a commit despite such a failure. Without this option, the transaction then commits without the failed branch. See [XA](reference/compatibility.md#xa-with-java-24-to-26).',
+    doc: 'Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to 2.6. See [XA](reference/compatibility.md#xa-with-java-24-to-26).',
     of: CORE
   },
   {
@@ -515,7 +515,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Lets a branch wait at the coordinator for a row that another transaction has locked. Waiting branches get the lock in turn. With the value `200`, for example, a branch gives up if one transaction keeps the lock for 200 ms, or after 1,000 ms (five times the value) in the queue. With the value `0`, the branch gets a lock conflict at once. See [waiting for a lock](guides/operate/hot-rows.md#a-queue-for-the-lock).',
+    'Lets a branch wait at the coordinator for a row that another transaction has locked. With the value `0`, the branch gets a lock conflict at once. See [waiting for a lock](guides/operate/hot-rows.md#a-queue-for-the-lock).',
     CORE,
     'ms'
   ),
@@ -542,7 +542,7 @@ const TABLE = [
     7,
     1,
     32767,
-    'Number of days for which services in AT mode keep leftover undo logs. An undo log holds the old values of changed rows, and is normally deleted when its transaction ends. The coordinator regularly tells the services to delete any undo logs that have passed this age.',
+    'Number of days for which services in AT mode keep leftover undo logs. The coordinator regularly tells the services to delete any undo logs that have passed this age.',
     FRONT,
     'days'
   ),

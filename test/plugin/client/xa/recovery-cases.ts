@@ -1,5 +1,6 @@
 // Phase two of XA branches at the wrong time, in another process, or never.
 import { SCANS_PER_REPORT } from '../../../../plugin/client/xa/recovery.ts'
+import { blocksOf, read } from '../../../docs/markdown.ts'
 import { startApp } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { declareResource } from '../../../support/node-client.ts'
@@ -92,3 +93,24 @@ xaTest(
     second.resource.rollback = rollback
   }
 )
+
+xaTest('an operator settles branches as the manual says', async (t, { service, sql, dialect, entries }) => {
+  const page = 'docs/reference/xa.md'
+  const { api, pool, begin } = await service()
+  for (const [id, verb] of ['COMMIT', 'ROLLBACK'].entries()) {
+    const xid = await begin()
+    await api.join(xid, () => pool.query(add(id)))
+    const shown = (start: string) => new RegExp(`\`(${start} .*?)\``).exec(read(page))![1]!
+    if (dialect === 'postgres') {
+      const { gid } = (await sql(blocksOf(page, 'sql')[0]!)).find((row) => row.xid === xid)
+      await sql(shown(`${verb} PREPARED`).replace('GID', gid))
+    } else {
+      const { data, gtrid_length } = (await sql('XA RECOVER')).find((row) => String(row.data).startsWith(`${xid}-`))
+      await sql(shown(`XA ${verb}`).replace('XID', xid).replace('-BRANCH', String(data).slice(gtrid_length)))
+    }
+    // The guide to restores recognizes a committed branch by this row.
+    const fence = await sql(`SELECT status FROM tcc_fence_log WHERE xid = '${xid}'`)
+    t.deepEqual(fence, verb === 'COMMIT' ? [{ status: 2 }] : [])
+  }
+  t.deepEqual(await entries(), [0])
+})
