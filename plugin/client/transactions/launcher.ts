@@ -2,7 +2,7 @@
 import type { Span } from '@opentelemetry/api'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { statusName } from '../../../tc-core/wire/messages/codes.ts'
-import { type Outcome, SeataError, type SeataErrorCode } from '../common/errors.ts'
+import { hasCode, type Outcome, SeataError, type SeataErrorCode } from '../common/errors.ts'
 import { MAX_NUMBER } from '../common/options.ts'
 import { endSpan, traceparentOf } from '../common/tracing.ts'
 import { type Decision, Scope, type Shared } from './scope.ts'
@@ -11,6 +11,8 @@ import type { Verdict } from './transaction.ts'
 const COMMITTED: Decision = { outcome: 'committed' }
 /** How long after the timeout the caller still waits for the rollback (ms). A phase one that hangs holds up the rollback of its branch. */
 const ROLLBACK_GRACE_MS = 1_000
+/** Our deadline is a little earlier than the coordinator's, which should record a timeout, and not our request (ms). */
+const COORDINATOR_LAG_MS = 150
 
 export class Launcher extends Scope {
   readonly isLauncher = true
@@ -63,9 +65,14 @@ export class Launcher extends Scope {
   }
 
   protected fail(cause: unknown): Promise<Decision> {
-    const { requests, log } = this.shared
+    const { requests, log, clock } = this.shared
     const { xid } = this
-    const result = requests.rollback(xid, traceparentOf(this.span)).then(
+    const send = () => requests.rollback(xid, traceparentOf(this.span))
+    const isTimeout = hasCode(cause, 'SEATA_TIMEOUT') && cause.xid === xid
+    const answer = isTimeout
+      ? new Promise<void>((resolve) => clock.timer(COORDINATOR_LAG_MS, resolve)).then(send)
+      : send()
+    const result = answer.then(
       (verdict) => this.#resultOfRollback(verdict, cause),
       // No commit was sent, so without an answer the outcome is still certain.
       (err: unknown) => {

@@ -136,6 +136,15 @@ test('the retries of a rollback count toward maxRequests, and end at the timeout
   t.is(await clock.run(api.transaction({}, nothing)), 'result')
 })
 
+test("the rollback at the timeout waits for the coordinator's own deadline", async (t) => {
+  const { api, server, clock } = await scripted(t)
+  const ended = t.throwsAsync(api.transaction({ timeout: 1_000 }, () => new Promise(nothing)))
+  await clock.advance(1_100)
+  t.deepEqual(server.names, ['GlobalBegin'])
+  await clock.run(ended)
+  t.deepEqual(server.names, ['GlobalBegin', 'GlobalRollback'])
+})
+
 test('at the timeout it is rolled back, the signal is aborted, and the caller does not wait for the work', async (t) => {
   const { api, server, clock } = await scripted(t)
   let signal!: AbortSignal
@@ -147,8 +156,8 @@ test('at the timeout it is rolled back, the signal is aborted, and the caller do
   await clock.advance(600)
   t.false(signal.aborted)
   await clock.advance(100)
-  t.like(await t.throwsAsync(result), { code: 'SEATA_ROLLED_BACK', cause: { code: 'SEATA_TIMEOUT' } })
   t.is(signal.reason.code, 'SEATA_TIMEOUT')
+  t.like(await t.throwsAsync(clock.run(result)), { code: 'SEATA_ROLLED_BACK', cause: { code: 'SEATA_TIMEOUT' } })
   t.like(server.named('GlobalBegin')[0], { timeout: 700, transactionName: 'slow' })
   t.deepEqual(server.names, ['GlobalBegin', 'GlobalRollback'])
 })
@@ -166,7 +175,7 @@ test('the time for which a begin has waited does not count against the timeout',
 test('work that blocks beyond the timeout is not committed', async (t) => {
   const { api, server, clock } = await scripted(t)
   const result = api.transaction({ timeout: 700 }, () => clock.skip(700))
-  t.like(await t.throwsAsync(result), { code: 'SEATA_ROLLED_BACK', cause: { code: 'SEATA_TIMEOUT' } })
+  t.like(await t.throwsAsync(clock.run(result)), { code: 'SEATA_ROLLED_BACK', cause: { code: 'SEATA_TIMEOUT' } })
   t.deepEqual(server.names, ['GlobalBegin', 'GlobalRollback'])
 })
 
