@@ -1,9 +1,11 @@
 // The SQL store on real servers: conformance, its table, privileges, TLS, and settings that can lose commits.
+
 import test, { type ExecutionContext } from 'ava'
 import { kvCheck } from '../../plugin/commands/kv-check.ts'
 import { type Storage, StoreUnavailable } from '../../tc-core/storage/common/port.ts'
 import { KvCheck, openerOf } from '../../tc-core/storage/kv-check.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
+import { withConnection } from '../../tc-core/storage/sql/sql.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { runCommand } from '../support/command.ts'
 import { runSql } from '../support/databases.ts'
@@ -127,6 +129,30 @@ for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
   if (isPostgres) {
     it('the store conforms behind PgBouncer', async (t, server) =>
       conforms(t, (await server.createDatabase()).replace(`:${server.port}`, `:${await server.bouncer()}`)))
+
+    it('appends keep their plan, which never scans the table, and leave no state behind PgBouncer', async (t, server) => {
+      const afterAppends = (url: string, ...statements: string[]) =>
+        withConnection('postgres', url, async (connection) => {
+          await connection.prepare()
+          await connection.set('0', VALUE)
+          await connection.query('ANALYZE fastify_seata.fastify_seata_log')
+          for (const key of '12345678')
+            t.deepEqual(await connection.insert([{ key, value: VALUE, after: { key: '0', prefix: VALUE } }]), [key])
+          const results = []
+          for (const sql of statements) results.push(await connection.query(sql))
+          return results
+        })
+      const PREPARED = 'SELECT generic_plans > 0 AS kept FROM pg_prepared_statements'
+      const [prepared, plan] = await afterAppends(
+        await server.createDatabase(),
+        PREPARED,
+        "EXPLAIN EXECUTE append1('a', '', '0', '')"
+      )
+      t.deepEqual(prepared, [{ kept: 't' }])
+      t.regex(JSON.stringify(plan), /Index Scan/)
+      const pooled = (await server.createDatabase()).replace(`:${server.port}`, `:${await server.bouncer()}`)
+      t.deepEqual(await afterAppends(pooled, PREPARED, 'SHOW enable_seqscan'), [[], [{ enable_seqscan: 'on' }]])
+    })
 
     it('users who may and may not create schemas use the same table, which vacuum never locks', async (t, server) => {
       const admin = await server.createDatabase('shared')

@@ -1,4 +1,5 @@
-// The SQL store on PostgreSQL. Sessions have no state and statements no names, so PgBouncer may hand each statement to another backend.
+// The SQL store on PostgreSQL. Behind PgBouncer, each statement may go to another backend. So only direct connections
+// get settings and prepared statements.
 import type { Client, DatabaseError } from 'pg'
 import { readTlsFiles } from '../common/tls-files.ts'
 import { type Connection, type Dialect, missingDriver, SetupError, TABLE } from './dialect.ts'
@@ -31,6 +32,12 @@ END $$`
  * would use up all connections. And the warning that a commit is not confirmed must reach us.
  */
 const GUARDED = `(SELECT set_config('lock_timeout', '1s', true) || set_config('client_min_messages', 'warning', true)) <> ''`
+/**
+ * Has rows only on a direct connection, because a pooler invents the process id that it sends at the login. A plan that
+ * was made for an empty table must not scan it later. Scans then count as so costly that the server would compile them.
+ */
+const KEEP_PLANS = `SELECT set_config(name, 'off', false) FROM pg_settings
+  WHERE name IN ('enable_seqscan', 'jit') AND pg_backend_pid() = $1::bigint`
 const DUPLICATE_KEY = '23505'
 
 export async function postgres(): Promise<Dialect> {
@@ -72,10 +79,16 @@ function connectionOf(client: Client, table: { name: string }, searchPath: strin
   let isUnconfirmed = false
   // A commit whose wait for the standby is cancelled succeeds with a warning. Its text depends on the language, and the routine does not.
   client.on('notice', ({ routine }) => (isUnconfirmed ||= routine === 'SyncRepWaitForLSN'))
-  async function query(text: string, values: unknown[] = []) {
-    const { rows } = await client.query(text, values)
+  async function query(text: string, values: unknown[] = [], name = '') {
+    const { rows } = await client.query({ text, values, name })
     if (isUnconfirmed) throw new Error('the synchronous standby has not confirmed a commit')
     return rows
+  }
+  let isDirect: boolean | undefined
+  /** Planning an append costs the server more than running it. The driver prepares a statement that has a name. */
+  async function nameOfAppend(writes: number): Promise<string> {
+    isDirect ??= (await query(KEEP_PLANS, [(client as { processID?: number }).processID])).length > 0
+    return isDirect ? `append${writes}` : ''
   }
   return {
     async prepare() {
@@ -103,7 +116,8 @@ function connectionOf(client: Client, table: { name: string }, searchPath: strin
          ${isAtomic ? '' : 'ON CONFLICT (k) DO NOTHING'} RETURNING k`,
         writes
           .flatMap(({ key, value, after }) => [key, value, after?.key ?? null, after?.prefix ?? null])
-          .concat(guard ? [guard.key, guard.prefix] : [])
+          .concat(guard ? [guard.key, guard.prefix] : []),
+        isAtomic || guard ? '' : await nameOfAppend(writes.length)
       ).catch((error: DatabaseError) => (error.code === DUPLICATE_KEY ? [] : Promise.reject(error)))
       return written.map(({ k }) => k)
     },
