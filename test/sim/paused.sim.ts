@@ -54,3 +54,22 @@ for (const [ms, seeds] of [
     }
   })
 }
+
+test('short pauses of one idle node cause few heartbeats in the store', async (t) => {
+  const steady = new Steady(1, 1, { nodes: 3 })
+  await steady.advance(10_000)
+  const { machine } = steady.cluster.nodes[0]!
+  const beats = () =>
+    [...steady.kv.values]
+      .filter(([key]) => key.includes(':live}'))
+      .reduce((sum, [, value]) => sum + Number(String(value).split(':')[1]), 0)
+  const before = beats()
+  for (let i = 0; i < 5; i++) {
+    machine.pause()
+    await steady.advance(250)
+    machine.resume()
+    await steady.advance(3_750)
+  }
+  const perSecond = (beats() - before) / 20
+  t.true(perSecond > 0 && perSecond <= 8, `${perSecond} a second`)
+})

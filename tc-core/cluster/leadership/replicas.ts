@@ -3,7 +3,7 @@
 import { errorText } from '../../base/errors.ts'
 import type { Clock } from '../../base/runtime.ts'
 import type { LinkRequest } from '../../link/contract.ts'
-import { CLAIM_MS, MEET_MS, RESERVATION_MS } from '../../link/failover-times.ts'
+import { CLAIM_MS, MEET_MS, PEER_SILENT_MS, RESERVATION_MS } from '../../link/failover-times.ts'
 import * as f from '../../link/link-frames.ts'
 import type { FragmentHealth } from '../../replica/common/fragment-health.ts'
 import type { Replica } from '../../replica/replica.ts'
@@ -206,7 +206,8 @@ export class Replicas {
     for (const peer of peers.all) {
       if (!peer.quiet) continue
       for (let store = 0; store < stores.count; store++) {
-        stores.heartbeats(store).beat()
+        // Only briefly, or each garbage collection of one app would make all its replicas write for seconds.
+        stores.heartbeats(store).beat(PEER_SILENT_MS)
         stores.heartbeats(store).watch(peer.name)
       }
     }

@@ -73,9 +73,9 @@ export class StoreHeartbeat {
     return `{${this.#cluster}:live}:${name}`
   }
 
-  /** Increments the counter from now on, for a while. */
-  beat(): void {
-    this.#until = this.#clock.steady() + KEEP_MS
+  /** Increments the counter from now on, for at least `ms`. */
+  beat(ms: number = KEEP_MS): void {
+    this.#until = Math.max(this.#until, this.#clock.steady() + ms)
     if (!this.#timer) this.#beat()
   }
 
