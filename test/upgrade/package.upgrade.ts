@@ -8,6 +8,7 @@ import test from 'ava'
 import { packageFile } from '../package/project.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { SqlServer } from '../support/sql-server.ts'
 
 const root = join(import.meta.dirname, '../..')
 const node = process.execPath
@@ -46,6 +47,21 @@ const wrong: SeataOptions = { prot: 1 }
 void wrong
 `
 
+/** Prints how many files the plugin and the client add to the start of an app. */
+const COUNTER = `import { registerHooks } from 'node:module'
+import Fastify from 'fastify'
+import 'pg'
+
+const app = Fastify({ pluginTimeout: 0 })
+const files = new Set()
+registerHooks({ load: (url, context, next) => (url.startsWith('file:') && files.add(url), next(url, context)) })
+await app.register(import('fastify-seata'), { host: '127.0.0.1', port: 0, ...JSON.parse(process.argv[2]) })
+await app.register(import('fastify-seata/client'), { applicationId: 'shop' })
+await app.ready()
+await app.seata.transaction({ name: 'first' }, async () => {})
+console.log(files.size)
+`
+
 test('npm pack gives a package that works in an empty project: import, types and command', async (t) => {
   const project = temporaryDirectory(t)
   writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'user', type: 'module', private: true }))
@@ -63,6 +79,14 @@ test('npm pack gives a package that works in an empty project: import, types and
   writeFileSync(join(project, 'user.ts'), USER)
   const ran = run(node, ['user.ts'], project)
   t.is(ran.stdout, '{"ok":true,"listens":true}\n', ran.stderr)
+
+  const database = await SqlServer.start(t, 'PostgreSQL')
+  writeFileSync(join(project, 'counter.js'), COUNTER)
+  for (const options of [{ kv: 'sqlite:./counted' }, { kv: database.url(), peers: true, routes: 'none' }]) {
+    const files = Number(await firstLine(t, ['counter.js', JSON.stringify(options)], project))
+    t.log(`${files} files`)
+    t.true(files > 20 && files <= 300)
+  }
 
   const compilerOptions = { module: 'nodenext', target: 'es2024', strict: true, noEmit: true, types: ['node'] }
   writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['user.ts'] }))
