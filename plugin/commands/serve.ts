@@ -64,6 +64,7 @@ function saveCompiledCode(): void {
  * Runs `start` and `gateway`. Both ports are opened before anything else is touched: otherwise another process that has them would lose its store.
  */
 async function runCoordinator(config: Config, app: FastifyInstance, beforeStore: () => Promise<void>): Promise<string> {
+  keepYoungSmall()
   // Loaded here because a node needs no gateway and starts with a third fewer modules without it.
   const { mount } = await import('../server/coordinator.ts')
   const { httpPort, logLevel, workers, ...options } = config
