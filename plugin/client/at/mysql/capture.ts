@@ -16,7 +16,7 @@ import {
 } from '../common/engine.ts'
 import { rollbackCameFirst } from '../common/undo-log.ts'
 import { type Catalog, type MysqlTable, pathOf } from './catalog.ts'
-import { asksForDiagnostics, type Diagnostics, readDiagnostics, withDiagnostics } from './diagnostics.ts'
+import { asksForDiagnostics, type Diagnostics, diagnosticsOf, readDiagnostics, withDiagnostics } from './diagnostics.ts'
 import { type Names, namesIn, noNames } from './names.ts'
 import { LOG, REFUSED, STOP_CAPTURE, startCapture, TAKE } from './objects.ts'
 import { imagesBetween } from './recent-images.ts'
@@ -157,6 +157,7 @@ export class MysqlCapture implements Capture {
       local.diagnostics = diagnostics
       return result
     } catch (error) {
+      local.diagnostics = diagnosticsOf(error)
       // A procedure that fails keeps its earlier changes, which no check has seen.
       if (!local.lostBy && (hasRun || local.isFinal)) await this.#undoStatement(local, error)
       else local.checked = await this.#countImages().catch(() => local.checked)

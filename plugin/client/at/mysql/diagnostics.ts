@@ -22,9 +22,16 @@ export function asksForDiagnostics(sql: string): boolean {
 /** Also counts the images, to save a round trip. @param result of the statement that has just run */
 export async function readDiagnostics(connection: Queryable, result: unknown): Promise<[Diagnostics, images: number]> {
   const { affectedRows = -1, warningStatus } = [(result as Header[])[0]].flat().at(-1) ?? {}
-  const warnings = warningStatus ? await query(connection, 'SHOW WARNINGS') : []
+  // The driver does not tell whether a statement that returns rows had warnings.
+  const warnings = warningStatus === 0 ? [] : await query(connection, 'SHOW WARNINGS')
   const [[foundRows, images] = []] = await query(connection, 'SELECT FOUND_ROWS(), @seata_rows')
   return [{ rowCount: Number(affectedRows), foundRows: Number(foundRows), warnings }, Number(images)]
+}
+
+/** Undefined for an error that does not come from the server. */
+export function diagnosticsOf(error: unknown): Diagnostics | undefined {
+  const { errno, sqlMessage } = error as { errno?: number; sqlMessage?: string }
+  return sqlMessage ? { rowCount: -1, foundRows: 0, warnings: [['Error', String(errno), sqlMessage]] } : undefined
 }
 
 export function withDiagnostics(sql: string, { rowCount, foundRows, warnings }: Diagnostics): string {

@@ -55,12 +55,18 @@ atTest(
       ['DO 0', 'SELECT * FROM stock'],
       ['SELECT SQL_CALC_FOUND_ROWS HEX(id) FROM stock LIMIT 1', 'SELECT FOUND_ROWS()'],
       ['INSERT IGNORE INTO stock VALUES (1, 1), (2, 2)', 'SHOW WARNINGS'],
+      ['INSERT INTO stock VALUES (1, 1)', 'SHOW WARNINGS'],
+      ['SELECT HEX(id / 0) FROM stock', 'SHOW WARNINGS'],
+      ['SELECT SQL_CALC_FOUND_ROWS HEX(id), 1 + "a" FROM stock LIMIT 1', 'SELECT FOUND_ROWS()'],
       [take(1), 'SHOW WARNINGS']
     ]
     const work = async (one: any) => {
       const results = []
       await one.query('BEGIN')
-      for (const [first, second] of pairs) results.push((await one.query(first).then(() => one.query(second)))[0])
+      for (const [first, second] of pairs) {
+        await one.query(first).catch(({ code }: any) => results.push([code]))
+        results.push((await one.query(second))[0])
+      }
       await one.query(take(1))
       results.push((await one.execute({ sql: 'SELECT ROW_COUNT() + ? AS n' }, [1]))[0])
       await one.query('ROLLBACK')
