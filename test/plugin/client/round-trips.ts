@@ -49,6 +49,20 @@ export async function countRoundTrips(t: TestContext, url: string): Promise<Reco
     plainSelect: () => db.query('SELECT * FROM stock'),
     plainWrite: () => db.query('UPDATE stock SET free = free + 1')
   }
+  /** Only phase one. The rollback leaves no work behind that the next part would count. */
+  async function countLocal(writes: number): Promise<number> {
+    let sent = 0
+    async function work(): Promise<never> {
+      const connection = await (isMysql ? db.getConnection() : db.connect())
+      const before = count
+      for (const sql of ['BEGIN', ...Array(writes).fill('UPDATE stock SET free = free + 1'), 'COMMIT'])
+        await connection.query(sql)
+      sent = count - before
+      connection.release()
+      throw new Error('counted')
+    }
+    return seata.transaction({}, work).catch((error) => sent || Promise.reject(error))
+  }
   const counts: Record<string, number> = {}
   for (const [name, part] of Object.entries(parts)) {
     // The first run opens connections.
@@ -57,5 +71,6 @@ export async function countRoundTrips(t: TestContext, url: string): Promise<Reco
     await part()
     counts[name] = count - before
   }
-  return counts
+  await countLocal(1)
+  return { ...counts, oneLocalWrite: await countLocal(1), threeLocalWrites: await countLocal(3) }
 }
