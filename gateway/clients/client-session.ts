@@ -11,7 +11,7 @@ import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { fromSeata, newContext } from '../../tc-core/wire/serializers/serializer.ts'
 import type { Traffic } from './metrics.ts'
-import { FINISHED, followsOwnRollback } from './misread-answers.ts'
+import { followsOwnRollback } from './misread-answers.ts'
 import { type Workarounds, workaroundsFor } from './workarounds.ts'
 
 /** The listener, as a session sees it. */
@@ -184,7 +184,7 @@ export class ClientSession {
   /** To be called when the client has shown who it is. */
   speaks(dialect: Dialect, isTm: boolean): void {
     this.dialect = dialect
-    this.workarounds = workaroundsFor(this.client!.version, dialect, isTm)
+    this.workarounds = workaroundsFor(this.client!.version, dialect, isTm, this.hearsGoodbye)
   }
 
   warn(kind: string, text: string): void {
@@ -266,8 +266,8 @@ export class ClientSession {
 
   /** The answer in a form that this client cannot take for a commit that did not happen. Null: it must get none. */
   unmistakable(answer: Buffer): Buffer | null {
-    const { misreading, commitsAfterRollback } = this.workarounds
-    if (commitsAfterRollback && followsOwnRollback(answer)) return FINISHED
+    const { misreading, afterOwnRollback } = this.workarounds
+    if (afterOwnRollback && followsOwnRollback(answer)) return afterOwnRollback(answer)
     if (!misreading?.misreads(answer)) return answer
     const told = misreading.instead(answer)
     const what = `a commit of ${misreading.clients} has failed or has an unknown outcome`

@@ -32,7 +32,7 @@ export class Corrections {
   }
 
   answer(pending: Pending, answer: Buffer): Buffer {
-    return pending.session.workarounds.commitsAfterRollback ? this.#rollbacks.corrected(pending, answer) : answer
+    return pending.session.workarounds.afterOwnRollback ? this.#rollbacks.corrected(pending, answer) : answer
   }
 
   /** Whoever registers a branch can also end it. */

@@ -34,6 +34,17 @@ export function followsOwnRollback(answer: Buffer): boolean {
   return isRefusedCommit(answer) && answer[EXCEPTION_AT] === OWN_ROLLBACK
 }
 
+/** From 1.7 on, Java throws for Finished, but not for the true status, which Seata's server answers in db mode. */
+export function asPlainRollback(answer: Buffer): Buffer {
+  const status = WITHOUT_TIMEOUT[statusIn(answer)] ?? statusIn(answer)
+  return Buffer.of(...FINISHED.subarray(0, -1), status)
+}
+
+const WITHOUT_TIMEOUT: Readonly<Record<number, number>> = {
+  [GlobalStatus.TimeoutRollbacking]: GlobalStatus.Rollbacking,
+  [GlobalStatus.TimeoutRollbacked]: GlobalStatus.Rollbacked
+}
+
 export function markOwnRollback(answer: Buffer, isOwn: boolean): Buffer {
   if (!isRefusedCommit(answer)) return answer
   const copy = Buffer.from(answer)

@@ -1,5 +1,4 @@
-// Tells whether the application behind a Java client before 1.7 knows of a rollback. If it does not, misread-answers.ts
-// makes the client throw.
+// Tells whether the application behind a Java client knows of a rollback. If it does not, the client must throw.
 // - A method may roll back by itself and return a value. The client then still commits, which must not throw.
 // - Past its timeout, Java 1.6 sends a rollback in place of the commit, and reports a success. Its clock starts before
 //   ours. So each of its rollbacks gets the status of a timeout, unless it is known to be in time.
@@ -11,6 +10,8 @@ import { FINISHED, followsOwnRollback, isRefusedCommit, markOwnRollback } from '
 import type { Pending } from './pending.ts'
 
 const KEPT_XIDS = 20_000
+/** A commit follows its own rollback as soon as the method returns. */
+const KEPT_ROLLBACKS = 5_000
 /** The size of the column in Seata's tables. */
 const LONGEST_KEPT_XID = 128
 /** How long a begin may have been on its way, while the client's clock was already running (ms). */
@@ -22,7 +23,7 @@ export class Rollbacks {
   /** A rollback that follows a commit was not sent in its place. */
   readonly #askedToCommit = new RecentMap<string, true>(KEPT_XIDS)
   /** By XID: the id of the client that has last rolled back on purpose. */
-  readonly #rolledBackBy = new RecentMap<string, string>(KEPT_XIDS)
+  readonly #rolledBackBy = new RecentMap<string, string>(KEPT_ROLLBACKS)
   readonly #hasJavaServers: () => boolean
 
   constructor(hasJavaServers: () => boolean) {
@@ -43,8 +44,10 @@ export class Rollbacks {
   }
 
   #commit(pending: Pending, answer: Buffer): Buffer {
+    const { rollsBackLate } = pending.session.workarounds
+    if (!rollsBackLate && !isRefusedCommit(answer)) return answer
     const { xid = '' } = requestOf(pending)
-    if (pending.session.workarounds.rollsBackLate && xid.length <= LONGEST_KEPT_XID) {
+    if (rollsBackLate && xid.length <= LONGEST_KEPT_XID) {
       this.#deadlines.delete(xid)
       this.#askedToCommit.set(xid, true)
     }
@@ -53,7 +56,7 @@ export class Rollbacks {
     // The rollback may have passed through another gateway. Our leaders mark that, and Java servers do not. For Finished
     // without the mark, even Java 1.6 repeats its commit, and so can reach that gateway.
     const isUnclear = this.#hasJavaServers() && isRefusedCommit(answer) && !followsOwnRollback(answer)
-    return isUnclear && pending.session.workarounds.rollsBackLate ? FINISHED : answer
+    return isUnclear && rollsBackLate ? FINISHED : answer
   }
 
   #rollback(pending: Pending, answer: Buffer): Buffer {

@@ -2,13 +2,13 @@
 // that no other part of the gateway compares versions.
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { V0_7_1, V1_6_0, V1_7_0, V2_3_0 } from '../../tc-core/wire/messages/version.ts'
-import { BY_GO, BY_JAVA_1_5, BY_JAVA_1_6, type Misreading } from './misread-answers.ts'
+import { asPlainRollback, BY_GO, BY_JAVA_1_5, BY_JAVA_1_6, FINISHED, type Misreading } from './misread-answers.ts'
 
 export interface Workarounds {
   /** Null if it understands all answers to commits and rollbacks. */
   readonly misreading: Misreading | null
-  /** It commits even after its own rollback, and applications rely on getting no error. See rollbacks.ts. */
-  readonly commitsAfterRollback: boolean
+  /** It commits even after its own rollback. This makes an answer that raises no error. See rollbacks.ts. */
+  readonly afterOwnRollback: ((answer: Buffer) => Buffer) | null
   /** Past the timeout, it sends a rollback in place of the commit, and reports a success. See rollbacks.ts. */
   readonly rollsBackLate: boolean
   /** It registers its resources once in its life, over any one of its connections. See go-client.ts. */
@@ -24,15 +24,18 @@ export interface Workarounds {
   readonly deletesUndoLogs: boolean
 }
 
-/** @param version 0 if the client has not said it */
-export function workaroundsFor(version: number, dialect: Dialect, isTm: boolean): Workarounds {
+/**
+ * @param version 0 if the client has not said it
+ * @param isOurs our Node.js client names a version of Java's
+ */
+export function workaroundsFor(version: number, dialect: Dialect, isTm: boolean, isOurs = false): Workarounds {
   // seata-go is the only client with this dialect.
   const isGo = dialect.shortMsg
   const isOldJava = !isGo && version < V1_7_0
   const isJava16 = isOldJava && version >= V1_6_0
   return {
     misreading: isGo ? BY_GO : isJava16 ? BY_JAVA_1_6 : isOldJava ? BY_JAVA_1_5 : null,
-    commitsAfterRollback: isOldJava,
+    afterOwnRollback: isGo || isOurs ? null : isOldJava ? () => FINISHED : asPlainRollback,
     rollsBackLate: isJava16,
     registersOnce: isGo,
     needsReset: isGo,

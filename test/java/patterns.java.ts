@@ -43,7 +43,6 @@ const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = 
   },
   '2.6.0': {
     foreignRollback: UNDONE,
-    manualRollback: UNDONE,
     manualRollbackAndException: `throws IllegalStateException [${BEGUN}, beforeRollback, afterRollback, afterCompletion]`
   }
 }
@@ -51,8 +50,7 @@ const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = 
 /** The same with a gateway in front of Seata's server. */
 const AT_GATEWAY: typeof DIFFERENCES = {
   ...DIFFERENCES,
-  '1.6.1': { ...DIFFERENCES['1.6.1'], foreignRollback: FAILED_COMMIT },
-  '2.6.0': { foreignRollback: BEING_UNDONE, manualRollback: BEING_UNDONE }
+  '2.6.0': { foreignRollback: BEING_UNDONE }
 }
 
 /** A repeated commit would hide that the first one has failed at another peer. */
@@ -104,3 +102,25 @@ for (const [version, differences] of Object.entries(DIFFERENCES))
     t.deepEqual(withPeers, { ...original, ...differences })
     t.deepEqual(withGateway, { ...original, ...AT_GATEWAY[version] })
   })
+
+const MORE_RETRIES = ['commit', 'rollback'].map((request) => `-Dclient.tm.${request}RetryCount=30`)
+/** As in docs/reference/java-servers.md. Without them, at least one call in 32 throws. */
+const FOR_SEVERAL_GATEWAYS = {
+  '1.4.2': MORE_RETRIES,
+  '1.6.1': MORE_RETRIES,
+  '2.6.0': ['-Dclient.loadBalance.type=ConsistentHashLoadBalance']
+}
+
+longTest("clients find the one of two gateways before Seata's server that knows of their rollback", async (t) => {
+  t.timeout(900_000)
+  const seata = await startJavaServers(t, 'db', [], 1)
+  const addresses = await Promise.all([1, 2].map(async () => `127.0.0.1:${await startGateway(t, seata.url)}`))
+  for (const [version, settings] of Object.entries(FOR_SEVERAL_GATEWAYS)) {
+    const { java, taken } = await startShop(t, await buildProgram(t, version, 'Shop'), seata, addresses, settings)
+    await java.ask('exception')
+    for (let i = 0; i < 200; i++) t.regex(await java.ask('manualRollback'), /^returns sold out/, version)
+    t.regex(await java.ask('timeout'), /^throws/, version)
+    t.is(await taken(), 0)
+    java.child.kill('SIGKILL')
+  }
+})

@@ -1,6 +1,6 @@
 // Which Java clients before 1.7 have asked for which rollbacks. Such a client commits afterwards, often through another
 // gateway, which must then spare it the error for a failed commit. A new leader has forgotten this, so the client gets
-// the error.
+// the error. Later clients send both requests to the gateway in the XID, which knows their connections apart.
 import { RecentMap } from '../../base/collections.ts'
 import type { Client } from '../../link/contract.ts'
 import { V1_7_0 } from '../../wire/messages/version.ts'

@@ -1,7 +1,8 @@
-// Java before 1.7 gets an error for the rollbacks of which its application may not know, and for no others.
+// Java gets an error for the rollbacks of which its application may not know, and for no others.
 import test, { type ExecutionContext } from 'ava'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import * as m from '../../../tc-core/wire/messages/index.ts'
+import { HEARS_GOODBYE } from '../../../tc-core/wire/own-client.ts'
 import { transactionId } from '../../../tc-core/wire/xid.ts'
 import { connect, startApp } from '../../support/app.ts'
 import { begin, begun, bodyOf, start } from '../fake-upstream.ts'
@@ -63,6 +64,26 @@ for (const version of ['1.4.2', '1.6.1'])
     const { code: type } = version === '1.4.2' ? m.GlobalStatusResult : m.GlobalCommitResult
     t.like(await own!.commit(second.xid), { type, globalStatus: GlobalStatus.TimeoutRollbacked })
   })
+
+test('from Java 1.7 on, a commit gets the true status only after a rollback on the same connection', async (t) => {
+  const { app } = await startApp(t)
+  const options = { port: app.seata.address!.port, version: '2.6.0' }
+  const [own, twin, ofNode] = await Promise.all([connect(t, options), connect(t, options), connect(t, options)])
+  await Promise.all([own.registerTM(), twin.registerTM()])
+  const identity = { version: '2.6.0', applicationId: 'shop', transactionServiceGroup: 'g', extraData: HEARS_GOODBYE }
+  await ofNode.request({ type: m.RegisterTM.code, ...identity })
+  for (const [commits, rollsBack, globalStatus] of [
+    [own, own, GlobalStatus.Rollbacked],
+    [own, twin, GlobalStatus.TimeoutRollbacked],
+    [ofNode, ofNode, GlobalStatus.TimeoutRollbacked]
+  ] as const) {
+    const { xid } = await commits.begin('order', 600_000)
+    await rollsBack.rollback(xid)
+    t.like(await commits.commit(xid), { globalStatus, transactionExceptionCode: 0 })
+  }
+  await own.rollback('other:8091:7')
+  t.like(await own.commit('other:8091:7'), { globalStatus: GlobalStatus.Finished }, 'its outcome is unknown')
+})
 
 test('the rollback of a transaction that began at another gateway may be late, however new its XID is', async (t) => {
   const { clock, raises } = await behindQueue(t, '1.6.1')

@@ -52,7 +52,8 @@ test('a commit that comes while the transaction rolls back is not answered like 
   for (const globalStatus of [Rollbacking, RollbackRetrying, RollbackFailed, RollbackRetryTimeout]) {
     for (const type of [COMMIT, ROLLBACK])
       java.on.set(type, (_, id, from) => from.answer(id, { type: type + 1, resultCode: 1, globalStatus }))
-    const ask = async (type: number) => (await client.ask({ type, xid: 'x', extraData: '' })).globalStatus
+    const xid = `x${globalStatus}`
+    const ask = async (type: number) => (await client.ask({ type, xid, extraData: '' })).globalStatus
     t.deepEqual([await ask(COMMIT), await ask(ROLLBACK)], [GlobalStatus.TimeoutRollbacking, globalStatus])
   }
 })

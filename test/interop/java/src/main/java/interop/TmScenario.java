@@ -18,8 +18,8 @@ final class TmScenario implements Checks.Scenario {
         rolledBack.checkEnd(checks, GlobalStatus.Rollbacked);
         checks.oneOf("rollback again", rolledBack.rollback(), GlobalStatus.Rollbacked, GlobalStatus.Finished);
         boolean isOld = Version.getCurrent().matches("1\\.[0-6]\\..*");
-        if (isOld) checks.equal("commit after its own rollback", rolledBack.commit(), GlobalStatus.Finished);
-        else checks.equal("commit of a rolled back one fails", rolledBack.commitFails(), true);
+        GlobalStatus withoutError = isOld ? GlobalStatus.Finished : GlobalStatus.Rollbacked;
+        checks.equal("commit after its own rollback", rolledBack.commit(), withoutError);
 
         Transaction unknown = new Transaction(committed.xid().replaceFirst("\\d+$", "1234567890"));
         checks.equal("status of an unknown one", unknown.status(), GlobalStatus.Finished);
