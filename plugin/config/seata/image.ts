@@ -8,9 +8,9 @@ export const SEATA_HOME = '/seata-server'
 /** The data volume of ours. */
 export const DEFAULT_FOLDER = './data'
 
-/** Later ones take precedence. The first is Java's class path. */
+/** Later ones take precedence. The first is Java's class path. An image built from Seata's archive has `conf`. */
 export function settingsFolders(home: string): string[] {
-  return [join(home, 'resources'), home, join(home, 'config')]
+  return [join(home, 'resources'), home, join(home, 'conf'), join(home, 'config')]
 }
 
 /**

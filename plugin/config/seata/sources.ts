@@ -8,7 +8,7 @@ import { type Files, readFiles } from './files.ts'
 import { DEFAULT_FOLDER, placeFolder, SEATA_HOME, settingsFolders } from './image.ts'
 import { importSettings } from './import.ts'
 import { raftServersIn } from './raft.ts'
-import type { FileLayer } from './reading.ts'
+import type { Context, FileLayer } from './reading.ts'
 import type { Note, Reader } from './row.ts'
 import { Settings } from './settings.ts'
 import { NO_SHARING, type Sharing, seataDatabaseIn } from './shared-store.ts'
@@ -54,7 +54,7 @@ export function readSources(list: string, env: NodeJS.ProcessEnv, home?: string)
     // Variables with common names count only beside a file of Seata's server.
     const chooseFiles = settings.only(({ entries }) => /^spring\.(profiles|config\.name)/.test(entries[0]![0]))
     const { layers, notes } = readFiles(named, chooseFiles, parsed, mounted)
-    if (!areSeatas({ layers, notes }))
+    if (!areSeatas({ layers, notes }) && !(named.length === 0 && leadToServer(settings, parsed)))
       return { settings: null, files: layers, notes: [...notes, ...ignoredNotes(variables)] }
   }
   const { layers, notes } = readFiles(named, settings, parsed, mounted)
@@ -70,6 +70,17 @@ export function readSources(list: string, env: NodeJS.ProcessEnv, home?: string)
 
 function areSeatas({ layers, notes }: Files): boolean {
   return layers.some(({ isSeatas }) => isSeatas) || notes.some(({ isUnread }) => isUnread)
+}
+
+/** Whether Spring's variables name a file of Seata's server. They may be meant for an application instead. */
+function leadToServer(variables: Settings, parsed: Context['parsed']): boolean {
+  try {
+    const settings = variables.with(readFiles([], variables, parsed, []).layers)
+    const isServer = settings.find('spring.application.name')?.text === 'seata-server'
+    return isServer || /^seata\./i.test(settings.find('store.mode')?.path ?? '')
+  } catch {
+    return false
+  }
 }
 
 /** Adds the settings from Nacos, if others say that they are there. */

@@ -17,6 +17,11 @@ const ALIASES: ReadonlyMap<string, string> = new Map([
   ['LOCK_STORE_MODE', 'store.lock.mode'],
   ...['SEATA_IP', 'SEATA_ENV', 'SEATA_CONFIG_NAME'].map((name) => [name, name] as const)
 ])
+/** Java's `-D` options that stand for such a variable. */
+const PROPERTIES: ReadonlyMap<string, string> = new Map([
+  ['seata.config.name', 'SEATA_CONFIG_NAME'],
+  ['seataEnv', 'SEATA_ENV']
+])
 const JAVA_OPTIONS = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', 'JAVA_OPT', 'JAVA_OPTS']
 const JSON_VARIABLE = 'SPRING_APPLICATION_JSON'
 
@@ -138,7 +143,7 @@ function javaOptionsIn(file: string, options: string): Found[] {
   const words = (options.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []).map((word) => word.replace(/(["'])(.*?)\1/g, '$2'))
   return words.flatMap((word) => {
     const [, path, text = ''] = /^-D([^=]+)=(.*)$/s.exec(word) ?? []
-    return path === undefined ? [] : [{ written: path, file, path, text }]
+    return path === undefined ? [] : [{ written: path, file, path: PROPERTIES.get(path) ?? path, text }]
   })
 }
 

@@ -33,10 +33,29 @@ test("settings are found where Seata's image has them", async (t) => {
     { [MAIN]: 'store.mode=file', 'config/application.properties': DB },
     { 'resources/application-prod.properties': DB },
     { 'resources/registry.conf': REGISTRY, 'resources/file.conf': DB },
-    { 'resources/file.conf': DB }
+    { 'resources/file.conf': DB },
+    { 'conf/application.properties': DB }
   ]
   for (const files of mounts) t.is(await storeWith(t, files, { SPRING_PROFILES_ACTIVE: 'prod' }), 'mysql://db/seata')
   t.is(await storeWith(t, { 'resources/registry.conf': REGISTRY }), 'sqlite:./data')
+})
+
+test("a variable leads to a server's settings in any folder, but not to those of an application", async (t) => {
+  const file = join(temporaryDirectory(t), 'settings.properties')
+  const envs: Texts[] = [{ SPRING_CONFIG_ADDITIONAL_LOCATION: file }, { JAVA_OPTS: `-Dspring.config.location=${file}` }]
+  for (const env of envs) {
+    writeFileSync(file, DB.replaceAll('store.', 'seata.store.'))
+    t.is(await storeWith(t, {}, env), 'mysql://db/seata')
+    writeFileSync(file, 'spring.application.name=seata-server\nseata.config.type=apollo')
+    await t.throwsAsync(storeWith(t, {}, env), { message: /is apollo/ })
+    writeFileSync(file, 'spring.application.name=shop\nseata.config.type=apollo\nstore.mode=online')
+    t.is(await storeWith(t, {}, env), 'sqlite:./data')
+  }
+})
+
+test("Java's option for registry.conf counts like the variable", async (t) => {
+  const env = { JAVA_OPTS: '-Dseata.config.name=file:other/registry' }
+  t.is(await storeWith(t, { 'other/registry.conf': REGISTRY, 'other/file.conf': DB }, env), 'mysql://db/seata')
 })
 
 test("sessionStore is in our data volume, unless Seata's is mounted", async (t) => {
