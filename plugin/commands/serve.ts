@@ -11,10 +11,17 @@ import { warnOfIgnored } from '../config/ignored-options.ts'
 import { consoleOf } from '../config/node-config.ts'
 import type { Command } from '../config/options/options.ts'
 import { workersOf } from '../config/options/workers.ts'
+import type { SeataDatabase } from '../config/seata/shared-store.ts'
 import { weakTlsWarnings } from '../config/weak-tls.ts'
 import { addressOf, createApp, leadToConsole, listen } from '../server/http.ts'
 import { startNode } from '../server/node-command.ts'
-import { guardDatabase, guardFolder, refuseLoneNode } from '../shared-state/rule.ts'
+import {
+  guardDatabase,
+  guardFolder,
+  refuseLoneNode,
+  refuseUnfinishedFolder,
+  watchedDatabase
+} from '../shared-state/rule.ts'
 import { keepYoungSmall } from '../system/heap.ts'
 import { invalid } from '../system/invalid.ts'
 import { logTo } from '../system/log-stream.ts'
@@ -30,6 +37,7 @@ export async function serve(command: Command, args: readonly string[], loaded: A
   for (const { level, text, keys } of notes) app.log[level]({ keys }, text)
   for (const text of weakTlsWarnings(config)) app.log.warn(text)
   if (command === 'node') refuseLoneNode(config, sharing)
+  if (command === 'start') await refuseUnfinishedFolder(config, sharing)
   app.addHook('onClose', await guardFolder(config, sharing, app.log, (error) => giveUp(app, error)))
   const stopping = stopOnSignals(app, config)
   const beforeStore = () => guardDatabase(config, sharing, app.log, stopping)
@@ -37,12 +45,13 @@ export async function serve(command: Command, args: readonly string[], loaded: A
   app.addHook('onClose', stopSdk)
   saveCompiledCode()
   const workers = workersOf(config.workers)
+  const watched = watchedDatabase(config, sharing)
   const running =
     workers > 1
-      ? beforeStore().then(() => runWorkers(command, config, workers, app, stopping))
+      ? beforeStore().then(() => runWorkers(command, config, workers, app, stopping, watched))
       : command === 'node'
         ? runNode(config, app, given)
-        : runCoordinator(config, app, beforeStore)
+        : runCoordinator(config, app, beforeStore, watched)
   const line = await running.catch(async (error: unknown) => {
     // A process that is told to stop while it starts has not failed.
     if (stopping.aborted) return
@@ -63,13 +72,18 @@ function saveCompiledCode(): void {
 /**
  * Runs `start` and `gateway`. Both ports are opened before anything else is touched: otherwise another process that has them would lose its store.
  */
-async function runCoordinator(config: Config, app: FastifyInstance, beforeStore: () => Promise<void>): Promise<string> {
+async function runCoordinator(
+  config: Config,
+  app: FastifyInstance,
+  beforeStore: () => Promise<void>,
+  watched: SeataDatabase | undefined
+): Promise<string> {
   keepYoungSmall()
   // Loaded here because a node needs no gateway and starts with a third fewer modules without it.
   const { mount } = await import('../server/coordinator.ts')
   const { httpPort, logLevel, workers, ...options } = config
   if (config.peers) options.consoleUrl = consoleOf(config)
-  const coordinator = await mount(app, configure(options, 'plugin'), { isCommand: true })
+  const coordinator = await mount(app, configure(options, 'plugin'), { isCommand: true, watched })
   saveCompiledCode()
   leadToConsole(app, config)
   await listen(app, config.host, httpPort, coordinator.tls)
@@ -84,7 +98,8 @@ async function runWorkers(
   config: Config,
   workers: number,
   app: FastifyInstance,
-  stopping: AbortSignal
+  stopping: AbortSignal,
+  watched: SeataDatabase | undefined
 ): Promise<string> {
   // A worker of node:cluster cannot have workers of its own.
   if (cluster.isWorker)
@@ -94,7 +109,7 @@ async function runWorkers(
   const { Primary } = await import('../workers/primary.ts')
   // The primary process holds the connection to the store.
   if (command === 'node') keepYoungSmall()
-  const primary = new Primary({ command, config, workers, logger: app.log })
+  const primary = new Primary({ command, config, workers, watched, logger: app.log })
   app.addHook('onClose', () => primary.stop(waitAfter(stopping.reason, config)))
   await app.ready()
   return `${await primary.start()}, ${workers} workers`

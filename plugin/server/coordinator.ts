@@ -6,6 +6,7 @@ import { parseAddress } from '../../tc-core/base/address.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { gatewayAlerts } from '../alerts/open.ts'
 import type { Config } from '../config/config.ts'
+import type { SeataDatabase } from '../config/seata/shared-store.ts'
 import { weakTlsWarnings } from '../config/weak-tls.ts'
 import { announcementOf } from './announcement.ts'
 import { decorate } from './decorator.ts'
@@ -23,6 +24,8 @@ export interface MountOptions extends RegisterOptions {
   readonly isCommand?: boolean
   /** In a worker of `start`. */
   readonly wiring?: Wiring | undefined
+  /** No transaction begins while a server of Seata serves with this database. */
+  readonly watched?: SeataDatabase | undefined
 }
 
 export interface Coordinator {
@@ -57,9 +60,11 @@ export async function mount(
   options: MountOptions = {},
   worker = new WorkerContext()
 ): Promise<Coordinator> {
-  const { log = app.log, isCommand = false, wiring, ...registerOptions } = options
+  const { log = app.log, isCommand = false, wiring, watched, ...registerOptions } = options
   const common = await openContext(config, log, worker, isCommand)
-  const context = await openGateway(app, common, deploymentOf(config, wiring), options.prefix ?? '')
+  const java = watched && new (await import('../shared-state/java-watch.ts')).JavaWatch(watched, log)
+  const whyNoBegins = () => java?.trouble ?? null
+  const context = await openGateway(app, common, deploymentOf(config, wiring), options.prefix ?? '', whyNoBegins)
   const { server, served, security, backend } = context
   const { start, withdraw, mustLinger } = await announcementOf(context)
   const takesLong = () => mustLinger() || context.gateway.hasQueued
@@ -72,7 +77,8 @@ export async function mount(
   registerFeatures(server, context, await featuresOf(context), registerOptions)
   const ownHost = server === app ? null : await listenOnOwnPort(context)
   if (served.has('api')) warnIfOpen(context, isCommand ? config.host : ownHost)
-  return { tls: security.tls, open: () => backend.open(), start }
+  if (java) context.shutdown.add('drain', () => java.stop())
+  return { tls: security.tls, open: () => backend.open().then(() => void java?.run()), start }
 }
 
 /** Resolves with the host. */

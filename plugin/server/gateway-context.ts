@@ -24,7 +24,13 @@ import { otherGateways } from './other-gateways.ts'
 export type GatewayContext = Awaited<ReturnType<typeof openGateway>>
 
 /** Listens for Seata clients, whose requests are parked until there is a leader. */
-export async function openGateway(app: FastifyInstance, common: Context, deployment: Deployment, prefix: string) {
+export async function openGateway(
+  app: FastifyInstance,
+  common: Context,
+  deployment: Deployment,
+  prefix: string,
+  whyNoBegins: () => string | null
+) {
   const { config, logger, worker, security, audit, shutdown } = common
   const { tls } = security
   const { kind } = deployment
@@ -48,6 +54,7 @@ export async function openGateway(app: FastifyInstance, common: Context, deploym
     tracing,
     http: http?.accept,
     runtime,
+    whyNoBegins,
     whyNoClients: backend.whyNoClients
   })
   const gateway = backend.createGateway?.(options) ?? new Gateway(options)
@@ -70,7 +77,8 @@ export async function openGateway(app: FastifyInstance, common: Context, deploym
 
   const state = () => ({ ...backend.health(), ...worker.clients })
   const health = {
-    troubles: () => [...(backend.isDegraded?.() ? [] : backend.troubles()), ...worker.troubles],
+    troubles: () =>
+      [...(backend.isDegraded?.() ? [] : backend.troubles()), ...worker.troubles].concat(whyNoBegins() ?? []),
     whyNoClients: backend.whyNoClients,
     servesAnyway: () => metadata.open && backend.servesAnyway?.() === true,
     detail: () => ({ version: VERSION, ...state(), ...security.health() })
@@ -112,7 +120,7 @@ export async function openGateway(app: FastifyInstance, common: Context, deploym
 function gatewayOptionsOf(
   { config, logger, security, worker }: Context,
   deployment: Deployment,
-  more: Pick<GatewayOptions, 'upstream' | 'tracing' | 'http' | 'runtime' | 'whyNoClients'>
+  more: Pick<GatewayOptions, 'upstream' | 'tracing' | 'http' | 'runtime' | 'whyNoClients' | 'whyNoBegins'>
 ): GatewayOptions {
   return {
     ...more,

@@ -2,6 +2,7 @@
 import type { RegistrationHealth } from '../../gateway/discovery/registry/registration.ts'
 import type { Config } from '../config/config.ts'
 import type { Command } from '../config/options/option.ts'
+import type { SeataDatabase } from '../config/seata/shared-store.ts'
 import type { AuditHealth } from '../security/audit/audit-log.ts'
 import type { SharedKey } from '../security/clients/shown-keys.ts'
 
@@ -19,6 +20,8 @@ export interface Assignment {
   readonly kv: string
   /** With it, the workers of `start` prove that they belong together; empty: they belong to a cluster with other machines, and use its key. */
   readonly linkKey: string
+  /** No transaction begins while a server of Seata serves with this database. */
+  readonly watched?: SeataDatabase | undefined
 }
 
 /** The part of a worker in what any of them tells people about all. */

@@ -1,6 +1,7 @@
 // Looks for other coordinators that have the same settings: Seata's servers, peers, and servers with a folder.
 import { randomUUID } from 'node:crypto'
 import { connect } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { listedInNacos } from '../../gateway/discovery/registry/nacos.ts'
 import type { RegistryUrl } from '../../gateway/discovery/registry/registry.ts'
 import { parseRegistryUrl } from '../../gateway/discovery/registry/url.ts'
@@ -18,6 +19,9 @@ import { withTables } from './seata-tables.ts'
 
 const CONNECT_MS = 1_000
 const NACOS_MS = 10_000
+/** Nacos lists a killed server for up to 20 s (ms). */
+const LAPSE_MS = 25_000
+const PAUSE_MS = 500
 const PEERS = 'peers use the database of these settings'
 const FOLDER_SERVER = 'another server with these settings has a folder too'
 
@@ -29,12 +33,14 @@ export interface Findings {
   readonly hasFolderServer: boolean
   /** What shows that one of Seata's servers runs. */
   readonly java: string | undefined
+  /** Nothing but an entry in Nacos shows it. */
+  readonly isOnlyListed: boolean
   /** Some XIDs. */
   readonly unfinished: readonly string[]
 }
 
 /** Does not create our table. With `upstream`, Seata's servers are meant to run, and are not looked for. */
-export function inspectDatabase(
+export async function inspectDatabase(
   config: Config,
   database: SeataDatabase,
   logger: Logger,
@@ -48,18 +54,26 @@ export function inspectDatabase(
     const store = hasTable ? await StoreUse.open(database.kv, config.cluster) : null
     try {
       const isNew = !(await store?.hasCluster())
-      const { java, unfinished } = await withTables(database, async (tables) => ({
+      const { activity, unfinished } = await withTables(database, async (tables) => ({
         unfinished: replacesJava ? await tables.unfinished() : [],
-        java: replacesJava ? (isNew && listed) || (await tables.activity(isNew)) : undefined
+        activity: replacesJava ? await tables.activity(isNew) : undefined
       }))
+      const java = activity ?? (isNew ? listed : undefined)
       const hasPeers = Boolean(java && (await store?.hasLeader()))
-      return { isNew, java, unfinished, hasPeers, hasFolderServer: Boolean(await store?.hasFolderServer()) }
+      const hasFolderServer = Boolean(await store?.hasFolderServer())
+      return { isNew, java, isOnlyListed: java !== activity, unfinished, hasPeers, hasFolderServer }
     } catch (error) {
       throw error instanceof StorageError ? new Error(error.message, { cause: new StoreUnavailable() }) : error
     } finally {
       await store?.close()
     }
   }
+  const first = await whenStoreAnswers(inspect, { logger, signal })
+  if (!first.isOnlyListed || first.hasPeers || first.unfinished.length > 0) return first
+  // One of ours that is starting too may have opened the port of a killed server.
+  logger.warn({}, `${first.java}: waits for Nacos to drop that entry, in case it is outdated`)
+  const until = systemRuntime.steady() + LAPSE_MS
+  while (systemRuntime.steady() < until && (await runningServer(config, []))) await sleep(PAUSE_MS, null, { signal })
   return whenStoreAnswers(inspect, { logger, signal })
 }
 

@@ -4,7 +4,7 @@ import { LOOPBACK_HOST } from '../../tc-core/base/address.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Config } from '../config/config.ts'
 import { folderOf, holdsStore } from '../config/options/values.ts'
-import { NO_SHARING, type Sharing } from '../config/seata/shared-store.ts'
+import { NO_SHARING, type SeataDatabase, type Sharing } from '../config/seata/shared-store.ts'
 import { invalid } from '../system/invalid.ts'
 
 const SHARE = 'Set --kv to the same store on all servers, with --peers for Redis and etcd'
@@ -99,4 +99,25 @@ export async function guardDatabase(
     )
   if (java) logger.warn({}, `${java}, beside the peers. Both may grant the same rows: stop Seata's servers`)
   if (unfinished.length > 0) logger.warn({}, `${left}. This server does not finish them: repair their data by hand`)
+}
+
+/** Call this before a server opens a folder, which Seata may have used in file mode. Rejects with SEATA_OPTION_INVALID. */
+export async function refuseUnfinishedFolder({ kv, upstream }: Config, sharing: Sharing): Promise<void> {
+  const folder = sharing === NO_SHARING || upstream !== '' ? null : folderOf(kv)
+  if (folder === null || holdsStore(folder)) return
+  const { seataLogIn, unfinishedIn } = await import('./seata-files.ts')
+  const log = seataLogIn(folder)
+  const ids = log ? await unfinishedIn(log) : []
+  if (ids.length > 0)
+    throw invalid(
+      `Seata has unfinished transactions in ${log}, such as ${ids.slice(0, 3).join(', ')}. This server would neither ` +
+        "finish them nor respect their locks. Let Seata's server run without new traffic until they have ended, and " +
+        `then stop it. To skip this check, set --kv sqlite:${folder}`
+    )
+}
+
+/** The database in which a running server looks out for Seata's servers: see java-watch.ts. */
+export function watchedDatabase(config: Config, { database }: Sharing): SeataDatabase | undefined {
+  const isTrial = folderOf(config.kv ?? '') !== null && unsharedFolder(config) === null
+  return config.upstream === '' && !isTrial ? database : undefined
 }

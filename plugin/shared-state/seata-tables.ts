@@ -3,6 +3,7 @@ import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { type Connection, TABLE } from '../../tc-core/storage/sql/dialect.ts'
 import { withConnection } from '../../tc-core/storage/sql/sql.ts'
 import { parseSqlUrl } from '../../tc-core/storage/sql/url.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import type { SeataDatabase } from '../config/seata/shared-store.ts'
 
 /** Even an idle server of Seata looks for timeouts every second (ms). */
@@ -16,9 +17,11 @@ const MYSQL = {
   sessions:
     'SELECT host AS client, info AS statement FROM information_schema.processlist WHERE db = DATABASE() AND id <> CONNECTION_ID()',
   // The timeout frees the tables if this process freezes.
-  lock: (tables: readonly string[]) => [
+  lock: (globals: string, locks?: string) => [
     'SET SESSION wait_timeout = 5',
-    `LOCK TABLES ${tables.map((table) => `${table} WRITE`)}`
+    `LOCK TABLES ${globals} WRITE${locks ? `, ${locks} WRITE` : ''}`,
+    // For a user who may not lock tables.
+    ...(locks ? ['SET autocommit = 0', `SELECT 1 FROM ${locks} FOR UPDATE`] : [])
   ]
 }
 
@@ -36,11 +39,12 @@ export function withTables<T>(database: SeataDatabase, work: (tables: SeataTable
   return withConnection(kind, database.kv, (connection) => work(new SeataTables(connection, database, kind)))
 }
 
-class SeataTables {
+export class SeataTables {
   readonly #connection: Connection
   readonly #database: SeataDatabase
   readonly #sql: typeof MYSQL
   readonly #schemas: readonly string[]
+  #globals: Promise<string | undefined> | undefined
 
   constructor(connection: Connection, database: SeataDatabase, kind: 'mysql' | 'postgres') {
     this.#connection = connection
@@ -58,6 +62,22 @@ class SeataTables {
     const table = await this.#find(this.#database.branchTable)
     const rows = table ? await this.#query(`SELECT DISTINCT xid FROM ${table} LIMIT ${SHOWN_XIDS}`) : []
     return rows.map(({ xid }) => String(xid))
+  }
+
+  /** When Seata's newest transaction began (Unix ms); 0 without any. */
+  lastBegin(): Promise<number> {
+    return this.#latest('begin_time')
+  }
+
+  /** Whether an undecided transaction has not reached its timeout. */
+  async hasOpen(): Promise<boolean> {
+    const deadline = `CASE WHEN status = ${GlobalStatus.Begin} THEN begin_time + timeout END`
+    return (await this.#latest(deadline)) > systemRuntime.now()
+  }
+
+  async #latest(time: string): Promise<number> {
+    const table = await (this.#globals ??= this.#find(this.#database.globalTable))
+    return table ? Number((await this.#query(`SELECT MAX(${time}) AS at FROM ${table}`))[0]!.at) : 0
   }
 
   /**
@@ -79,7 +99,7 @@ class SeataTables {
     if (seen) return seen
     if ((await this.#query(this.#sql.sessions)).length === 0) return undefined
     // MySQL shows a statement only while it runs. A lock makes it wait until it has been seen, a few milliseconds later.
-    for (const sql of this.#sql.lock(locks ? [globals, locks] : [globals])) await this.#attempt(sql)
+    for (const sql of this.#sql.lock(globals, locks)) await this.#attempt(sql)
     return watch(() => this.#reader())
   }
 

@@ -23,6 +23,7 @@ export interface PrimaryOptions {
   readonly command: Command
   readonly config: Config
   readonly workers: number
+  readonly watched?: Assignment['watched']
   readonly logger: Logger
 }
 
@@ -66,6 +67,7 @@ export class Primary {
     this.#assignment = {
       command,
       workers,
+      watched: options.watched,
       name: nameOf(command, config),
       config: isStart ? { ...config, clusterKey: commonKey(config, key, logger) } : config,
       // The nodes of a cluster have links to other machines, and so the key of the cluster.

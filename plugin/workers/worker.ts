@@ -149,9 +149,9 @@ class Worker {
     // Loaded here because a node needs no gateway.
     const { mount } = await import('../server/coordinator.ts')
     const context = this.#context
-    const { config: given, number } = this.#assignment
+    const { config: given, number, watched } = this.#assignment
     const { host, httpPort } = given
-    const gateway = await mount(this.#app, config, { isCommand: true, wiring: this.#wiring }, context)
+    const gateway = await mount(this.#app, config, { isCommand: true, wiring: this.#wiring, watched }, context)
     leadToConsole(this.#app, config)
     await listen(this.#app, host, httpPort, gateway.tls)
     const own = this.#wiring

@@ -142,6 +142,10 @@ export const ERRORS = {
     'rate limit exception, more transactions begin than are allowed, try again later'
   ),
   SEATA_SHUTTING_DOWN: transaction('BeginFailed', 'Fail to store global session, the server is shutting down'),
+  SEATA_SECOND_COORDINATOR: transaction(
+    'BeginFailed',
+    'a server of Seata uses the same database, and grants the same rows'
+  ),
   SEATA_NAME_TOO_LONG: transaction(
     'BeginFailed',
     'Fail to store global session, %s of %s bytes is above the limit of %s'

@@ -84,6 +84,10 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string | null, remedy:
     null,
     'Retry later, or raise `beginRate` or the [rates in the access file](guides/operate/access.md#rates).'
   ],
+  SEATA_SECOND_COORDINATOR: [
+    "One of Seata's Java servers has begun transactions in the database that this server has taken over.",
+    "Stop either Seata's servers or ours. See [when a server refuses](reference/seata-settings.md#when-a-server-refuses-to-start)."
+  ],
   SEATA_SHUTTING_DOWN: [
     null,
     'Retry at another server. To avoid this error, let Java clients find their servers through a [service registry](guides/java/registries.md). A stopping server leaves the registry first, so the clients have time to switch.'

@@ -40,9 +40,9 @@ Which files you pass to \`--config\` depends on your setup:
 - If your settings are in Seata's \`config.txt\`, or in a configuration center other than Nacos, copy the settings into
   a properties file. Pass that file after your main file: \`--config application.yml,seataServer.properties\`.
 
-Without \`--config\`, \`start\` reads these files where Seata's image has them: in \`/seata-server/resources\` and
-\`/seata-server/config\`. A relative \`store.file.dir\`, such as \`sessionStore\`, is then in the volume \`/app/data\`, unless you
-have mounted that folder in \`/seata-server\`.
+Without \`--config\`, \`start\` reads these files where Seata's image has them: in the folders \`resources\`, \`conf\` and
+\`config\` of \`/seata-server\`. A relative \`store.file.dir\`, such as \`sessionStore\`, is then in the volume \`/app/data\`,
+unless you have mounted that folder in \`/seata-server\`.
 
 At startup, the log lists the options that result from your settings, and explains each setting that has no effect. An
 unknown setting causes a warning, and an invalid value prevents the startup.
@@ -66,7 +66,7 @@ of these checks off.
 | the server finds | what to do |
 | --- | --- |
 | a running server of Seata on its database, and no running peer | Stop it, or [name it in \`upstream\`](../guides/java/migration.md#the-short-way-from-db-mode) |
-| rows in Seata's \`branch_table\`, at the first start on that database | Let Seata's servers finish these transactions |
+| branches in Seata's \`branch_table\` or \`store.file.dir\`, at the first start there | Let Seata's servers finish these transactions |
 | redis mode, an unsupported database, an encrypted password or a Java key store | Set \`kv\` |
 | raft mode with several servers | Set \`kv\` to a database, or run [nodes](../guides/operate/cluster.md) with \`--kv etcd:DIR\` |
 | a file or a configuration center that it cannot read | Provide those settings, or set \`kv\` |
@@ -75,7 +75,11 @@ A server whose folder has held transactions keeps using that folder, and raises 
 to run beside other servers of the same database.
 
 To notice an idle server of Seata on MySQL, a start locks \`global_table\` until a statement waits for it, for at most two
-seconds. It can miss an idle server that is not in Nacos if it may not lock tables, or logs in as another user.
+seconds. It can miss an idle server that is not in Nacos, for example one that logs in as another user.
+
+Seata's servers may also start after ours. So a running server reads \`global_table\` up to four times a second. Once Seata
+has begun a transaction, ours finishes its open transactions, but refuses new ones until Seata is stopped. Transactions
+that were open at that moment can still get the same rows.
 
 ## Names and values
 

@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { ExecutionContext } from 'ava'
+import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { buildProgram } from '../drill/java-programs.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
@@ -122,4 +123,34 @@ longTest('by a careless rolling update', async (t) => {
   await Promise.all([startOurs(0).ready(), startOurs(1).ready()])
   await sell()
   await assertBalance()
+})
+
+longTest("while one of Seata's servers is back, ours begins no transaction", async (t) => {
+  const { seata, startOurs, startJava, sell, pause, untilSeataIsDone } = await site(t)
+  await Promise.all(seata.members.map(({ process }) => kill(process)))
+  const client = await connect(t, await startOurs(1, 0).ready())
+  await client.registerTM()
+  t.truthy((await client.begin()).xid)
+  const back = startJava(0)
+  await sell()
+  await eventually(async () => /a server of Seata/.test((await client.begin()).msg))
+  await pause()
+  await untilSeataIsDone()
+  await kill(back)
+  await eventually(async () => Boolean((await client.begin()).xid))
+})
+
+longTest("in file mode, the branches in Seata's folder stop the first start", async (t) => {
+  t.timeout(JAVA_MS)
+  const seata = await startJavaServers(t, 'file')
+  const file = seata.members[0]!.process.spawnargs.join('\n').match(/location=file:(.*)/)![1]!
+  const start = () => new ServerProcess(t, ['start', '--config', file, '--port', '0', '--http-port', '0']).ready()
+  const [tm, rm] = [await connect(t, { port: seata.port }), await connect(t, { port: seata.port })]
+  await Promise.all([tm.registerTM(), rm.registerRM('shop')])
+  const { xid } = await tm.begin('order', JAVA_MS)
+  await rm.register(xid, 'shop', BranchType.AT, 'stock:1')
+  await t.throwsAsync(start(), { message: new RegExp(`root.data, such as ${xid.split(':').at(-1)}\\.`) })
+  await tm.rollback(xid)
+  await kill(seata.members[0]!.process)
+  await start()
 })

@@ -6,10 +6,13 @@ import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { withPool } from '../../plugin/commands/common/app-database.ts'
+import { withTables } from '../../plugin/shared-state/seata-tables.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { FakeNacos } from '../gateway/discovery/registry/fake-nacos.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
 import { type Product, runSql, SqlServer } from '../support/sql-server.ts'
 
@@ -24,14 +27,15 @@ async function site(t: ExecutionContext, product: Product) {
   const login = isPostgres ? `${server.url('seata', 'tc')}?options=-csearch_path%3Down` : url
   const jdbc = isPostgres ? `${server.url('seata', 'tc').replace(':', 'ql:')}?currentSchema=own` : url
   const sql = (text: string) => runSql(login, text)
-  await sql('CREATE TABLE global_table (status INT, begin_time BIGINT); CREATE TABLE branches (xid VARCHAR(128))')
+  await sql('CREATE TABLE global_table (status INT, begin_time BIGINT, timeout INT)')
+  await sql('CREATE TABLE branches (xid VARCHAR(128))')
   const file = join(temporaryDirectory(t), 'application.properties')
   const settings = ['store.mode=db', `store.db.url=jdbc:${jdbc}`, 'store.db.branchTable=branches']
   writeFileSync(file, settings.join('\n'))
   const start = (cwd = temporaryDirectory(t), ...more: string[]) =>
     new ServerProcess(t, [...START, '--config', file, '--registry', `nacos://${nacos.hosts}`, ...more], {}, cwd)
   const refuses = (message: RegExp, cwd?: string) => t.throwsAsync(start(cwd).ready(), { message })
-  return { jdbc, login, nacos, sql, start, refuses }
+  return { server, jdbc, login, nacos, sql, start, refuses }
 }
 
 for (const product of ['MariaDB', 'PostgreSQL', ...(process.env.MYSQLD ? ['MySQL'] : [])] as Product[])
@@ -59,14 +63,77 @@ for (const product of ['MariaDB', 'PostgreSQL', ...(process.env.MYSQLD ? ['MySQL
     await eventually(() => later.stderr.includes('java:8091:7. This server does not finish them'))
   })
 
-test.serial('an entry in Nacos stops the first start while its port is open', async (t) => {
-  const { nacos, start, refuses } = await site(t, 'MariaDB')
+for (const [declare, product, more] of [
+  [test.serial, 'MariaDB', []],
+  [longTest, 'PostgreSQL', ['--workers', '2', '--peers', 'false']]
+] as const)
+  declare(`${product}: no transaction begins while a later server of Seata has some`, async (t) => {
+    const { sql, start } = await site(t, product)
+    await sql('INSERT INTO global_table VALUES (1, 1, 60000)')
+    const { port, httpPort } = await start(undefined, ...more).ready()
+    const client = await connect(t, { port })
+    await client.registerTM()
+    const { xid } = await client.begin('order', 600_000)
+    await eventually(async () => {
+      await sql(`INSERT INTO global_table VALUES (1, ${Date.now()}, 600000)`)
+      return /a server of Seata/.test((await client.begin()).msg)
+    })
+    await eventually(async () => /of Seata/.test(await (await fetch(`http://127.0.0.1:${httpPort}/health`)).text()))
+    t.like(await client.commit(xid), { globalStatus: GlobalStatus.Committed })
+    // It was killed, and its transactions have timed out.
+    await sql('UPDATE global_table SET timeout = 0')
+    await eventually(async () => Boolean((await client.begin()).xid))
+  })
+
+test.serial('an idle server of Seata is found without the privilege to lock tables', async (t) => {
+  const { server, sql } = await site(t, 'MariaDB')
+  await sql(`CREATE TABLE locks (lock_key INT PRIMARY KEY, expire INT); INSERT INTO locks VALUES (1, 0);
+    CREATE USER tc@'127.0.0.1'; GRANT SELECT, INSERT, UPDATE, DELETE ON seata.* TO tc@'127.0.0.1'`)
+  const kv = server.url('seata', 'tc')
+  const database = { kv, globalTable: 'global_table', branchTable: 'branches', distributedLockTable: 'locks' }
+  await withPool(kv, async (pool) => {
+    const poll = () => pool.query('select expire from locks where lock_key = 1 for update')
+    await poll()
+    let isOver = false
+    const polling = (async () => {
+      for (; !isOver; await realSleep(50)) await poll()
+    })()
+    await withTables(database, async (tables) => {
+      t.regex(String(await tables.activity(false)), /still uses this database/)
+      await t.throwsAsync(sql('SELECT 1 FROM locks FOR UPDATE NOWAIT'), undefined, 'it was not seen by chance')
+    }).finally(() => (isOver = true))
+    await polling
+  })
+})
+
+async function listInNacos(t: ExecutionContext, nacos: FakeNacos) {
   const java = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
   await once(java, 'listening')
   const { port } = java.address() as AddressInfo
   const entry = `serviceName=SEATA_GROUP@@seata-server&groupName=SEATA_GROUP&clusterName=default&ip=127.0.0.1&port=${port}`
   await fetch(`http://${nacos.hosts}/nacos/v1/ns/instance?${entry}&ephemeral=true`, { method: 'POST' })
-  await refuses(new RegExp(`runs at 127.0.0.1:${port}`)).finally(() => java.close())
+  t.teardown(() => void java.close())
+  return java
+}
+
+test.serial(
+  'the first start waits for an entry in Nacos to lapse, because one of ours may have its port',
+  async (t) => {
+    const { nacos, start } = await site(t, 'MariaDB')
+    await listInNacos(t, nacos)
+    const ours = start()
+    await Promise.race([ours.ready(), eventually(() => ours.stderr.includes('waits for Nacos'))])
+    t.regex(ours.stderr, /runs at 127.0.0.1/)
+    for (const known of nacos.instances) known.clear()
+    await ours.ready()
+  }
+)
+
+longTest('an entry that stays in Nacos stops the first start while its port is open', async (t) => {
+  const { nacos, start, refuses } = await site(t, 'MariaDB')
+  const java = await listInNacos(t, nacos)
+  await refuses(/runs at 127.0.0.1:\d+. This server would grant/)
+  java.close()
   await start().ready()
 })
 

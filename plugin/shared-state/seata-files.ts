@@ -1,0 +1,42 @@
+// What the folder of a Seata server in file mode tells about its transactions. No file is changed.
+import { createReadStream, existsSync, globSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+
+/** A record begins with the id of its transaction, then that of its branch, and ends with one of these. */
+const [GLOBAL_REMOVE, BRANCH_ADD, BRANCH_REMOVE] = [3, 4, 6]
+const SHORTEST_RECORD = 17
+/** A longer one means that the rest of the file is damaged. */
+const LONGEST_RECORD = 8 * 1024 * 1024
+
+/** Later versions of Seata have a subfolder for their port, and leave the file of earlier ones behind. */
+export function seataLogIn(folder: string): string | undefined {
+  const files = globSync(['root.data', '[0-9]*/root.data'], { cwd: folder }).map((file) => join(folder, file))
+  return files.sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs)[0]
+}
+
+/** The ids of the transactions that still have branches. */
+export async function unfinishedIn(log: string): Promise<bigint[]> {
+  const branches = new Map<bigint, Set<bigint>>()
+  for (const file of [`${log}.1`, log].filter(existsSync))
+    for await (const record of recordsIn(file)) {
+      const [id, branch, kind] = [record.readBigInt64BE(0), record.readBigInt64BE(8), record.at(-1)]
+      if (kind === BRANCH_ADD) branches.set(id, (branches.get(id) ?? new Set<bigint>()).add(branch))
+      if (kind === BRANCH_REMOVE) branches.get(id)?.delete(branch)
+      if (kind === GLOBAL_REMOVE || branches.get(id)?.size === 0) branches.delete(id)
+    }
+  return [...branches.keys()]
+}
+
+async function* recordsIn(file: string): AsyncGenerator<Buffer> {
+  let rest = Buffer.alloc(0)
+  for await (const chunk of createReadStream(file)) {
+    rest = Buffer.concat([rest, chunk])
+    while (rest.length >= 4) {
+      const length = rest.readInt32BE()
+      if (length < SHORTEST_RECORD || length > LONGEST_RECORD) return
+      if (rest.length < 4 + length) break
+      yield rest.subarray(4, 4 + length)
+      rest = rest.subarray(4 + length)
+    }
+  }
+}
