@@ -8,6 +8,7 @@ const QUICK: readonly Mutation[] = [
   'reply-after-log',
   'same-index',
   'same-branch',
+  'own-rollback',
   'never-guess',
   'whole-key',
   'record-fits'

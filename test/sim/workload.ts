@@ -1,6 +1,8 @@
 // The clients of a run. Each application is TM and RM, and retries like Java clients: commit, rollback and reports up to five times, and registrations
 // with a lock conflict up to thirty times, every 10 ms.
+
 import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
+import { Breach } from '../tc-core/core/judge.ts'
 import type { Random } from '../tc-core/core/random.ts'
 import { Connection, GROUP, type Message } from './client.ts'
 import type { Judges } from './judges.ts'
@@ -182,6 +184,21 @@ export class App {
     if (random.next() < 0.2) await this.status(xid)
     // A client that missed the answer repeats its request, and must get the same outcome.
     if (random.next() < 0.1) await this.end(xid, how)
+  }
+
+  /** For Java 1.4, which takes every result of a commit for a success. It commits after it or `other` has rolled back. */
+  async commitAfterRollbacks(other: App): Promise<void> {
+    this.busy++
+    while (!this.stopping) {
+      await this.#machine.sleep(20)
+      const xid = await this.begin(2_000)
+      const rollsBack = this.#options.random.pick([this, other])
+      if (!xid || !(await rollsBack.end(xid, 'rollback'))) continue
+      const answer = await this.#ask({ type: 7, xid, extraData: '' })
+      if (rollsBack === other && answer?.type === 8)
+        throw new Breach(`${xid}: ${this.name} takes the rollback of ${other.name} for a commit`)
+    }
+    this.busy--
   }
 
   /** After `delay`, a transaction locks this row and keeps it for `ms`. */

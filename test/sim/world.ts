@@ -105,6 +105,7 @@ class World implements Stage {
   readonly #automated: Automated
   readonly #shuffles: readonly Shuffle[]
   readonly #isRecorded: boolean
+  readonly #hasOldClients: boolean
   /** What the automation has done, by event. */
   readonly #changes = new Map<string, number>()
   #breach: string | null = null
@@ -118,6 +119,7 @@ class World implements Stage {
     this.#options = options
     // It costs time, and changes the course of a run: so other seeds still show what they were kept for.
     this.#isRecorded = aim === undefined && seed % 4 === 0
+    this.#hasOldClients = aim === 'own-rollback'
     const chance = (purpose: number) => random(seed * 16 + purpose)
     const draw = chance(1)
     this.random = chance(2)
@@ -203,7 +205,7 @@ class World implements Stage {
         judges: this.judges,
         random: chance(purpose + 1),
         names: this.#names,
-        version: this.#situation.waiting ? '2.3.0' : '2.0.0',
+        version: this.#hasOldClients ? '1.4.2' : this.#situation.waiting ? '2.3.0' : '2.0.0',
         unstable,
         longTransactions,
         operated,
@@ -323,6 +325,7 @@ class World implements Stage {
     const loops = this.#situation.longTransactions ? 4 : 2
     for (const app of this.apps) for (let n = 0; n < loops; n++) app.loop().catch((error) => this.#fail(error))
     if (this.#situation.large) this.#crowd()
+    if (this.#hasOldClients) this.apps[0]!.commitAfterRollbacks(this.apps[1]!).catch((error) => this.#fail(error))
     if (this.#situation.unstable) for (const app of this.apps) app.switchGateways()
     this.#repairs?.begin()
     this.#backups?.takeUntil(end).catch((error) => this.#fail(error))

@@ -38,10 +38,11 @@ export const REPEAT_RULES = {
   'same-branch': 'a register that comes again gets the branch that it registered'
 } as const
 
-/** Rules by which RMs carry out what was decided, and nothing else. */
+/** Rules by which RMs carry out what was decided, and TMs learn of it. */
 export const PHASE_TWO_RULES = {
   'one-direction': "an RM's late answer counts only where the transaction still goes the way that the RM was told",
   'xa-first': 'XA branches are called before all others, which may need their rows, announce them, or keep failing',
+  'own-rollback': 'a commit after a rollback raises no error only for the client that has asked for that rollback',
   'sure-commit': 'a transaction is committed only when no branch says that it cannot be, or what nobody understands'
 } as const
 
