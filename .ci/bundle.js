@@ -1,7 +1,7 @@
 // Joins the sources into few files, because loading hundreds slows the start of every app. Nothing is minified, so stack
 // traces keep their function names. With `node --enable-source-maps`, they also name the source files.
 import { readdirSync, readFileSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join, relative, sep } from 'node:path'
 import { build } from 'esbuild'
 
 const CHUNKS = 'seata-chunks'
@@ -9,12 +9,16 @@ const ENTRIES = ['plugin/index.ts', 'plugin/client/index.ts', 'plugin/cli.ts', '
 /** The arguments of `lazy`, and the files of threads. */
 const LOADED_BY_PATH = /import\.meta,\s+'(\.[^']+)\.ts'|`(\.[^`]+)\.\$\{extension\}`/g
 
-/** Gives a module the `import.meta` that it would have in a file of its own, unless an app has bundled us again. */
+/**
+ * Gives a module the `import.meta` that it would have in a file of its own, unless an app has bundled us again.
+ * It avoids `new URL`, which webpack takes for a reference to files that it must copy.
+ */
 const META = `import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 export function metaOf(path) {
-  if (!String(import.meta.url).includes('/${CHUNKS}/')) return import.meta
-  const url = new URL('../' + path, import.meta.url).href
+  const end = String(import.meta.url).lastIndexOf('/${CHUNKS}/')
+  if (end < 0) return import.meta
+  const url = import.meta.url.slice(0, end + 1) + path
   return { url, filename: fileURLToPath(url), dirname: dirname(fileURLToPath(url)), resolve: import.meta.resolve }
 }`
 
@@ -24,7 +28,7 @@ function setup({ onResolve, onLoad }) {
   onLoad({ filter: /\.ts$/ }, ({ path }) => {
     const text = readFileSync(path, 'utf8')
     if (!text.includes('import.meta')) return
-    const place = JSON.stringify(relative('.', path).replace(/ts$/, 'js'))
+    const place = JSON.stringify(relative('.', path).replaceAll(sep, '/').replace(/ts$/, 'js'))
     return {
       contents: `${text.replaceAll('import.meta', `metaOf(${place})`)}\nimport { metaOf } from 'own:meta'`,
       loader: 'ts'
@@ -37,7 +41,7 @@ function sourcesIn(folder) {
 }
 
 /** Also takes in the commands' OpenTelemetry SDK. Returns the files that it has bundled. */
-export async function bundle() {
+export async function bundle(outdir = 'dist') {
   const loadedByPath = ['plugin', 'gateway', 'tc-core']
     .flatMap(sourcesIn)
     .flatMap((file) =>
@@ -47,7 +51,7 @@ export async function bundle() {
     )
   const { metafile } = await build({
     entryPoints: [...new Set([...ENTRIES.map((file) => join(file)), ...loadedByPath])],
-    outdir: 'dist',
+    outdir,
     outbase: '.',
     chunkNames: `${CHUNKS}/[name]-[hash]`,
     external: Object.keys(JSON.parse(readFileSync('package.json', 'utf8')).dependencies),

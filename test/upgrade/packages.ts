@@ -1,6 +1,6 @@
 // A version as npm would hand it out: compiled, with its types, in a folder where a program of a user can lie beside it.
 import { execFileSync } from 'node:child_process'
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -11,8 +11,15 @@ export function packageOf(folder: string): string {
   copyFileSync(join(folder, 'package.json'), join(made, 'package.json'))
   symlinkSync(join(folder, 'node_modules'), join(made, 'node_modules'))
   mkdirSync(join(made, 'user'))
-  compile(folder, '-p', '.tsconfig.build.json', '--outDir', join(made, 'dist'))
+  const [dist, isBundled] = [join(made, 'dist'), existsSync(join(folder, '.ci/bundle.js'))]
+  compile(folder, '-p', '.tsconfig.build.json', '--outDir', dist, '--emitDeclarationOnly', String(isBundled))
+  if (isBundled) bundleInto(folder, dist)
   return made
+}
+
+export function bundleInto(folder: string, dist: string): void {
+  const program = "import('./.ci/bundle.js').then(({ bundle }) => bundle(process.argv[1]))"
+  execFileSync(process.execPath, ['--eval', program, dist], { cwd: folder })
 }
 
 /** Throws what the compiler says. */

@@ -1,6 +1,6 @@
 // The client under real frameworks and plugins, and the recipes of docs/guides/node/frameworks.md. The first run installs them from the npm registry.
 import { execFile } from 'node:child_process'
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -8,7 +8,7 @@ import test from 'ava'
 import { blocksOf, ROOT, read } from '../../../docs/markdown.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { longTest } from '../../../support/long-test.ts'
-import { packageOf } from '../../../upgrade/packages.ts'
+import { bundleInto, packageOf } from '../../../upgrade/packages.ts'
 import { createService, type Service, sharedCoordinator, startCallee, TRANSACTIONAL } from '../routes/service.ts'
 import { install } from './install.ts'
 
@@ -156,6 +156,24 @@ test.serial('a proxy that is too old to pass the XID on stops the start', async 
   const { app } = await createService(t, server())
   app.register(proxy, app.seata.proxied({ upstream: (await startCallee(t)).origin }))
   await t.throwsAsync(async () => void (await app.ready()), { code: 'SEATA_OPTION_INVALID', message: /11\.2 or later/ })
+})
+
+test.serial('an app can bundle the client with webpack', async (t) => {
+  const webpack = promisify((await loader('webpack'))('webpack'))
+  const folder = temporaryDirectory(t)
+  const [entry, path] = [join(folder, 'app.mjs'), join(folder, 'out')]
+  bundleInto(ROOT, join(folder, 'dist'))
+  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
+  writeFileSync(
+    entry,
+    `import { createClient } from './dist/plugin/client/index.js'
+    const seata = await createClient({ applicationId: 'shop', servers: ['${server()}'] })
+    console.log(await seata.transaction({}, () => 'committed').finally(seata.close))`
+  )
+  const stats = await webpack({ mode: 'none', target: 'node22', entry, output: { path } })
+  t.is((await promisify(execFile)(process.execPath, [join(path, 'main.js')])).stdout, 'committed\n')
+  t.is(stats.toString('errors-only'), '')
+  t.true(readdirSync(path).length < 10)
 })
 
 longTest('fetch carries the XID under Jest', async (t) => {
