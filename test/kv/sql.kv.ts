@@ -5,6 +5,7 @@ import { kvCheck } from '../../plugin/commands/kv-check.ts'
 import { type Storage, StoreUnavailable } from '../../tc-core/storage/common/port.ts'
 import { KvCheck, openerOf } from '../../tc-core/storage/kv-check.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
+import { postgresSql } from '../../tc-core/storage/sql/postgres.ts'
 import { withConnection } from '../../tc-core/storage/sql/sql.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { runCommand } from '../support/command.ts'
@@ -152,6 +153,18 @@ for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
       t.regex(JSON.stringify(plan), /Index Scan/)
       const pooled = (await server.createDatabase()).replace(`:${server.port}`, `:${await server.bouncer()}`)
       t.deepEqual(await afterAppends(pooled, PREPARED, 'SHOW enable_seqscan'), [[], [{ enable_seqscan: 'on' }]])
+    })
+
+    it('appends need only the printed privileges, and follow a table that is restored', async (t, server) => {
+      const admin = await server.createDatabase('hardened')
+      await runSql(admin, `CREATE USER least; REVOKE ALL ON pg_settings FROM PUBLIC; ${postgresSql('least')}`)
+      await withConnection('postgres', server.url('hardened', 'least'), async (connection) => {
+        await connection.prepare()
+        for (const _ of ['before', 'after']) {
+          for (const key of '12345678') t.deepEqual(await connection.insert([{ key, value: VALUE }]), [key])
+          await runSql(admin, `DROP SCHEMA fastify_seata CASCADE; ${postgresSql('least')}`)
+        }
+      })
     })
 
     it('users who may and may not create schemas use the same table, which vacuum never locks', async (t, server) => {
