@@ -58,7 +58,7 @@ export class Actions {
       return this.#declare(name, definition, {
         prepare: bound(definition, 'run'),
         commit() {},
-        repeatableCommit: () => undefined,
+        hasEmptyCommit: true,
         rollback: bound(definition, 'compensate')
       })
     },

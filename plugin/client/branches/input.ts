@@ -56,6 +56,8 @@ export function encode(what: string, value: object, xid: string): string {
 export interface Progress {
   /** The row of the fence is committed. Undefined if nobody would report that, as in the branches of 0.3.0. */
   readonly fenced?: boolean | undefined
+  /** The transaction commits only if phase one has succeeded, so a commit must find the row. */
+  readonly required?: boolean | undefined
   /** The caller of phase one got an error. */
   readonly failed?: boolean | undefined
 }

@@ -1,6 +1,6 @@
 // The stored messages of one `afterCommit`. A process leases a message by moving its due time, so another takes it over after a crash.
 
-import type { Database } from '../databases/database.ts'
+import { type Database, unflushed } from '../databases/database.ts'
 import { isDuplicateKey } from '../databases/own-tables.ts'
 import type { PendingMessage } from './definitions.ts'
 import { asciiJson, sqlFor } from './tables.ts'
@@ -60,12 +60,11 @@ export class Outbox {
     })
   }
 
+  /** A crash of the database can undo this, and the message is sent again, as after a crash just before. */
   async markSent({ key }: Message, retention: number): Promise<void> {
     const { table, now } = this.#sql
-    await this.#database.query(`UPDATE ${table} SET due = NULL, error = NULL, expires = ${now} + ? WHERE id = ?`, [
-      retention,
-      key
-    ])
+    const sql = `UPDATE ${table} SET due = NULL, error = NULL, expires = ${now} + ? WHERE id = ?`
+    await this.#database.query(`${sql} ${unflushed(this.#database.dialect)}`, [retention, key])
   }
 
   /** Does nothing if another process has taken over. @param pause before the next attempt, in ms. Without it, the message waits for `retry` */

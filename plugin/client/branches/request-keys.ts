@@ -1,6 +1,6 @@
 // The table of idempotency keys. A key is the first branch of its transaction: it is kept if that commits, and freed last if that rolls back.
 import { SeataError } from '../common/errors.ts'
-import { type Database, type Statement, unflushed } from '../databases/database.ts'
+import type { Database, Statement } from '../databases/database.ts'
 import { isDuplicateKey } from '../databases/own-tables.ts'
 import { asciiJson, checkTable, sqlFor } from './tables.ts'
 import type { Handlers } from './tcc-action.ts'
@@ -11,8 +11,6 @@ export interface Claim {
   /** A hash of the request. */
   readonly fingerprint: string
   readonly retention: number
-  /** The transaction commits only after `save`, which makes the claim durable, or notices that a crash has lost it. */
-  readonly isLauncher?: boolean
 }
 
 export interface KeyRow {
@@ -41,12 +39,11 @@ export class RequestKeys {
       sql: `UPDATE ${table} SET expires = ${now} + ? WHERE id = ? AND xid = ?`,
       values: [retention, id, xid]
     })
-    const insert = `INSERT INTO ${table} (id, xid, fingerprint) VALUES (?, ?, ?)`
     this.claim = declare({
       check: () => checkTable(database, 'idempotency'),
-      prepare: ({ id, fingerprint, isLauncher }: Claim, { xid }, session) =>
+      prepare: ({ id, fingerprint }: Claim, { xid }, session) =>
         session!
-          .query(isLauncher ? `${insert} ${unflushed(database.dialect)}` : insert, [id, xid, fingerprint])
+          .query(`INSERT INTO ${table} (id, xid, fingerprint) VALUES (?, ?, ?)`, [id, xid, fingerprint])
           .catch((error) => {
             throw isDuplicateKey(error) ? keyInUse() : error
           }),
@@ -55,7 +52,7 @@ export class RequestKeys {
         return session!.change(sql, values)
       },
       repeatableCommit: (claim: Claim, { xid }) => keep(claim, xid),
-      hasRepeatableRollback: true,
+      isPrecondition: true,
       rollback: ({ id }: Claim, { xid }, session) =>
         session!.query(`DELETE FROM ${table} WHERE id = ? AND xid = ?`, [id, xid])
     })

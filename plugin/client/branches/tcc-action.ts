@@ -16,10 +16,14 @@ export interface Handlers {
   prepare(input: unknown, context: PrepareContext<unknown>, session?: Queries): unknown
   commit(input: unknown, context: BranchContext<unknown>, session?: Queries): unknown
   rollback(input: unknown, context: BranchContext<unknown>, session?: Queries): unknown
-  /** The work of `commit`, if any, as a statement that may be repeated, and so needs no local transaction. */
-  repeatableCommit?(input: unknown, context: BranchContext<unknown>): Statement | undefined
-  /** `rollback` may be repeated, and may run without a prepare. So nobody needs to know whether the fence had a row. */
-  readonly hasRepeatableRollback?: boolean
+  /** The work of `commit` as a statement that may be repeated, and so needs no local transaction. */
+  repeatableCommit?(input: unknown, context: BranchContext<unknown>): Statement
+  readonly hasEmptyCommit?: boolean
+  /**
+   * The caller rolls back unless `prepare` succeeds, and `rollback` may be repeated or run without it. So a launcher
+   * need not report that the fence has a row.
+   */
+  readonly isPrecondition?: boolean
   /** Called at least once after the branch has ended. */
   cleanUp?(key: string): Promise<unknown>
   /** Rejects if a table of the handlers is missing. */
@@ -74,16 +78,20 @@ export class TccAction implements Resource {
   }
 
   async call(transaction: ManagedTransaction, input: unknown): Promise<unknown> {
-    const { fence, transactions } = this.#parts
+    const { fence, handlers, transactions } = this.#parts
     const encoded = encodeInput(this.id, input, transaction.xid)
     // Without the table, the branch could not even be rolled back.
     await this.ready()
     transactions.extending(transaction.xid)
-    const branch = await this.#register(transaction, (fence && withProgress(encoded, { fenced: false })) ?? encoded)
+    const progress = handlers.isPrecondition && transaction.isLauncher ? { required: true } : {}
+    const branch = await this.#register(
+      transaction,
+      (fence && withProgress(encoded, { fenced: false, ...progress })) ?? encoded
+    )
     const attempt: Attempt = {
       transaction,
       branch,
-      progress: {},
+      progress,
       hasNested: false,
       hasRun: false,
       ended: Promise.withResolvers()
@@ -94,6 +102,7 @@ export class TccAction implements Resource {
       if (transaction.signal.aborted) transaction.assertOpen()
       const result = await this.#prepare(attempt, input)
       transaction.noteBranch()
+      if (handlers.hasEmptyCommit) fence?.noteStep(branch)
       return result
     } catch (error) {
       await this.#preventCommit(attempt, error)
@@ -137,7 +146,7 @@ export class TccAction implements Resource {
         if (attempt.transaction.signal.aborted) attempt.transaction.assertOpen()
       })
     const result = await fence.prepare(attempt.branch, run)
-    if (!this.#parts.handlers.hasRepeatableRollback) await reportRow()
+    if (!attempt.progress.required) await reportRow()
     return result
   }
 
@@ -262,16 +271,18 @@ export class TccAction implements Resource {
   async #commit(branch: Branch): Promise<PhaseTwoResult> {
     const { fence, handlers, isExternal } = this.#parts
     if (this.#attempts.get(keyOf(branch))) return 'again'
-    const { failed, fenced } = progressOf(branch.applicationData)
+    const { failed, fenced, required } = progressOf(branch.applicationData)
     if (failed) return this.#rollback(branch)
     const commit = this.#handler('commit', branch)
     if (!fence) return commit().then(() => 'done')
-    if (handlers.repeatableCommit) {
-      const work = handlers.repeatableCommit(inputOf(branch), contextOf(branch, undefined))
+    if (handlers.repeatableCommit || handlers.hasEmptyCommit) {
+      const work = handlers.repeatableCommit?.(inputOf(branch), contextOf(branch, undefined))
       if (await fence.markCommitted(branch, work)) return 'done'
     } else if (isExternal && (await fence.finishExternal(branch, 'commit', commit))) return 'done'
     const result = await fence.commit(branch, commit)
-    return result === 'unprepared' ? fence.cancel(branch, this.#handler('rollback', branch), fenced) : result
+    return result === 'unprepared'
+      ? fence.cancel(branch, this.#handler('rollback', branch), required || fenced)
+      : result
   }
 
   async #rollback(branch: Branch): Promise<PhaseTwoResult> {
@@ -284,7 +295,7 @@ export class TccAction implements Resource {
     if (!fence) return rollback().then(() => 'done')
     const result = await fence.rollback(branch, rollback, progressOf(branch.applicationData).fenced)
     // The fence skips the handler if somebody has deleted its row.
-    if (result === 'done' && this.#parts.handlers.hasRepeatableRollback) await rollback(undefined, fence.database)
+    if (result === 'done' && this.#parts.handlers.isPrecondition) await rollback(undefined, fence.database)
     return result
   }
 

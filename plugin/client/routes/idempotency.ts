@@ -120,7 +120,7 @@ export class Idempotency {
   ): Promise<ExchangeOptions> {
     try {
       await Promise.race([
-        transaction.run(() => this.#keys.claim({ ...claim, isLauncher: transaction.isLauncher })),
+        transaction.run(() => this.#keys.claim(claim)),
         new Promise((resolve) => transaction.onAbort(resolve))
       ])
       transaction.assertOpen()

@@ -1,6 +1,7 @@
 // The fence: a row for each branch, written in the local transaction of its handlers. It makes repeated, early and late calls harmless.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { RecentMap } from '../../../../tc-core/base/collections.ts'
 import { NeedsOperator, SeataError } from '../../common/errors.ts'
 import { Slots } from '../../common/slots.ts'
 import type { Branch, PhaseTwoResult } from '../../connection/resource.ts'
@@ -19,6 +20,8 @@ const { Tried, Committed, RolledBack, Suspended, Started, Cancelled } = FenceSta
 export type FencedBranch = Pick<Branch, 'xid' | 'branchId' | 'resourceId'>
 /** In place of the status of a row whose handler is running. */
 const LEASED = -1
+/** Phase two may never come to this process. A step that is forgotten only takes a statement of its own. */
+const REMEMBERED_TRANSACTIONS = 1_000
 
 const inPhaseOne = new AsyncLocalStorage<true>()
 
@@ -27,6 +30,8 @@ export class Fence {
   readonly #holders: RowHolders
   readonly #phaseOneSlots: Slots
   readonly #phaseTwoSlots: Slots
+  /** The statuses of the branches of `noteStep`, by XID and branch id. */
+  readonly #steps = new RecentMap<string, Map<string, number>>(REMEMBERED_TRANSACTIONS)
   #sql: Statements
 
   /** Handlers never get all connections of a pool: they may query it themselves, and others need it meanwhile. */
@@ -98,17 +103,38 @@ export class Fence {
     return leased !== undefined
   }
 
+  /** A branch whose commit does nothing has succeeded, so its row may be marked along with an earlier branch's. */
+  noteStep({ xid, branchId }: FencedBranch): void {
+    if (this.database.dialect !== 'postgres') return
+    this.#steps.set(xid, (this.#steps.get(xid) ?? new Map()).set(String(branchId), Tried))
+  }
+
   /**
    * Commits a branch that needs no handler. False if the row is not in the usual state.
-   * @param work runs in any case. On PostgreSQL, both share one flush
+   * @param work runs in any case
    */
   async markCommitted(branch: FencedBranch, work?: Statement): Promise<boolean> {
     const { database } = this
-    const joined = database.dialect === 'postgres' ? work : undefined
-    if (work && !joined) await database.change(work.sql, work.values)
-    const sql = joined ? `WITH work AS (${joined.sql}) ${this.#sql.update}` : this.#sql.update
-    const values = [...(joined?.values ?? []), Committed, ...keyOf(branch), Tried]
-    return (await database.change(sql, values).catch(explainMissingTable)) > 0
+    if (database.dialect === 'postgres') return this.#markWithSteps(branch, work)
+    if (work) await database.change(work.sql, work.values)
+    const values = [Committed, ...keyOf(branch), Tried]
+    return (await database.change(this.#sql.update, values).catch(explainMissingTable)) > 0
+  }
+
+  /** One statement, and so one flush. MySQL might choose another index for it, and wait for the rows of others. */
+  async #markWithSteps({ xid, branchId }: FencedBranch, work: Statement | undefined): Promise<boolean> {
+    const id = String(branchId)
+    const steps = this.#steps.get(xid) ?? new Map<string, number>()
+    if (steps.get(id) !== Committed) {
+      const sql = work ? `WITH work AS (${work.sql}) ${this.#sql.commitMany}` : this.#sql.commitMany
+      const values = [...(work?.values ?? []), xid, `{${[id, ...steps.keys()]}}`]
+      const marked = await this.database.query(sql, values).catch(explainMissingTable)
+      for (const [one] of marked) steps.set(String(one), Committed)
+    }
+    const isMarked = steps.get(id) === Committed
+    steps.delete(id)
+    if (steps.size === 0) this.#steps.delete(xid)
+    return isMarked
   }
 
   /**

@@ -2,7 +2,7 @@
 import type { Dialect } from '../../databases/database.ts'
 import { FenceStatus } from './table.ts'
 
-const { Committed, RolledBack, Suspended, Cancelled } = FenceStatus
+const { Tried, Committed, RolledBack, Suspended, Cancelled } = FenceStatus
 
 /** After a crash, phase two waits this long for a handler with external effects. */
 export const LEASE_SECONDS = 15
@@ -37,6 +37,8 @@ export function statementsOf(dialect: Dialect, table: string) {
     lock: `SELECT status, CASE WHEN ${isFree} THEN 0 ELSE 1 END FROM ${table} WHERE ${row} FOR UPDATE`,
     /** Also ends a lease. */
     update: `UPDATE ${table} SET status = ?, gmt_modified = ${NOW} WHERE ${row} AND status = ?`,
+    /** Only for PostgreSQL. */
+    commitMany: `UPDATE ${table} SET status = ${Committed}, gmt_modified = ${NOW} WHERE xid = ? AND branch_id = ANY(?) AND status = ${Tried} RETURNING branch_id::text`,
     old: `SELECT xid, CONCAT(branch_id, '') FROM ${table} WHERE gmt_modified < ${NOW} - ${age} AND action_name = ? AND ${FINAL} ORDER BY gmt_modified LIMIT ${CLEAN_BATCH}`,
     delete: `DELETE FROM ${table} WHERE ${row} AND ${FINAL}`
   }

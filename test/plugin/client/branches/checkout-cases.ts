@@ -4,6 +4,7 @@ import { text } from 'node:stream/consumers'
 import proxy from '@fastify/http-proxy'
 import type { ExecutionContext } from 'ava'
 import { Outbox } from '../../../../plugin/client/branches/outbox.ts'
+import { RequestKeys } from '../../../../plugin/client/branches/request-keys.ts'
 import { deleteExpired, sqlFor } from '../../../../plugin/client/branches/tables.ts'
 import { databaseOf } from '../../../../plugin/client/databases/databases.ts'
 import { NeedsOperator, tablesSql } from '../../../../plugin/client/index.ts'
@@ -332,6 +333,55 @@ databaseTest(
       await t.throwsAsync(post(caller.signal), { any: true, name: 'AbortError' })
       await eventually(async () => (await post()).ok, 'the commit')
       t.is(runs, 1, path)
+    }
+  },
+  'postgres'
+)
+
+databaseTest('a commit asks for an operator if the database has lost its key', async (t, database) => {
+  const { app, seata, idempotency, post } = await start(t, database)
+  const { table } = sqlFor(database.dialect, 'idempotency')
+  const { save } = RequestKeys.prototype
+  t.teardown(() => void (RequestKeys.prototype.save = save))
+  RequestKeys.prototype.save = async function (...args) {
+    await save.apply(this, args)
+    await database.sql(`DELETE FROM tcc_fence_log; DELETE FROM ${table}`)
+  }
+  app.post('/', { config: { transaction: { idempotency } } }, async () => ({}))
+  t.is((await post('launcher')).json().code, 'SEATA_NEEDS_OPERATOR')
+  const calling = seata.transaction({}, () => post('participant', {}, { user: 'a', ...seata.headers() }))
+  await t.throwsAsync(calling, { code: 'SEATA_NEEDS_OPERATOR' })
+})
+
+databaseTest('a rollback frees a key whose row in the fence was deleted', async (t, database) => {
+  const { app, idempotency, post } = await start(t, database)
+  app.post('/', { config: { transaction: { idempotency } } }, () =>
+    database.sql('DELETE FROM tcc_fence_log').then(declined)
+  )
+  for (const _ of [1, 2]) t.is((await post('one')).json().message, 'declined')
+})
+
+databaseTest(
+  'the steps of a transaction share one commit, which skips no handler and hides no lost row',
+  async (t, database) => {
+    const { app, seata, pool } = await start(t, database)
+    const step = seata.step('step', { fence: pool, run: (_, { branchId }) => branchId, compensate() {} })
+    const action = seata.tcc('action', {
+      fence: pool,
+      prepare() {},
+      commit: (_, { client }) => note(client, 'commit'),
+      rollback() {}
+    })
+    await app.ready()
+    await seata.transaction({}, async () => [await step(), await action(), await step(), await step()])
+    t.deepEqual([await database.statuses(), await database.notes()], [[2, 2, 2, 2], ['commit']])
+    t.is((await database.sql('SELECT DISTINCT xmin::text FROM seata.tcc_fence_log')).length, 2)
+    for (const lost of [0, 1]) {
+      const losing = seata.transaction({}, async () => {
+        const ids = [await step(), await step()]
+        await database.sql(`DELETE FROM tcc_fence_log WHERE branch_id = ${ids[lost]}`)
+      })
+      await t.throwsAsync(losing, { code: 'SEATA_NEEDS_OPERATOR' })
     }
   },
   'postgres'
