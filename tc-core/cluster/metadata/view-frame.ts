@@ -4,7 +4,11 @@ import { storeIdOf, withGeneration } from '../../link/store-id.ts'
 import type { ClusterLog } from './cluster-log.ts'
 import { settingsOf } from './cluster-settings.ts'
 
-export function viewFrame(log: ClusterLog, loadControl = ''): f.LinkFrame {
+/** The last confirmed record of each fragment that a node holds. */
+export type LogEnds = readonly (readonly [fragment: number, index: number])[]
+
+/** @param ends see peers/newcomers.ts */
+export function viewFrame(log: ClusterLog, loadControl = '', ends?: LogEnds): f.LinkFrame {
   const { state, version, clusterId: born } = log
   const { fragments, total, lockParts, protocol } = state
   const members = [...state.members.values()]
@@ -21,7 +25,8 @@ export function viewFrame(log: ClusterLog, loadControl = ''): f.LinkFrame {
       generation: state.stores.generation,
       isPinned: log.isPinned || undefined,
       hasMoved: log.hasMoved || undefined,
-      isUnused: log.isUnused || undefined
+      isUnused: log.isUnused || undefined,
+      ends
     })
   }
 }
@@ -35,15 +40,16 @@ export interface NodeData {
   readonly isPinned?: boolean | undefined
   readonly hasMoved?: boolean | undefined
   readonly isUnused?: boolean | undefined
+  readonly ends?: LogEnds | undefined
 }
 
 export function readView(json: string): NodeData {
-  const { born, generation, version, members, isPinned, hasMoved, isUnused } = JSON.parse(json) as Omit<
+  const { born, generation, version, members, isPinned, hasMoved, isUnused, ends } = JSON.parse(json) as Omit<
     NodeData,
     'id'
   > & {
     born: string
     generation?: number
   }
-  return { id: withGeneration(storeIdOf(born), generation), version, members, isPinned, hasMoved, isUnused }
+  return { id: withGeneration(storeIdOf(born), generation), version, members, isPinned, hasMoved, isUnused, ends }
 }

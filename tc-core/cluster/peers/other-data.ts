@@ -4,7 +4,7 @@ import type { LinkFrame } from '../../link/link-frames.ts'
 import { generationOf, isSameOrigin } from '../../link/store-id.ts'
 import type { ClusterLog } from '../metadata/cluster-log.ts'
 import { isTransient } from '../metadata/transient.ts'
-import type { NodeData } from '../metadata/view-frame.ts'
+import type { LogEnds, NodeData } from '../metadata/view-frame.ts'
 
 /** Time for a node that has just started to hear from its own side too (ms). */
 const OUTVOTED_MS = 5_000
@@ -40,6 +40,11 @@ export class OtherData {
   /** How far that node has read the same cluster log; undefined if it has not said so. */
   versionAt(link: Link): number | undefined {
     return this.isOther(link) ? 0 : this.#nodes.get(link)?.version
+  }
+
+  /** Where the logs of that node end, as long as it may be using the same store: see newcomers.ts. */
+  endsAt(link: Link): LogEnds | undefined {
+    return this.isOther(link) ? undefined : this.#nodes.get(link)?.ends
   }
 
   isOther(link: Link): boolean {

@@ -37,6 +37,8 @@ export interface ReachabilityOptions {
   gateways(): number
   /** Whether this node leads a fragment. */
   leads(): boolean
+  /** Whether a member that has not found this node in its store yet has more records: see newcomers.ts. */
+  lacksRecords(): boolean
   /** Another reason for this node to step aside; null if there is none. */
   objection(): string | null
 }
@@ -72,7 +74,7 @@ export class Reachability {
 
   /** This node must not take the silence of others for their end. */
   get isInDoubt(): boolean {
-    return this.isUnreachable || this.#seniority?.awaitsAnswers === true
+    return this.isUnreachable || this.#seniority?.awaitsAnswers === true || this.#options.lacksRecords()
   }
 
   get trouble(): string | null {

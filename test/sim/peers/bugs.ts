@@ -42,6 +42,11 @@ export const PEER_BUGS = {
   'fork-halts': bug('other bytes at the key of a lost value halt the peers', 'forkedStore', /stays lost|ended without/),
   'put-back-anchored': bug('a value returns only behind the one that it builds on', 'failover', /a hole/),
   'joins-behind': bug('a new peer waits for the records that members have', 'failover', /meta.* is another value/),
+  'awaits-survivors': bug(
+    'a new peer waits for members that have more records and no store',
+    'lateSurvivors',
+    /shortened log/
+  ),
   'roll-call': bug('a repair ends only when every member has answered', 'lostZone', /ended without/),
   'fresh-answers': bug('an answer counts only for its own roll call', 'lostZone', /ended without/),
   'same-process': bug('a restarted node does not answer for its predecessor', 'lostNode', /ended without/),
@@ -98,6 +103,7 @@ const PATCHES: Partial<Record<PeerBug, Patch>> = {
   }),
   'put-back-anchored': patch(LostWrites.prototype, { anchorOf: async () => undefined }),
   'joins-behind': patch(OtherData.prototype, { versionAt: () => 0 }),
+  'awaits-survivors': patch(OtherData.prototype, { endsAt: () => undefined }),
   'roll-call': patch(RollCall.prototype, { absent: () => [] }),
   'fresh-answers': patch(RollCall.prototype, { absent: ({ names }, answers) => names.filter((_, i) => !answers[i]) }),
   'same-process': patch(RollCall.prototype, { mayAnswer: true }),

@@ -2,7 +2,7 @@
 // Otherwise they may halt instead, which ends the run.
 import { JOURNAL_MS } from '../../../tc-core/replication/journal.ts'
 import { Breach } from '../../tc-core/core/judge.ts'
-import { NORMAL } from '../kv.ts'
+import { KV_HOST, NORMAL } from '../kv.ts'
 import { hostsOf, leaderOf, othersThan, separate, storm } from './episodes.ts'
 import { NODES } from './generations.ts'
 import type { Site } from './site.ts'
@@ -61,6 +61,29 @@ async function failover(site: Site): Promise<void> {
     await world.within(5_000, 'after a repair', () => replication.leftovers.map((key) => `${key} is never trimmed`))
   if (replication.isForked) await world.end()
   for (const peer of added) await peer.stop()
+}
+
+/** A new peer finds the new primary long before the others, whose connections and names still lead to the former one. */
+async function lateSurvivors(site: Site): Promise<void> {
+  const { world, replication } = site
+  const { random } = world
+  const promote = replication.lag()
+  const added = random.next() < 0.35 ? [site.start()] : []
+  await site.serves('before a failover', 8_000)
+  await site.settles('before a failover')
+  const heals = hostsOf(site.peers).map((host) => separate(site, host, [KV_HOST], false))
+  const isLossy = random.next() < 0.8
+  if (isLossy) promote()
+  const early = site.start()
+  // The others may also have lost their access for good, as after a change of the password.
+  if (isLossy) await world.pause(world.scaled(random.pick([2_000, 7_000, 16_000])))
+  else await site.serves('beside peers without a store', 10_000, [early])
+  if (isLossy && early.leads) throw new Breach(`${early.name} leads a shortened log`)
+  for (const heal of heals) heal()
+  await site.serves('after a failover', 10_000)
+  await world.within(5_000, 'after a failover', () => replication.missing().map((key) => `${key} stays lost`))
+  if (replication.isForked) await world.end()
+  for (const peer of [early, ...added]) await peer.stop()
 }
 
 /** Nobody can notice the loss of records that only dead processes knew, unless a repair has been begun. */
@@ -149,4 +172,4 @@ export async function deliberateRestore(site: Site): Promise<void> {
   throw new Breach('a restore is undone')
 }
 
-export const FAILOVERS = { failover, failoverInStorm, lostZone, forkedStore }
+export const FAILOVERS = { failover, lateSurvivors, failoverInStorm, lostZone, forkedStore }
