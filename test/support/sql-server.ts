@@ -22,6 +22,8 @@ const STORE_SETTINGS = ['--log-bin=binlog', '--sync-binlog=1', '--log-slave-upda
 interface Options {
   /** Further flags of the server. */
   readonly settings?: readonly string[]
+  /** It does not run as root. PostgreSQL never does. */
+  readonly isUnprivileged?: boolean
   /** The path of MySQL's server, because Debian's program of that name is MariaDB. Default: the variable MYSQLD. */
   readonly mysqld?: string
   /** A run that has a folder and processes of its own, and removes both itself. */
@@ -110,13 +112,18 @@ export class SqlServer {
       `--datadir=${this.folder}/data`,
       // A MariaDB that starts deletes the temporary tables in its tmpdir, also those of other servers.
       `--tmpdir=${this.folder}`,
-      ...(NOBODY ? ['--user=root'] : [])
+      ...(NOBODY && !this.#options.isUnprivileged ? ['--user=root'] : [])
     ]
   }
 
   #program(name: string, args: readonly string[]) {
     const command = name === 'mysqld' ? (this.#options.mysqld ?? process.env.MYSQLD!) : findTool(name)
-    return { command, args, cwd: this.folder, user: this.dialect === 'postgres' ? NOBODY : undefined }
+    return {
+      command,
+      args,
+      cwd: this.folder,
+      user: this.dialect === 'postgres' || this.#options.isUnprivileged ? NOBODY : undefined
+    }
   }
 
   #run(name: string, ...args: string[]): Promise<void> {

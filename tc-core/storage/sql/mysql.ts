@@ -72,6 +72,7 @@ function connectionOf(client: Client): Connection {
     const rows = await query(`SHOW GLOBAL ${what} WHERE Variable_name IN (${all.join()})`)
     return Object.fromEntries(rows.map((row) => [row.Variable_name!.replace('source', 'master'), row.Value!]))
   }
+  let isGalera: boolean | undefined
   return {
     async prepare() {
       const { max_allowed_packet: packet } = await show('VARIABLES', ['max_allowed_packet'])
@@ -82,7 +83,12 @@ function connectionOf(client: Client): Connection {
       else if (!DEFINITION.test(found[0]!['Create Table']!))
         throw new SetupError(`the table ${TABLE} differs from what "fastify-seata store-sql mysql" prints`)
     },
-    isReadOnly: async () => Number((await query(`SELECT ${WRITABLE} AS writable FOR UPDATE`))[0]!.writable) === 0,
+    async isReadOnly() {
+      if (Number((await query(`SELECT ${WRITABLE} AS writable FOR UPDATE`))[0]!.writable) === 0) return true
+      isGalera ??= (await show('VARIABLES', ['wsrep_on'])).wsrep_on === 'ON'
+      // A server that is cut off from its cluster still accepts logins.
+      return isGalera && (await show('STATUS', ['wsrep_ready'])).wsrep_ready === 'OFF'
+    },
     async insert(writes, _isAtomic, guard) {
       const rows = writes.map(({ key, value }) => `SELECT ${hex(key)} k, ${hex(value)} v`)
       const anchors = [...writes, { after: guard }].flatMap(({ after }) =>
