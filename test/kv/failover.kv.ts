@@ -1,7 +1,9 @@
 // Peers on databases whose asynchronous replica takes over without the newest writes, and on those that are in the way.
 import test, { type ExecutionContext } from 'ava'
 import mysql2 from 'mysql2/promise'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
+import { TRIAL_MS } from '../../tc-core/storage/sql/logins.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { conclude } from '../e2e/judged.ts'
 import { Peers } from '../e2e/peers.ts'
@@ -115,6 +117,35 @@ for (const product of PRODUCTS)
     await lane.delete(['a'], 'c')
     await lane.delete(['b'], 'a')
     t.deepEqual(await storage.primary!.read(['a', 'b', 'c', 'd'], 2), [Buffer.from('va'), null, null, null])
+  })
+
+for (const product of PRODUCTS)
+  test.serial(`${product}: a refused login is reported while the open connections work`, async (t) => {
+    const server = await SqlServer.start(t, product)
+    await server.createDatabase('seata')
+    const [create, refuse, accept] =
+      product === 'PostgreSQL'
+        ? ['CREATE USER app SUPERUSER', 'ALTER USER app NOLOGIN', 'ALTER USER app LOGIN']
+        : [
+            'CREATE USER app; GRANT ALL ON seata.* TO app',
+            "ALTER USER app IDENTIFIED BY 'new'",
+            "ALTER USER app IDENTIFIED BY ''"
+          ]
+    await server.sql(create)
+    const storage = await openStorage(server.url('seata', 'app'))
+    const { steady } = systemRuntime
+    let skipped = 0
+    systemRuntime.steady = () => steady() + skipped
+    t.teardown(() => Object.assign(systemRuntime, { steady }) && storage.close())
+    const member = async () => (await storage.members!()!)[0]![0]!
+    t.like(await member(), { refusedLogin: undefined })
+    await server.sql(refuse)
+    skipped += TRIAL_MS.accepted
+    await eventually(async () => /denied|not permitted/.test(String((await member()).refusedLogin)), 'the refusal')
+    t.like(await member(), { trouble: null })
+    await server.sql(accept)
+    skipped += TRIAL_MS.refused
+    await eventually(async () => !(await member()).refusedLogin, 'its end')
   })
 
 test.serial('a table that a dump has locked is reported as a store that takes no writes', async (t) => {

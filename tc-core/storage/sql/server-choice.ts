@@ -63,6 +63,11 @@ export class ServerChoice {
     return session
   }
 
+  /** Logs in to the chosen server, and out again. */
+  async tryLogin(): Promise<void> {
+    await (await this.#open(this.server, this.#probes)).end()
+  }
+
   async #choose(): Promise<void> {
     this.server = await this.#survey()
     for (const session of this.#sessions) if (session.server !== this.server) session.drop()

@@ -103,6 +103,7 @@ class SqlStorage implements Storage {
     }
   }
   readonly #choice: ServerChoice
+  readonly #logins: Logins
   readonly #channels: Readonly<Record<'appends' | 'writes' | 'reads', Channel>>
   readonly #appends: Appends
   readonly #queues = new Map<string, LaneQueue>()
@@ -110,9 +111,9 @@ class SqlStorage implements Storage {
   #settings: Settings = { unsafe: [], hasStandby: true }
 
   constructor(dialect: Dialect, address: SqlAddress) {
-    const logins = new Logins(systemRuntime, (error) => needsPerson(dialect, error))
+    this.#logins = new Logins(systemRuntime, (error) => needsPerson(dialect, error))
     this.#choice = new ServerChoice(dialect, address)
-    const channel = () => new Channel(this.#choice, logins)
+    const channel = () => new Channel(this.#choice, this.#logins)
     this.url = address.shown
     this.linearizableReads = address.linearizableReads
     this.#channels = { appends: channel(), writes: channel(), reads: channel() }
@@ -187,6 +188,8 @@ class SqlStorage implements Storage {
     })
     const trouble = await asked.catch(({ message }: Error) => message)
     this.#choice.watch()
+    this.#logins.watch(() => this.#choice.tryLogin())
+    const refusedLogin = this.#logins.refusal
     const { server, conflict } = this.#choice
     const address = nameOf(server)
     const unknown = { lag: null, usedBytes: null, quotaBytes: null }
@@ -198,6 +201,7 @@ class SqlStorage implements Storage {
           role: trouble === null ? 'leader' : 'unknown',
           trouble,
           ...unknown,
+          ...(refusedLogin && { refusedLogin }),
           unsafe: this.#settings.unsafe.concat(conflict ?? [])
         }
       ]
