@@ -87,6 +87,7 @@ export class ReplicaFactory {
     const onLoss = (error: StorageError): void => this.#onLoss(fenced, storage, 0)(error)
     const common = { cluster, node, writer: clock.id(), storage, journal, onLoss, clock, logger }
     const repair = (this.repair = new StoreRepair({ ...common, ...holdings }))
+    journal.lookForLoss = () => (repair.isPossible ? repair.lookForLoss() : undefined)
     const abandoned = () => holdings.closed() || this.losses.errors.size > 0
     const fenced = (this.#fenced = new FencedStorage(new CheckedStorage({ ...common, repair, abandoned }), logger))
     const measured: Storage = metrics?.measured(fenced) ?? fenced

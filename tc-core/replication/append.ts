@@ -84,11 +84,15 @@ export class Appender {
     // Check after the write: the store may lose its data while the write is retried.
     return writing.then(async (outcome) => {
       if (outcome.kind !== 'written') return outcome
-      // A whole repair may pass during the check, and must put this record back too.
-      log.journal?.keep('record', log.keys, index, bytes)
+      this.keepWritten(index, bytes)
       await confirmTail(log)
       return outcome
     })
+  }
+
+  /** A whole repair may pass during the check of the tail, and must put this record back too. */
+  keepWritten(index: number, bytes: Buffer): void {
+    this.#log.journal?.keep('record', this.#log.keys, index, bytes)
   }
 
   async #write(writing: Promise<SlotOutcome>): Promise<void> {

@@ -12,6 +12,9 @@ import { retry } from './slot.ts'
 import { chunksOf, encodeManifest, type Manifest, manifestAt, newestManifest, readHint } from './snapshots.ts'
 import { beginTerm, endOf, isForked, loadTerms } from './terms.ts'
 
+/** Enough for a second failover during the repair. */
+const MAX_LOADS = 3
+
 /** Reads from the current position to the end of the log. Throws SEATA_RECORD_CORRUPT and SEATA_SNAPSHOT_CORRUPT. */
 export async function catchUp(log: LogContext): Promise<void> {
   if (log.position.index === 0 && log.position.manifest === 0) await startFromHint(log)
@@ -112,12 +115,23 @@ export function noteManifest(log: LogContext, manifest: Manifest): void {
   if (position.base > 0 && !position.bases.includes(position.base)) position.bases = [...position.bases, position.base]
 }
 
+/** A failover may take the snapshot while it is being read. Then the next call waits until it is back. */
+async function loadRepaired(log: LogContext, manifest: Manifest): Promise<boolean> {
+  const journal = log.storage?.primary && log.journal
+  journal?.keep('manifest', log.keys, manifest.k, encodeManifest(manifest))
+  for (let loads = 1; !(await loadSnapshot(log, manifest)); loads++) {
+    if (!journal || loads === MAX_LOADS || (await newestManifest(log, log.keys, manifest.k))) return false
+    await journal.lookForLoss()
+  }
+  return true
+}
+
 async function loadNewestSnapshot(log: LogContext, newest: Manifest): Promise<boolean> {
   let manifest = newest
   log.position.dropped = endOf(log.position)
   // The first chunk replaces the previous state, and other nodes read from the position how much this replica has.
   log.position.index = 0
-  while (!(await loadSnapshot(log, manifest))) {
+  while (!(await loadRepaired(log, manifest))) {
     // The snapshot was replaced while it was being read. No record may be applied to an incomplete state.
     const newer = await newestManifest(log, log.keys, manifest.k)
     if (!newer)

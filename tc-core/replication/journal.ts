@@ -53,6 +53,8 @@ export class Journal {
   /** The store may lack some of these values, and has to be compared with them before it is used again. */
   isInDoubt = true
   bytes = 0
+  /** Doubts only if the store gives a reason, so other calls need not wait for it. Never rejects. */
+  lookForLoss: () => Promise<void> | undefined = () => undefined
   readonly #clock: Pick<Clock, 'steady'>
   readonly #storage: Pick<Storage, 'primary'>
   readonly #newest = new Map<string, Entry>()

@@ -106,6 +106,7 @@ export class Kv {
   /** Selects keys that are never deleted: an injected bug. */
   isUndeletable: (key: string) => boolean = () => false
   onAdd: (key: string, value: Buffer) => void = () => {}
+  onPutBack: (key: string) => void = () => {}
   #era = 0
   calls = 0
   errors = 0
@@ -158,6 +159,7 @@ export class Kv {
           if (guard && !isExpected(guard, values.get(guard.key))) return false
           if (writes.some(({ key }) => values.has(key)) || (after && !isExpected(after, values.get(after.key))))
             return false
+          this.onPutBack(writes[0]!.key)
           return writes.every(({ key, value }) => this.#add(key, value))
         })
       }

@@ -2,6 +2,9 @@
 // that.
 import { ELECTION_STEP_MS, UNHEARD_MS } from '../../link/failover-times.ts'
 
+/** From this time of a read on, a living leader may stall for so many reads, up to a limit. */
+const SLOW_STORE = { readMs: 50, reads: 8, maxMs: 3_000 }
+
 export interface ElectionView {
   readonly now: number
   readonly me: string
@@ -15,6 +18,8 @@ export interface ElectionView {
   readonly leaderlessSince: number
   /** Until when the lead is reserved for another node (ms). */
   readonly reservedUntil: number
+  /** How long this node's own reads of the store take (ms). */
+  readonly readMs: number
   alive(name: string): boolean
   /** The node is alive and could lead, because its store answers. */
   ready(name: string): boolean
@@ -37,5 +42,11 @@ export function shouldLead(view: ElectionView): boolean {
   const living = nodesBefore.filter((name) => view.ready(name)).length
   // Without a lead record (a snapshot covers it), any of the other nodes may be leading.
   const unknown = (lastLeader === '' ? placement : nodesBefore).some((name) => name !== me && !view.known(name))
-  return now - view.leaderlessSince >= living * ELECTION_STEP_MS + (unknown ? UNHEARD_MS : 0)
+  return now - view.leaderlessSince >= living * ELECTION_STEP_MS + (unknown ? UNHEARD_MS : 0) + patienceOf(view)
+}
+
+/** On a store that is slow for this node too, it would do no better, and its claims would slow down its other leads. */
+function patienceOf({ me, lastLeader, alive, readMs }: ElectionView): number {
+  const isSlow = readMs >= SLOW_STORE.readMs && lastLeader !== me && alive(lastLeader)
+  return isSlow ? Math.min(SLOW_STORE.reads * readMs, SLOW_STORE.maxMs) : 0
 }

@@ -261,6 +261,7 @@ export class Replicas {
       leaderlessSince: status.leaderlessSince,
       // Do not wait for a node that has died meanwhile.
       reservedUntil: peers.get(status.reservedFor)?.dead ? 0 : status.reservedUntil,
+      readMs: stores.readMs(store),
       alive: (peer) => peers.get(peer)?.alive ?? false,
       ready: (peer) => peers.get(peer)?.isReady(store) ?? false,
       known: (peer) => peers.get(peer)?.introduced !== false || peers.get(peer)?.dead === true,

@@ -69,6 +69,8 @@ export class ClusterLog {
   hasMoved = false
   /** No gateway has sent this node a request over a link yet. */
   isUnused = true
+  /** How long the last reading took (ms). */
+  readMs = 0
   readonly #options: ClusterLogOptions & LogAccess
   readonly #keys: Keys
   readonly #protocol: Protocol
@@ -124,6 +126,7 @@ export class ClusterLog {
       this.#readingSince = this.#options.now()
       this.#reading = this.#read().finally(() => {
         this.#reading = null
+        this.readMs = this.#options.now() - this.#readingSince
       })
       return this.#reading
     }

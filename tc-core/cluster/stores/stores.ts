@@ -221,6 +221,11 @@ export class Stores {
     return Math.max(refused, further.store.given?.silence ?? 0)
   }
 
+  /** How long a read has taken lately (ms); 0 for further stores, where it is not measured. */
+  readMs(store: number): number {
+    return store === 0 ? this.#options.follower.log.readMs : 0
+  }
+
   isDown(store: number): boolean {
     return this.silence(store) >= DOWN_MS
   }

@@ -93,13 +93,17 @@ export class CheckedStorage extends StorageWrapper {
     const steps = this.#steps
     try {
       const result = await work()
-      // It may come from the former primary, and this process has vouched for the store without it.
-      if (steps !== this.#steps) throw new StorageError('the answer is from before a repair of the store')
+      if (this.isOvertaken(steps)) throw new StorageError('the answer is from before a repair of the store')
       return result
     } catch (error) {
       this.#options.journal.doubt()
       throw error
     }
+  }
+
+  /** Such an answer may come from the former primary, and this process has vouched for the store without it. */
+  isOvertaken(stepsAtCall: number): boolean {
+    return stepsAtCall !== this.#steps
   }
 
   /** Callers retry, and so drive a repair from step to step. */

@@ -10,10 +10,12 @@ import { OtherData } from '../../../tc-core/cluster/peers/other-data.ts'
 import { Seniority } from '../../../tc-core/cluster/peers/seniority.ts'
 import { StoreHeartbeat } from '../../../tc-core/cluster/peers/store-heartbeat.ts'
 import { Strangers } from '../../../tc-core/cluster/peers/strangers.ts'
+import { Stores } from '../../../tc-core/cluster/stores/stores.ts'
 import { CheckedStorage } from '../../../tc-core/node/store-repair/checked-storage.ts'
 import { LostWrites } from '../../../tc-core/node/store-repair/lost-writes.ts'
 import { RollCall } from '../../../tc-core/node/store-repair/roll-call.ts'
 import { StoreRepair } from '../../../tc-core/node/store-repair/store-repair.ts'
+import { Appender } from '../../../tc-core/replication/append.ts'
 import { Journal } from '../../../tc-core/replication/journal.ts'
 import type { Storage } from '../../../tc-core/storage/common/port.ts'
 import type { Machine } from '../machine.ts'
@@ -53,6 +55,16 @@ export const PEER_BUGS = {
   'trimmed-ignored': bug('what a snapshot covers is not lost', 'freeze', /has lost nothing|has lost data/),
   'trims-again': bug('trimmed records that return are deleted again', 'failover', /never trimmed/),
   'trim-covered': bug('a deletion takes effect only while the store has its snapshot', 'failover', /a hole/),
+  'put-back-called': bug(
+    'a value returns only while the store has the roll call',
+    'failover',
+    /without a roll call|another value/
+  ),
+  'overtaken-answer': bug('an answer from before a repair confirms nothing', 'appendInFlight', /after a repair/),
+  'kept-early': bug('a written record is in the journal before any check', 'appendInFlight', /after a repair/),
+  'claim-looks': bug('a claim looks for a roll call first', 'deathInRepair', /during a roll call/),
+  'snapshot-returns': bug('a reader waits for a snapshot that is lost', 'snapshotBeingRead', /chunks are missing/),
+  'slow-leader-stays': bug('on a slow store, a leader may stall for longer', 'lostNode', /lacks replicas/),
   'restore-stays': bug('old values are never put back', 'deliberateRestore', /restore is undone/),
   'repair-alerts': bug('every repair is reported', 'failover', /raises no alert/)
 } as const
@@ -78,6 +90,8 @@ const neverProposes = (event: string) =>
       return proposal?.event.event === event ? null : proposal
     }
   })
+
+const NEVER_LOOKS = patch(StoreRepair.prototype, { lookForLoss: async () => {} })
 
 const PATCHES: Partial<Record<PeerBug, Patch>> = {
   'awaits-answers': patch(Seniority.prototype, { awaitsAnswers: false }),
@@ -109,6 +123,11 @@ const PATCHES: Partial<Record<PeerBug, Patch>> = {
   'same-process': patch(RollCall.prototype, { mayAnswer: true }),
   'trimmed-ignored': patch(LostWrites.prototype, { isTrimmed: () => false }),
   'trims-again': patch(CheckedStorage.prototype, { repeatChores: async () => {} }),
+  'overtaken-answer': patch(CheckedStorage.prototype, { isOvertaken: () => false }),
+  'kept-early': patch(Appender.prototype, { keepWritten: () => {} }),
+  'claim-looks': NEVER_LOOKS,
+  'snapshot-returns': NEVER_LOOKS,
+  'slow-leader-stays': patch(Stores.prototype, { readMs: () => 0 }),
   'restore-stays': patch(Journal.prototype, { isExpired: () => false }),
   'repair-alerts': patch(StoreRepair.prototype, { report: {} })
 }
@@ -142,8 +161,13 @@ export function storageWith(name: PeerBug | undefined, storage: Storage, machine
           .catch(() => {})
       )
     )
+  const { read, insert } = storage.primary!
   return {
     ...storage,
+    primary: {
+      read,
+      insert: (writes, after, call) => insert(writes, after, name === 'put-back-called' ? undefined : call)
+    },
     lane(purpose) {
       const lane = storage.lane(purpose)
       return {

@@ -87,7 +87,7 @@ async function lateSurvivors(site: Site): Promise<void> {
 }
 
 /** Nobody can notice the loss of records that only dead processes knew, unless a repair has been begun. */
-async function wholeOrHalted(site: Site): Promise<void> {
+export async function wholeOrHalted(site: Site): Promise<void> {
   const { world, replication, kv } = site
   await world.pause(world.scaled(2_000))
   const call = () => String(kv.values.get('{sim:meta}:roll-call') ?? 'isOver')

@@ -33,6 +33,10 @@ export class Replication {
   constructor(site: Site) {
     this.#site = site
     site.kv.onAdd = (key, bytes) => this.#added(key, bytes)
+    site.kv.onPutBack = (key) => {
+      if (RECORD.test(key) && !site.kv.values.has('{sim:meta}:roll-call'))
+        throw new Breach(`${key} returns without a roll call`)
+    }
   }
 
   /** The replica gets nothing more. Returns the function that promotes it. */

@@ -90,8 +90,6 @@ export class Site {
     const error = (fields: object, text: string) => {
       info(fields, text)
       if (this.mayHalt && (this.halted.has(name) || this.replication.isForked)) return
-      // A failover has taken the snapshot that it was reading. It reads the log again.
-      if (this.replication.failedOverAt > 0 && line(fields, text).includes('chunks are missing')) return
       if (!EXPECTED.test(text) && !this.isOutdated) fail(new Breach(line(fields, text)))
     }
     return { debug: () => {}, info, warn: info, error }

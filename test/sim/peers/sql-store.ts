@@ -12,6 +12,8 @@ export class SqlStore {
   statements = 0
   /** Calls that have not ended. */
   open = 0
+  /** Can delay or fail the answer to an append. */
+  beforeAnswer: ((key: string) => Promise<void>) | undefined
   readonly #plain: Storage
   readonly #machine: Machine
   readonly #statementMs: number
@@ -77,7 +79,8 @@ export class SqlStore {
       get: async (key) => (await getMany([key]))[0]!,
       setIfAbsent: (key, bytes, after) => {
         const value = Buffer.from(bytes)
-        return inOrder('write', () => this.#append(() => lane.setIfAbsent(key, value, after)))
+        const appending = inOrder('write', () => this.#append(() => lane.setIfAbsent(key, value, after)))
+        return appending.finally(() => this.beforeAnswer?.(key))
       },
       set: (key, bytes) => {
         const value = Buffer.from(bytes)

@@ -8,6 +8,7 @@ import { Network } from '../network.ts'
 import { Time } from '../time.ts'
 import type { Outcome, RunOptions } from '../world.ts'
 import { ageStore } from './age.ts'
+import { BAD_MOMENTS } from './bad-moments.ts'
 import { isPeerBug, PEER_BUGS, type PeerBug, plant } from './bugs.ts'
 import { EPISODES } from './episodes.ts'
 import { deliberateRestore, FAILOVERS, lostNode } from './failovers.ts'
@@ -31,7 +32,7 @@ export class PeersWorld {
   readonly rules: PlacementRules
   readonly bug: PeerBug | undefined
   readonly aim: RunOptions['aim']
-  readonly snapshotRecords: number
+  snapshotRecords: number
   #isDone = false
   starts = 0
   /** Branches that were seen to end in the process that had registered them. */
@@ -50,8 +51,9 @@ export class PeersWorld {
     this.statementMs = this.random.pick([1, 1, 5, 20, 50, 200])
     this.rules = { fragments: this.random.pick([1, 1, 2]), lockParts: 1, replicas: 3 }
     this.aim = options.aim ?? without
-    // On the slowest store, such snapshots would never pause, and leaders would keep losing their leads.
-    this.snapshotRecords = seed % 2 === 0 && this.statementMs <= 50 ? 15 : 200
+    this.snapshotRecords = seed % 2 === 0 ? 15 : 200
+    if (this.aim === 'slow-leader-stays')
+      Object.assign(this, { statementMs: 200, snapshotRecords: 15, rules: { ...this.rules, fragments: 2 } })
     this.#site = new Site('shop', this)
   }
 
@@ -116,6 +118,7 @@ export class PeersWorld {
     if (has('outdatedStore', 0.06)) return outdatedStore(site)
     if (has('lostNode', 0.03)) return lostNode(site)
     if (has('deliberateRestore', 0.02)) return deliberateRestore(site)
+    for (const [name, run] of Object.entries(BAD_MOMENTS)) if (has(name, 0.02)) return run(site)
     if (has('age', 0.06)) await this.#startOnOldStore()
     for (let count = random.pick([1, 2, 2, 3, 3, 5]); site.peers.size < count; ) site.start()
     await site.serves('after the start')
