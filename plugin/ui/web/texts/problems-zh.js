@@ -34,7 +34,7 @@ export const PROBLEMS_ZH = {
   ],
   'store-repaired': [
     '涉及 {count} 个事务：{xids}',
-    '同一数据库服务器上的业务表可能也丢失了这些写入。请核对 GET /health/detail 中 repaired 所列事务的数据，并改用同步复制。'
+    '同一数据库服务器上的业务表可能也丢失了这些写入。请核对 GET /health/detail 中 repaired 所列事务的数据，并改用同步复制。如果是有意恢复数据库，请先停止协调者的所有进程，再重新恢复。'
   ],
   'store-unsafe': ['成员 {member}：{reason}', '事务和锁可能无声无息地丢失。请修改该设置，并写入配置文件。'],
   'store-at-risk': ['已失去成员 {members}。', '在失联的成员恢复或被替换之前，不要停止其他成员或节点。'],
