@@ -6,7 +6,7 @@ import { Channel } from './channel.ts'
 import { Answer, type Hello, readError } from './frames.ts'
 
 /** Calls are refused while earlier ones take more than this (bytes). */
-const MAX_WAITING_BYTES = 256 * 1024 * 1024
+export const MAX_WAITING_BYTES = 256 * 1024 * 1024
 /** What each call counts in addition to its request (bytes). */
 const CALL_BYTES = 1024
 

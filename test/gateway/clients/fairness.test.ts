@@ -216,3 +216,18 @@ test('a large merged request is dispatched in parts, complete and in order, and 
   )
   t.is(parts.length, 40)
 })
+
+test('limit: answers to calls of other processes count only until they are delivered', async (t) => {
+  const { upstream, client } = await start(t)
+  const c = await client()
+  await c.registerRM('stock')
+  let delivered = 0
+  upstream.on = (request) => {
+    delivered++
+    request.answer(begun('x'))
+  }
+  for (let branchId = 1n; branchId <= 150n; branchId++)
+    c.send({ type: 4, resultCode: 1, xid: '10.1.1.1:8091:1', branchId, branchStatus: 5 }, { id: 77, messageType: 1 })
+  await c.request(begin, { id: 2 })
+  t.is(delivered, 151)
+})

@@ -18,6 +18,7 @@ function start(frame: (session: ClientSession) => void, isSlow = false) {
   const writes: Uint8Array[] = []
   const deferred: (() => void)[] = []
   let onData: (chunk: Buffer) => void = () => {}
+  let closes = () => {}
   const stream = {
     writableLength: 0,
     write(bytes: Uint8Array) {
@@ -26,8 +27,9 @@ function start(frame: (session: ClientSession) => void, isSlow = false) {
     },
     pause() {},
     resume() {},
-    on(event: string, then: (chunk: Buffer) => void) {
+    on(event: string, then: (chunk?: Buffer) => void) {
       if (event === 'data') onData = then
+      if (event === 'close') closes = then
     }
   }
   const owner: SessionOwner = {
@@ -53,7 +55,15 @@ function start(frame: (session: ClientSession) => void, isSlow = false) {
   const taken = () => {
     stream.writableLength = 0
   }
-  return { session, writes, turn, taken, asks: (count: number) => onData(Buffer.concat(Array(count).fill(request))) }
+  return {
+    session,
+    owner,
+    closes,
+    writes,
+    turn,
+    taken,
+    asks: (count: number) => onData(Buffer.concat(Array(count).fill(request)))
+  }
 }
 
 const answer = (session: ClientSession) => {
@@ -127,4 +137,12 @@ test('bytes that the stream still refers to stay as they are, and their memory i
     taken()
   }
   t.is(new Set(writes.slice(4).map(({ buffer }) => buffer)).size, 2)
+})
+
+test('the requests of a client that is gone no longer count as waiting', (t) => {
+  const { owner, asks, closes } = start((session) => session.addRequests(1))
+  asks(3)
+  t.is(owner.waiting, 3)
+  closes()
+  t.is(owner.waiting, 0)
 })

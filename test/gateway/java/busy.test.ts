@@ -79,3 +79,20 @@ test('requests over a further connection that is lost are repeated', async (t) =
   t.is(new Set(answers.map(({ xid }) => xid)).size, 8)
   t.true(world.time.now < 20_000)
 })
+
+test('requests that were answered, or have timed out, no longer make a connection busy', async (t) => {
+  const world = new World()
+  const java = world.java()
+  const client = await world.client({ gateway: await world.gateway(`java:file://${java.address}`) })
+  for (let i = 0; i < 10; i++) await client.begin()
+  java.on.set(15, () => {})
+  const xid = await client.begin()
+  for (let i = 0; i < 5; i++) client.request({ type: 15, xid, extraData: '' }).catch(() => {})
+  for (let i = 0; i < 14; i++) {
+    await world.advance(5_000)
+    await client.begin()
+  }
+  await world.settle(Promise.all(begin(client, 6)))
+  await world.advance(100)
+  t.is(java.of('shop').length, 1)
+})

@@ -89,6 +89,8 @@ for (const [name, runtime] of [
     far.resume()
     t.is((await there).length, length)
     await t.notThrowsAsync(drained)
+    far.pause()
+    t.is(near.writableLength, 0)
   })
 }
 

@@ -198,3 +198,14 @@ test('limit: an application with an id in each name leaves places for others, an
   t.is(count('careless', 'mended', HOUR_MS).name, '(other)')
   t.is(count('careless', 'mended', 2 * HOUR_MS).name, 'mended')
 })
+
+test('limit: questions at the same time; those that are answered no longer count', async (t) => {
+  const { world, clock, lead } = fragment()
+  const { counts, total } = lead()
+  const asked = Promise.allSettled(
+    Array.from({ length: 21 }, () => counts.report({ from: 0, to: clock.now(), step: HOUR_MS }))
+  )
+  await world.pass(5_000)
+  t.is((await asked).filter(({ status }) => status === 'rejected').length, 1)
+  t.is(await total(), 0)
+})

@@ -65,6 +65,7 @@ test('waiting calls are limited in number and in bytes', async (t) => {
   await large
   t.is((await lane.get('large'))?.length, 50_000)
   t.is(cluster.count('SET'), 21)
+  await t.notThrowsAsync(Promise.all([lane.get('k1'), lane.get('k2')]))
 })
 
 test.serial('a store that was taken for the only copy is never left for another node', async (t) => {
