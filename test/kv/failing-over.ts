@@ -45,6 +45,10 @@ export class FailingOver {
     return new FailingOver(t, primary, await movingAddress(t, primary.port))
   }
 
+  get primaryPort(): number {
+    return this.#primary.port
+  }
+
   /** Starts a replica that has all writes so far, and gets no more. The result kills the primary, and promotes it. */
   async lag(): Promise<(meanwhile?: () => Promise<unknown>) => Promise<void>> {
     const primary = this.#primary

@@ -9,6 +9,7 @@ import { conclude } from '../e2e/judged.ts'
 import { Peers } from '../e2e/peers.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { connect } from '../support/processes.ts'
 import { runs } from '../support/runs.ts'
 import { type Product, SqlServer } from '../support/sql-server.ts'
@@ -66,6 +67,26 @@ test.serial('a process without peers repairs its store too', async (t) => {
   await reports(single, new RegExp(`store-repaired.*${xid}`))
   await single.end('SIGKILL', first)
   t.like(await (await clientOf(t, await single.start())).status(xid), { globalStatus: GlobalStatus.Begin })
+})
+
+longTest('a new peer that finds the new primary first waits for the survivor, and keeps its lock', async (t) => {
+  const database = await FailingOver.start(t, 'PostgreSQL')
+  const port = Number(new URL(database.url).port)
+  const route = await movingAddress(t, port)
+  const survivors = new Peers(t, database.url.replace(`:${port}`, `:${route.port}`))
+  const client = await clientOf(t, await survivors.start())
+  const failOver = await database.lag()
+  const { xid } = await client.begin('open', 600_000)
+  await client.register(xid, 'db', BranchType.AT, 't:1')
+  route.moveTo(database.primaryPort)
+  await failOver()
+  const added = new Peers(t, database.url)
+  const peer = await added.start()
+  t.regex(JSON.stringify(await added.get('/health')), /waiting for records that peer:/)
+  route.moveTo(port)
+  await eventually(async () => (await added.get('/health/detail')).ok, 'the repair')
+  const next = await clientOf(t, peer)
+  t.true((await next.register((await next.begin()).xid, 'db', BranchType.AT, 't:1')).msg.includes(xid))
 })
 
 test.serial('if a peer dies with the primary, the other halts, and accept-loss names what may be harmed', async (t) => {
