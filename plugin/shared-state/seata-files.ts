@@ -1,6 +1,7 @@
 // What the folder of a Seata server in file mode tells about its transactions. No file is changed.
-import { createReadStream, existsSync, globSync, statSync } from 'node:fs'
+import { createReadStream, existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { isFolder } from '../config/seata/locations.ts'
 
 /** A record begins with the id of its transaction, then that of its branch, and ends with one of these. */
 const [GLOBAL_REMOVE, BRANCH_ADD, BRANCH_REMOVE] = [3, 4, 6]
@@ -10,7 +11,8 @@ const LONGEST_RECORD = 8 * 1024 * 1024
 
 /** Later versions of Seata have a subfolder for their port, and leave the file of earlier ones behind. */
 export function seataLogIn(folder: string): string | undefined {
-  const files = globSync(['root.data', '[0-9]*/root.data'], { cwd: folder }).map((file) => join(folder, file))
+  const subfolders = isFolder(folder) ? readdirSync(folder) : []
+  const files = ['', ...subfolders].map((name) => join(folder, name, 'root.data')).filter(existsSync)
   return files.sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs)[0]
 }
 

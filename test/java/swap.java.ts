@@ -126,9 +126,11 @@ longTest('by a careless rolling update', async (t) => {
 })
 
 longTest("while one of Seata's servers is back, ours begins no transaction", async (t) => {
-  const { seata, startOurs, startJava, sell, pause, untilSeataIsDone } = await site(t)
+  const { seata, java, startOurs, startJava, sell, pause, untilSeataIsDone } = await site(t)
+  // The client starts only while it reaches a server.
+  await java.ask('withoutBranches')
   await Promise.all(seata.members.map(({ process }) => kill(process)))
-  const client = await connect(t, await startOurs(1, 0).ready())
+  const client = await connect(t, { host: seata.host, port: (await startOurs(1, 0).ready()).port })
   await client.registerTM()
   t.truthy((await client.begin()).xid)
   const back = startJava(0)

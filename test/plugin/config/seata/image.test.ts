@@ -7,6 +7,8 @@ import { loadArguments } from '../../../../plugin/commands/common/arguments.ts'
 import { preferredAddress } from '../../../../plugin/config/seata/networks.ts'
 import { readSources } from '../../../../plugin/config/seata/sources.ts'
 import { weakTlsWarnings } from '../../../../plugin/config/weak-tls.ts'
+import { refuseUnfinishedFolder } from '../../../../plugin/shared-state/rule.ts'
+import { openStorage } from '../../../../tc-core/storage/open.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { read, readText } from './read.ts'
@@ -63,6 +65,29 @@ test("sessionStore is in our data volume, unless Seata's is mounted", async (t) 
   t.is(await storeWith(t, stock), 'sqlite:data/sessionStore')
   for (const files of [stock, { [MAIN]: 'server.port=7091' }])
     t.is(await storeWith(t, { ...files, 'sessionStore/root.data': '' }), 'sqlite:HOME/sessionStore')
+})
+
+test("branches in the log of Seata's file mode stop the first start in that folder", async (t) => {
+  const folder = temporaryDirectory(t)
+  const record = (kind: number, id: number, branch = 0) => {
+    const bytes = Buffer.alloc(40_004)
+    bytes.writeInt32BE(40_000)
+    return Object.assign(bytes, { 11: id, 19: branch, 40003: kind })
+  }
+  const [added, removed, ended] = [4, 6, 3]
+  const older = [record(added, 1, 1), record(added, 1, 2), record(added, 2, 1), record(added, 3, 1)]
+  const newer = [record(removed, 1, 1), record(removed, 2, 1), record(ended, 3), record(added, 4).subarray(0, 30)]
+  mkdirSync(join(folder, '8091'))
+  writeFileSync(join(folder, '8091/root.data.1'), Buffer.concat(older))
+  writeFileSync(join(folder, '8091/root.data'), Buffer.concat(newer))
+  const start = async (...args: string[]) => {
+    const { config, sharing } = await loadArguments('start', args, { SEATA_STORE_FILE_DIR: folder })
+    await refuseUnfinishedFolder(config, sharing)
+  }
+  await t.throwsAsync(start(), { message: /root.data, such as 1\. / })
+  await start('--kv', `sqlite:${folder}`)
+  await (await openStorage(`sqlite:${folder}`)).close()
+  await start()
 })
 
 test('settings that ask for Raft, or cannot be read, get no store of their own', async (t) => {
