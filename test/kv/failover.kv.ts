@@ -114,6 +114,9 @@ for (const product of PRODUCTS)
     const [, url] = await Promise.all([old.createDatabase(), current.createDatabase()])
     const behind = ({ port }: { port: number }) => url.replace('@', `@127.0.0.1:${port},`)
     await (await openStorage(behind(await movingAddress(t, current.port)))).close()
+    await t.throwsAsync(openStorage(url.replace(`:${current.port}`, `$&,127.0.0.1:${old.port}`)), {
+      message: /cannot be compared/
+    })
     await old.kill()
     const running = await openStorage(behind(old))
     t.teardown(() => running.close())

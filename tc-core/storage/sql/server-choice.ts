@@ -93,9 +93,14 @@ export class ServerChoice {
       })
       const answers = attempts.map((attempt) => withDeadline(clock, OTHERS_MS, attempt).catch(() => undefined))
       const writable = (await Promise.all(answers)).filter((session) => session !== undefined)
-      if (writable.length === 1 || (await withDeadline(clock, COMPARE_MS, shareData(writable))))
-        return writable[0]!.server
+      const isShared = writable.length === 1 || (await withDeadline(clock, COMPARE_MS, shareData(writable)))
+      if (isShared) return writable[0]!.server
       const names = writable.map(({ server }) => nameOf(server)).join(' and ')
+      // Galera pauses when it loses a server, and a former primary may wait for its synchronous standby.
+      if (isShared === undefined)
+        throw new Diverged(
+          `${names} cannot be compared, because a test write hangs or cannot be read: if one is a former primary, stop it`
+        )
       throw new Diverged(
         `${names} accept writes, but do not share them: stop all but the current primary, or make them read-only`
       )
@@ -110,7 +115,8 @@ export class ServerChoice {
   }
 }
 
-async function shareData([first, ...others]: readonly Session[]): Promise<boolean> {
+/** Undefined: a server could not be read. */
+async function shareData([first, ...others]: readonly Session[]): Promise<boolean | undefined> {
   const { connection } = first!
   const key = `scratch:${randomUUID()}`
   await connection.prepare()
@@ -120,11 +126,13 @@ async function shareData([first, ...others]: readonly Session[]): Promise<boolea
     for (let isLast = false; !isLast; await clock.sleep(POLL_MS)) {
       isLast = clock.steady() > until
       // A new table may not have arrived either.
-      if ((await other.connection.read([key], true).catch(() => [])).length > 0) return true
+      const rows = await other.connection.read([key], true).catch(() => undefined)
+      if (rows?.length) return true
+      if (rows && isLast) return false
     }
-    return false
+    return undefined
   }
   const seen = await Promise.all(others.map(sees))
   await connection.delete([key])
-  return !seen.includes(false)
+  return seen.includes(false) ? false : seen.every(Boolean) || undefined
 }
