@@ -28,7 +28,7 @@ install_tools() {
   $sudo apt-get update -qq
   $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
     openjdk-17-jdk-headless maven mariadb-server etcd-server etcd-client redis-server zookeeper golang-go prometheus prometheus-alertmanager strace chromium stunnel4 curl openssl \
-    postgresql pgbouncer nginx-light python3-pip iproute2 nftables haproxy \
+    postgresql pgbouncer nginx-light python3-pip iproute2 nftables haproxy galera-4 rsync \
     > "$work/apt.log" 2>&1 || { tail -20 "$work/apt.log"; return 1; }
 }
 
