@@ -10,9 +10,7 @@ const GROWTH_PERCENT = 400
 const SMALL_BYTES = 64 * 1024 * 1024
 /** With this few cores, the waiting thread collects the young generation itself, because helper threads would have to wait for a core first. */
 const FEW_CORES = 2
-/**
- * The young generation of a node stops growing above this size (bytes). It doubles from 1 MiB, so it stops at 8 MiB; V8 would let it grow to 64 MiB.
- */
+/** The young generation stops growing above this size (bytes). It doubles, so it stops at 8 MiB instead of 64. */
 const YOUNG_BYTES = 6 * 1024 * 1024
 
 /**
@@ -43,9 +41,9 @@ export function shareCores(processes: number, set = setFlagsFromString, cores = 
 }
 
 /**
- * For nodes: collects the young generation more often, with shorter pauses. HTTP/2 keeps its streams in a small Map, and nearly everything that
- * passes through one survives a collection of the young generation (base/collections.ts explains why). A node copied 9 of 50 MB each time, for 10 to
- * 30 ms.
+ * Collects the young generation more often, which saves memory and shortens the pauses of nodes. HTTP/2 keeps its
+ * streams in a small Map, and nearly everything that passes through one survives such a collection
+ * (base/collections.ts explains why). A node copied 9 of 50 MB each time, for 10 to 30 ms.
  */
 export function keepYoungSmall(): void {
   let factor = 2
