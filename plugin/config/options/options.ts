@@ -515,7 +515,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Lets a branch wait at the coordinator for a row that another transaction has locked. With the value `0`, the branch gets a lock conflict at once. See [waiting for a lock](guides/operate/hot-rows.md#a-queue-for-the-lock).',
+    'Lets a branch wait at the coordinator for a row that another transaction has locked. The branch gives up if one transaction keeps the lock for this many ms. With the value `0`, the branch gets a lock conflict at once. See [waiting for a lock](guides/operate/hot-rows.md#a-queue-for-the-lock).',
     CORE,
     'ms'
   ),
