@@ -84,4 +84,22 @@ async function snapshotBeingRead(site: Site): Promise<void> {
   await site.serves('after a failover', 10_000)
 }
 
-export const BAD_MOMENTS = { appendInFlight, deathInRepair, snapshotBeingRead }
+/** No call fails before a snapshot covers the lost records, because the next append is answered late. */
+async function snapshotBeingWritten(site: Site): Promise<void> {
+  const { world, replication, kv } = site
+  world.snapshotRecords = 15
+  await startPeers(site, 1)
+  const { store, machine } = leaderOf(site)
+  await nextCall(kv, (_, kind, key) => kind === 'delete' && key.startsWith('{sim:0}:e:'))
+  const promote = replication.lag()
+  await nextCall(kv, (_, kind, key) => kind === 'set' && key.startsWith('{sim:0}:c:'))
+  promote()
+  const late = machine.sleep(world.scaled(300))
+  store.beforeAnswer = async (key) => (key.includes(':e:') ? late : undefined)
+  await site.serves('after a failover', 10_000)
+  await world.within(5_000, 'after a failover', () =>
+    [...replication.xids].flatMap((xid) => (site.named.has(xid) ? [] : `nobody names ${xid}`))
+  )
+}
+
+export const BAD_MOMENTS = { appendInFlight, deathInRepair, snapshotBeingRead, snapshotBeingWritten }

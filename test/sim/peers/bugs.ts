@@ -64,6 +64,7 @@ export const PEER_BUGS = {
   'kept-early': bug('a written record is in the journal before any check', 'appendInFlight', /after a repair/),
   'claim-looks': bug('a claim looks for a roll call first', 'deathInRepair', /during a roll call/),
   'snapshot-returns': bug('a reader waits for a snapshot that is lost', 'snapshotBeingRead', /chunks are missing/),
+  'manifest-looks': bug('a snapshot never hides that records were lost', 'snapshotBeingWritten', /nobody names/),
   'slow-leader-stays': bug('on a slow store, a leader may stall for longer', 'lostNode', /lacks replicas/),
   'restore-stays': bug('old values are never put back', 'deliberateRestore', /restore is undone/),
   'repair-alerts': bug('every repair is reported', 'failover', /raises no alert/)
@@ -165,7 +166,11 @@ export function storageWith(name: PeerBug | undefined, storage: Storage, machine
   return {
     ...storage,
     primary: {
-      read,
+      // Only the check before a manifest asks whether a single key exists.
+      read: (keys, bytes) =>
+        name === 'manifest-looks' && keys.length === 1 && bytes === 1
+          ? Promise.resolve([Buffer.of(1)])
+          : read(keys, bytes),
       insert: (writes, after, call) => insert(writes, after, name === 'put-back-called' ? undefined : call)
     },
     lane(purpose) {
