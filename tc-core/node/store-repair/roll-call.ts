@@ -116,8 +116,8 @@ export class RollCall {
 
   /** To be called when the store has all that this process knows. Resolves with those whose answers are missing. */
   async answer(call: Call): Promise<string[]> {
-    const { lane, keys, node } = this.#options
-    const answers = (await lane.getMany(call.names.map((name) => keys.answer(name)))).map(parse<Answer>)
+    const { keys, node } = this.#options
+    const answers = await this.#answersTo(call)
     const absent = this.absent(call, answers)
     if (absent.length === 0) await this.#end(call, answers)
     else if (absent.includes(node) && this.mayAnswer)
@@ -129,14 +129,34 @@ export class RollCall {
     return names.filter((_, i) => answers[i]?.id !== id)
   }
 
-  async #end(call: Call, answers: readonly (Answer | null)[]): Promise<void> {
+  async #answersTo({ names }: Call): Promise<(Answer | null)[]> {
     const { lane, keys } = this.#options
-    const { at } = call
-    const last = parse<Repaired>(await lane.get(keys.repaired))
+    return (await lane.getMany(names.map((name) => keys.answer(name)))).map(parse<Answer>)
+  }
+
+  async #end(call: Call, answers: readonly (Answer | null)[]): Promise<void> {
+    await this.#writeReport(call, answers)
+    await this.#write(this.#options.keys.rollCall, { ...call, isOver: true })
+  }
+
+  /** Of a call that is over. A second failover may have taken the report just before the end was written. */
+  async reportOf(call: Call): Promise<Repaired | null> {
+    const stored = await this.storedReport()
+    if (!this.isOpen || stored?.at === call.at) return stored
+    return this.#writeReport(call, [{ id: call.id, xids: [...this.xids] }, ...(await this.#answersTo(call))])
+  }
+
+  async storedReport(): Promise<Repaired | null> {
+    const { lane, keys } = this.#options
+    return parse(await lane.get(keys.repaired))
+  }
+
+  async #writeReport({ at }: Call, answers: readonly (Answer | null)[]): Promise<Repaired> {
+    const last = await this.storedReport()
     const lists = [...answers, last && at - last.at < REPORTED_MS ? last : null]
     const xids = [...new Set(lists.flatMap((one) => one?.xids ?? []))].slice(0, MAX_REPAIRED_XIDS)
-    await this.#write(keys.repaired, { at, xids })
-    await this.#write(keys.rollCall, { ...call, isOver: true })
+    await this.#write(this.#options.keys.repaired, { at, xids })
+    return { at, xids }
   }
 
   #write(key: string, value: Call | Answer | Repaired | null): Promise<void> {

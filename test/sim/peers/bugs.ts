@@ -67,6 +67,7 @@ export const PEER_BUGS = {
   'manifest-looks': bug('a snapshot never hides that records were lost', 'snapshotBeingWritten', /nobody names/),
   'slow-leader-stays': bug('on a slow store, a leader may stall for longer', 'lostNode', /lacks replicas/),
   'restore-stays': bug('old values are never put back', 'deliberateRestore', /restore is undone/),
+  'report-returns': bug('a report that a second failover takes is written again', 'failover', /raises no alert/),
   'repair-alerts': bug('every repair is reported', 'failover', /raises no alert/)
 } as const
 export type PeerBug = keyof typeof PEER_BUGS
@@ -130,6 +131,7 @@ const PATCHES: Partial<Record<PeerBug, Patch>> = {
   'snapshot-returns': NEVER_LOOKS,
   'slow-leader-stays': patch(Stores.prototype, { readMs: () => 0 }),
   'restore-stays': patch(Journal.prototype, { isExpired: () => false }),
+  'report-returns': patch(RollCall.prototype, { reportOf: RollCall.prototype.storedReport }),
   'repair-alerts': patch(StoreRepair.prototype, { report: {} })
 }
 

@@ -32,6 +32,19 @@ function duringRepair({ world, kv, replication }: Site, deeper: () => void): () 
   return () => (kv.onCall = () => {})
 }
 
+/** Loses the report of a repair, just before its end is written. */
+function beforeEnd({ kv, replication }: Site): () => void {
+  let promote: (() => void) | undefined
+  const callOff = () => (kv.onCall = () => {})
+  kv.onCall = (_machine, kind, key) => {
+    if (kind === 'set' && key.endsWith(':repaired')) promote ??= replication.lag()
+    if (kind !== 'set' || !key.endsWith(':roll-call') || !promote) return
+    promote()
+    callOff()
+  }
+  return callOff
+}
+
 async function failover(site: Site): Promise<void> {
   const { world, replication } = site
   const { random } = world
@@ -44,7 +57,8 @@ async function failover(site: Site): Promise<void> {
   await site.settles('before a failover')
   await world.pause(world.scaled(random.below(2_500)))
   await outage(site, promote)
-  const callOff = random.next() < 0.4 ? duringRepair(site, deeper) : null
+  const cutAgain = world.aim === 'report-returns' ? beforeEnd : duringRepair
+  const callOff = random.next() < 0.4 ? cutAgain(site, deeper) : null
   const old = [...site.peers]
   if (random.next() < 0.4) added.push(site.start())
   await site.serves('after a failover', 10_000, old)
