@@ -56,7 +56,9 @@ export async function outsideClients(site: Site): Promise<void> {
   await service.end(await beginAt(peer), 'commit')
 
   // A peer that stops still answers a request that is on its way.
-  const last = await beginAt(added)
+  await service.end(await beginAt(added), 'commit')
+  // Without the polling of `soon`, because a connection that has been silent for 100 ms may be closed.
+  const last = await begin()
   addresses.fill(othersThan(added, site)[0]!.address)
   const [drained] = await Promise.all([commit(last), added.stop()])
   if (drained?.resultCode !== 1 && world.statementMs <= 20) throw new Breach(`${added.name} stops without draining`)
