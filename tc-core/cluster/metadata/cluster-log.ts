@@ -5,6 +5,7 @@
 import { Writer } from '../../base/bytes.ts'
 import { SeataError } from '../../base/errors.ts'
 import { lastingCopy } from '../../base/lasting-copy.ts'
+import { SharedRuns } from '../../base/shared-runs.ts'
 import { Protocol, UnsupportedProtocol } from '../../link/protocol.ts'
 import { generationOf, isWanted, storeIdOf, withGeneration } from '../../link/store-id.ts'
 import { type Anchor, explainMissing, recordAnchor, writeAnchored } from '../../replication/anchor.ts'
@@ -84,9 +85,8 @@ export class ClusterLog {
   #fullId = ''
   #probes = 0
   #endWrittenAt = Number.NEGATIVE_INFINITY
-  #reading: Promise<void> | null = null
-  /** Begins when the current reading has ended. */
-  #nextReading: Promise<void> | null = null
+  readonly #readings = new SharedRuns(() => this.#timedRead())
+  readonly #proofs = new SharedRuns(() => this.#proveEnd())
   #readingSince = 0
 
   constructor(options: ClusterLogOptions) {
@@ -122,25 +122,17 @@ export class ClusterLog {
 
   /** Reads every record that was written before this call, unless reads are stale. The current reading may have missed some of them, so another one follows it. */
   readOn(): Promise<void> {
-    if (!this.#reading) {
-      this.#readingSince = this.#options.now()
-      this.#reading = this.#read().finally(() => {
-        this.#reading = null
-        this.readMs = this.#options.now() - this.#readingSince
-      })
-      return this.#reading
-    }
-    const next = () => {
-      this.#nextReading = null
-      return this.readOn()
-    }
-    this.#nextReading ??= this.#reading.then(next, next)
-    return this.#nextReading
+    return this.#readings.run()
+  }
+
+  #timedRead(): Promise<void> {
+    this.#readingSince = this.#options.now()
+    return this.#read().finally(() => (this.readMs = this.#options.now() - this.#readingSince))
   }
 
   /** How long the current reading has waited for an answer (ms). */
   get silence(): number {
-    return this.#reading ? this.#options.now() - this.#readingSince : 0
+    return this.#readings.isRunning ? this.#options.now() - this.#readingSince : 0
   }
 
   async #read(): Promise<void> {
@@ -207,10 +199,13 @@ export class ClusterLog {
   }
 
   /** Like `readOn`, but it also proves on a store with stale reads that no record is missing. */
-  async readToEnd(): Promise<void> {
+  readToEnd(): Promise<void> {
+    return this.#options.storage?.linearizableReads ? this.readOn() : this.#proofs.run()
+  }
+
+  async #proveEnd(): Promise<void> {
     await this.readOn()
-    const { storage, lane, node, writer, now, sleep, abandoned } = this.#options
-    if (storage?.linearizableReads) return
+    const { lane, node, writer, now, sleep, abandoned } = this.#options
     // A read that shows a value written just now also shows everything that was written before.
     const key = this.#keys.probe(node)
     const probe = ++this.#probes
