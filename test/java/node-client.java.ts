@@ -133,8 +133,14 @@ longTest('raft: discovery and a list both find the leader, and the next one; a f
   })
 
   // A new Java leader rolls back all open transactions, and may have forgotten them by the time that the commit arrives.
-  const isNoSuccess = async (work: Promise<void>) =>
-    t.regex((await t.throwsAsync<any>(work)).code, /^SEATA_(ROLLED_BACK|OUTCOME_UNKNOWN)$/)
+  // The commit can also get there first. Either way, the branch must end as its caller was told.
+  const expectedCalls: string[] = []
+  async function noteOutcome(shop: number, work: Promise<void>) {
+    const error = await work.catch((error) => error)
+    if (error) t.regex(error.code, /^SEATA_(ROLLED_BACK|OUTCOME_UNKNOWN)$/)
+    expectedCalls[shop] = error ? 'rollback 3' : 'commit 3'
+    t.log(error?.code ?? 'committed')
+  }
   const [first, second] = [shops[0]!, shops[1]!]
   const across = first.api.transaction({ timeout: 600_000 }, async () => {
     await first.reserve(3)
@@ -144,12 +150,12 @@ longTest('raft: discovery and a list both find the leader, and the next one; a f
       leader.kill('SIGKILL')
       await once(leader, 'exit')
     })
-    await isNoSuccess(inner)
+    await noteOutcome(1, inner)
   })
-  await isNoSuccess(across)
-  for (const { api, reserve, calls } of shops) {
+  await noteOutcome(0, across)
+  for (const [shop, { api, reserve, calls }] of shops.entries()) {
     await api.transaction({}, () => reserve(4))
     await eventually(() => calls.length >= 2)
-    t.deepEqual(calls.sort(), ['commit 4', 'rollback 3'])
+    t.deepEqual(calls.sort(), ['commit 4', expectedCalls[shop]].sort())
   }
 })
