@@ -179,11 +179,12 @@ longTest('the first group is rescued from a member that is behind, and the loss 
   await until('the halt of n1', () => /has lost data/.test(nodes.processes.get('n1')!.stderr))
   const shown = (await runCommand(['accept-loss', ...kv('n1'), '--yes'])).join()
   t.true(
-    lost.xids.some((xid) => shown.includes(xid)),
+    lost.xids.some((xid) => shown.includes(`${xid} is missing`)),
     shown
   )
-  t.false(
-    work.xids.some((xid) => shown.includes(xid)),
+  // Their decisions could be among the lost records.
+  t.true(
+    work.xids.every((xid) => shown.includes(`${xid} is undecided`)),
     shown
   )
   await stop(['n1', 'n4'])
