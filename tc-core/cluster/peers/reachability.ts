@@ -74,7 +74,14 @@ export class Reachability {
 
   /** This node must not take the silence of others for their end. */
   get isInDoubt(): boolean {
-    return this.isUnreachable || this.#seniority?.awaitsAnswers === true || this.#options.lacksRecords()
+    if (this.isUnreachable && !this.lacksOnlyMembership) return true
+    return this.#seniority?.awaitsAnswers === true || this.#options.lacksRecords()
+  }
+
+  /** Nobody dials a peer that was removed, so missing links must not keep it from joining again. */
+  get lacksOnlyMembership(): boolean {
+    const { name, cluster } = this.#options
+    return this.#reason === UNREACHABLE && isTransient(name) && !cluster.members.has(name)
   }
 
   get trouble(): string | null {
