@@ -69,9 +69,3 @@ test.serial('a node does not continue a log that has forked', async (t) => {
   const [outcome] = await outcomesOf([{ seed: 3100271, aim: 'anchored' }])
   t.is(outcome!.breach, null)
 })
-
-// Two peers are removed together, and the slower one steps aside before it has joined again.
-test.serial('a removed peer joins again although nobody dials it', async (t) => {
-  const [outcome] = await outcomesOf([{ seed: 7880665, peers: true }])
-  t.is(outcome!.breach, null)
-})

@@ -7,6 +7,7 @@ import { ClusterLog } from '../../../tc-core/cluster/metadata/cluster-log.ts'
 import { NodeLeft } from '../../../tc-core/cluster/metadata/cluster-state.ts'
 import { StoreLayout } from '../../../tc-core/cluster/metadata/store-layout.ts'
 import { OtherData } from '../../../tc-core/cluster/peers/other-data.ts'
+import { Reachability } from '../../../tc-core/cluster/peers/reachability.ts'
 import { Seniority } from '../../../tc-core/cluster/peers/seniority.ts'
 import { StoreHeartbeat } from '../../../tc-core/cluster/peers/store-heartbeat.ts'
 import { Strangers } from '../../../tc-core/cluster/peers/strangers.ts'
@@ -34,6 +35,7 @@ export const PEER_BUGS = {
   'few-leftovers': bug('a crash loop leaves a limited number of members', 'crashLoop', /has left \d+ members/),
   'forgets-dead': bug('a peer that is gone is removed', 'losses', /misses peer/),
   'joins-again': bug('a peer that was removed during a pause joins again', 'freeze', /after freeze/),
+  'removed-returns': bug('a removed peer joins again even after it has stepped aside', 'freeze', /after freeze/),
   'makes-room': bug('a peer whose app fills the heap gives up its replicas', 'crowded', /keeps its replicas/),
   checkpoint: bug('a start begins at the checkpoint of the cluster log', 'age', /a start takes/),
   generation: bug('the id of a restored store differs from that of the former one', 'outdatedStore', /new store id/),
@@ -101,6 +103,7 @@ const PATCHES: Partial<Record<PeerBug, Patch>> = {
   'cut-off-yields': patch(StoreHeartbeat.prototype, { rankOf: () => [0, 0, 0] }),
   'forgets-dead': neverProposes('leave'),
   'joins-again': neverProposes('return'),
+  'removed-returns': patch(Reachability.prototype, { lacksOnlyMembership: false }),
   'few-leftovers': patch(ClusterLog.prototype, {
     change(decide, expired) {
       const isRemoval = ({ type }: { type: number }) => type === NodeLeft.code

@@ -70,8 +70,25 @@ async function freeze(site: Site): Promise<void> {
   const peer = leaderOf(site)
   peer.machine.pause()
   await site.serves('beside a frozen leader', 6_000, othersThan(peer, site))
+  if (world.aim === 'removed-returns') return returnSlowly(site, peer)
   await world.pause(world.random.pick([0, 3_000, 13_000]))
   peer.machine.resume()
+}
+
+/** A frozen peer wakes just after its removal. Its first attempts to join come to nothing, as when others write first. */
+async function returnSlowly(site: Site, peer: Peer): Promise<void> {
+  const { world } = site
+  const others = othersThan(peer, site)
+  await world.within(30_000, 'beside a frozen peer', () =>
+    others.flatMap(({ name, node }) => (node.health.members.length > others.length ? `${name} keeps it` : []))
+  )
+  const { log } = peer.node
+  const { change } = log
+  log.change = async () => {}
+  peer.machine.resume()
+  await world.pause(world.scaled(4_000))
+  log.change = change
+  await world.within(3_000, 'after freeze', () => (log.state.members.size > others.length ? [] : ['it stays out']))
 }
 
 /** The leader reaches only the store. The larger side goes on, and in a tie the leader. */
