@@ -36,7 +36,8 @@ const GUARDED = `(SELECT set_config('lock_timeout', '1s', true) || set_config('c
  * Has rows only on a direct connection, because a pooler invents the process id that it sends at the login. A plan that
  * was made for an empty table must not scan it later. Scans then count as so costly that the server would compile them.
  */
-const KEEP_PLANS = `SELECT set_config('enable_seqscan', 'off', false), set_config('jit', 'off', false)
+const KEEP_PLANS = `SELECT set_config('enable_seqscan', 'off', false),
+  CASE WHEN current_setting('server_version_num')::int >= 110000 THEN set_config('jit', 'off', false) END
   WHERE pg_backend_pid() = $1::bigint`
 const DUPLICATE_KEY = '23505'
 
