@@ -142,8 +142,13 @@ export class RollCall {
   /** Of a call that is over. A second failover may have taken the report just before the end was written. */
   async reportOf(call: Call): Promise<Repaired | null> {
     const stored = await this.storedReport()
-    if (!this.isOpen || stored?.at === call.at) return stored
+    if (!this.isOpen || (stored?.at === call.at && this.#hasOwnXids(stored))) return stored
     return this.#writeReport(call, [{ id: call.id, xids: [...this.xids] }, ...(await this.#answersTo(call))])
+  }
+
+  /** If the answers were lost too, another process has reported only what it knew itself. */
+  #hasOwnXids({ xids }: Repaired): boolean {
+    return xids.length >= MAX_REPAIRED_XIDS || [...this.xids].every((xid) => xids.includes(xid))
   }
 
   async storedReport(): Promise<Repaired | null> {
