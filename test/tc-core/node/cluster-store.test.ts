@@ -78,9 +78,12 @@ test('the store accepts nothing for one fragment: the others continue, and its t
   const { links, client } = await cluster.gateway()
   const c = await client()
   await c.registerRM('tcc')
-  const xids: string[] = []
-  while (!xids.some((xid) => fragmentOf(xid) === 0)) xids.push((await c.begin()).xid)
-  const mine = xids.find((xid) => fragmentOf(xid) === 0)!
+  let mine = (await c.begin()).xid
+  while (fragmentOf(mine) !== 0) {
+    // The gateway sends all begins of a moment to one fragment.
+    await cluster.clock.sleep(100)
+    mine = (await c.begin()).xid
+  }
   blocked = true
   const ended = c.commit(mine)
   await eventually(() => links.leaders[0]!.leader === null, 'the fragment counting as not led')
