@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { setFlagsFromString } from 'node:v8'
 import { crc32 } from 'node:zlib'
 import test, { registerCompletionHandler } from 'ava'
+import { collectRarely } from './rare-collections.ts'
 import { declarations } from './recorded-ava.ts'
 import { extendRequestTimeouts } from './request-timeouts.ts'
 
@@ -28,9 +29,7 @@ export function filesOf(batch: number): string[] {
 export async function declareBatch(batch: number): Promise<void> {
   if (globSync('batches/*.batch.ts', { cwd: TESTS }).length !== BATCHES)
     throw new Error(`test/batches needs ${BATCHES} files, or some tests would never run`)
-  // All batches share few cores. Helper threads of the garbage collector would only wait for each other.
-  setFlagsFromString('--no-parallel-scavenge')
-  setFlagsFromString('--heap-growing-percent=300')
+  collectRarely()
   // Most code is used by a few tests only, so optimizing it takes longer than it saves.
   setFlagsFromString('--invocation-count-for-maglev=4000')
   setFlagsFromString('--invocation-count-for-turbofan=60000')
