@@ -26,10 +26,13 @@ for (const ms of [3_000, -3_000, HOUR_MS, -HOUR_MS]) {
     // When the clock jumps ahead by an hour, open transactions are older than their timeout.
     const { length: timedOut } = steady.failures
     t.true(ms === HOUR_MS ? timedOut < 50 : timedOut === 0, `${timedOut} failed at once`)
+    const atOnce = steady.warnings.slice(warnings)
+    const timeouts = ms === HOUR_MS ? atOnce.filter((text) => text.endsWith('is timeout and will be rollback')) : []
+    t.true(timeouts.length <= timedOut, `${timeouts.length} timeouts, but ${timedOut} failures`)
     await steady.advance(5_000)
     t.is(steady.failures.length, timedOut)
     t.deepEqual(steady.leaders, home)
-    t.deepEqual(steady.warnings.slice(warnings), [])
+    t.deepEqual(steady.warnings.slice(warnings), timeouts)
     t.true(steady.figures(steady.time.now - 1_000, () => true).commits > 600 / pace)
   })
 }
