@@ -7,6 +7,7 @@ import { type KindHome, kindOf } from '../../tc-core/link/kinds.ts'
 import { SPREAD, type TableHomes } from '../../tc-core/link/table-homes.ts'
 import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import type { Pending } from '../clients/pending.ts'
+import { BoundedLoads } from './bounded-loads.ts'
 import type { Ring } from './ring.ts'
 
 /** What the choice depends on. */
@@ -46,6 +47,8 @@ class Batch {
   fragment = NO_FRAGMENT
   left = 0
   until = 0
+  /** Counts where the earlier batches went. */
+  readonly loads = new BoundedLoads()
 }
 
 export class Begins {
@@ -78,7 +81,8 @@ export class Begins {
     const batch = this.#batches[isSpread ? 'spread' : 'other']
     const now = pending.arrivedAt
     if (batch.left === 0 || now >= batch.until || !open.includes(batch.fragment)) {
-      batch.fragment = onRing(`${pending.client.applicationId}:${this.#batchCount++}`, open, context, isSpread)
+      const key = `${pending.client.applicationId}:${this.#batchCount++}`
+      batch.fragment = onRing(key, open, context, isSpread, batch.loads)
       batch.left = BATCH_SIZE
       batch.until = now + BATCH_MS
     }
@@ -143,20 +147,25 @@ export class Begins {
  * Few large messages between a gateway and its own nodes cost least, so other nodes are skipped unless the own one is
  * too busy. A transaction of a spread table shares log records with the locks of others, if it begins at one of the homes.
  */
-function onRing(key: string, open: readonly number[], context: BeginContext, isSpread: boolean): number {
+function onRing(
+  key: string,
+  open: readonly number[],
+  context: BeginContext,
+  isSpread: boolean,
+  loads: BoundedLoads
+): number {
   const {
     ring,
     upstream: { placement },
     waiting
   } = context
   const homes = isSpread ? placement?.closestHomes : undefined
-  const shares = new Map((homes?.length ? homes : placement?.closest)?.filter(([fragment]) => open.includes(fragment)))
-  if (shares.size > 0) {
-    const largest = Math.max(...shares.values())
-    const close = ring.fragmentOf(key, (fragment) => (shares.get(fragment) ?? 0) / largest)
+  const own = (homes?.length ? homes : placement?.closest)?.filter(([fragment]) => open.includes(fragment))
+  if (own?.length) {
+    const close = loads.assign(key, ring, own)
     if (placement!.takes(close, waiting)) return close
   }
-  return ring.fragmentOf(key, (fragment) => Number(open.includes(fragment)))
+  return ring.fragmentOf(key, (fragment) => open.includes(fragment))
 }
 
 const { xid: _, ...fields } = BranchRegister.fields

@@ -2,8 +2,6 @@
 import { type HashRing, hashRing } from '../../tc-core/link/lock-homes.ts'
 
 const VIRTUAL_NODES = 256
-/** A point is skipped by the lowest bits of its hash, which say nothing of its place. */
-const SHARE_STEPS = 256
 
 export class Ring {
   readonly fragments: readonly number[]
@@ -20,18 +18,18 @@ export class Ring {
   /**
    * The fragment of the first point after the key that is not skipped; -1 if there is none. Skipping a fragment moves
    * only its own keys.
-   * @param shareOf how many of a fragment's points count, from 0 to 1
+   * @param accepts false for the fragments to skip
    */
-  fragmentOf(key: string, shareOf: (fragment: number) => number = () => 1): number {
-    if (!this.#ring) return this.fragments.find((fragment) => shareOf(fragment) > 0) ?? -1
+  fragmentOf(key: string, accepts: (fragment: number) => boolean = () => true): number {
+    if (!this.#ring) return this.fragments.find(accepts) ?? -1
     // Not `ring.get`, which also keeps the key in a cache. The cache is a plain object, so the key `__proto__` of a
     // client would change the prototype of all objects.
     const points = this.#ring.ring
     const first = this.#ring.find(this.#ring.hashValue(key))
     for (let n = 0; n < points.length; n++) {
-      const { server, value } = points[(first + n) % points.length]!
+      const { server } = points[(first + n) % points.length]!
       const fragment = this.#byName.get(server)!
-      if (value % SHARE_STEPS < shareOf(fragment) * SHARE_STEPS) return fragment
+      if (accepts(fragment)) return fragment
     }
     return -1
   }

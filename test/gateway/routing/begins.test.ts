@@ -165,19 +165,43 @@ function batches(more: Partial<BeginContext>): number[] {
   })
 }
 
-test('a further fragment takes its share of the begins, and no other begin moves', (t) => {
+/** Where each of many applications would begin at a new gateway, which skips no fragment for its load. */
+function firstChoices(more: Partial<BeginContext>): number[] {
+  return Array.from({ length: 3_000 }, (_, n) => new Script().begin('sell()', more, `app${n}`).fragment)
+}
+
+test('a further fragment takes its share of the keys, and no other key moves', (t) => {
   const grown = [...ALL, 8]
-  const before = batches({ upstream: closeTo(ALL) })
-  const after = batches({ upstream: closeTo(grown), open: grown, ring: new Ring(grown) })
+  const before = firstChoices({ upstream: closeTo(ALL) })
+  const after = firstChoices({ upstream: closeTo(grown), open: grown, ring: new Ring(grown) })
   const moved = after.filter((fragment, i) => fragment !== before[i])
   t.deepEqual([...new Set(moved)], [8])
   t.true(Math.abs(moved.length / after.length - 1 / 9) < 0.02, `${moved.length}`)
 })
 
-test('a fragment that is closed or at another node is skipped, and only its begins move', (t) => {
-  const before = batches({})
+test('a fragment that is closed or at another node is skipped, and only its keys move', (t) => {
+  const before = firstChoices({})
   for (const more of [{ open: ALL.slice(1) }, { upstream: closeTo(ALL.slice(1)) }])
-    t.true(batches(more).every((fragment, i) => (before[i] === 0 ? fragment > 0 : fragment === before[i])))
+    t.true(firstChoices(more).every((fragment, i) => (before[i] === 0 ? fragment > 0 : fragment === before[i])))
+})
+
+test('no own fragment gets a further batch before the others have had as many', (t) => {
+  const own = [0, 1, 2, 4, 5, 7]
+  const all = batches({ upstream: closeTo(own) })
+  while (all.length > 0) t.deepEqual(all.splice(0, own.length).sort(), own)
+})
+
+test('a fragment that opens again does not make up for the batches that it missed', (t) => {
+  const s = new Script()
+  const next = (length: number, open: number[]) =>
+    Array.from({ length }, () => {
+      s.begins.endBatch()
+      return s.begin('sell()', { upstream: closeTo(ALL), open }).fragment
+    })
+  // Only those stay open that are over their share.
+  const ahead = next(3, ALL)
+  t.true(next(300, ahead).every((fragment) => ahead.includes(fragment)))
+  t.deepEqual([...ahead, ...next(5, ALL)].sort(), ALL)
 })
 
 test('two gateways give three nodes the same share, however many fragments each leads', (t) => {
@@ -188,5 +212,5 @@ test('two gateways give three nodes the same share, however many fragments each 
     const { closest } = openFragments(view, 8, leaderOf, (nodes) => ownNodes(name, gateways, nodes))
     return batches({ upstream: { placement: { closest, closestHomes: [], takes: () => true } } })
   })
-  for (const { length } of Map.groupBy(all, nodeOf).values()) t.true(Math.abs(length - 2_000) < 150, `${length}`)
+  for (const { length } of Map.groupBy(all, nodeOf).values()) t.true(Math.abs(length - 2_000) < 10, `${length}`)
 })
