@@ -76,7 +76,7 @@ export function openFragments(
   // A node has the same share however many fragments it leads.
   const closest = [...Map.groupBy(own([...byNode.keys()]), String)].flatMap(([node, pieces]) => {
     const fragments = byNode.get(node) ?? []
-    return fragments.map((fragment) => [fragment, pieces.length / fragments.length] as const)
+    return fragments.map((fragment) => [fragment, pieces.length / fragments.length, node] as const)
   })
   return { all: led, roomy, closest }
 }

@@ -47,7 +47,7 @@ class Batch {
   fragment = NO_FRAGMENT
   left = 0
   until = 0
-  /** Counts where the earlier batches went. */
+  /** Counts the batches that were offered to the own nodes, also those that they were too busy to take. */
   readonly loads = new BoundedLoads()
 }
 

@@ -1,4 +1,4 @@
-// Consistent hashing with bounded loads: the ring skips the fragments that have had more than their share of the keys.
+// Consistent hashing with bounded loads: the ring skips the nodes and fragments that have had more than their share.
 import type { WeightedFragments } from '../../tc-core/link/contract.ts'
 import type { Ring } from './ring.ts'
 
@@ -8,25 +8,55 @@ const EPSILON = 1e-6
 /**
  * Hashing alone is only even over many keys, and a gateway may have just ten batches of begins in a second. Nodes and
  * stores would get uneven load for seconds, and the cluster would move lock homes in response to mere chance.
+ * Nodes have a bound of their own, because one with many fragments would otherwise get many keys in a row.
  */
 export class BoundedLoads {
-  /** By fragment: its share of the keys so far, minus those that it got. It earns nothing while it is no candidate. */
-  readonly #credits = new Map<number, number>()
+  readonly #nodes = new Credits()
+  readonly #fragments = new Credits()
 
-  /** @param candidates at least one, and all on the ring */
+  /** @param candidates at least one, all on the ring, with positive weights */
   assign(key: string, ring: Ring, candidates: WeightedFragments): number {
-    const credits = this.#credits
-    const totalWeight = candidates.reduce((sum, [, weight]) => sum + weight, 0)
-    // Not always 0, because fragments that are no candidates now keep their credits.
-    const mean = candidates.reduce((sum, [fragment]) => sum + (credits.get(fragment) ?? 0), 0) / candidates.length
-    const due = new Set<number>()
-    for (const [fragment, weight] of candidates) {
-      const credit = credits.get(fragment) ?? 0
-      if (credit > mean - EPSILON) due.add(fragment)
-      credits.set(fragment, credit + weight / totalWeight)
+    const groups = [...Map.groupBy(candidates, ([, , node]) => node).values()]
+    // A node is counted under its first fragment, so that the names of former nodes do not pile up.
+    const byNode = new Map(groups.map((fragments) => [fragments[0]![0], fragments]))
+    const nodes = [...byNode].map(([node, fragments]) => [node, totalWeight(fragments)] as const)
+    const nodeOfDue = new Map<number, number>()
+    for (const node of this.#nodes.due(nodes))
+      for (const fragment of this.#fragments.due(byNode.get(node)!)) nodeOfDue.set(fragment, node)
+    const chosen = ring.fragmentOf(key, (fragment) => nodeOfDue.has(fragment))
+    const node = nodeOfDue.get(chosen)
+    if (node !== undefined) {
+      this.#nodes.charge(node, nodes)
+      this.#fragments.charge(chosen, byNode.get(node)!)
     }
-    const chosen = ring.fragmentOf(key, (fragment) => due.has(fragment))
-    credits.set(chosen, credits.get(chosen)! - 1)
     return chosen
   }
+}
+
+type Candidates = readonly (readonly [id: number, weight: number, ...unknown[]])[]
+
+/** Each one's share of the keys so far, minus those assigned to it. It earns nothing while it is no candidate. */
+class Credits {
+  readonly #byId = new Map<number, number>()
+
+  /** Those that are not over their share; at least one. */
+  due(candidates: Candidates): number[] {
+    const ids = candidates.map(([id]) => id)
+    // Not always 0, because former candidates keep their credits.
+    const mean = ids.reduce((sum, id) => sum + this.#of(id), 0) / ids.length
+    return ids.filter((id) => this.#of(id) > mean - EPSILON)
+  }
+
+  charge(chosen: number, candidates: Candidates): void {
+    const total = totalWeight(candidates)
+    for (const [id, weight] of candidates) this.#byId.set(id, this.#of(id) + weight / total - Number(id === chosen))
+  }
+
+  #of(id: number): number {
+    return this.#byId.get(id) ?? 0
+  }
+}
+
+function totalWeight(candidates: Candidates): number {
+  return candidates.reduce((sum, [, weight]) => sum + weight, 0)
 }

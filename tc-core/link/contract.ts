@@ -149,7 +149,7 @@ export interface Upstream {
 }
 
 /** A fragment with twice the weight gets twice as many begins. */
-export type WeightedFragments = readonly (readonly [fragment: number, weight: number])[]
+export type WeightedFragments = readonly (readonly [fragment: number, weight: number, node: string])[]
 
 /** Where a gateway of a cluster best begins transactions. */
 export interface BeginPlacement {

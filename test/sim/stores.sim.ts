@@ -13,13 +13,13 @@ const MEASURED_MS = 4_800
 
 /** The branch of the n-th transaction. */
 const WORKLOADS = {
+  'transactions in one table': (n: number) => ({ name: 'hot', branchType: BranchType.AT, lockKey: `hot:${n}` }),
   'TCC transactions': () => ({ name: 'tcc', branchType: BranchType.TCC, lockKey: '' }),
   'transactions in 16 tables': (n: number) => ({
     name: `t${n % 16}`,
     branchType: BranchType.AT,
     lockKey: `t${n % 16}:${n}`
-  }),
-  'transactions in one table': (n: number) => ({ name: 'hot', branchType: BranchType.AT, lockKey: `hot:${n}` })
+  })
 }
 
 for (const [title, branchOf] of firstOrAll(Object.entries(WORKLOADS))) {

@@ -66,7 +66,7 @@ function learned(table = 't5'): Script {
 }
 
 const closeTo = (closest: number[], takes = true) => ({
-  placement: { closest: closest.map((fragment) => [fragment, 1] as const), closestHomes: [], takes: () => takes }
+  placement: { closest: closest.map((fragment) => [fragment, 1, 'own'] as const), closestHomes: [], takes: () => takes }
 })
 
 test('a transaction begins where the rows are guarded that an earlier one of the same name and application locked first', (t) => {
@@ -185,10 +185,21 @@ test('a fragment that is closed or at another node is skipped, and only its keys
     t.true(firstChoices(more).every((fragment, i) => (before[i] === 0 ? fragment > 0 : fragment === before[i])))
 })
 
-test('no own fragment gets a further batch before the others have had as many', (t) => {
-  const own = [0, 1, 2, 4, 5, 7]
-  const all = batches({ upstream: closeTo(own) })
-  while (all.length > 0) t.deepEqual(all.splice(0, own.length).sort(), own)
+test('the ring chooses among the own fragments that have had the fewest batches', (t) => {
+  for (const own of [ALL.slice(1), ALL.slice(2), ALL.slice(5)]) {
+    const all = batches({ upstream: closeTo(own) })
+    const expected = all.map((_, n) => {
+      const ahead = all.slice(n - (n % own.length), n)
+      return GROUND.ring.fragmentOf(`app:${n}`, (fragment) => own.includes(fragment) && !ahead.includes(fragment))
+    })
+    t.is(all.join(), expected.join())
+  }
+})
+
+test('a node with one fragment never falls behind a node with many', (t) => {
+  const closest = ALL.map((fragment) => (fragment === 0 ? ([0, 1, 'a'] as const) : ([fragment, 1 / 7, 'b'] as const)))
+  const all = batches({ upstream: { placement: { closest, closestHomes: [], takes: () => true } } })
+  while (all.length > 0) t.is(all.splice(0, 2).filter((fragment) => fragment === 0).length, 1)
 })
 
 test('a fragment that opens again does not make up for the batches that it missed', (t) => {
