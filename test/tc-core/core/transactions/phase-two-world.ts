@@ -112,8 +112,11 @@ export class PhaseTwoWorld {
       const next = this.#net.shift()
       const stopped = [...this.#f.state.sessions.values()].find(isStopped)
       if (next) next()
-      else if (stopped) this.#act(this.#all.get(stopped.xid)!, isPaused(stopped) ? 'resume' : 'retry')
-      else this.#pass(Math.max(0, this.#f.timers.next - this.#now))
+      else if (stopped) {
+        this.#act(this.#all.get(stopped.xid)!, isPaused(stopped) ? 'resume' : 'retry')
+        // A retry is refused while an RM may still be at work.
+        if (isStopped(stopped)) this.#pass(RM_MS)
+      } else this.#pass(Math.max(0, this.#f.timers.next - this.#now))
     }
     const { sessions, locks } = this.#f.state
     for (const { xid, status } of sessions.values()) throw new Error(`${xid} stays ${statusName(status)}`)
