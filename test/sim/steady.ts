@@ -4,6 +4,7 @@
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { AutomationRule } from '../../tc-core/cluster/automation/rule.ts'
 import type { ClusterSettings } from '../../tc-core/cluster/metadata/cluster-settings.ts'
+import { isTimeout } from '../../tc-core/core/step/direction.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { random } from '../tc-core/core/random.ts'
@@ -139,6 +140,7 @@ export class Steady {
     this.open.delete(message)
     const at = this.time.now
     if (answer?.resultCode !== 1) this.failures.push({ fragment, text: answer?.msg ?? 'no answer', ms: at - start })
+    else if (isTimeout(answer.globalStatus)) this.failures.push({ fragment, text: 'timed out', ms: at - start })
     else {
       // Begins do not count for any fragment, because a gateway may try several.
       this.#samples.push({ fragment, at, ms: at - start, isCommit: message.type === 7 })
