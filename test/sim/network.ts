@@ -15,6 +15,9 @@ interface Listening {
 
 type Handler = (argument: any) => void
 
+/** Even without faults, a few messages are late by up to this time. */
+export const LATE_MS = 30
+
 export class Network {
   readonly time: Time
   readonly random: Random
@@ -31,6 +34,8 @@ export class Network {
   readonly poweredOff = new Set<string>()
   #port = 40_000
   messages = 0
+  /** The sum of the delays of all late messages. */
+  lateMs = 0
 
   constructor(time: Time, random: Random) {
     this.time = time
@@ -43,7 +48,8 @@ export class Network {
     if (this.#cut.has(way)) return Number.POSITIVE_INFINITY
     const { random } = this
     const usual = 0.1 + random.next() * 0.3
-    const late = random.next() < 0.005 ? random.below(30) : 0
+    const late = random.next() < 0.005 ? random.below(LATE_MS) : 0
+    this.lateMs += late
     const slow = this.#slow.get(way)
     return usual + late + (slow ? random.below(slow) : 0)
   }

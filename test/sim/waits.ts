@@ -1,18 +1,21 @@
 // Judges how long registrations wait for rows. Only runs without faults say something about that.
 import { Breach } from '../tc-core/core/judge.ts'
+import { LATE_MS } from './network.ts'
 
-/** An answer that does not wait for a row arrives within this time (ms). */
+/** An answer that does not wait for a row arrives within this time (ms), also if one message is late. */
 const PROMPT_MS = 60
 
 interface Waiting {
   readonly xid: string
   readonly rows: readonly string[]
   readonly since: number
+  readonly lateBefore: number
 }
 
 export class Waits {
   /** The option `lockWait`; null: nothing is judged. */
   lockWait: number | null = null
+  network: { readonly lateMs: number } = { lateMs: 0 }
   readonly #now: () => number
   /** Of the last transaction that got each row: when it did, and when its RM was told to roll back (ms). */
   readonly #holders = new Map<string, { readonly xid: string; readonly since: number; rollsBackAt?: number }>()
@@ -24,7 +27,7 @@ export class Waits {
 
   /** A registration is sent. The returned function is to be called with its answer. */
   registers(xid: string, rows: readonly string[]): () => void {
-    const waiting = { xid, rows, since: this.#now() }
+    const waiting = { xid, rows, since: this.#now(), lateBefore: this.network.lateMs }
     if (rows.length === 1) this.#waiting.add(waiting)
     return () => {
       this.#check(waiting)
@@ -50,7 +53,8 @@ export class Waits {
     const { xid, rows, since } = waiting
     const holder = this.#holders.get(rows[0]!)
     if (this.lockWait === null || !this.#waiting.has(waiting) || !holder || holder.xid === xid) return
-    const isLate = (from = Number.POSITIVE_INFINITY) => this.#now() > Math.max(since, from) + PROMPT_MS
+    const furtherDelay = Math.max(0, this.network.lateMs - waiting.lateBefore - LATE_MS)
+    const isLate = (from = Number.POSITIVE_INFINITY) => this.#now() > Math.max(since, from) + PROMPT_MS + furtherDelay
     if (isLate(holder.rollsBackAt)) throw new Breach(`${xid} waits for ${holder.xid}, which rolls back`)
     if (isLate(holder.since + this.lockWait))
       throw new Breach(`${xid} waits for ${holder.xid}, which has had the row for long`)

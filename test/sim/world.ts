@@ -342,6 +342,7 @@ class World implements Stage {
     const kinds = (this.#loss && FAULTS_BESIDE_LOSS) ?? (aim && FAULTS_OF[aim]) ?? this.#repairs?.faults
     judges.isCalm = (faults === false || kinds?.length === 0) && !this.#situation.unstable
     if (judges.isCalm && !this.#situation.growing && !this.#situation.operated) judges.waits.lockWait = LOCK_WAIT_MS
+    judges.waits.network = this.network
     if (judges.isCalm || kinds?.every((kind) => QUICK.includes(kind))) judges.patience = QUICK_MS
     if (faults === false || kinds?.length === 0) return
     this.#faults = schedule(this, WORK_FROM_MS, end, kinds)
