@@ -35,7 +35,7 @@ export const CLUSTER_SETTINGS = {
     initial: 5_000,
     min: 100,
     max: 3_600_000,
-    text: 'Interval in ms at which the nodes measure their load. With a much shorter one than the default, chance peaks can make tables move again and again.'
+    text: 'Interval in ms at which the nodes measure their load. If it is far below the default, brief peaks can make the cluster move row locks needlessly.'
   },
   growAbove: {
     initial: 80,
