@@ -15,8 +15,6 @@ import { Mutator, REGISTRATION } from './mutate.ts'
 
 /** What has happened so far. */
 export interface Progress {
-  /** Connections that the coordinator closed, for what came could not be framed. */
-  readonly closed: number
   readonly answers: number
   /** Transactions that the client that behaves has ended beside the frames. */
   readonly attacked: number
@@ -96,10 +94,9 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
       for (const attacker of attackers) await endAll(janitor, attacker.begun.splice(0))
   })()
   const sum = (of: (attacker: Attacker) => number) => attackers.reduce((total, attacker) => total + of(attacker), 0)
-  const closed = () => sum((attacker) => attacker.closed)
   const answers = () => sum((attacker) => attacker.answers)
   const { enough = () => true, maxFrames = options.frames } = options
-  const isEnough = () => enough({ closed: closed(), answers: answers(), attacked: client.ended - alone.times.length })
+  const isEnough = () => enough({ answers: answers(), attacked: client.ended - alone.times.length })
   client.start()
   let sent = 0
   let last = performance.now()
@@ -124,7 +121,7 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
   }
   return {
     frames: sent,
-    closed: closed(),
+    closed: sum((attacker) => attacker.closed),
     answers: answers(),
     unreadable: sum((attacker) => attacker.unreadable),
     faults: server.stderr.split('a frame could not be handled').length - 1,
@@ -192,6 +189,8 @@ class Attacker {
   readonly #mutator: Mutator
   #socket: Socket | null = null
   #left = 0
+  /** Reads what was sent on this connection, to know when the coordinator has to close it. */
+  #sent: FrameReader | null = null
   closed = 0
   answers = 0
   unreadable = 0
@@ -204,7 +203,16 @@ class Attacker {
 
   async send(): Promise<void> {
     if (this.#socket === null || this.#left-- <= 0) await this.#open()
-    this.#socket?.write(this.#mutator.next())
+    const socket = this.#socket!
+    const frame = this.#mutator.next()
+    socket.write(frame)
+    try {
+      this.#sent!.push(frame)
+    } catch {
+      // Only the coordinator closes this connection, so it counts however long a busy machine takes.
+      this.#socket = null
+      socket.once('close', () => this.closed++)
+    }
   }
 
   async #open(): Promise<void> {
@@ -216,6 +224,8 @@ class Attacker {
     await once(socket, 'connect')
     this.#socket = socket
     this.#left = FRAMES_A_CONNECTION
+    const ignore = (): void => {}
+    this.#sent = new FrameReader(ignore, ignore)
     const reader = new FrameReader(
       (frame) => this.#answered(decodeFrame(frame, false)),
       () => void this.unreadable++
