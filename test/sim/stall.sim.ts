@@ -9,10 +9,10 @@ const FRAGMENTS = 6
 const SEEDS = runs(1, 3)
 const WATCHED_MS = 1_500
 
-async function loaded(seed: number) {
+async function loaded(seed: number, pace = runs(20, 2)) {
   const steady = new Steady(seed, FRAGMENTS)
   await steady.settled()
-  steady.load(runs(20, 2))
+  steady.load(pace)
   await steady.advance(400)
   const [victim, ...others] = steady.cluster.nodes
   const { gateways, network } = steady.cluster
@@ -146,7 +146,8 @@ test('no node claims a fragment that is being transferred, from a stopping node 
 })
 
 test('a paused gateway keeps all its links, and a node that is paused briefly keeps its fragments', async (t) => {
-  const { steady, victim } = await loaded(1)
+  // The links must be busy: the time that one was idle before a pause also counts as silence.
+  const { steady, victim } = await loaded(1, 2)
   const leads = steady.leaders
   const { machine, process } = steady.cluster.gateways[0]!
   for (const [target, ms] of [
