@@ -189,7 +189,7 @@ class Attacker {
   readonly #mutator: Mutator
   #socket: Socket | null = null
   #left = 0
-  /** Reads what was sent on this connection, to know when the coordinator has to close it. */
+  /** Reads what was sent on this connection, until that cannot be framed and the coordinator has to close it. */
   #sent: FrameReader | null = null
   closed = 0
   answers = 0
@@ -207,10 +207,10 @@ class Attacker {
     const frame = this.#mutator.next()
     socket.write(frame)
     try {
-      this.#sent!.push(frame)
+      this.#sent?.push(frame)
     } catch {
       // Only the coordinator closes this connection, so it counts however long a busy machine takes.
-      this.#socket = null
+      this.#sent = null
       socket.once('close', () => this.closed++)
     }
   }
@@ -218,7 +218,7 @@ class Attacker {
   async #open(): Promise<void> {
     const before = this.#socket
     this.#socket = null
-    before?.end()
+    if (this.#sent) before?.end()
     const socket = connect(this.#port, '127.0.0.1')
     socket.on('error', () => {})
     await once(socket, 'connect')
@@ -238,9 +238,7 @@ class Attacker {
       }
     })
     socket.on('close', () => {
-      if (this.#socket !== socket) return
-      this.#socket = null
-      this.closed++
+      if (this.#socket === socket) this.#socket = null
     })
     // An RM that is registered is asked for more than one that is not.
     socket.write(REGISTRATION)
