@@ -27,8 +27,7 @@ async function run(t: ExecutionContext, code: string) {
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
   const here = code
     .replace("'fastify-seata'", `'${join(ROOT, 'plugin/index.ts')}'`)
-    .replace('fastify-seata/client', join(ROOT, 'plugin/client/index.ts'))
-    .replace('http://backend:8080', await backend.listen({ host: '127.0.0.1', port: 0 }))
+    .replace(/http:\S+:8080/, await backend.listen({ host: '127.0.0.1', port: 0 }))
     .replace(/(port: |127\.0\.0\.1:)(8091|7091|3000)\b/g, '$10')
   const report = "console.log('at', app.seata.address.port, app.listeningOrigin, app.seata.routesUrl)"
   writeFileSync(join(folder, 'app.mts'), here + report)
