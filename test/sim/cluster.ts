@@ -12,6 +12,7 @@ import { lockHomes, onlyHome } from '../../tc-core/link/lock-homes.ts'
 import { ClusterNode, type ClusterNodeOptions } from '../../tc-core/node/cluster-node.ts'
 import type { SnapshotPolicy } from '../../tc-core/replica/common/replica-options.ts'
 import type { Rule } from '../../tc-core/replication/rules.ts'
+import type { stateHash } from '../support/state.ts'
 import { syncPacker } from '../support/sync-packer.ts'
 import type { Random } from '../tc-core/core/random.ts'
 import type { Kv } from './kv.ts'
@@ -42,6 +43,8 @@ export interface ClusterOptions {
   readonly stores?: (machine: Machine) => Pick<ClusterNodeOptions, 'storage' | 'stores'>
   /** Default: those of production. */
   readonly automation?: (machine: Machine) => readonly AutomationRule[]
+  /** The code of an earlier release, for every second node. */
+  readonly released?: { readonly ClusterNode: typeof ClusterNode; readonly stateHash: typeof stateHash } | undefined
 }
 
 const LINK_PORT = 9091
@@ -165,12 +168,17 @@ export class Cluster {
     return this.gateways.map(({ host }) => ({ host, port: SEATA_PORT }))
   }
 
+  releaseOf(node: string): ClusterOptions['released'] {
+    return /[02468]$/.test(node) ? this.options.released : undefined
+  }
+
   #node(machine: Machine): ClusterNode {
     const { fragments, lockParts, inflight, snapshots, recorded, without, automation, shared } = this.options
     // The homes of a single fragment need not be cached.
     const settings = { ...this.options.settings, ...(fragments > 1 && { homes: this.homes }) }
     const most = this.options.keepsFragments ? { maxFragments: fragments } : {}
-    const node = new ClusterNode({
+    const Node = this.releaseOf(machine.name)?.ClusterNode ?? ClusterNode
+    const node = new Node({
       cluster: 'sim',
       name: machine.name,
       ...(this.options.stores?.(machine) ?? { storage: this.#kv.storage(machine) }),

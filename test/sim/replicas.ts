@@ -2,6 +2,7 @@
 // transactions or locks, and the store must not contain more than snapshots leave there.
 
 import { MAX_LOGGED } from '../../tc-core/core/model/notes.ts'
+import type { State } from '../../tc-core/core/state/state.ts'
 import { stateHash } from '../support/state.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import type { Cluster } from './cluster.ts'
@@ -39,12 +40,13 @@ export class Replicas {
       for (const { name, process } of this.#cluster.nodes) {
         const host = process?.fragment(fragment)
         if (host?.role !== 'follower' || host.index === 0) continue
-        this.#same(`${fragment} at ${host.index}`, stateHash(host.state), name)
+        this.#same(`${fragment} at ${host.index}`, host.state, name)
       }
     }
   }
 
-  #same(what: string, hash: string, node: string): void {
+  #same(what: string, state: State, node: string): void {
+    const hash = (this.#cluster.releaseOf(node)?.stateHash ?? stateHash)(state)
     const before = this.#hashes.get(what)
     if (!before) this.#hashes.set(what, { hash, node })
     else if (before.hash !== hash) throw new Breach(`fragment ${what} is not the same on ${node} and on ${before.node}`)
@@ -101,7 +103,7 @@ export class Replicas {
           const host = process!.fragment(fragment)!
           // An added fragment may be closed at this moment. Then the state of its leader is ahead of the log.
           if (host.role === 'leader' && fragment >= this.#cluster.options.fragments) continue
-          this.#same(`${fragment} at ${host.index}`, stateHash(host.state), name)
+          this.#same(`${fragment} at ${host.index}`, host.state, name)
         }
       }
     }

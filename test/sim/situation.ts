@@ -38,6 +38,8 @@ export interface Situation {
   readonly tables: boolean
   /** Backups are made amid the faults, and one is restored. */
   readonly backedUp: boolean
+  /** Most transactions have several XA branches, whose RMs answer in any order. */
+  readonly xa: boolean
 }
 
 /** The share of runs with each condition. */
@@ -59,7 +61,8 @@ const SHARES: Readonly<Record<keyof Situation, number>> = {
   stored: 0.35,
   many: 0.25,
   tables: 0.5,
-  backedUp: 0.3
+  backedUp: 0.3,
+  xa: 0.15
 }
 
 export function situationOf(random: Random, wanted: Partial<Situation> = {}): Situation {

@@ -52,6 +52,7 @@ export interface WorkloadOptions {
   readonly planted?: Planted | undefined
   readonly numbers?: CallNumbers | undefined
   /** A request got no answer, although its connection stayed open. */
+  readonly xa?: boolean
   unanswered(name: string, type: number, since: number): void
   trace(text: string): void
 }
@@ -154,16 +155,17 @@ export class App {
   }
 
   async #transaction(): Promise<void> {
-    const { random, longTransactions } = this.#options
+    const { random, longTransactions, xa } = this.#options
     const isSaga = random.next() < 0.04 && !this.#options.called
     const xid = await this.begin((longTransactions ? 3_000 : 600) + random.below(2_400), isSaga ? SAGA : '')
     if (!xid) return
     if (isSaga) return this.#engine.run(xid)
     let failed = false
-    for (let wants = random.below(4); wants > 0 && !failed; wants--) {
+    for (let wants = random.below(xa ? 7 : 4); wants > 0 && !failed; wants--) {
       if (random.next() < 0.08) await this.status(xid)
       if (random.next() < 0.05) await this.#query(xid)
-      const type = random.next() < 0.85 ? BranchType.AT : random.pick([BranchType.TCC, BranchType.XA])
+      const [usual, rare] = xa ? [BranchType.XA, BranchType.AT] : [BranchType.AT, BranchType.XA]
+      const type = random.next() < 0.85 ? usual : random.pick([BranchType.TCC, rare])
       const branchId = await this.register(xid, type, random.pick(this.#options.names.resources), this.#someKeys())
       failed = branchId === null
       if (branchId !== null && random.next() < 0.04) {
@@ -171,7 +173,7 @@ export class App {
         failed = true
       }
       // The TM does not know of the failure and continues.
-      if (branchId !== null && type === BranchType.XA && random.next() < 0.2)
+      if (branchId !== null && type === BranchType.XA && random.next() < (xa ? 0.03 : 0.2))
         await this.#report(xid, branchId, BranchStatus.PhaseOne_PrepareFailed)
       if (random.next() < 0.1) await this.#machine.sleep(random.below(150))
       if (random.next() < (longTransactions ? 0.6 : 0.01)) await this.#machine.sleep(random.below(2_000))
@@ -286,7 +288,7 @@ export class App {
       answered()
       if (answer?.resultCode === 1) {
         trace(`${this.name} has branch ${answer.branchId} of ${xid} with ${rows}`)
-        judges.registered(xid, answer.branchId, rows, branchType === BranchType.XA)
+        judges.registered(xid, answer.branchId, rows, branchType === BranchType.XA ? resourceId : undefined)
         return answer.branchId
       }
       if (answer?.transactionExceptionCode !== LOCK_CONFLICT) return null

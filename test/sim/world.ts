@@ -9,7 +9,7 @@ import { Breach } from '../tc-core/core/judge.ts'
 import { type Random, random } from '../tc-core/core/random.ts'
 import { Automated, overlookCounters } from './automated.ts'
 import { Backups } from './backups.ts'
-import { Cluster } from './cluster.ts'
+import { Cluster, type ClusterOptions } from './cluster.ts'
 import { QUICK, schedule } from './faults.ts'
 import { growWrongly } from './grown.ts'
 import { Judges } from './judges.ts'
@@ -44,6 +44,8 @@ export interface RunOptions {
   readonly without?: Mutation | undefined
   /** The bug for which the situation and the faults are chosen. The bug itself is only there with `without`. */
   readonly aim?: Mutation | undefined
+  /** Every second node runs this code of an earlier release. */
+  readonly released?: ClusterOptions['released']
   /** Called with a line for each important event. */
   readonly trace?: (line: string) => void
 }
@@ -125,6 +127,7 @@ class World implements Stage {
     this.random = chance(2)
     this.network = new Network(this.time, chance(3))
     this.judges = new Judges(() => this.time.now)
+    this.judges.ordersXaRollbacks = !options.released
     const planted = isPlanted(without) ? without : undefined
     const StoreKind = planted === 'newest-snapshot' ? ChainKv : planted === 'same-index' ? AnyIndexKv : Kv
     const isLinearizable = draw.next() < 0.75 && !NEED_STALE_READS.includes(aim ?? '')
@@ -150,6 +153,7 @@ class World implements Stage {
         many: false,
         tables: false,
         backedUp: false,
+        xa: false,
         ...SITUATION_OF[aim]
       }
     )
@@ -192,7 +196,8 @@ class World implements Stage {
         settings,
         without: log,
         automation: (machine) => [...this.#automated.rulesFor(machine), ...shuffles],
-        stores: this.stores.of
+        stores: this.stores.of,
+        released: options.released
       },
       (machine) => this.#logger(machine),
       (error) => this.#fail(error)
@@ -209,6 +214,7 @@ class World implements Stage {
         unstable,
         longTransactions,
         operated,
+        xa: this.#situation.xa,
         planted,
         numbers,
         unanswered: (name, type, since) => {

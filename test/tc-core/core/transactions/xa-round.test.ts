@@ -1,0 +1,106 @@
+// The first round of phase two, which calls the XA branches at once.
+import test from 'ava'
+import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
+import { Harness } from '../harness.ts'
+
+const DIRECTIONS = [
+  {
+    kind: 'commit',
+    done: BranchStatus.PhaseTwo_Committed,
+    again: BranchStatus.PhaseTwo_CommitFailed_Retryable,
+    never: BranchStatus.PhaseTwo_CommitFailed_Unretryable,
+    ended: GlobalStatus.Committed,
+    retrying: GlobalStatus.CommitRetrying,
+    failed: GlobalStatus.CommitFailed,
+    others: ['first', 'last']
+  },
+  {
+    kind: 'rollback',
+    done: BranchStatus.PhaseTwo_Rollbacked,
+    again: BranchStatus.PhaseTwo_RollbackFailed_Retryable,
+    never: BranchStatus.PhaseTwo_RollbackFailed_Unretryable,
+    ended: GlobalStatus.Rollbacked,
+    retrying: GlobalStatus.RollbackRetrying,
+    failed: GlobalStatus.RollbackFailed,
+    others: ['last', 'first']
+  }
+] as const
+
+function begin(resources: string) {
+  const h = new Harness()
+  const xid = h.begin()
+  h.tcc(xid, 'first')
+  const ids = [...resources].map((resourceId) => h.register(xid, BranchType.XA, { resourceId }).branchId!)
+  const called = () => h.calls.map(({ resourceId }) => resourceId).sort()
+  function answer(resource: string, status: number) {
+    h.calls.sort((a, b) => Number(b.resourceId === resource) - Number(a.resourceId === resource))
+    return h.answer(status).map(({ globalStatus }) => globalStatus)
+  }
+  return { h, xid, ids, called, answer }
+}
+
+for (const { kind, done, again, never, ended, retrying, failed, others } of DIRECTIONS) {
+  test(`a ${kind} calls all XA branches at once, and then the others in order, however the answers arrive`, (t) => {
+    for (const order of ['abc', 'acb', 'bac', 'bca', 'cab', 'cba']) {
+      const { h, xid, called, answer } = begin('abc')
+      h.tcc(xid, 'last')
+      h[kind](xid)
+      t.true(h.calls.every(({ release }) => release === 'confirmed'))
+      for (const [i, resource] of [...order].entries()) {
+        t.deepEqual(called(), [...order.slice(i)].sort())
+        t.deepEqual(answer(resource, done), [])
+      }
+      for (const [i, resource] of others.entries()) {
+        t.deepEqual(called(), [resource])
+        t.deepEqual(answer(resource, done), i === 0 ? [] : [ended])
+      }
+      t.true(h.atRest && h.agrees)
+    }
+  })
+
+  test(`a ${kind} retries only the XA branch that has failed, also on a new leader`, (t) => {
+    const { h, xid, called, answer } = begin('abc')
+    h[kind](xid)
+    t.deepEqual(answer('b', again), [retrying])
+    answer('a', done)
+    t.deepEqual(called(), ['b', 'c'])
+    answer('b', again)
+    answer('c', done)
+    t.deepEqual(called(), [])
+    h.restart()
+    h.pass(1_000)
+    t.deepEqual(called(), ['b'])
+    answer('b', done)
+    answer('first', done)
+    t.is(h.outcome(xid), ended)
+  })
+
+  test(`if an XA branch refuses its ${kind}, the later answers of the others still count`, (t) => {
+    const { h, xid, called, answer } = begin('ab')
+    h[kind](xid)
+    t.deepEqual(answer('a', never), [failed])
+    answer('b', done)
+    t.is(h.status(xid), failed)
+    t.deepEqual(called(), [])
+    h.act('retry', xid)
+    t.deepEqual(called(), ['a'])
+  })
+}
+
+test('XA branches of one data source commit at once', (t) => {
+  const { h, xid, called } = begin('aba')
+  h.commit(xid)
+  t.deepEqual(called(), ['a', 'a', 'b'])
+})
+
+test('XA branches of one data source roll back newest first, and wait for no other data source or application', (t) => {
+  const { h, xid, ids } = begin('aba')
+  const foreign = h.register(xid, BranchType.XA, { resourceId: 'a', clientId: 'other:10.0.0.1:1' }).branchId
+  const called = () => h.calls.map(({ branchId }) => branchId)
+  h.rollback(xid)
+  t.deepEqual(called(), [foreign, ids[2], ids[1]])
+  h.answer(BranchStatus.PhaseTwo_Rollbacked)
+  t.deepEqual(called(), [ids[2], ids[1]])
+  h.answer(BranchStatus.PhaseTwo_Rollbacked)
+  t.deepEqual(called(), [ids[1], ids[0]])
+})
