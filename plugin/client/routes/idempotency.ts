@@ -145,9 +145,14 @@ export class Idempotency {
           throw new RangeError(`the body is longer than bufferLimit, ${bufferLimit} bytes`)
         const headers = Object.fromEntries(Object.entries(answer.headers).filter(isStored))
         const stored: Stored = { statusCode: answer.statusCode, headers, body: answer.body.toString('base64') }
+        const save = () => this.#keys.save(claim.id, transaction.xid, JSON.stringify(stored))
         // A participant's response is replayed before the decision, so work that can still fail must end first.
         if (!transaction.isLauncher) await transaction.complete().catch(() => {})
-        if (!transaction.isRollbackOnly) await this.#keys.save(claim.id, transaction.xid, JSON.stringify(stored))
+        if (transaction.isRollbackOnly) return true
+        // A launcher's response is replayed only after the commit, so it is saved while the XA branches prepare.
+        if (transaction.isLauncher)
+          transaction.openBranch(this, () => ({ prepare: save, async abort() {}, async settle() {} }))
+        else await save()
         return true
       }
     }
