@@ -2,6 +2,7 @@
 
 import { type Address, formatAddress, parseAddress, percentDecoded } from '../../tc-core/base/address.ts'
 import { withoutLogin } from '../../tc-core/base/secrets.ts'
+import { splitUrl } from '../../tc-core/base/url.ts'
 
 /** How Seata's own servers store their sessions, and so which of them can serve a transaction. */
 const JAVA_MODES = ['file', 'raft', 'db', 'redis'] as const
@@ -30,12 +31,13 @@ const JAVA_URL_FORM = `java:MODE://HOST:PORT,HOST:PORT with MODE ${JAVA_MODES.jo
 
 /** Returns a text that says what is wrong if the URL is invalid. */
 export function parseJavaUrl(url: string): JavaUrl | string {
-  const [, mode = '', login = '', list = '', query = ''] =
-    /^java:([a-z]+):\/\/(?:([^/?#]*)@)?([^/?#@]*)\/?(?:\?(.*))?$/i.exec(url) ?? []
-  const known = JAVA_MODES.find((name) => name === mode.toLowerCase())
+  const parts = splitUrl(url, { parameters: PARAMETERS })
+  if (typeof parts === 'string') return `is invalid: ${parts}`
+  const { scheme, login, hosts, path, query } = parts
+  const known = JAVA_MODES.find((name) => `java:${name}` === scheme.toLowerCase())
   const shown = JSON.stringify(withoutLogin(url))
-  if (!known) return `is ${shown}, but must be ${JAVA_URL_FORM}`
-  const servers = list.split(',').map((text) => parseAddress(text.trim()))
+  if (!known || path || hosts.includes('#')) return `is ${shown}, but must be ${JAVA_URL_FORM}`
+  const servers = hosts.split(',').map((text) => parseAddress(text.trim()))
   if (!servers.every((server) => server !== null && server.port > 0))
     return `has an invalid address in ${shown}: use HOST:PORT of each server`
   if (known === 'file' && servers.length > 1)
@@ -45,14 +47,13 @@ export function parseJavaUrl(url: string): JavaUrl | string {
   if (unknown !== undefined) return `has the parameter ${unknown} in ${shown}, but only ${PARAMETERS.join(', ')} exist`
   const http = Number(listOf(parameters, 'http')[0] ?? 0)
   if (!Number.isInteger(http) || http < 0 || http > 65535) return `has an invalid port in ${shown}: http=PORT`
-  const [, user = '', password = ''] = /^([^:]*):?(.*)$/s.exec(login) ?? []
   return {
     mode: known,
     servers: servers as Address[],
     groups: listOf(parameters, 'groups'),
     xids: listOf(parameters, 'xids'),
-    user: percentDecoded(user),
-    password: percentDecoded(password),
+    user: login?.user ?? '',
+    password: login?.password ?? '',
     http
   }
 }

@@ -24,9 +24,6 @@ export function spellingsOf(secret: string): string[] {
   return [...new Set([secret, bare, `${bare}\n`, `${bare}\r\n`, `${bare}\r`, `"${bare}"`, `'${bare}'`])]
 }
 
-/** For a URL of which {@link mayBeCutInLogin} is true. */
-export const CUT_IN_LOGIN = 'its first address is not HOST:PORT. If it has a password with a #, put the URL in quotes'
-
 /** Whether a URL has no `@`, and begins with something that is rather USER:PASSWORD than HOST:PORT. A `#` in a password may have begun a comment. */
 export function mayBeCutInLogin(url: string): boolean {
   return !url.includes('@') && /^\W*(\w+:){1,2}\/\/(:|[^:[/?,;\s]+:(?!\d+([/?,;\s]|$)))/.test(url)

@@ -1,10 +1,8 @@
 // Parses the URLs of registries. Error messages quote nothing that could be part of a password.
 import { type Address, formatAddress } from '../../../tc-core/base/address.ts'
+import { parseServer, splitUrl, type UrlParts } from '../../../tc-core/base/url.ts'
 import { KINDS, type Kind } from './kinds.ts'
 import type { RegistryUrl } from './registry.ts'
-
-const FORM = /^([a-z\d]+):\/\/(?:([^?]*)@)?([^@/?#]+)(?:\/([^?#]*))?(?:\?([^#]*))?$/i
-const SERVER = /^(?:\[([\da-f:.]+)\]|([^:[\]\s]+))(?::(\d{1,5}))?$/i
 
 /** Returns the registries of a URL: usually one, or one for each server if they are separate. Throws an error that says what is wrong. */
 export function parseRegistryUrl(text: string): RegistryUrl[] {
@@ -12,11 +10,13 @@ export function parseRegistryUrl(text: string): RegistryUrl[] {
   const kind = Object.hasOwn(KINDS, name) ? KINDS[name]! : undefined
   if (!kind) throw new Error(`a URL has to begin with ${list(Object.keys(KINDS).map((known) => `${known}://`))}`)
   const refuse = (why: string) => new Error(`the URL of ${name} ${why}`)
-  const [, , login, hosts, path = kind.path ?? '', query = ''] = FORM.exec(text) ?? []
-  if (hosts === undefined) {
+  const parts = splitUrl(text, { parameters: [...Object.keys(kind.options), 'tls'] })
+  if (typeof parts === 'string') throw refuse(`is invalid: ${parts}`)
+  const { scheme, login, hosts, path = kind.path ?? '', query } = parts
+  if (scheme.toLowerCase() !== name || hosts === '' || `${hosts}${path}${query}`.includes('#')) {
     throw refuse(`must have the form ${formOf(name, kind)}, with other characters percent-encoded`)
   }
-  const servers = hosts.split(',').map((host) => serverOf(host, kind.port))
+  const servers = hosts.split(',').map((host) => parseServer(host, kind.port))
   if (!servers.every((server) => server !== null)) throw refuse('has a server that is not HOST:PORT')
   if (kind.servers === 'one' && servers.length > 1) throw refuse('can have only one server')
   const { tls, ...options } = optionsOf(query, kind, refuse)
@@ -45,12 +45,6 @@ function shownOf(
   return `${kind}://${hosts}${path === (standard.path ?? '') ? '' : `/${path}`}${query && `?${query}`}`
 }
 
-function serverOf(text: string, standardPort: number): Address | null {
-  const [, v6, name, port = standardPort] = SERVER.exec(text) ?? []
-  const host = v6 ?? name
-  return host !== undefined && Number(port) >= 1 && Number(port) <= 65535 ? { host, port: Number(port) } : null
-}
-
 type Refuse = (why: string) => Error
 
 function optionsOf(query: string, kind: Kind, refuse: Refuse): Record<string, string> {
@@ -66,19 +60,13 @@ function optionsOf(query: string, kind: Kind, refuse: Refuse): Record<string, st
   return options
 }
 
-function loginOf(text: string | undefined, kind: Kind, refuse: Refuse): Pick<RegistryUrl, 'username' | 'password'> {
-  if (text === undefined) return { username: '', password: '' }
+function loginOf(login: UrlParts['login'], kind: Kind, refuse: Refuse): Pick<RegistryUrl, 'username' | 'password'> {
+  if (!login) return { username: '', password: '' }
   if (!kind.login) throw refuse('cannot have a user')
-  const colon = text.indexOf(':')
-  if (colon < (kind.login === 'user' ? 1 : 0) || colon === text.length - 1) {
+  if (!login.password || (kind.login === 'user' && login.user === '')) {
     throw refuse(`must have ${kind.login === 'user' ? 'USER:PASSWORD' : ':PASSWORD or USER:PASSWORD'} before the @`)
   }
-  try {
-    const [username = '', password = ''] = [text.slice(0, colon), text.slice(colon + 1)].map(decodeURIComponent)
-    return { username, password }
-  } catch {
-    throw refuse('has a user or password with a % that is not percent-encoded') // the decoder's message may quote it
-  }
+  return { username: login.user, password: login.password }
 }
 
 function formOf(name: string, { port, path, login, servers }: Kind): string {

@@ -1,6 +1,8 @@
 // Parses etcd URLs: etcd://[user:pass@]h:p,h:p[?cluster=ID], or etcds://…[?ca=FILE&cert=FILE&key=FILE] for TLS.
+import { formatAddress } from '../../base/address.ts'
 import { SeataError } from '../../base/errors.ts'
-import { CUT_IN_LOGIN, mayBeCutInLogin, withoutLogin } from '../../base/secrets.ts'
+import { withoutLogin } from '../../base/secrets.ts'
+import { parseServer, splitUrl } from '../../base/url.ts'
 import { TLS_OPTIONS, type TlsFiles, tlsFilesIn } from '../common/tls-files.ts'
 
 export interface EtcdAddress {
@@ -15,23 +17,21 @@ export interface EtcdAddress {
   readonly url: string
 }
 
-const FORM = /^(etcds?):\/\/(?:([^@]*)@)?([^@/?#]+)\/?(?:\?(.*))?$/
-const MEMBER = /^(\[[0-9a-fA-F:.]+\]|[^:=[\]\s]+)(?::([0-9]{1,5}))?$/
 const DEFAULT_PORT = 2379
 
 /** Throws SEATA_STORE_OPEN_FAILED. The message never contains the user or the password. */
 export function readEtcdUrl(url: string): EtcdAddress {
-  if (mayBeCutInLogin(url)) throw refused('etcd://…', CUT_IN_LOGIN)
-  const [, scheme = '', user, list = '', query = ''] = FORM.exec(url) ?? []
-  // With another `@` after the hosts, they are probably part of a password. Only the paths of files may contain one.
-  if (scheme === '' || /@/.test(query.replace(/(^|&)(ca|cert|key)=[^&]*/g, ''))) {
+  const parts = splitUrl(url, { parameters: [...TLS_OPTIONS, 'cluster'], prefersPassword: true })
+  if (typeof parts === 'string') throw refused('etcd://…', parts)
+  const { scheme, login, hosts: list, path, query } = parts
+  if (!/^etcds?$/.test(scheme) || list === '' || path) {
     throw refused('etcd://…', 'it has to be etcd://[USER:PASSWORD@]HOST:PORT,HOST:PORT,… (etcds:// for TLS)')
   }
   const shown = withoutLogin(`${scheme}://${list}`)
   const members = list.split(',').map((text) => {
-    const [, host, port = DEFAULT_PORT] = MEMBER.exec(text) ?? []
-    if (host === undefined || Number(port) > 65535) throw refused(shown, `"${withoutLogin(text)}" is not HOST:PORT`)
-    return `${host}:${port}`
+    const member = parseServer(text, DEFAULT_PORT)
+    if (!member) throw refused(shown, `"${withoutLogin(text)}" is not HOST:PORT`)
+    return formatAddress(member)
   })
   const options = new URLSearchParams(query)
   const cluster = options.get('cluster') ?? ''
@@ -39,7 +39,9 @@ export function readEtcdUrl(url: string): EtcdAddress {
     throw refused(shown, 'cluster has to be the id of the etcd cluster, a decimal number')
   options.delete('cluster')
   const tls = tlsOf(scheme, options, shown)
-  return { members, tls, cluster, login: user === undefined ? null : loginOf(user, shown), url: shown }
+  if (login && (login.user === '' || login.password === undefined))
+    throw refused(shown, 'before the @ there has to be USER:PASSWORD')
+  return { members, tls, cluster, login: login ? { name: login.user, password: login.password! } : null, url: shown }
 }
 
 function tlsOf(scheme: string, options: URLSearchParams, shown: string): TlsFiles | null {
@@ -52,17 +54,6 @@ function tlsOf(scheme: string, options: URLSearchParams, shown: string): TlsFile
     return scheme === 'etcd' ? null : tlsFilesIn(options)
   } catch (error) {
     throw refused(shown, (error as Error).message)
-  }
-}
-
-function loginOf(user: string, shown: string): EtcdAddress['login'] {
-  const colon = user.indexOf(':')
-  if (colon < 1) throw refused(shown, 'before the @ there has to be USER:PASSWORD')
-  try {
-    const [name, password] = [user.slice(0, colon), user.slice(colon + 1)].map(decodeURIComponent)
-    return { name: name!, password: password! }
-  } catch {
-    throw refused(shown, 'user and password have to be percent-encoded')
   }
 }
 

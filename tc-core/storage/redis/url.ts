@@ -1,7 +1,8 @@
 // Parses the URL of a Redis store: nodes, credentials, TLS and options. It also provides the URL without secrets.
 
 import { SeataError } from '../../base/errors.ts'
-import { CUT_IN_LOGIN, mayBeCutInLogin, withoutLogin } from '../../base/secrets.ts'
+import { withoutLogin } from '../../base/secrets.ts'
+import { parseServer, splitUrl } from '../../base/url.ts'
 import { TLS_OPTIONS, type TlsFiles, tlsFilesIn } from '../common/tls-files.ts'
 
 export interface RedisAddress {
@@ -19,9 +20,7 @@ export interface RedisAddress {
   readonly isDurable?: true
 }
 
-const FORM = /^(rediss?):\/\/(?:(.*)@)?([^@/?]+)(?:\/(\d*))?(?:\?(.*))?$/s
-const NODE = /^(?:\[([0-9A-Fa-f:.]+)\]|([^:=[\]\s]+))(?::(\d{1,5}))?$/
-const STANDARD_PORT = '6379'
+const STANDARD_PORT = 6379
 /**
  * Connections to the leader. Some engines execute only one command of a connection at a time; there, one connection per fragment is best, and 8 cost
  * a server nothing. Each is opened when a lane first needs it.
@@ -34,11 +33,14 @@ const OPTIONS: readonly string[] = ['reads', 'durable', 'connections', ...TLS_OP
 export function parseRedisUrl(text: string): RedisAddress {
   const shown = withoutLogin(text)
   const refuse = (why: string, cause?: unknown) => new SeataError('SEATA_STORE_OPEN_FAILED', [shown, why], cause)
-  if (mayBeCutInLogin(text)) throw refuse(CUT_IN_LOGIN)
-  const form = FORM.exec(text)
-  if (!form) throw refuse('the form is redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…]')
-  const [, scheme, credentials, hosts, database, query = ''] = form
-  if (Number(database ?? 0) !== 0) throw refuse('only database 0 is supported')
+  const parts = splitUrl(text, { parameters: OPTIONS, prefersPassword: true })
+  if (typeof parts === 'string') throw refuse(parts)
+  const { scheme, login, hosts, path: database = '', query } = parts
+  if (!/^rediss?$/.test(scheme) || hosts === '' || /\D/.test(database))
+    throw refuse('the form is redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…]')
+  // A user without a password is probably a password whose colon is missing.
+  if (login && !login.password) throw refuse('a password is written :PASSWORD@ or USER:PASSWORD@')
+  if (Number(database) !== 0) throw refuse('only database 0 is supported')
   const options = new URLSearchParams(query)
   for (const name of options.keys()) {
     if (!OPTIONS.includes(name)) throw refuse(`${name} is not one of the options ${OPTIONS.join(', ')}`)
@@ -57,8 +59,9 @@ export function parseRedisUrl(text: string): RedisAddress {
   try {
     return {
       url: shown,
-      nodes: hosts!.split(',').map(parseNode),
-      ...parseCredentials(credentials),
+      nodes: hosts.split(',').map(parseNode),
+      username: login?.user || undefined,
+      password: login?.password,
       tls: scheme === 'redis' ? null : tlsFilesIn(options),
       reads,
       ...(options.has('durable') && { isDurable: true }),
@@ -70,23 +73,9 @@ export function parseRedisUrl(text: string): RedisAddress {
 }
 
 function parseNode(text: string): string {
-  const [, v6, name, port = STANDARD_PORT] = NODE.exec(text) ?? []
-  const host = v6 ?? name
-  if (!host || Number(port) < 1 || Number(port) > 65535) throw new Error(`${withoutLogin(text)} is not HOST:PORT`)
-  return `${host}:${port}`
-}
-
-/** Refuses a user without a password, because it is probably a password whose colon is missing. */
-function parseCredentials(text: string | undefined): Pick<RedisAddress, 'username' | 'password'> {
-  if (text === undefined) return { username: undefined, password: undefined }
-  const colon = text.indexOf(':')
-  if (colon < 0 || colon === text.length - 1) throw new Error('a password is written :PASSWORD@ or USER:PASSWORD@')
-  try {
-    const [username, password] = [text.slice(0, colon), text.slice(colon + 1)].map(decodeURIComponent)
-    return { username: username || undefined, password }
-  } catch {
-    throw new Error('user and password are percent-encoded') // without the decoder's message, which may quote them
-  }
+  const node = parseServer(text, STANDARD_PORT)
+  if (!node) throw new Error(`${withoutLogin(text)} is not HOST:PORT`)
+  return `${node.host}:${node.port}`
 }
 
 /** Splits HOST:PORT. */

@@ -1,6 +1,6 @@
 // Reads the URL of a database, in the forms that libpq, MySQL, JDBC, Prisma and hosting providers use.
 import { percentDecoded as decoded } from '../../base/address.ts'
-import { CUT_IN_LOGIN, mayBeCutInLogin } from '../../base/secrets.ts'
+import { splitUrl } from '../../base/url.ts'
 import { type TlsFiles, tlsFilesIn } from '../common/tls-files.ts'
 
 /** As in libpq. `prefer` encrypts if the server can; only the last two check its certificate. */
@@ -55,24 +55,22 @@ const PG_VARIABLES = ['sslmode', 'sslrootcert', 'sslcert', 'sslkey']
 
 /** Throws an error without secrets. Unknown parameters are ignored, because an app's URL has those of its own driver, unless they concern TLS. */
 export function parseSqlUrl(url: string, defaultPort: number, env = process.env): SqlAddress {
-  if (mayBeCutInLogin(url)) throw new Error(CUT_IN_LOGIN)
-  // A password may contain anything, and a parameter an `@`.
-  const parts =
-    /^(\w+):\/\/(?:([^/?]*)@)?([^@/?]*)\/([^@/?]*)\?(\w+=.*)$/s.exec(url) ??
-    /^(\w+):\/\/(?:(.*)@)?([^@/?]*)\/([^@/?]*)(?:\?(.*))?$/s.exec(url)
-  const [, scheme, login = '', hosts = '', database = '', query = ''] = parts ?? []
-  if (database === '') throw new Error('the URL must name a database: USER:PASSWORD@HOST:PORT/DATABASE')
+  const parts = splitUrl(url, { prefersPassword: true })
+  if (typeof parts === 'string') throw new Error(parts)
+  const { scheme, login, hosts, path: database = '', query } = parts
+  if (database === '' || database.includes('/'))
+    throw new Error('the URL must name a database: USER:PASSWORD@HOST:PORT/DATABASE')
   const given = new Map([...new URLSearchParams(query)].map(([name, value]) => [plain(name), value]))
   const first = (...names: string[]) => names.map((name) => given.get(name)).find((value) => value !== undefined)
   const known = [...MODE_NAMES, ...JDBC_NAMES, ...Object.values(FILES).flat()]
   const unknown = [...given.keys()].find((name) => /ssl|tls|certificate/.test(name) && !known.includes(name))
   if (unknown) throw new Error(`the parameter ${unknown} is not supported: use sslmode, ca, cert and key`)
-  if (scheme!.startsWith('postgres'))
+  if (scheme.startsWith('postgres'))
     for (const names of [MODE_NAMES, ...Object.values(FILES)]) {
       const value = names.map((name) => PG_VARIABLES.includes(name) && env[`PG${name.toUpperCase()}`]).find(Boolean)
       if (value && first(...names) === undefined) given.set(names[0]!, value)
     }
-  const mode = modeOf(writtenMode(scheme!, given), first(...FILES.ca) !== undefined)
+  const mode = modeOf(writtenMode(scheme, given), first(...FILES.ca) !== undefined)
   const reads = first('reads') ?? 'stale'
   if (reads !== 'stale' && reads !== 'linearizable') throw new Error('reads must be stale or linearizable')
   const files = new URLSearchParams()
@@ -80,15 +78,14 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
     const path = first(...spellings)
     if (path && path !== 'system') files.set(name, path)
   }
-  const [user = '', ...password] = login.split(':')
   const places = first('socket', 'socketpath', 'host') ?? decoded(hosts)
   // The name of PostgreSQL's socket contains the port.
   const ownPort = first('host') === undefined ? undefined : /:(\d+)$/.exec(hosts)?.[1]
   return {
     shown: `${scheme}://${hosts}/${database}`,
     servers: places.split(',').map((place) => serverOf(place, first('port') ?? ownPort ?? String(defaultPort))),
-    user: first('user') ?? decoded(user),
-    password: first('password') ?? decoded(password.join(':')),
+    user: first('user') ?? login?.user ?? '',
+    password: first('password') ?? login?.password ?? '',
     database: decoded(database),
     // Prisma asks for the check of the certificate with a parameter of its own.
     tlsMode: mode !== 'disable' && first('sslaccept') === 'strict' ? 'verify-full' : mode,

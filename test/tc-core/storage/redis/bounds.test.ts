@@ -171,7 +171,6 @@ test('an error about an invalid URL says what is wrong, without secrets', async 
     ['redis://h:99999', /not HOST:PORT/],
     ['redis://h:1,,i:2', /not HOST:PORT/],
     ['redis://s3cret@h:1', /a password is written/],
-    ['redis://u:s3cret%zz@h:1', /percent-encoded/],
     ['redis://u:s3cret@h:x', /not HOST:PORT/],
     ['redis://h:1?read=stale', /not one of the options/],
     ['redis://h:1?reads=fast', /linearizable or stale/],
