@@ -34,14 +34,19 @@ export class LocalTransaction {
 
   noteMessage(name: string): void {
     this.#message = { name, savepoints: new Set() }
-    if (!this.owner.isEnded) this.#releaseOwner ??= this.owner.hold()
+    if (!this.owner.isEnded) this.#holdOwner()
+  }
+
+  #holdOwner(): void {
+    this.#releaseOwner ??= this.owner.hold()
+    this.owner.awaitedLocals.add(this)
   }
 
   /** A route may answer before its local COMMIT, which would then come too late. */
   delayCommit(maxMs: number): void {
     const { owner } = this
     if (owner.isEnded || this.#stopListening) return
-    this.#releaseOwner ??= owner.hold()
+    this.#holdOwner()
     const giveUp = () => {
       const text = `a local transaction was still open ${maxMs} ms after the work had ended: commit it first`
       owner.setRollbackOnly(new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { xid: owner.xid }))
@@ -64,6 +69,7 @@ export class LocalTransaction {
 
   end(isCommitted: boolean): void {
     if (!isCommitted) this.#forbidCommit()
+    this.owner.awaitedLocals.delete(this)
     this.#releaseOwner?.()
     this.#stopListening?.()
     clearTimeout(this.#timer)

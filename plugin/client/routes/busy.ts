@@ -5,6 +5,9 @@ import { isConflict } from '../databases/lock-waits.ts'
 import { withStatus } from './response.ts'
 
 const TEMPORARY: readonly unknown[] = ['SEATA_LOCK_CONFLICT', 'SEATA_UNAVAILABLE']
+const REFUSALS: readonly unknown[] = ['SEATA_STATEMENT_UNSUPPORTED', 'SEATA_LOCAL_TRANSACTION_LOST']
+/** SQLSTATE of lost connections, standbys, timeouts, conflicts, exhausted resources, and MySQL's unclassified errors. */
+const TRANSIENT_STATE = /^(08|25006|25P0[34]|40|5[3578]|70|HY|XA)/
 /** Where ORMs keep the error of the driver. */
 const WRAPPED = ['cause', 'driverError', 'original', 'originalError', 'nativeError', 'meta', 'driverAdapterError']
 
@@ -30,4 +33,13 @@ export function isTemporary(error: unknown, depth = 5): boolean {
     isConflict(error) ||
     WRAPPED.some((name) => isTemporary(Reflect.get(error, name), depth - 1))
   )
+}
+
+/** Whether the same request would fail again. The innermost error counts, which may be that of a broken connection. */
+export function isPermanent(error: unknown, depth = 6): boolean {
+  if (typeof error !== 'object' || error === null || depth < 0 || isTemporary(error)) return false
+  const { code, severity, sqlState = severity && code } = error as Record<string, unknown>
+  if (sqlState) return !TRANSIENT_STATE.test(String(sqlState))
+  const causes = WRAPPED.flatMap((name) => Reflect.get(error, name) ?? [])
+  return causes.length > 0 ? causes.some((cause) => isPermanent(cause, depth - 1)) : REFUSALS.includes(code)
 }

@@ -5,7 +5,7 @@ import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
 import { ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
-import { inviteRetry, isTemporary } from './busy.ts'
+import { inviteRetry, isPermanent, isTemporary } from './busy.ts'
 import { Checkpoint } from './checkpoint.ts'
 import { type AnswerOptions, readBody, type UpstreamAnswer } from './commit-if.ts'
 import {
@@ -61,6 +61,7 @@ export class Exchange {
     options: ExchangeOptions
   ) {
     this.transaction = transaction
+    transaction.route = `${reply.request.method} ${reply.request.routeOptions.url}`
     this.#reply = reply
     this.#transactions = transactions
     this.#options = options
@@ -112,10 +113,16 @@ export class Exchange {
       }
     }
     // biome-ignore lint/suspicious/noThenProperty: a reply can be awaited, and ends only after the decision
-    reply.then = (...args) => {
+    reply.then = (fulfilled, rejected) => {
       this.#awaitsReply = true
       transaction.endNestedCallers()
-      then.apply(reply, args)
+      const { promise, resolve, reject } = Promise.withResolvers<void>()
+      then.call(reply, resolve, reject)
+      // The decision waits for the COMMIT of a local transaction, whose callback may be the code that awaits the reply.
+      transaction.onWait(() => {
+        if (transaction.awaitedLocals.size > 0 && this.#wasSent && !transaction.isEnded && !this.#failure) resolve()
+      })
+      promise.then(fulfilled, rejected ?? ((err) => reply.log.warn({ err }, 'an awaited reply has failed')))
     }
     reply.callNotFound = () => {
       this.fail(new Error('the route called the not-found handler'))
@@ -189,7 +196,7 @@ export class Exchange {
         if (isEmpty && this.#options.outlivesCaller && isCallerGone(reply)) reply.send()
         if (!this.isAnswered) return payload
         discard(payload)
-        return reply
+        return this.#sent()
       },
       (error: unknown) => {
         if (!this.isAnswered) {
@@ -198,9 +205,15 @@ export class Exchange {
         }
         if (!this.#isAbandoned) reply.log.error({ err: error }, 'the handler failed after it had answered')
         if (!this.transaction.isEnded) this.transaction.setRollbackOnly(error)
-        return reply
+        return this.#sent()
       }
     )
+  }
+
+  /** Unlike the reply itself, this never resolves before the response has left. */
+  #sent(): Promise<void> {
+    const reply = this.#reply
+    return new Promise((resolve, reject) => Object.getPrototypeOf(reply).then.call(reply, resolve, reject))
   }
 
   /** The last `onSend` hook. It runs again for the error of a failed commit. A further response that arrives during the decision is dropped. */
@@ -372,11 +385,11 @@ export class Exchange {
   }
 }
 
-/** Proxies and clients repeat a request that got 503, so only a certain rollback has that status. */
+/** Proxies and clients repeat a request that got 503, so only a certain rollback that a retry may cure has it. */
 function toHttp(error: Error): HttpError {
   const mayRetry =
     hasCode(error, 'SEATA_ROLLBACK_ONLY') && (isTemporary(error) || hasCode(error.cause, 'SEATA_ROLLED_BACK'))
-  return withStatus(error, mayRetry || hasCode(error, 'SEATA_ROLLED_BACK') ? 503 : 500)
+  return withStatus(error, mayRetry || (hasCode(error, 'SEATA_ROLLED_BACK') && !isPermanent(error)) ? 503 : 500)
 }
 
 export function isCallerGone({ raw, request }: FastifyReply): boolean {

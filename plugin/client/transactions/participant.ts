@@ -52,6 +52,10 @@ export class NestedParticipant extends Participant {
     return this.#outer.timeLeft
   }
 
+  override get awaitedLocals(): Set<object> {
+    return this.#outer.awaitedLocals
+  }
+
   override get isRollbackOnly(): boolean {
     return this.#outer.isRollbackOnly
   }

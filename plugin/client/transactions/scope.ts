@@ -33,6 +33,7 @@ export abstract class Scope implements ManagedTransaction {
   /** The span of the transaction, if this process has begun it. */
   readonly span: Span | undefined
   outcome: Outcome | undefined
+  route: string | undefined
   protected readonly shared: Shared
   /** Set when the transaction can no longer commit. */
   #doom: { readonly cause: unknown } | undefined
@@ -46,6 +47,7 @@ export abstract class Scope implements ManagedTransaction {
   readonly #activity = new Activity()
   #onWait: Set<() => void> | undefined
   #stopWaiting: (() => void) | undefined
+  #awaitedLocals: Set<object> | undefined
   #hasBranches = false
   #openBranches: Map<object, OpenBranch> | undefined
   /** `setRollbackOnly` was called, as opposed to work that has only failed. */
@@ -75,6 +77,10 @@ export abstract class Scope implements ManagedTransaction {
 
   get timeLeft(): number {
     return Infinity
+  }
+
+  get awaitedLocals(): Set<object> {
+    return (this.#awaitedLocals ??= new Set())
   }
 
   get forbidsCommit(): boolean {

@@ -54,6 +54,10 @@ export interface ManagedTransaction extends Transaction {
   readonly isNested: boolean
   /** Set before `commit`, `complete` or `rollback` settle. */
   readonly outcome: Outcome | undefined
+  /** The open local transactions for which the decision waits. Nested transactions share the set. */
+  readonly awaitedLocals: Set<object>
+  /** The method and URL pattern of the route in which the work runs, for warnings. */
+  route: string | undefined
   /** Throws SEATA_TRANSACTION_ENDED if `isEnded`. */
   assertOpen(): void
   /** Like a listener of `signal`, which is expensive to create. Returns a function that removes it. */
@@ -105,10 +109,12 @@ export interface Verdict {
 export interface TransactionRequests {
   /** Resolves with the XID. */
   begin(name: string, timeout: number, traceparent?: string): Promise<string>
-  /** These three reject if there was no usable answer in the end; the outcome is then unknown. Only `status` resolves with `open`. */
+  /** The others reject without a usable answer; the outcome is then unknown. A decision never resolves with `open`. */
   commit(xid: string, traceparent?: string): Promise<Verdict>
   rollback(xid: string, traceparent?: string): Promise<Verdict>
   status(xid: string): Promise<Verdict>
+  /** Like `status`, but also tells how a transaction has ended, if the coordinator remembers that. */
+  outcome(xid: string): Promise<Verdict>
 }
 
 export interface Transactions {

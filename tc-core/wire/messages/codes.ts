@@ -29,6 +29,8 @@ export const GlobalStatus = {
 
 /** The `extraData` of a status request that wants Committed instead of Finished. Java servers and nodes before 0.4 ignore it. */
 export const TELL_COMMITTED = 'tell-committed'
+/** The same for any remembered outcome. Java servers and nodes before 0.7 ignore it. */
+export const TELL_OUTCOME = 'tell-outcome'
 
 export const BranchStatus = {
   Unknown: 0,
