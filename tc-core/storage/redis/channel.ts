@@ -7,7 +7,7 @@ import { backoff } from '../../base/timing.ts'
 import { StorageError, ValueTooLarge } from '../common/port.ts'
 import { type Connection, NodeError, type Reply } from './connection.ts'
 import type { Leader } from './leader.ts'
-import { interpretError, Redirect } from './replies.ts'
+import { interpretError, isUnknownCommand, Redirect } from './replies.ts'
 import type { RedisTuning } from './tuning.ts'
 
 /** The part of a connection that a channel uses. */
@@ -32,6 +32,8 @@ export class Channel {
   #connection: Wire | null = null
   /** Its server has sent us away. A hosted store keeps such a server running after its name has gone to a new one. */
   #isOutdated = false
+  /** Undefined until the store has answered one MGET. */
+  #hasMget: boolean | undefined
   /** In call order: refused and to be repeated, in flight, not sent yet. */
   #refused: Call[] = []
   readonly #inFlight: Call[] = []
@@ -92,19 +94,40 @@ export class Channel {
       return
     }
     while (this.#queue.length > 0 && this.#inFlight.length < this.#tuning.inFlight) {
+      // The store may lack the command, and then nothing must have overtaken that call.
+      if (this.#hasMget === undefined && isMget(this.#inFlight.at(-1))) return
       const call = this.#queue.shift()!
       this.#inFlight.push(call)
+      this.#send(call, connection)
+    }
+  }
+
+  /**
+   * Without MGET, a call becomes one GET for each key. No rule of the log needs these reads to be atomic. But a probe in
+   * the first key vouches for the others, so all go to one node, in order, and are only repeated together.
+   */
+  #send(call: Call, connection: Wire): void {
+    const isSplit = this.#hasMget === false && isMget(call)
+    const commands = isSplit ? call.args.slice(1).map((key) => ['GET', key]) : [call.args]
+    const replies: Reply[] = []
+    let failure: Error | undefined
+    // Promise.all would take longer, and let the next call end first.
+    const take = (reply: Reply, error?: Error) => {
+      failure ??= error
+      if (replies.push(reply) < commands.length) return
+      if (failure) this.#failed(call, connection.node, failure)
+      else this.#succeeded(call, isSplit ? replies : reply)
+    }
+    for (const command of commands) {
       // It holds for the next command of the connection. If it fails, so does that one.
       if (call.asking) connection.send(['ASKING']).catch(() => {})
-      connection.send(call.args).then(
-        (reply) => this.#succeeded(call, reply),
-        (error: Error) => this.#failed(call, connection.node, error)
-      )
+      connection.send(command).then(take, (error: Error) => take(null, error))
     }
   }
 
   #succeeded(call: Call, reply: Reply): void {
     this.#inFlight.shift()
+    if (isMget(call) && Array.isArray(reply)) this.#hasMget ??= true
     this.#failuresInRow = 0
     this.#leader.clearFailure()
     for (const { end } of this.#refused.splice(0)) {
@@ -121,7 +144,8 @@ export class Channel {
     this.#inFlight.shift()
     const verdict = error instanceof NodeError ? interpretError(error.message, node) : null
     if (verdict?.done === 'no') this.#isOutdated = true
-    if (verdict?.done === 'no' && verdict.leader) this.#leader.redirect(node, verdict.leader, error.message)
+    if (isMget(call) && isUnknownCommand(error.message)) this.#hasMget = false
+    else if (verdict?.done === 'no' && verdict.leader) this.#leader.redirect(node, verdict.leader, error.message)
     else this.#leader.tryNext(node, error.message)
     if (call.read || verdict?.done === 'no') this.#refused.push(call)
     else {
@@ -181,6 +205,8 @@ export class Channel {
     this.#connection?.drop('closed')
   }
 }
+
+const isMget = (call: Call | undefined): boolean => call?.args[0] === 'MGET'
 
 function refuse(why: string): Promise<never> {
   return Promise.reject(new StorageError(why))

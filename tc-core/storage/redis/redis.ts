@@ -1,8 +1,8 @@
 // The Redis engine, for stores that replicate by consensus: RedisRaft, IceFireDB and others on uhaha, MemoryDB, ElastiCache with durability sync; and
 // for a plain Redis that flushes every write. A Redis Cluster may have several shards; elsewhere one node leads for all keys.
 //
-// It uses SETNX, SET, GET, MGET, DEL, PING, AUTH and CLUSTER SLOTS in RESP 2. All these engines support them. A Redis Cluster also gets CLUSTER MYID and
-// ASKING, and INFO tells the memory of a node that has it.
+// It uses SETNX, SET, GET, DEL, PING and AUTH in RESP 2, and MGET and CLUSTER SLOTS if the store has them. A Redis
+// Cluster also gets CLUSTER MYID and ASKING, and INFO tells the memory of a node that has it.
 //
 // Reads count as linearizable in two cases. Either the user says so with ?reads=linearizable, which is right for RedisRaft with quorum reads,
 // MemoryDB and ElastiCache. Or there is only one copy: the URL has one node, and that node has no CLUSTER SLOTS. (A user without permission for that

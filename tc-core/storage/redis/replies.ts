@@ -38,6 +38,13 @@ export function interpretError(text: string, node: string): Verdict {
   return { done: TOO_LARGE.test(text) ? 'never' : 'unknown' }
 }
 
+/** The store lacks the command, or does not allow it. Each product says so in its own words. */
+export function isUnknownCommand(text: string): boolean {
+  return /(?:unknown|unsupported|invalid) (?:redis )?command|not (?:supported|implemented)|^NOPERM.* command/i.test(
+    text
+  )
+}
+
 /** A node of a Redis Cluster has not executed a command, because its slot has moved, or is moving. */
 export class Redirect {
   /** MOVED: `node` has the slot. ASK: it has this key, if anybody does. TRYAGAIN: the keys of the command are on two nodes. */

@@ -1,0 +1,35 @@
+// A store that lacks MGET, such as elastickv.
+import test from 'ava'
+import { bytes, laneTo, start } from './harness.ts'
+
+const UNSUPPORTED = "-ERR unsupported command 'MGET'"
+const OTHERS = ["-ERR unknown command 'MGET', with args", "-NOPERM User u has no permissions to run the 'mget' command"]
+
+for (const line of [UNSUPPORTED, ...OTHERS])
+  test(`after "${line}", no call fails and none is overtaken`, async (t) => {
+    const cluster = await start(t)
+    cluster.fault = ({ name }) => (name === 'MGET' ? { line } : null)
+    const lane = await laneTo(t, cluster)
+    await lane.set('a', bytes('1'))
+    for (const value of [1, 2]) {
+      const read = lane.getMany(['a', 'b'])
+      // The lane hands its read to the channel a moment later.
+      await Promise.resolve()
+      await lane.set('a', bytes(`${value + 1}`))
+      t.deepEqual(await read, [bytes(`${value}`), null])
+    }
+    t.is(cluster.seen.filter(({ name }) => name === 'MGET').length, 1)
+    t.true(cluster.seen.every(({ node }) => node === 0))
+  })
+
+test('a current probe of one node never vouches for a stale value of another', async (t) => {
+  const cluster = await start(t)
+  const lane = await laneTo(t, cluster)
+  for (const key of ['probe', 'record']) await lane.set(key, bytes('new'))
+  cluster.nodes[1]!.stale = new Map()
+  cluster.fault = ({ name, args }) => {
+    if (name === 'GET' && String(args[0]) === 'record') cluster.leader = 1
+    return name === 'MGET' ? { line: UNSUPPORTED } : null
+  }
+  t.deepEqual(await lane.getMany(['probe', 'record']), [null, null])
+})
