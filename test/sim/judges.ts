@@ -17,8 +17,7 @@ interface Held {
 /** A branch that was acknowledged to its RM. */
 interface Known {
   readonly xid: string
-  /** Undefined unless it is an XA branch. */
-  readonly xaResource: string | undefined
+  readonly isXa: boolean
   /** The RM has reported that phase one failed, so phase two is not required. */
   failed: boolean
   /** The coordinator has acknowledged that the branch cannot be committed. */
@@ -47,8 +46,6 @@ export class Judges {
   patience = 5_000
   /** Without faults, an RM is never called while it is at work. */
   isCalm = false
-  /** Nodes of 0.6 go on to an older XA branch when a newer one has failed. */
-  ordersXaRollbacks = true
   /** A TM is told of a begin or a decision, which was written to the store at `since`. */
   acknowledged: (xid: string, since: number) => void = () => {}
   readonly #now: () => number
@@ -115,11 +112,11 @@ export class Judges {
     this.acknowledged(xid, logged.statuses[0]!.since)
   }
 
-  registered(xid: string, branchId: bigint, rows: readonly string[], xaResource?: string): void {
+  registered(xid: string, branchId: bigint, rows: readonly string[], isXa = false): void {
     this.count.registered++
     const logged = this.history.transactions.get(xid)
     if (!logged?.branches.has(branchId)) throw new Breach(`${xid}: branch ${branchId} is acknowledged, and in no log`)
-    this.#known.set(branchId, { xid, xaResource, failed: false, refused: false })
+    this.#known.set(branchId, { xid, isXa, failed: false, refused: false })
     if (this.#undone.has(branchId) || logged.decision === 'commit') return
     if (!logged.branches.get(branchId)!.holds && this.excuses.branch(xid, branchId)) return
     for (const other of this.#held.values()) {
@@ -204,12 +201,10 @@ export class Judges {
     if (logged?.decision !== kind) {
       throw new Breach(`${xid}: an RM is told to ${kind}, and the log says ${logged?.decision ?? 'nothing'}`)
     }
-    const known = this.#known.get(branchId)
-    if (kind === 'commit' && known?.refused)
+    if (kind === 'commit' && this.#known.get(branchId)?.refused)
       throw new Breach(`${xid}: an RM is told to commit branch ${branchId}, which it said cannot be committed`)
-    if (kind === 'commit' && known && !known.xaResource) this.#xaIsCommitted(xid, logged)
+    if (kind === 'commit' && this.#known.get(branchId)?.isXa === false) this.#xaIsCommitted(xid, logged)
     if (kind === 'rollback') {
-      if (known?.xaResource && this.ordersXaRollbacks) this.#newerXaIsRolledBack(logged, branchId, known.xaResource)
       this.#undone.add(branchId)
       if (done) this.#held.delete(branchId)
     }
@@ -220,20 +215,11 @@ export class Judges {
 
   /** Another branch may announce rows that an XA branch still hides. */
   #xaIsCommitted(xid: string, { branches }: Logged): void {
-    const id = [...branches.keys()].find((id) => this.#known.get(id)?.xaResource && this.#isUnfinished(xid, id))
-    if (id) throw new Breach(`${xid}: a branch commits before its XA branch ${id}`)
-  }
-
-  /** Seata's Java client would roll back the newer branch instead, if both have the same connection. */
-  #newerXaIsRolledBack({ xid, branches }: Logged, branchId: bigint, resource: string): void {
-    const ids = [...branches.keys()]
-    const newer = ids.slice(ids.indexOf(branchId) + 1)
-    const id = newer.find((id) => this.#known.get(id)?.xaResource === resource && this.#isUnfinished(xid, id))
-    if (id) throw new Breach(`${xid}: branch ${branchId} rolls back before the newer XA branch ${id}`)
-  }
-
-  #isUnfinished(xid: string, id: bigint): boolean {
-    return !this.#known.get(id)!.failed && !this.#called.has(id) && !this.excuses.branch(xid, id)
+    for (const id of branches.keys()) {
+      const known = this.#known.get(id)
+      if (known?.isXa && !known.failed && !this.#called.has(id) && !this.excuses.branch(xid, id))
+        throw new Breach(`${xid}: a branch commits before its XA branch ${id}`)
+    }
   }
 
   /** A TM gets the outcome of its transaction. */

@@ -76,7 +76,7 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'own-rollback': /takes the rollback of .* for a commit/,
   'sure-commit': /is told to commit branch \d+, which it said cannot be/,
   'xa-first': /commits before its XA branch/,
-  'xa-newest-first': /rolls back before the newer XA branch/,
+  'xa-all-done': /commits before its XA branch/,
   'lead-stays': LOST,
   // With this and the next, other nodes take the wrong log for a fork.
   'claim-checks': FALSE_LOSS,
@@ -200,7 +200,7 @@ export const SITUATION_OF: Partial<Readonly<Record<Mutation, Partial<Situation>>
   'stop-at-hole': { deep: true },
   'call-numbers': { unstable: true },
   'xa-first': { xa: true },
-  'xa-newest-first': { xa: true },
+  'xa-all-done': { xa: true },
   'own-rollback': { unstable: true },
   'whole-xid': { twins: true, unstable: true },
   'whole-key': { odd: true },

@@ -288,7 +288,7 @@ export class App {
       answered()
       if (answer?.resultCode === 1) {
         trace(`${this.name} has branch ${answer.branchId} of ${xid} with ${rows}`)
-        judges.registered(xid, answer.branchId, rows, branchType === BranchType.XA ? resourceId : undefined)
+        judges.registered(xid, answer.branchId, rows, branchType === BranchType.XA)
         return answer.branchId
       }
       if (answer?.transactionExceptionCode !== LOCK_CONFLICT) return null

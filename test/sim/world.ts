@@ -127,7 +127,6 @@ class World implements Stage {
     this.random = chance(2)
     this.network = new Network(this.time, chance(3))
     this.judges = new Judges(() => this.time.now)
-    this.judges.ordersXaRollbacks = !options.released
     const planted = isPlanted(without) ? without : undefined
     const StoreKind = planted === 'newest-snapshot' ? ChainKv : planted === 'same-index' ? AnyIndexKv : Kv
     const isLinearizable = draw.next() < 0.75 && !NEED_STALE_READS.includes(aim ?? '')

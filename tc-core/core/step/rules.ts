@@ -42,7 +42,7 @@ export const REPEAT_RULES = {
 export const PHASE_TWO_RULES = {
   'one-direction': "an RM's late answer counts only where the transaction still goes the way that the RM was told",
   'xa-first': 'XA branches are called before all others, which may need their rows, announce them, or keep failing',
-  'xa-newest-first': 'the XA branches of one data source roll back one by one, because they may share a connection',
+  'xa-all-done': 'other branches commit only when every XA branch has succeeded, whichever of them answered last',
   'own-rollback': 'a commit after a rollback raises no error only for the client that has asked for that rollback',
   'sure-commit': 'a transaction is committed only when no branch says that it cannot be, or what nobody understands'
 } as const

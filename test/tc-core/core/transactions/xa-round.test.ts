@@ -30,13 +30,13 @@ function begin(resources: string) {
   const h = new Harness()
   const xid = h.begin()
   h.tcc(xid, 'first')
-  const ids = [...resources].map((resourceId) => h.register(xid, BranchType.XA, { resourceId }).branchId!)
+  for (const resourceId of resources) h.register(xid, BranchType.XA, { resourceId })
   const called = () => h.calls.map(({ resourceId }) => resourceId).sort()
   function answer(resource: string, status: number) {
     h.calls.sort((a, b) => Number(b.resourceId === resource) - Number(a.resourceId === resource))
     return h.answer(status).map(({ globalStatus }) => globalStatus)
   }
-  return { h, xid, ids, called, answer }
+  return { h, xid, called, answer }
 }
 
 for (const { kind, done, again, never, ended, retrying, failed, others } of DIRECTIONS) {
@@ -85,22 +85,10 @@ for (const { kind, done, again, never, ended, retrying, failed, others } of DIRE
     h.act('retry', xid)
     t.deepEqual(called(), ['a'])
   })
+
+  test(`a ${kind} also calls two XA branches of one resource at once`, (t) => {
+    const { h, xid, called } = begin('aba')
+    h[kind](xid)
+    t.deepEqual(called(), ['a', 'a', 'b'])
+  })
 }
-
-test('XA branches of one data source commit at once', (t) => {
-  const { h, xid, called } = begin('aba')
-  h.commit(xid)
-  t.deepEqual(called(), ['a', 'a', 'b'])
-})
-
-test('XA branches of one data source roll back newest first, and wait for no other data source or application', (t) => {
-  const { h, xid, ids } = begin('aba')
-  const foreign = h.register(xid, BranchType.XA, { resourceId: 'a', clientId: 'other:10.0.0.1:1' }).branchId
-  const called = () => h.calls.map(({ branchId }) => branchId)
-  h.rollback(xid)
-  t.deepEqual(called(), [foreign, ids[2], ids[1]])
-  h.answer(BranchStatus.PhaseTwo_Rollbacked)
-  t.deepEqual(called(), [ids[2], ids[1]])
-  h.answer(BranchStatus.PhaseTwo_Rollbacked)
-  t.deepEqual(called(), [ids[1], ids[0]])
-})

@@ -1,5 +1,5 @@
 // XA with a real database and Seata's DataSourceProxyXA: a commit, a rollback, and a statement that fails.
-// Each statement is a branch, so the coordinator commits two branches of one resource at once.
+// Each statement is a branch, so the coordinator finishes two branches of one resource at once.
 package interop;
 
 import java.sql.SQLException;
