@@ -124,7 +124,7 @@ for (const skew of [0, 5_000, -5_000]) {
     node.span(link, SpanName.Step, skew + 11, skew + 12)
     node.span(link, SpanName.Append, skew + 12, skew + 99)
     t.is(waterfall(gateway.buffer, node.buffer).cause.text, 'The store took 87 of 100 ms')
-    t.is(waterfall(gateway.buffer).cause.text, '90 of 100 ms passed in spans that are missing')
+    t.is(waterfall(gateway.buffer).cause.text, 'Missing spans: 90 of 100 ms')
     t.deepEqual(
       waterfall(node.buffer).spans.map(({ missing }) => missing),
       [false, true, false, false]

@@ -28,19 +28,18 @@ function view(
 }
 
 test('time belongs to the next AT branch or to the preceding other one, and to both if it may be either', (t) => {
-  const text = (...args: Parameters<typeof view>) => view(...args).cause.text.replace('900 of 1,000 ms passed ', '')
-  t.is(text({ stock: ['AT', 50], account: ['AT', 950] }), 'until account had done its part')
-  for (const mode of ['TCC', 'XA'])
-    t.is(text({ account: [mode, 50], stock: [mode, 950] }), 'after account had begun its part')
-  t.is(text({ pay: ['TCC', 50], stock: ['AT', 950] }), 'after pay had begun its part, and until stock had done its own')
-  t.is(text({ stock: ['AT', 50], pay: ['TCC', 950] }), 'in orders, or in a service that had not registered a branch')
+  const text = (...args: Parameters<typeof view>) => view(...args).cause.text.replace(': 900 of 1,000 ms', '')
+  t.is(text({ stock: ['AT', 50], account: ['AT', 950] }), 'account, phase one')
+  for (const mode of ['TCC', 'XA']) t.is(text({ account: [mode, 50], stock: [mode, 950] }), 'account, phase one')
+  t.is(text({ pay: ['TCC', 50], stock: ['AT', 950] }), 'pay or stock, phase one')
+  t.is(text({ stock: ['AT', 50], pay: ['TCC', 950] }), 'orders, or a service without a branch')
   t.is(
     text({ stock: ['AT', 900] }, [{ kind: 'refused', at: 880 }, DECISION]),
     'while stock worked or waited for a locked row'
   )
   t.is(
     text({ stock: ['AT'], account: ['AT', 900] }, [{ kind: 'leader', at: 800 }, DECISION]),
-    'in branches whose times are not known'
+    'Branches without timings'
   )
 })
 

@@ -62,10 +62,10 @@ test.serial('the key is asked for once, and a wrong one again', async (t) => {
   fake.key = 'only we know 钥匙'
   const { page } = await open(t, `${fake.url}${at(data.RETRYING)}`)
   await page.getByRole('button', { name: 'Pause' }).click()
-  const ask = page.getByRole('dialog', { name: 'Key of the cluster' })
+  const ask = page.getByRole('dialog', { name: 'Cluster key' })
   await ask.getByLabel('Key', { exact: true }).fill('a guess')
   await ask.getByRole('button', { name: 'Use this key' }).click()
-  await ask.getByText('the key is wrong').waitFor()
+  await ask.getByText('Invalid cluster key').waitFor()
   await ask.getByLabel('Key', { exact: true }).fill(fake.key)
   await page.keyboard.press('Enter')
   const dialog = page.getByRole('dialog', { name: 'Pause' })
@@ -88,7 +88,7 @@ test.serial('without the key, nothing is done, and the reason is shown', async (
   fake.key = 'secret'
   const { page } = await open(t, `${fake.url}${at(data.RETRYING)}`)
   await page.getByRole('button', { name: 'Retry now' }).click()
-  await page.getByRole('dialog', { name: 'Key of the cluster' }).waitFor()
+  await page.getByRole('dialog', { name: 'Cluster key' }).waitFor()
   await page.keyboard.press('Escape')
   await page.getByText('the cluster has a key').waitFor()
   t.deepEqual(fake.posts, [])

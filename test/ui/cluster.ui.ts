@@ -25,7 +25,7 @@ test.serial('a killed node is seen, and a node is drained and removed with the k
   // The others lead its fragments now.
   const row = (name: string) =>
     page.locator('tr', { has: page.getByRole('button', { name: `Drain ${name}`, exact: true }) })
-  await row('n3').getByText('Does not answer').waitFor()
+  await row('n3').getByText('Unreachable').waitFor()
   await page.getByText('No leader').waitFor({ state: 'detached' })
 
   await page.getByRole('button', { name: 'Remove n3' }).click()
@@ -33,7 +33,7 @@ test.serial('a killed node is seen, and a node is drained and removed with the k
   await dialog.getByLabel('Your name').fill('on duty')
   await dialog.getByLabel('To confirm').fill('n3')
   await dialog.getByRole('button', { name: 'Remove' }).click()
-  const key = page.getByRole('dialog', { name: 'Key of the cluster' })
+  const key = page.getByRole('dialog', { name: 'Cluster key' })
   await key.getByLabel('Key', { exact: true }).fill(KEY)
   await key.getByRole('button', { name: 'Use this key' }).click()
   await page.getByText('n3 has left the cluster.').waitFor()

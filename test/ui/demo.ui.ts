@@ -29,7 +29,7 @@ test('the demo prints the address of its traces, which show its problems', async
     'the slow service'
   )
   await eventually(
-    async () => (await dashboard()).slowest.some(({ cause }) => cause?.text.includes('after risk had begun')),
+    async () => (await dashboard()).slowest.some(({ cause }) => cause?.text.includes('risk, phase one')),
     'the service that is slow in phase one'
   )
   await eventually(async () => (await dashboard('name=flash-sale')).total.count >= 3, 'the sale with a limit')
@@ -47,7 +47,7 @@ test('the demo prints the address of its traces, which show its problems', async
       await page.locator('.scatter').waitFor()
       await picture(page, name, 1_000)
       if (name === 'traces') {
-        await page.getByRole('link', { name: 'after risk' }).first().click()
+        await page.getByRole('link', { name: 'risk, phase one' }).first().click()
         await page.locator('.services').waitFor()
         await picture(page, 'trace')
       }

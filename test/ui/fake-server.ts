@@ -3,6 +3,8 @@
 import Fastify, { type FastifyInstance } from 'fastify'
 import { isAuthorized } from '../../gateway/http/signature.ts'
 import { problemsOf } from '../../plugin/admin/api/problems-view.ts'
+import { traceOf } from '../../plugin/admin/traces/recorded.ts'
+import { waterfallOf } from '../../plugin/admin/traces/waterfall.ts'
 import { uiRoutes } from '../../plugin/ui/routes.ts'
 import type {
   ActionPlan,
@@ -91,6 +93,10 @@ function questions(scope: FastifyInstance, fake: Fake): void {
   scope.get<{ Params: { xid: string } }>('/api/v1/transactions/:xid', ({ params }, reply) => {
     const found = fake.details.find(({ xid }) => xid === params.xid)
     return found ?? reply.code(404).send({ error: 'there is no such transaction' })
+  })
+  scope.get<{ Params: { xid: string } }>('/api/v1/traces/:xid', ({ params }, reply) => {
+    const found = fake.details.find(({ xid }) => xid === params.xid)
+    return found ? waterfallOf(traceOf(found, undefined, Date.now()), []) : reply.code(404).send({ error: 'no trace' })
   })
   scope.get<{ Querystring: Query }>('/api/v1/stream', ({ query }, reply) => {
     const send = () => {

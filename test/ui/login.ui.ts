@@ -20,7 +20,7 @@ async function start(t: ExecutionContext) {
 test.serial('an operator logs in by keyboard, acts under the own name, and logs out', async (t) => {
   const { url, xid } = await start(t)
   const { page, problems } = await open(t, `${url}#/transactions/${encodeURIComponent(xid)}`)
-  await page.getByLabel('User').waitFor()
+  await page.getByLabel('Username').waitFor()
   // It was typed before there were logins, and must not make this user an admin without a name.
   await page.evaluate("sessionStorage.setItem('seata.clusterKey', 'a key')")
   t.is(await page.evaluate('document.activeElement.name'), 'username')
@@ -29,7 +29,7 @@ test.serial('an operator logs in by keyboard, acts under the own name, and logs 
   await page.keyboard.press('Tab')
   await page.keyboard.type('a guess')
   await page.keyboard.press('Enter')
-  await page.getByText('The name or the password is wrong.').waitFor()
+  await page.getByText('Invalid username or password.').waitFor()
   await page.getByLabel('Password').fill(PASSWORD)
   await page.keyboard.press('Enter')
   await page.getByRole('button', { name: 'Roll back' }).click()
@@ -41,7 +41,7 @@ test.serial('an operator logs in by keyboard, acts under the own name, and logs 
   await page.getByText('Done: Roll back.').waitFor()
   t.false('authorization' in (await act).headers(), 'the cookie says who acts')
   await page.getByRole('button', { name: 'Log out' }).click()
-  await page.getByLabel('User').waitFor()
+  await page.getByLabel('Username').waitFor()
   t.deepEqual(
     // The browser notes each answer that asks for the login, and that the transaction has ended.
     problems.filter((text) => !/401|404/.test(text)),
@@ -75,17 +75,17 @@ test.serial('a login at the provider of the organization leads back to the pages
 
   const { page } = await open(t, url)
   const logIn = async (name: string) => {
-    await page.getByRole('button', { name: 'Log in with your organization' }).click()
+    await page.getByRole('button', { name: 'Log in with SSO' }).click()
     await page.locator('[name=login]').fill(name)
     await page.locator('[name=password]').fill('any')
     await page.locator('[type=submit]').click()
     await page.locator('[type=submit]').click()
   }
   await logIn('nils')
-  await page.getByText('none of your groups may use these pages').waitFor()
+  await page.getByText('none of your groups has a role').waitFor()
   await page.context().clearCookies({ domain: 'localhost' })
   await logIn('olga')
-  await page.getByTitle('olga: may act on transactions').waitFor()
+  await page.getByTitle('olga: Operator').waitFor()
   await page.getByText('No problems').waitFor()
   t.is(page.url(), url)
 })

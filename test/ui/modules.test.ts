@@ -1,4 +1,4 @@
-// What the pages compute, without a browser: exports, sentences, the timeline, blockers, commands and signatures.
+// What the pages compute, without a browser: exports, sentences, blockers, commands and signatures.
 import test from 'ava'
 import { authorization } from '../../gateway/http/signature.ts'
 import * as data from './fake-data.ts'
@@ -24,15 +24,15 @@ test('says in one sentence why a transaction was decided as it was', async (t) =
   const { causeText } = await load('model/sentences.js')
   const say = (cause: object | null, status = 'Rollbacked') => causeText({ cause, status, timeout: 60_000 })
   t.is(say(null), '')
-  t.is(say({ kind: 'requested' }), 'The application rolled it back.')
-  t.is(say({ kind: 'requested' }, 'Committed'), 'The application committed it.')
-  t.is(say({ kind: 'timeout' }), 'It was rolled back, because the application did not decide within 1 min.')
+  t.is(say({ kind: 'requested' }), 'Rolled back by the application.')
+  t.is(say({ kind: 'requested' }, 'Committed'), 'Committed by the application.')
+  t.is(say({ kind: 'timeout' }), 'Timed out: the application did not decide within 1 min.')
   t.is(
     say({ kind: 'lock-conflict', row: 'a:1', holder: 'h:1:2' }),
-    'The application rolled it back, because row a:1 was locked by h:1:2.'
+    'Rolled back by the application: row a:1 was locked by h:1:2.'
   )
   t.regex(say({ kind: 'branch-failed', branch: '7', reason: 'a\nb' }), /branch 7 failed: a\\nb$/)
-  t.is(say({ kind: 'operator', by: 'Kim', reason: 'stuck' }), 'Operator Kim decided it: stuck')
+  t.is(say({ kind: 'operator', by: 'Kim', reason: 'stuck' }), 'Decided by operator Kim: stuck')
   for (const kind of ['refused-commit', 'engine', 'unknown', 'one that comes later']) t.not(say({ kind }), '', kind)
 })
 
@@ -40,11 +40,11 @@ test('says what happens next', async (t) => {
   const { outlook } = await load('model/sentences.js')
   const now = Date.now()
   const [open, , retrying, dirty] = data.details(now)
-  t.is(outlook(open, now).join(''), 'The application decides. Otherwise it is rolled back in 48 s.')
-  t.regex(outlook({ ...open, begun: now - 70_000 }, now).join(''), /passed 10 s ago/)
-  t.regex(outlook(retrying, now).join(''), /^It waits until an RM of reservationTccAction connects. 148 attempts/)
-  t.is(outlook({ ...retrying, missing: [] }, now).join(''), 'Tried again in 6 s, after 148 attempts without success.')
-  t.regex(outlook(dirty, now).join(''), /^Nothing happens by itself/)
+  t.is(outlook(open, now).join(''), 'Waiting for the application to commit or roll back. Times out in 48 s.')
+  t.regex(outlook({ ...open, begun: now - 70_000 }, now).join(''), /Timed out 10 s ago/)
+  t.regex(outlook(retrying, now).join(''), /^Waiting for an RM of reservationTccAction to connect. 148 attempts/)
+  t.is(outlook({ ...retrying, missing: [] }, now).join(''), 'Next retry in 6 s, after 148 failed attempts.')
+  t.regex(outlook(dirty, now).join(''), /^Manual action required/)
   t.regex(outlook(dirty, now).join(''), /stay locked/)
   // A commit frees its rows before phase two.
   t.notRegex(outlook({ ...dirty, status: 'CommitFailed' }, now).join(''), /locked/)
@@ -55,38 +55,6 @@ test('invisible characters are written out', async (t) => {
   const { visible } = await load('texts/text.js')
   t.is(visible('a\r\nb\u202ec\u200bd\u0000'), 'a\\r\\nb\\u202ec\\u200bd\\u0000')
   t.is(visible('订单 é 🎉 <b>'), '订单 é 🎉 <b>')
-})
-
-test('milliseconds and hours are both legible on the time axis', async (t) => {
-  const { axisOf } = await load('model/axis.js')
-  const begin = 1_000_000
-  const { place, ticks } = axisOf([begin, begin + 20, begin + 40, begin + 7_200_000])
-  t.is(place(begin), 0)
-  t.is(place(begin + 7_200_000), 1)
-  t.true(place(begin + 20) > 0.1 && place(begin + 40) - place(begin + 20) > 0.1)
-  t.true(place(begin + 30) > place(begin + 20) && place(begin + 30) < place(begin + 40))
-  t.deepEqual(
-    ticks.map(({ at }: { at: number }) => at - begin),
-    [0, 40]
-  )
-  t.is(axisOf([begin]).place(begin), 0)
-})
-
-test('the timeline has a lane for each branch, and leaves out the attempts in the middle', async (t) => {
-  const { lanesOf } = await load('model/lanes.js')
-  const now = Date.now()
-  const [, , retrying, dirty] = data.details(now)
-  const [own, failed, done] = lanesOf(dirty, now)
-  t.deepEqual(
-    [own, failed, done].map(({ bars }) => bars.map(({ tone }: { tone: string }) => tone)),
-    [
-      ['work', 'bad'],
-      ['work', 'bad'],
-      ['bad', 'good']
-    ]
-  )
-  const lane = lanesOf(retrying, now)[1]
-  t.deepEqual([lane.bars.length, lane.hidden], [7, 14])
 })
 
 test('commands for a repair cannot be changed by a text from a client', async (t) => {
@@ -179,15 +147,4 @@ test('a resource in trouble comes first, with its newest error', async (t) => {
       [data.ACCOUNT, 1, null]
     ]
   )
-})
-
-test('the timeline tells the call to an RM from the wait for its turn', async (t) => {
-  const { lanesOf } = await load('model/lanes.js')
-  const events = [
-    { at: 10, kind: 'decision' },
-    { at: 915, kind: 'answer', branch: '1', status: 'PhaseTwo_Committed', took: 5 }
-  ]
-  const branchList = [{ id: '1', calls: 1, done: true }]
-  const [, { bars }] = lanesOf({ begun: 0, ended: 915, stage: 'ended', status: 'Committed', events, branchList }, 1_000)
-  t.like(bars, [{ to: 10 }, { tone: 'turn', from: 10, to: 910 }, { tone: 'good', from: 910, to: 915 }])
 })

@@ -1,5 +1,6 @@
 // Every page in a real browser: light, dark, on a phone and in Chinese. No errors, and nothing that overflows.
 import test from 'ava'
+import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { closeBrowser, open, type View } from './browser.ts'
 import * as data from './fake-data.ts'
@@ -54,7 +55,7 @@ longTest('the keyboard reaches everything, and the new page is read out', async 
   await page.getByRole('link', { name: 'Locks', exact: true }).press('Enter')
   await page.getByRole('heading', { name: 'Locks' }).waitFor()
   t.is(await page.evaluate('document.activeElement.id'), 'main')
-  t.is(await page.title(), 'Locks · Seata')
+  t.is(await page.title(), 'Locks · fastify-seata')
 })
 
 longTest('language and colours are kept', async (t) => {
@@ -76,11 +77,11 @@ longTest('an outage is said, and the old data stay', async (t) => {
   const { page } = await open(t, `${fake.url}#/cluster`)
   await page.getByRole('heading', { name: 'Nodes' }).waitFor()
   fake.broken = 503
-  await page.getByText('The server answered 503: no leader').waitFor()
+  await page.getByText('The server returned 503: no leader').waitFor()
   t.true(await page.getByRole('heading', { name: 'Nodes' }).isVisible())
   fake.broken = 0
-  await page.getByRole('button', { name: 'Try again' }).click()
-  await page.getByText('The server answered 503').waitFor({ state: 'detached' })
+  await page.getByRole('button', { name: 'Retry' }).click()
+  await page.getByText('The server returned 503').waitFor({ state: 'detached' })
 })
 
 longTest('without problems the overview says so', async (t) => {
@@ -95,10 +96,10 @@ longTest('a trace is linked if its address is configured, and copied otherwise',
   const trace = data.details().at(-1)!.trace
   const [plain, linked] = [await startFake(t), await startFake(t, '', 'https://traces.example/{trace}?x=1')]
   const { page } = await open(t, `${plain.url}${at(data.DIRTY)}`)
-  await page.getByRole('button', { name: 'Copy the trace id' }).click()
+  await page.getByRole('button', { name: 'Copy trace ID' }).click()
   await page.getByText('Copied').waitFor()
   await page.goto(`${linked.url}${at(data.DIRTY)}`)
-  const link = page.getByRole('link', { name: 'Open the trace' })
+  const link = page.getByRole('link', { name: 'Open in tracing backend' })
   t.is(await link.getAttribute('href'), `https://traces.example/${trace}?x=1`)
 })
 
@@ -109,4 +110,20 @@ longTest('problems are translated by their codes and values', async (t) => {
     await page.locator('.problems li', { hasText: '分片没有主节点' }).first().innerText(),
     /分片 \d.*请检查节点 n3.*请启动/s
   )
+})
+
+test('the latency chart shows a single slow sample', async (t) => {
+  const { url } = await startFake(t)
+  const { page } = await open(t, `${url}#/locks`)
+  const idle = { begun: 0, committed: 0, rolledBack: 0, failures: 0, noAnswer: 0, p50: null }
+  const items = [null, 2_500, null].map((p99, i) => ({ ...idle, p99, age: 15_000 - i * 5_000 }))
+  await page.route('**/api/v1/rates*', (route) => route.fulfill({ json: { items } }))
+  await page.getByRole('link', { name: 'Overview' }).click()
+  const canvas = page.locator('.chart', { hasText: 'Latency' }).locator('canvas')
+  // Axes and labels are gray, and p99 is amber.
+  const hasAmber = (one: any) => {
+    const { data } = one.getContext('2d').getImageData(0, 0, one.width, one.height)
+    return data.some((red: number, i: number) => i % 4 === 0 && red > data[i + 2] + 80 && data[i + 3] === 255)
+  }
+  await t.notThrowsAsync(eventually(() => canvas.evaluate(hasAmber), 'a point in the chart'))
 })

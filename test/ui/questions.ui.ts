@@ -177,7 +177,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   await ask('Transactions', ended, search('Row (key or table:key)', '4711'))
   await row(late, 'did not decide within 3 s').waitFor()
   await ask('Transactions', search('XID or its number', numberOf(refused)))
-  await says(page, `because row ${HOT} was locked by ${batch}`)
+  await says(page, `: row ${HOT} was locked by ${batch}`)
 
   const killed = 'n3'
   cluster.nodes.get(killed)!.process.child.kill('SIGKILL')
@@ -193,7 +193,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   await says(page, `Transaction ${batch} blocks others`)
   await says(page, `Transaction ${dirty} needs action`)
   await says(page, 'The store will stop with one more failure')
-  await page.locator('.key', { hasText: /^refused requests [1-9]/ }).waitFor()
+  await page.locator('.key', { hasText: /^Rejected requests [1-9]/ }).waitFor()
   await prints(
     'status',
     /^PROBLEMS/,
@@ -205,7 +205,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
 
   // 2. Why is this transaction stuck, given only its number?
   await ask('Transactions', search('XID or its number', numberOf(stuck)))
-  await says(page, /It waits until an RM of/)
+  await says(page, /Waiting for an RM of/)
   await page.waitForURL(`${url}#/transactions/${encodeURIComponent(stuck)}`)
   await prints(`tx show ${numberOf(stuck)}`, `No RM of ${ACCOUNT} is connected`)
 
@@ -224,7 +224,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   // 6. Which row is hot, and who blocks it?
   await ask(() => page.getByRole('link', { name: '5 min', exact: true }).click())
   await says(page, /refusals in the last 5 min/)
-  await says(page, '=1" lets them take turns')
+  await says(page, '=1". Without peers')
   await row(batch, 'nightly-repricing', 'batch-service', HOT).waitFor()
   await ask('Locks')
   await row(HOT, '10+ transactions').waitFor()
@@ -237,10 +237,10 @@ test.serial('ten questions at 3 a.m.', async (t) => {
 
   // 7. What changed?
   await ask('Events')
-  await row('Node does not answer', killed).waitFor()
-  await row('RM left', 'account-service').waitFor()
+  await row('Node unreachable', killed).waitFor()
+  await row('RM disconnected', 'account-service').waitFor()
   await row('Rollback failed', dirty).waitFor()
-  await row('Alert opened', 'One more failure stops the store').waitFor()
+  await row('Alert firing', 'Store quorum at risk').waitFor()
   await prints(
     'events --limit 1000',
     new RegExp(`node lost +${killed}`),
@@ -250,16 +250,16 @@ test.serial('ten questions at 3 a.m.', async (t) => {
 
   // 8. Which node is ill? 9. Is the store healthy? 10. Is there room for more load?
   await ask('Cluster')
-  await row(killed, 'Does not answer').waitFor()
+  await row(killed, 'Unreachable').waitFor()
   await says(page, `member m${frozen}: `)
-  await says(page, /room for more load\. Closest to its limit/)
+  await says(page, /Capacity is \w+\. Highest utilization/)
   await row('g2', 'Gateway', /\d+ %/).waitFor()
   await prints(
     'status',
     `Node ${killed} does not answer`,
     `one more failure: member m${frozen}`,
-    '2 of 3 members are well; 0 more may fail',
-    /^capacity +there is/m
+    '2 of 3 members are healthy; failure tolerance: 0',
+    /^capacity +\w+; highest utilization/m
   )
 
   if (process.env.SCREENSHOTS === '1') {
@@ -276,7 +276,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
 
   // The repair, and what it leaves in the events, in Chinese as well.
   await ask(() => page.getByRole('link', { name: dirty }).first().click())
-  await says(page, /Nothing happens by itself/)
+  await says(page, /Manual action required/)
   await picture(page, 'transaction')
   await page.locator('.guide').getByRole('button', { name: 'Mark as repaired' }).click()
   const dialog = page.getByRole('dialog')

@@ -65,17 +65,15 @@ longTest('a slow RM, store and application, a lock conflict and a killed leader 
   const printed = /^stock-service took .*BranchCommit addPoints +g2 [^\n]*###/ms
   await eventually(async () => printed.test((await print()).join('\n')), 'the printed trace')
 
-  await page.getByRole('link', { name: 'Open the transaction' }).click()
-  const width = async (hasText: string, bar: string) =>
-    (await page.locator('.lane', { hasText }).locator(bar).boundingBox())!.width
-  t.true((await width('addPoints', '.bar.good')) > (await width('sendMail', '.bar.good')))
-  t.true((await width('sendMail', '.bar.turn')) > (await width('sendMail', '.bar.good')))
+  await page.getByRole('link', { name: 'View transaction' }).click()
+  await page.getByRole('heading', { name: 'Timeline' }).waitFor()
+  await page.locator('.service.longest', { hasText: 'stock-service' }).waitFor()
   await pictures(page, 'timeline')
-  await page.getByRole('link', { name: 'Show its trace' }).click()
+  await page.getByRole('link', { name: 'View trace' }).click()
   await page.locator('.cause', { hasText: 'addPoints' }).waitFor()
 
   const slowApp = await shop.order('check-fraud', { between: () => realSleep(ms) })
-  await finds(slowApp, 'Slowest', 'check-fraud', /after stock-service had begun its part$/)
+  await finds(slowApp, 'Slowest', 'check-fraud', /^stock-service, phase one:/)
 
   const { holder, xid: refused } = await shop.conflict('buy-bestseller', 'stock:7')
   await finds(refused, 'Rolled back', 'buy-bestseller', new RegExp(`row stock:7 was locked by\\s+${holder}`))
@@ -91,6 +89,10 @@ longTest('a slow RM, store and application, a lock conflict and a killed leader 
     }
   }
   await finds(await shop.order('pay-invoice', { between: pauseStore }), 'Slowest', 'pay-invoice', /^The store took/)
+  await page.getByRole('link', { name: 'View transaction' }).click()
+  await page.getByRole('heading', { name: 'Timeline' }).waitFor()
+  await page.locator('.service.longest [data-kind="store"]').first().waitFor()
+  await page.getByRole('link', { name: 'View trace' }).click()
 
   await cluster.settled(2)
   const leaders = await cluster.leaders()
@@ -120,7 +122,7 @@ longTest('a slow RM, store and application, a lock conflict and a killed leader 
   await spans(page, new RegExp(`missing.*${killed}`))
     .first()
     .waitFor()
-  await spans(page, 'new leader').first().waitFor()
+  await spans(page, 'leader changed').first().waitFor()
   await pictures(page, 'leader')
 
   await page.mouse.move(0, 0)
@@ -166,22 +168,22 @@ test.serial('traces of a few spans and of 2,000 can be filtered, opened, searche
   t.true((await spans(page, '').count()) < 100, 'only the rows in view are drawn')
   await page.evaluate('document.querySelector(".spans").scrollTo(0, 1e6)')
   await spans(page, /BranchCommit.*sendMail/).waitFor()
-  await page.getByLabel('Find a span').fill('addpoints')
+  await page.getByLabel('Find spans').fill('addpoints')
   await eventually(async () => (await spans(page, '').count()) === 3, 'the search')
   const call = spans(page, 'BranchCommit')
   await call.locator('.what').click()
-  await button(page, 'Zoom to this span').click()
+  await button(page, 'Zoom to span').click()
   const box = async (part: string) => (await call.locator(part).boundingBox())!
   await eventually(async () => (await box('.extent')).width > 0.85 * (await box('.time')).width, 'the zoom')
-  await button(page, 'Whole trace').click()
+  await button(page, 'Reset zoom').click()
   const { x, y } = await box('.time')
   await page.mouse.move(x + 10, y + 5)
   await page.mouse.down()
   await page.mouse.move(x + 60, y + 5)
   await page.mouse.up()
-  await eventually(() => button(page, 'Whole trace').isEnabled(), 'the zoom by dragging')
+  await eventually(() => button(page, 'Reset zoom').isEnabled(), 'the zoom by dragging')
 
-  const [download] = await Promise.all([page.waitForEvent('download'), button(page, 'Save as OTLP JSON').click()])
+  const [download] = await Promise.all([page.waitForEvent('download'), button(page, 'Download OTLP JSON').click()])
   const { resourceSpans } = JSON.parse(readFileSync(await download.path(), 'utf8'))
   t.is(resourceSpans[0].scopeSpans[0].spans.length, all.length)
   t.deepEqual(problems, [])
@@ -208,7 +210,7 @@ test.serial('six hours are read every four minutes, but soon after a failed or i
     return page.evaluate('reads')
   }
   await eventually(async () => (await readsAfter(50)) === 1, 'the first read')
-  await page.getByText('The server answered 504').waitFor()
+  await page.getByText('The server returned 504').waitFor()
   t.is(await readsAfter(10_000), 2)
   await page.getByText('lost-node').waitFor()
   t.is(await readsAfter(20_000), 3)

@@ -31,9 +31,9 @@ longTest('rows of another filter are no answer to this one', async (t) => {
   fake.broken = 503
   await page.getByLabel('Primary key').fill('17')
   await page.keyboard.press('Enter')
-  await page.getByText('The server answered 503').waitFor()
+  await page.getByText('The server returned 503').waitFor()
   t.is(await page.getByRole('cell', { name: 'storage_tbl:4711' }).count(), 0)
-  t.is(await page.getByText('No locked row fits the filter.').count(), 0)
+  t.is(await page.getByText('No locked rows match the filter.').count(), 0)
 })
 
 longTest('a lost network is noticed, although it says nothing', async (t) => {
@@ -54,7 +54,7 @@ longTest('a lost network is noticed, although it says nothing', async (t) => {
   await page.goto(fake.url)
   await page.getByRole('heading', { name: 'Needs action' }).waitFor()
   await page.route('**/api/**', () => {})
-  await page.getByText('The data below are from').first().waitFor()
+  await page.getByText('Last updated').first().waitFor()
   t.pass()
 })
 
@@ -67,7 +67,7 @@ longTest('without an answer, nobody says that the action failed or was done', as
   await dialog.getByLabel('Reason').fill('repaired the row')
   await page.route('**/act', (route) => route.abort('connectionreset'))
   await dialog.getByRole('button', { name: 'Retry now' }).click()
-  await dialog.getByText('It may have been done nevertheless').waitFor()
+  await dialog.getByText('The action may have been applied').waitFor()
   t.is(await page.getByText('Done:').count(), 0)
 })
 
@@ -77,7 +77,7 @@ longTest('while parts do not answer, nobody says that all is well', async (t) =>
   const { page } = await open(t, fake.url)
   await page.getByText('No problems').waitFor()
   await page.route('**/api/v1/problems', (route) => route.fulfill({ status: 504, json: { error: 'no answer' } }))
-  await page.getByText('The server answered 504').waitFor()
+  await page.getByText('The server returned 504').waitFor()
   t.is(await page.getByText('No problems').count(), 0)
 })
 
@@ -86,7 +86,7 @@ longTest('times are those of the server, also if the own clock is wrong', async 
   const { page } = await open(t, 'about:blank')
   await page.clock.install({ time: Date.now() + 3_600_000 })
   await page.goto(`${fake.url}${at(data.OPEN)}`)
-  await page.getByText('Otherwise it is rolled back in').waitFor()
+  await page.getByText('Times out in').waitFor()
   t.pass()
 })
 
@@ -114,10 +114,10 @@ longTest('a page goes on after its server was restarted', async (t) => {
   const { page } = await open(t, fake.url)
   await page.getByRole('heading', { name: 'Needs action 1' }).waitFor()
   await fake.app.close()
-  await page.getByText('The server does not answer.').waitFor()
+  await page.getByText('The server is unreachable.').waitFor()
   const later = await startFake(t, '', '', port)
   later.details = []
-  await page.getByText('The server does not answer.').waitFor({ state: 'detached' })
+  await page.getByText('The server is unreachable.').waitFor({ state: 'detached' })
   await page.getByRole('heading', { name: 'Needs action 1' }).waitFor({ state: 'detached' })
   t.pass()
 })
@@ -127,10 +127,10 @@ longTest('of a transaction that is gone, nothing is said that was only true befo
   const { page } = await open(t, 'about:blank')
   await page.route('**/stream*', (route) => route.abort())
   await page.goto(`${fake.url}${at(data.OPEN)}`)
-  await page.getByText('The application decides.').waitFor()
+  await page.getByText('Waiting for the application').waitFor()
   fake.details = []
-  await page.getByText('This is what was last known of it.').waitFor()
-  t.is(await page.getByText('The application decides.').count(), 0)
+  await page.getByText('Showing its last known state.').waitFor()
+  t.is(await page.getByText('Waiting for the application').count(), 0)
   t.is(await page.getByRole('button', { name: 'Roll back' }).count(), 0)
 })
 
@@ -180,10 +180,10 @@ longTest('a page that does not understand the server says so, and the others wor
   const { page } = await open(t, 'about:blank')
   await page.route('**/api/v1/cluster', (route) => route.fulfill({ json: { members: 'of another version' } }))
   await page.goto(`${fake.url}#/cluster`)
-  await page.getByText('This page does not understand the server.').waitFor()
+  await page.getByText('Unexpected response from the server.').waitFor()
   await page.getByRole('link', { name: 'Locks', exact: true }).click()
   // The page is complete when it has read what may be done with the row.
-  await page.getByRole('button', { name: 'Free the row storage_tbl:4711' }).waitFor()
+  await page.getByRole('button', { name: 'Release lock storage_tbl:4711' }).waitFor()
   await page.getByRole('cell', { name: 'storage_tbl:4711', exact: true }).waitFor()
   t.pass()
 })

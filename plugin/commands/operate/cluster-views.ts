@@ -59,14 +59,14 @@ function storesText({ stores = [], unusedStores = [] }: ClusterStatus): string[]
 function storeText(one: StoreHealth): string[] {
   const { store, url, trouble, fragments, members, spare } = one
   const troubles = trouble ?? [memberTrouble(one) ?? [], spaceTrouble(one) ?? []].flat().join('; ')
-  const state = troubles || (spare === null ? 'works' : `works, and survives the loss of ${spare} of its members`)
+  const state = troubles || (spare === null ? 'healthy' : `healthy, and survives the loss of ${spare} of its members`)
   const rows = members.map(({ name, role, address, lag, usedBytes, quotaBytes, trouble }) => {
     const space = [usedBytes, quotaBytes].flatMap((bytes) => (bytes === null ? [] : mebibytes(bytes))).join(' of ')
     return [plain(name), role, plain(address), String(lag ?? ''), space, short(trouble ?? '')]
   })
   return [
     `Store ${store}, ${plain(url)}, with the fragments ${fragments.join(', ') || 'to come'}: ${plain(state)}`,
-    ...(rows.length > 0 ? table(['MEMBER', 'ROLE', 'ADDRESS', 'LAG', 'SPACE', 'TROUBLE'], rows) : []),
+    ...(rows.length > 0 ? table(['MEMBER', 'ROLE', 'ADDRESS', 'LAG', 'SPACE', 'PROBLEM'], rows) : []),
     ''
   ]
 }

@@ -17,7 +17,7 @@ export interface Report extends Answers {
 }
 
 const MAX_EVENTS = 5
-const LEVELS = { room: 'there is room for more load', tight: 'there is little room', full: 'there is no room' }
+const LEVELS = { room: 'sufficient', tight: 'low', full: 'exhausted' }
 
 export function statusScreen(report: Report, problems: readonly Problem[], now: number): string[] {
   const { at, cluster, errors } = report
@@ -29,7 +29,7 @@ export function statusScreen(report: Report, problems: readonly Problem[], now: 
     ['transactions', report.overview ? [transactionsText(report.overview, now)] : unknown('overview')],
     ['last minute', report.rates ? [ratesText(report.rates)] : unknown('rates')],
     ['hot row', report.conflicts ? hotText(report.conflicts) : unknown('conflicts')],
-    ['taking turns', report.conflicts ? limitsText(report.conflicts) : []],
+    ['concurrency', report.conflicts ? limitsText(report.conflicts) : []],
     ['capacity', report.status ? capacityText(report.status, cluster) : unknown('status')],
     ['events', report.events ? eventsText(report.events, now) : unknown('events')]
   ]
@@ -71,9 +71,9 @@ function storeText({ store, stores = [] }: Report['cluster']): string[] {
   const lines = stores.map(({ url, trouble, lostBy, members, spare, usedBytes, quotaBytes }) => {
     const well = members.filter((member) => member.trouble === null).length
     const facts = [
-      trouble === null ? 'works' : lostBy ? `works, but not for ${plain(lostBy.join(', '))}` : 'does not work',
-      members.length > 0 && `${well} of ${members.length} members are well`,
-      spare !== null && `${spare} more may fail`,
+      trouble === null ? 'healthy' : lostBy ? `unavailable to ${plain(lostBy.join(', '))}` : 'down',
+      members.length > 0 && `${well} of ${members.length} members are healthy`,
+      spare !== null && `failure tolerance: ${spare}`,
       usedBytes !== null && `${mebibytes(usedBytes)}${quotaBytes === null ? '' : ` of ${mebibytes(quotaBytes)}`} used`
     ]
     return `${facts.filter(Boolean).join('; ')} (${short(url)})`
@@ -91,7 +91,7 @@ function ratesText({ items, unavailable = [] }: NonNullable<Report['rates']>): s
   const mean = (key: 'begun' | 'rolledBack' | 'failures') =>
     (items.reduce((sum, rate) => sum + rate[key], 0) / items.length).toFixed(1)
   const p99 = Math.max(...items.map(({ p99 }) => p99 ?? 0)).toFixed(1)
-  const text = `per second ${mean('begun')} begun, ${mean('rolledBack')} rolled back, ${mean('failures')} failed requests; p99 up to ${p99} ms`
+  const text = `per second ${mean('begun')} started, ${mean('rolledBack')} rolled back, ${mean('failures')} failed requests; p99 up to ${p99} ms`
   return unavailable.length === 0 ? text : `${text}; without ${unavailable.map(plain).join(', ')}`
 }
 
@@ -100,7 +100,7 @@ function hotText({ rows: [row], holders, unavailable }: NonNullable<Report['conf
   if (!row) return incomplete.length === 0 ? ['none'] : incomplete
   const holder = holders.find(({ xid }) => xid === row.holder)?.transaction
   return [
-    `${rowName(row)}: ${row.refusals} refusals, last held by ${holder ? nameOf(holder) : plain(row.holder)}`,
+    `${rowName(row)}: ${row.refusals} conflicts, last held by ${holder ? nameOf(holder) : plain(row.holder)}`,
     ...incomplete
   ]
 }
@@ -111,7 +111,7 @@ function capacityText(
 ): string[] {
   if (members.length > 0 && fragments.every(({ leader }) => leader === null)) return ['none: no fragment has a leader']
   return [
-    `${LEVELS[level]}; closest to its limit: ${resource} of ${plain(process)}, ${percent} %`,
+    `${LEVELS[level]}; highest utilization: ${resource} of ${plain(process)}, ${percent} %`,
     ...(unavailable.length === 0 ? [] : [`load and alerts are not known of ${unavailable.map(plain).join(', ')}`])
   ]
 }

@@ -66,7 +66,10 @@ export function transactionText(transaction: TransactionDetail, now: number): st
     ...facts.flatMap(([name, text]) => (text === '' ? [] : [`${name.padEnd(13)} ${text}`])),
     ...(branches.length === 0
       ? []
-      : ['', ...table(['BRANCH', 'MODE', 'STATUS', 'RESOURCE', 'SERVICE', 'ROWS', 'CALLS', 'LAST ANSWER'], branches)]),
+      : [
+          '',
+          ...table(['BRANCH', 'MODE', 'STATUS', 'RESOURCE', 'SERVICE', 'ROWS', 'CALLS', 'LAST RESPONSE'], branches)
+        ]),
     '',
     ...table(
       ['TIME', 'EVENT', 'BRANCH', 'STATUS', 'TEXT'],
@@ -127,7 +130,7 @@ export function limitsText({ limits = [] }: Ranking): string[] {
 export function rankingText(ranking: Ranking, now: number): string[] {
   const limits = limitsText(ranking)
   const hint =
-    'If many transactions of one name fail on one row, let them take turns: fastify-seata cluster set loadControl.NAME=1, or start with --load-control NAME=1.'
+    'If many transactions of one name fail on one row, set a concurrency limit: fastify-seata cluster set loadControl.NAME=1, or start with --load-control NAME=1.'
   return [...limits, ...refusalsText(ranking, now), ...(ranking.refusals > 0 && limits.length === 0 ? ['', hint] : [])]
 }
 
@@ -136,12 +139,12 @@ function refusalsText({ refusals, rows, holders }: Ranking, now: number): string
   const ago = (at: number) => `${duration(now - at)} ago`
   return [
     ...table(
-      ['HOT ROW', 'RESOURCE', 'REFUSALS', 'LAST', 'LAST HELD BY'],
+      ['HOT ROW', 'RESOURCE', 'CONFLICTS', 'LAST', 'LAST HELD BY'],
       rows.map((row) => [rowName(row), short(row.resource), String(row.refusals), ago(row.last), plain(row.holder)])
     ),
     '',
     ...table(
-      ['BLOCKING TRANSACTION', 'APPLICATION', 'NAME', 'STATUS', 'REFUSALS', 'LAST', 'LAST ROW'],
+      ['BLOCKING TRANSACTION', 'APPLICATION', 'NAME', 'STATUS', 'CONFLICTS', 'LAST', 'LAST ROW'],
       holders.map(({ xid, transaction: { application = '', name = '', status = '' } = {}, refusals, last, row }) => [
         plain(xid),
         short(application, 30),

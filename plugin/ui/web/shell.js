@@ -42,7 +42,7 @@ export function Shell() {
   const title = id !== '' ? visible(id) : isPage(page) ? t(`page.${/** @type {PageName} */ (page)}`) : t('page.none')
   const isFirst = useRef(true)
   useEffect(() => {
-    document.title = `${title} · Seata`
+    document.title = `${title} · fastify-seata`
   }, [title])
   // Screen readers read on from the new page, as after a real navigation.
   useEffect(() => {
@@ -61,6 +61,7 @@ export function Shell() {
     <main id="main" ref=${main} tabindex="-1" aria-label=${title}>
       ${loginWanted.value === null ? html`<${Content} key=${`${page}/${id}`} page=${page} id=${id} />` : html`<${LoginForm} />`}
     </main>
+    <footer class="quiet small-text">${t('independent')}</footer>
     <${KeyDialog} />
   `
 }
@@ -82,7 +83,7 @@ function Content({ page, id }) {
 /** @param {{ page: string }} props */
 function Header({ page }) {
   return html`<header>
-    <a class="brand" href=${link('overview')}><span class="logo" aria-hidden="true">S</span> Seata</a>
+    <a class="brand" href=${link('overview')}><span class="logo" aria-hidden="true">fs</span> fastify-seata</a>
     <nav aria-label=${t('navigation')}>
       ${NAMES.map(
         (name) =>

@@ -1,12 +1,11 @@
-// One trace: the cause in a sentence, a lane for each service, and its spans.
+// One trace: its timeline and its spans.
 
 import { download } from '../model/export.js'
 import { statusText } from '../model/sentences.js'
-import { causeText, exact, tracePath } from '../model/traces.js'
-import { Copy, Linked, Name, Notice, Time, Trouble } from '../parts/basic.js'
+import { exact, tracePath } from '../model/traces.js'
+import { Copy, Name, Notice, Time, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
-import { ServiceLanes } from '../parts/service-lanes.js'
-import { TimeShares } from '../parts/time-shares.js'
+import { Timeline } from '../parts/timeline.js'
 import { useRequest } from '../parts/use-request.js'
 import { Waterfall } from '../parts/waterfall.js'
 import { get } from '../server/http.js'
@@ -32,19 +31,13 @@ export function TracePage({ xid }) {
     return html`<div class="title"><h1 class="whole mono">${visible(xid)}</h1>${toTransaction}</div>
       ${error === null ? html`<p class="quiet" aria-busy="true">${t('loading')}</p>` : trouble}`
   }
-  const { name, status, state, spans, unavailable } = data
+  const { name, status, state, spans } = data
   const isOurs = !data.outline && !SERVICES.includes(data.shares[0]?.kind ?? '')
   const missing = spans.filter((span) => span.missing).length
   const save = () =>
     saving.ask(async () =>
       download(`trace-${data.trace}.json`, 'application/json', JSON.stringify(await get(`${tracePath(xid)}/otlp`)))
     )
-  const gaps = [
-    state === 'open' ? t('trace.running') : missing > 0 && t('trace.missing'),
-    state === 'stuck' && !data.recorded && t('trace.lastSeen'),
-    data.dropped > 0 && t('trace.dropped', { number: count(data.dropped) }),
-    unavailable.length > 0 && t('traces.incomplete', { processes: unavailable.map(visible).join(', ') })
-  ].filter(Boolean)
   return html`
     <div class="title">
       <h1><${Name} text=${name || data.xid} whole /></h1>
@@ -61,12 +54,7 @@ export function TracePage({ xid }) {
     </dl>
     ${trouble}
     ${saving.error !== '' && html`<${Notice} tone="bad">${saving.error}<//>`}
-    <div class=${`panel verdict ${state}`} data-kind=${data.shares[0]?.kind}>
-      <p class="cause"><${Linked} text=${causeText(data.cause)} /></p>
-      <${TimeShares} of=${data.shares} inline />
-    </div>
-    ${gaps.length > 0 && html`<${Notice} tone="warn">${gaps.join(' ')}<//>`}
-    <${ServiceLanes} of=${data} />
+    <${Timeline} of=${data} />
     <details class="hops" open=${isOurs}>
       <summary>${t('trace.hops', { number: count(spans.length - missing) })}</summary>
       <${Waterfall} of=${data} />

@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import { dirtyBranches } from '../model/repair.js'
 import { causeOf, outcomeOf, outlook } from '../model/sentences.js'
-import { waterfallLink } from '../model/traces.js'
+import { tracePath, waterfallLink } from '../model/traces.js'
 import { ActionDialog } from '../parts/action-dialog.js'
 import { Age, Copy, Linked, Name, Notice, Status, Time, Trouble, Xid } from '../parts/basic.js'
 import { Blocking } from '../parts/blocking.js'
@@ -22,6 +22,7 @@ import { named, t, visible } from '../texts/text.js'
 
 /**
  * @import { ActionName, TransactionDetail } from '../../../../tc-core/link/operator.ts'
+ * @import { TraceView } from '../../../admin/traces/views.ts'
  * @import { Wanted } from '../parts/action-dialog.js'
  */
 
@@ -69,10 +70,7 @@ export function TransactionPage({ xid }) {
     <${Summary} of=${data} />
     <${Actions} of=${data} onAct=${setWanted} />
     ${(data.server === undefined && may('operator') ? dirtyBranches(data) : []).map((branch) => html`<${RepairGuide} key=${branch.id} of=${data} branch=${branch} onAct=${setWanted} />`)}
-    <section>
-      <h2>${t('timeline')}</h2>
-      <${Timeline} of=${data} />
-    </section>
+    <${LiveTimeline} of=${data} />
     <${Blocking} of=${data} onAct=${setWanted} />
     <${Branches} of=${data} onAct=${setWanted} />
     <${Events} of=${data} />
@@ -116,6 +114,20 @@ function Head({ of }) {
       }
     </dl>
   `
+}
+
+/** @param {{ of: TransactionDetail }} props */
+function LiveTimeline({ of: { xid, status } }) {
+  const live = /** @type {import('../server/live.js').Live<TraceView>} */ (useData(tracePath(xid)))
+  const { data, error, reload } = live
+  // The status arrives at once, and the trace would only follow with the next poll.
+  useEffect(() => {
+    if (data !== null) reload()
+  }, [status])
+  return html`<section>
+    <h2>${t('timeline')}</h2>
+    ${data === null ? html`<p class="quiet" aria-busy=${error === null}>${error === null ? t('loading') : t('nothing')}</p>` : html`<${Timeline} of=${data} />`}
+  </section>`
 }
 
 /** @param {{ of: TransactionDetail }} props */

@@ -86,7 +86,14 @@ export function Chart({ title, points, series, figures, height = HEIGHT }) {
         height,
         legend: { show: false },
         cursor: { show: false },
-        series: [{}, ...series.map(({ tone }) => ({ stroke: colour(tone), width: 1.5, points: { show: false } }))],
+        series: [
+          {},
+          ...series.map(({ tone }) => ({
+            stroke: colour(tone),
+            width: 1.5,
+            points: { show: false, filter: loneSamples, size: 6, fill: colour(tone) }
+          }))
+        ],
         axes: [
           { ...line, grid: { show: false }, size: 26, values: (_, times) => labelsOf(times), space: 70 },
           {
@@ -122,6 +129,16 @@ export function Chart({ title, points, series, figures, height = HEIGHT }) {
     </figcaption>
     <div ref=${place} class="plot" style=${{ height: `${height}px`, minHeight: 0 }} aria-hidden="true">${points.length < 2 && html`<span class="quiet wait">${t('curves.wait')}</span>`}</div>
   </figure>`
+}
+
+/**
+ * A line needs two samples in a row, so the others are drawn as points.
+ * @param {uPlot} chart
+ * @param {number} series
+ */
+function loneSamples({ data }, series) {
+  const values = Array.from(data[series] ?? [])
+  return values.flatMap((value, i) => (value != null && values[i - 1] == null && values[i + 1] == null ? i : []))
 }
 
 /** With seconds only if the ticks are less than a minute apart. @param {number[]} times Unix seconds */

@@ -1,65 +1,72 @@
-// The timeline of a transaction, as a picture. The list of events below it says the same in words.
-import { axisOf } from '../model/axis.js'
-import { lanesOf } from '../model/lanes.js'
-import { now } from '../state/state.js'
-import { duration } from '../texts/format.js'
-import { t } from '../texts/text.js'
-import { Name } from './basic.js'
+// The timeline of a transaction: its cause in a sentence, and one lane for each service, until its caller had the answer.
+import { causeText, exact, percent, ticksOf } from '../model/traces.js'
+import { count } from '../texts/format.js'
+import { t, visible } from '../texts/text.js'
+import { Linked, Name, Notice } from './basic.js'
 import { html } from './html.js'
+import { TimeShares } from './time-shares.js'
 
-/** @import { TransactionDetail } from '../../../../tc-core/link/operator.ts' */
+/** @import { Lane, TraceView } from '../../../admin/traces/views.ts' */
 
-/** More lanes than this do not help to see what happened. */
-const MAX_LANES = 40
+/** Later calls lengthen the axis by at most this factor, and are then drawn at its end. */
+const BEYOND = 1.1
 
-/** @param {number} share */
-const percent = (share) => `${(share * 100).toFixed(2)}%`
+/** @param {Lane['bars'][number]} bar */
+const labelOf = ({ phase, kind }) => (phase === 'wait' && kind !== 'rm' ? t(`timeKind.${kind}`) : t(`phase.${phase}`))
 
-/** @param {{ of: TransactionDetail }} props */
+/** @param {{ of: TraceView }} props */
 export function Timeline({ of }) {
-  const all = lanesOf(of, now.value)
-  const lanes = all.slice(0, MAX_LANES + 1)
-  const times = lanes.flatMap(({ bars, marks }) => [
-    ...bars.flatMap(({ from, to }) => [from, to]),
-    ...marks.map(({ at }) => at)
-  ])
-  const axis = axisOf(times)
-  const last = Math.max(...times)
-  return html`<figure class="timeline">
-    <div aria-hidden="true">
-      <div class="lane axis">
-        <span></span>
-        <div class="track">
-          ${axis.ticks.map(
-            ({ at, place }) =>
-              html`<span key=${at} class="tick" style=${{ left: percent(place) }}>${at === of.begun ? '0' : `+${duration(at - of.begun)}`}</span>`
-          )}
-          <span class="tick last">+${duration(last - of.begun)}</span>
-        </div>
-      </div>
-      ${lanes.map((lane) => html`<${LaneRow} key=${lane.branch?.id ?? ''} lane=${lane} of=${of} axis=${axis} />`)}
+  const { state, spans, shares, unavailable } = of
+  const gaps = [
+    state === 'open' ? t('trace.running') : spans.some((span) => span.missing) && t('trace.missing'),
+    state === 'stuck' && !of.recorded && t('trace.lastSeen'),
+    of.dropped > 0 && t('trace.dropped', { number: count(of.dropped) }),
+    unavailable.length > 0 && t('traces.incomplete', { processes: unavailable.map(visible).join(', ') })
+  ].filter(Boolean)
+  return html`
+    <div class=${`panel verdict ${state}`} data-kind=${shares[0]?.kind}>
+      <p class="cause"><${Linked} text=${causeText(of.cause)} /></p>
+      <${TimeShares} of=${shares} inline />
     </div>
-    <figcaption class="quiet">
-      ${t('timeline.turns')} ${!axis.isToScale && t('timeline.note')} ${all.length > lanes.length && t('timeline.more', { count: all.length - lanes.length })}
-    </figcaption>
-  </figure>`
+    ${gaps.length > 0 && html`<${Notice} tone="warn">${gaps.join(' ')}<//>`}
+    <${ServiceLanes} of=${of} />
+  `
 }
 
-/** @param {{ lane: import('../model/lanes.js').Lane, of: TransactionDetail, axis: import('../model/axis.js').Axis }} props */
-function LaneRow({ lane: { branch, bars, marks, hidden }, of, axis }) {
-  return html`<div class="lane">
-    <div class="lane-name">
-      ${branch === null ? html`<${Name} text=${of.application} />` : html`<span class="mode">${branch.mode}</span> <${Name} text=${branch.resource} />`}
+/** @param {{ of: TraceView }} props */
+function ServiceLanes({ of: { lanes, ms, outline } }) {
+  const all = lanes.flatMap(({ bars }) => bars)
+  const total =
+    Math.min(
+      ms * BEYOND,
+      all.reduce((end, { to }) => Math.max(end, to), ms)
+    ) || 1
+  const share = (/** @type {number} */ at) => Math.min(1, at / total)
+  const ticks = ticksOf(0, total * 0.92, 6)
+  const longest = Math.max(...lanes.map((lane) => lane.ms))
+  const kinds = new Map(all.map((bar) => [labelOf(bar), bar]))
+  return html`<section class="panel services" aria-label=${t('trace.services')}>
+    <div class="service quiet small-text">
+      <span>${t('trace.services')}</span>
+      <div aria-hidden="true">${ticks.map((at) => html`<span key=${at} style=${{ left: percent(share(at)) }}>${exact(at)}</span>`)}</div>
+      <span>${t('trace.critical')}</span>
     </div>
-    <div class="track">
-      ${axis.ticks.map(({ at, place }) => html`<i key=${at} class="grid" style=${{ left: percent(place) }}></i>`)}
-      ${bars.map(({ from, to, tone, title, runs }, i) => {
-        const [left, right] = [axis.place(from), axis.place(to)]
-        const style = { left: percent(left), width: percent(right - left) }
-        return html`<i key=${`b${i}`} class=${`bar ${tone}${runs ? ' runs' : ''}`} style=${style} title=${`${title} · ${duration(to - from)}`}></i>`
-      })}
-      ${marks.map(({ at, tone, title }, i) => html`<i key=${`m${i}`} class=${`mark ${tone}`} style=${{ left: percent(axis.place(at)) }} title=${title}></i>`)}
-      ${hidden > 0 && html`<span class="hidden-tries">${t('timeline.tries', { count: hidden })}</span>`}
-    </div>
-  </div>`
+    ${lanes.map(
+      (lane, n) => html`<div key=${n} class=${lane.ms === longest ? 'service longest' : 'service'}>
+        <span><${Name} text=${lane.service || t('trace.noService')} /></span>
+        <div aria-hidden="true">
+          ${lane.bars.map(
+            (bar, i) => html`<i key=${i} data-kind=${bar.kind} data-phase=${bar.error === '' ? bar.phase : 'error'}
+              title=${visible([labelOf(bar), exact(bar.to - bar.from), bar.resource, bar.error].filter(Boolean).join(' · '))}
+              style=${{ left: percent(share(bar.from)), width: percent(share(bar.to) - share(bar.from)) }}></i>`
+          )}
+        </div>
+        <span>${exact(lane.ms)}</span>
+      </div>`
+    )}
+    <p class="legend">
+      ${Array.from(kinds, ([label, { kind, phase }]) => html`<span key=${label}><i data-kind=${kind} data-phase=${phase}></i>${label}</span>`)}
+    </p>
+    <p class="quiet small-text">${t('trace.method')} ${outline && t('trace.outline')}</p>
+  </section>`
 }

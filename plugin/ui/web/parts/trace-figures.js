@@ -60,7 +60,6 @@ export function Coverage({ of: { counted, history, total } }) {
       : t('traces.inMemory', { time: time(inMemorySince) }),
     gateways.length > 0 && t('traces.javaPart', { gateways: gateways.map(visible).join(', ') }),
     total.finished > 0 && t('traces.noOutcome', { number: count(total.finished) }),
-    history?.ordinary === 0 && history.unusual === 0 && t('traces.wholeHistory'),
     history?.ordinary && t('traces.ordinarySince', { time: time(history.ordinary) }),
     history?.unusual && t('traces.unusualSince', { time: time(history.unusual) })
   ]

@@ -35,7 +35,6 @@ export const traces = {
   'traces.inMemory': '自 {time} 起在内存中统计。',
   'traces.javaPart': '对于 Java 服务器，只统计经网关 {gateways} 开启的事务。',
   'traces.noOutcome': '其中 {number} 个结果未知。',
-  'traces.wholeHistory': '历史记录尚未删除任何事务。',
   'traces.ordinarySince': '历史记录保留 {time} 以来的普通事务。',
   'traces.unusualSince': '回滚和较慢的事务可追溯到 {time}。',
   'traces.conflicts': '{number} 次锁冲突',

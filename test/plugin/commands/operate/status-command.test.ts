@@ -30,7 +30,7 @@ test('status names a stuck transaction, whose number is enough to look at it and
     bad.includes(`! Transaction ${xid} needs action: buy\\u001b of test-app is in status RollbackFailed: The RM of`),
     bad
   )
-  t.true(bad.includes(`stock:1: 3 refusals, last held by ${xid}`) && bad.endsWith('exit 1'), bad)
+  t.true(bad.includes(`stock:1: 3 conflicts, last held by ${xid}`) && bad.endsWith('exit 1'), bad)
   t.like(JSON.parse((await run('status', '--json')).split('\n')[0]!), { ok: false, problems: { length: 1 } })
   t.regex(
     await run('locks', '--hot'),
