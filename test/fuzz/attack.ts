@@ -1,4 +1,4 @@
-// Damaged frames against a live coordinator, with a client beside them that behaves: does it see a failure, does it wait longer, does memory grow?
+// Damaged frames against a live coordinator, with a client beside them that behaves: does it see a failure, what does a frame cost, does memory grow?
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -50,6 +50,11 @@ export interface Report {
   readonly transactions: { readonly alone: number; readonly attacked: number }
   /** 99th percentile of its transactions, ms. */
   readonly p99: { readonly alone: number; readonly attacked: number }
+  /**
+   * CPU time of the coordinator (µs) for each frame that it gets, while the client is alone and
+   * during the attack. Unlike the p99, it does not count waits for a busy machine.
+   */
+  readonly cpu: { readonly alone: number; readonly attacked: number }
   /** Bytes in use after a collection: after a tenth of the frames, and at the end. */
   readonly memory: { readonly early: number; readonly end: number }
 }
@@ -64,6 +69,8 @@ const MAX_FRAMES_A_TICK = CONNECTIONS
 const CLEAN_MS = 50
 /** After so many frames a connection is left: one may wait for bytes that never come. */
 const FRAMES_A_CONNECTION = 20
+/** A begin, a registration, a commit, and the answer of phase two. */
+const FRAMES_A_TRANSACTION = 4
 const BEGIN_RESULT = 2
 /** Memory is measured after this time, and again until it has returned. */
 const SETTLE_MS = 2_000
@@ -72,7 +79,7 @@ const MAX_SETTLE_MS = 30_000
 const LINGER_MS = 16_000
 
 export async function attack(t: TestContext, options: AttackOptions): Promise<Report> {
-  const probe = new URL('memory.ts', import.meta.url).href
+  const probe = new URL('usage.ts', import.meta.url).href
   const env = { NODE_OPTIONS: `--expose-gc --import ${probe}` }
   const server = new ServerProcess(
     t,
@@ -81,9 +88,12 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
   )
   const { port } = await server.ready()
   const client = new Behaving(t, port)
-  client.start()
-  await sleep(options.alone)
-  const alone = await client.stop()
+  // The first period only warms the coordinator up.
+  const warming = await client.runFor(options.alone)
+  const atStart = await usageOf(server)
+  const alone = await client.runFor(options.alone)
+  const beforeAttack = await usageOf(server)
+  const endedBefore = client.ended
 
   const attackers = Array.from({ length: CONNECTIONS }, (_, i) => new Attacker(port, options.seed + i))
   const janitor = await registered(port)
@@ -96,7 +106,7 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
   const sum = (of: (attacker: Attacker) => number) => attackers.reduce((total, attacker) => total + of(attacker), 0)
   const answers = () => sum((attacker) => attacker.answers)
   const { enough = () => true, maxFrames = options.frames } = options
-  const isEnough = () => enough({ answers: answers(), attacked: client.ended - alone.times.length })
+  const isEnough = () => enough({ answers: answers(), attacked: client.ended - endedBefore })
   client.start()
   let sent = 0
   let last = performance.now()
@@ -105,10 +115,11 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
     due = Math.min(due + ((now - last) * options.rate) / 1000, sent + MAX_FRAMES_A_TICK)
     last = now
     for (; sent + 1 <= due; sent++) await attackers[sent % CONNECTIONS]!.send()
-    if (early === 0 && sent >= options.frames / 10) early = await inUse(server)
+    if (early === 0 && sent >= options.frames / 10) early = (await usageOf(server)).bytes
     await sleep(TICK_MS)
   }
   const attacked = await client.stop()
+  const afterAttack = await usageOf(server)
   attacking = false
   await cleaning
   await Promise.all(attackers.map((attacker) => attacker.close()))
@@ -117,7 +128,7 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
   while (end > early * options.growth && performance.now() - settling < MAX_SETTLE_MS) {
     await sleep(SETTLE_MS)
     for (const attacker of attackers) await endAll(janitor, attacker.begun.splice(0))
-    end = await inUse(server)
+    end = (await usageOf(server)).bytes
   }
   return {
     frames: sent,
@@ -125,9 +136,13 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
     answers: answers(),
     unreadable: sum((attacker) => attacker.unreadable),
     faults: server.stderr.split('a frame could not be handled').length - 1,
-    failures: [...alone.failures, ...attacked.failures],
+    failures: [...warming.failures, ...alone.failures, ...attacked.failures],
     transactions: { alone: alone.times.length, attacked: attacked.times.length },
     p99: { alone: percentile(alone.times), attacked: percentile(attacked.times) },
+    cpu: {
+      alone: (beforeAttack.cpu - atStart.cpu) / (alone.times.length * FRAMES_A_TRANSACTION),
+      attacked: (afterAttack.cpu - beforeAttack.cpu) / (sent + attacked.times.length * FRAMES_A_TRANSACTION)
+    },
     memory: { early, end }
   }
 }
@@ -144,11 +159,11 @@ async function endAll(janitor: SeataClient, xids: readonly string[]): Promise<vo
   await Promise.all(xids.map((xid) => janitor.rollback(xid)))
 }
 
-async function inUse(server: ServerProcess): Promise<number> {
+async function usageOf(server: ServerProcess): Promise<{ bytes: number; cpu: number }> {
   server.stdout = ''
   server.child.kill('SIGUSR2')
-  const [, bytes] = await server.line(/in use: (\d+)/)
-  return Number(bytes)
+  const [, bytes, cpu] = await server.line(/in use: (\d+) bytes after (\d+) us/)
+  return { bytes: Number(bytes), cpu: Number(cpu) }
 }
 
 /** The client that behaves; see behaving.ts. */
@@ -170,6 +185,12 @@ class Behaving {
 
   start(): void {
     this.#worker.postMessage('start')
+  }
+
+  async runFor(ms: number): Promise<Seen> {
+    this.start()
+    await sleep(ms)
+    return this.stop()
   }
 
   /** What it saw since it was started. */

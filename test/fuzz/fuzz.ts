@@ -17,7 +17,7 @@ const EXPECTED: readonly (readonly [string, (report: Report) => boolean])[] = [
   ['the client that behaves sees no failure', (r) => r.failures.length === 0],
   ['whatever comes back is a frame', (r) => r.unreadable === 0],
   ['the coordinator logs no fault of its own', (r) => r.faults === 0],
-  ['the p99 of that client is not more than twice what it was', (r) => r.p99.attacked <= 2 * r.p99.alone],
+  ['on average, a damaged frame costs no more CPU time than a valid one', (r) => r.cpu.attacked <= r.cpu.alone],
   ['memory returns', (r) => r.memory.end <= GROWTH * r.memory.early]
 ]
 
