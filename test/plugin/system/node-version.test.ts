@@ -1,7 +1,7 @@
 // On a Node.js that is too old, the first error explains it, and is not a failed import.
 import { readFileSync } from 'node:fs'
 import test from 'ava'
-import { OLDEST, tooOld } from '../../../plugin/system/node-version.ts'
+import { OLDEST, tooOld } from '../../../tc-core/base/node-version.ts'
 
 test('the oldest supported Node.js is the one in package.json', (t) => {
   const { engines } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'))

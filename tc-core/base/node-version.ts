@@ -1,0 +1,11 @@
+// The versions of Node.js that the packages need.
+
+/** The same as `engines` in package.json. */
+export const OLDEST = [22, 15] as const
+
+/** Returns an error message, or null if the version is supported. */
+export function tooOld(version: string, oldest: readonly [number, number] = OLDEST): string | null {
+  const [major = 0, minor = 0] = version.replace(/^v/, '').split('.').map(Number)
+  const fits = major > oldest[0] || (major === oldest[0] && minor >= oldest[1])
+  return fits ? null : `fastify-seata needs Node.js ${OLDEST.join('.')} or later, but this is ${version}`
+}
