@@ -1,1 +1,100 @@
-../prometheus/rules.yml
+# Alert rules for fastify-seata, for Prometheus 2.42 or later. A cluster is one `job`, in one `namespace` if there is that label.
+# Test them with: promtool test rules rules.test.yml
+groups:
+  - name: fastify-seata
+    rules:
+      - alert: SeataProcessDown
+        expr: up == 0 and on (namespace, job) max_over_time(seata_build_info[1d])
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not answer. Run fastify-seata status"
+
+      # Also if the targets have disappeared, as pods do.
+      - alert: SeataClusterDown
+        expr: count by (namespace, job) (max_over_time(seata_build_info[1d])) unless on (namespace, job) seata_build_info
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: No process of {{ $labels.job }} answers
+
+      - alert: SeataUnavailable
+        expr: max by (namespace, job, kind) (seata_open_problems{kind=~"store-outage|no-leader|no-nodes|upstream"}) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "Transactions cannot begin or end: {{ $labels.kind }}. Run fastify-seata status"
+
+      - alert: SeataLocksSplit
+        expr: max by (namespace, job) (seata_open_problems{kind="split-locks"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: A database has two resource ids, so a rollback can undo committed changes. Run fastify-seata status
+
+      # All other kinds, such as missing replicas and lost members of the store. Transactions have their own rules.
+      - alert: SeataAtRisk
+        expr: max by (namespace, job, kind) (seata_open_problems{kind!~"store-outage|no-leader|no-nodes|upstream|split-locks|transactions"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster works, but is at risk: {{ $labels.kind }}. Run fastify-seata status"
+
+      # During a failover or a restart, no process reports the transactions of a fragment. `keep_firing_for` bridges that.
+      - alert: SeataTransactionsFailed
+        expr: sum by (namespace, job) (seata_stuck_transactions{state="failed"}) > 0
+        keep_firing_for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Transactions need manual action, and may hold rows. Run fastify-seata tx list --stage failed
+
+      - alert: SeataTransactionsRetrying
+        expr: sum by (namespace, job) (seata_stuck_transactions{state="retrying"}) > 0
+        for: 2m
+        keep_firing_for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Phase two does not succeed. fastify-seata status names the service
+
+      - alert: SeataTransactionOld
+        expr: max by (namespace, job) (seata_oldest_transaction_age_seconds{state="live"}) > 3600
+        keep_firing_for: 2m
+        labels: { severity: info }
+        annotations:
+          summary: A transaction began more than an hour ago, and has not ended. Run fastify-seata tx list --older-than 1h
+
+      - alert: SeataRequestsFailing
+        expr: >-
+          sum by (namespace, job) (rate(seata_gateway_requests_total{outcome="failed"}[5m]))
+          / sum by (namespace, job) (rate(seata_gateway_requests_total[5m])) > 0.05
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: More than 5 % of the requests fail. If rows are locked, fastify-seata locks --hot shows by whom
+
+      - alert: SeataOverloaded
+        expr: sum by (namespace, job) (rate(seata_gateway_overloaded_total[2m])) > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: New transactions are refused because of overload. Run fastify-seata status
+
+      - alert: SeataMemoryNearlyFull
+        expr: seata_memory_saturation > 0.9
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} will soon refuse new transactions, because its memory is full. Run fastify-seata tx list --older-than 10m"
+
+      - alert: SeataReplicaFailing
+        expr: count by (namespace, job, node) (seata_fragment_up == 0)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Replicas on {{ $labels.node }} fail. Its /health gives the reason
+
+      - alert: SeataFollowerBehind
+        expr: max by (namespace, job, fragment) (seata_fragment_index) - min by (namespace, job, fragment) (seata_fragment_index) > 10000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A follower of fragment {{ $labels.fragment }} is far behind its leader. Run fastify-seata cluster

@@ -207,6 +207,8 @@ export const GENERATED: Readonly<Record<string, (path: string) => string>> = {
     }),
   'docs/reference/seata-settings.md': (path) => withLinksFrom(path, seataSettingsPage()),
   'examples/helm/options.txt': () => OPTIONS.map(({ key }) => `${key}\n`).join(''),
+  // npm would leave a symbolic link out of the package.
+  'examples/helm/rules.yml': () => read('examples/prometheus/rules.yml'),
   'plugin/config/plugin-options.ts': pluginOptionsFile,
   'test/bench/results/README.md': (path) => filled(path, { results: fullTables })
 }

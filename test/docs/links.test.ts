@@ -39,7 +39,8 @@ test('every link of a page leads to a file and a heading', (t) => {
 
 test('the pages in the npm package link only to files in it', (t) => {
   const entries: string[] = [...JSON.parse(read('package.json')).files, 'README.md', 'README.zh-CN.md', 'LICENSE']
-  const isPacked = (path: string) => entries.some((entry) => `${path}/`.startsWith(`${entry}/`))
+  const packed = globSync(entries, { cwd: ROOT })
+  const isPacked = (path: string) => packed.some((entry) => `${path}/`.startsWith(`${entry}/`))
   const outside = (page: string) => linksOf(page).filter((target) => !isPacked(target.split('#')[0]!))
   t.deepEqual([...PAGES, '.github/SECURITY.md'].filter(isPacked).flatMap(outside), [])
 })

@@ -44,7 +44,8 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
 /** Lines that no test takes from their page, and the test that comes closest. */
 export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^npm (ci|test)$/, '.ci/run'],
-  [/^npm (pack|run pack:client|install --global)/, 'test/upgrade/package.upgrade.ts'],
+  [/^npm run release$/, 'test/package/release.upgrade.ts'],
+  [/^npm install --global/, 'test/upgrade/package.upgrade.ts'],
   [/^npm install \.\/fastify-seata-/, 'test/upgrade/package.upgrade.ts'],
   [/^cd examples\/first-transaction/, 'test/interop/example.ts'],
   [/^npx node examples\/cluster\//, 'test/kv/example-cluster.kv.ts'],

@@ -9,12 +9,6 @@ const DEPENDENCIES = ['@opentelemetry/api', 'fastify-plugin']
 /** The last is only needed for a Java server that compresses with bzip2. */
 const OPTIONAL = ['fastify', 'mysql2', 'pg', 'seek-bzip']
 
-const README = `# fastify-seata-client
-
-Global transactions for Node, with any Seata-compatible coordinator. This is \`fastify-seata/client\` without the coordinator.
-The manual is \`docs/reference/client.md\` of fastify-seata.
-`
-
 /** @param folder exists and is empty */
 export function buildClientPackage(folder: string): void {
   const config = join(folder, 'tsconfig.json')
@@ -36,7 +30,7 @@ export function buildClientPackage(folder: string): void {
     else rmSync(file)
   }
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
-  writeFileSync(join(folder, 'README.md'), README)
+  copyFileSync(join(ROOT, 'plugin/client/README.md'), join(folder, 'README.md'))
   copyFileSync(join(ROOT, 'LICENSE'), join(folder, 'LICENSE'))
 }
 
@@ -49,13 +43,14 @@ function typesFrom(file: string, found = new Set<string>()): Set<string> {
   return found
 }
 
-function manifestOf({ version, license, engines, dependencies }: any) {
+function manifestOf({ version, license, repository, engines, dependencies }: any) {
   const versionsOf = (names: string[]) => Object.fromEntries(names.map((name) => [name, dependencies[name]]))
   return {
     name: 'fastify-seata-client',
     version,
     description: 'Global transactions for Node and Fastify, with any Seata-compatible coordinator',
     license,
+    repository,
     type: 'module',
     engines,
     main: `${ENTRY}.js`,

@@ -1,0 +1,119 @@
+# Publishes the release of a version tag. It needs the secret NPM_TOKEN, and a public repository for npm's provenance.
+# actionlint accepts this file, but it has not run on GitHub yet.
+name: Release
+
+on:
+  push:
+    tags: ['v[0-9]+.[0-9]+.[0-9]+']
+
+permissions:
+  contents: read
+
+jobs:
+  # Installs and runs dependencies, so it has no right to publish.
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    outputs:
+      image: ${{ steps.names.outputs.image }}
+      version: ${{ steps.names.outputs.version }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - id: names
+        run: |
+          echo "image=ghcr.io/${GITHUB_REPOSITORY,,}" >> "$GITHUB_OUTPUT"
+          echo "version=${GITHUB_REF_NAME#v}" >> "$GITHUB_OUTPUT"
+      - run: >-
+          npm run release -- --out "$RUNNER_TEMP/release" --tag "$GITHUB_REF_NAME" --image "$IMAGE"
+          --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
+        env:
+          IMAGE: ${{ steps.names.outputs.image }}
+      - run: npm ci && npm test
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: ${{ runner.temp }}/release
+
+  image:
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    permissions:
+      contents: read
+      packages: write
+      id-token: write
+      attestations: write
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: docker/setup-buildx-action@v3
+      - uses: docker/login-action@v3
+        with:
+          registry: ghcr.io
+          username: ${{ github.actor }}
+          password: ${{ github.token }}
+      - id: push
+        uses: docker/build-push-action@v6
+        with:
+          context: .
+          file: examples/compose/Dockerfile
+          tags: ${{ needs.build.outputs.image }}:${{ needs.build.outputs.version }}
+          provenance: mode=max
+          sbom: true
+          push: true
+      - uses: actions/attest-build-provenance@v2
+        with:
+          subject-name: ${{ needs.build.outputs.image }}
+          subject-digest: ${{ steps.push.outputs.digest }}
+          push-to-registry: true
+
+  # npm takes each version only once. With a job for each package, a failed one can be run again alone.
+  npm:
+    needs: [build, image]
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    permissions:
+      id-token: write
+    strategy:
+      fail-fast: false
+      matrix:
+        package: [fastify-seata, fastify-seata-client]
+    steps:
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - run: |
+          registry=$(npm config get registry)
+          npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
+          npm publish "./$FILE" --provenance --access public
+        env:
+          FILE: ${{ matrix.package }}-${{ needs.build.outputs.version }}.tgz
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+
+  files:
+    needs: npm
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    permissions:
+      contents: write
+      id-token: write
+      attestations: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - uses: actions/attest-build-provenance@v2
+        with:
+          subject-checksums: SHA256SUMS
+      - run: >-
+          gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" --verify-tag
+          --notes "See the [changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/docs/CHANGELOG.md)."
+        env:
+          GH_TOKEN: ${{ github.token }}
