@@ -33,10 +33,7 @@ test('time belongs to the next AT branch or to the preceding other one, and to b
   for (const mode of ['TCC', 'XA']) t.is(text({ account: [mode, 50], stock: [mode, 950] }), 'account, phase one')
   t.is(text({ pay: ['TCC', 50], stock: ['AT', 950] }), 'pay or stock, phase one')
   t.is(text({ stock: ['AT', 50], pay: ['TCC', 950] }), 'orders, or a service without a branch')
-  t.is(
-    text({ stock: ['AT', 900] }, [{ kind: 'refused', at: 880 }, DECISION]),
-    'while stock worked or waited for a locked row'
-  )
+  t.is(text({ stock: ['AT', 900] }, [{ kind: 'refused', at: 880 }, DECISION]), 'stock, phase one or lock wait')
   t.is(
     text({ stock: ['AT'], account: ['AT', 900] }, [{ kind: 'leader', at: 800 }, DECISION]),
     'Branches without timings'
