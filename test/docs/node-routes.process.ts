@@ -14,11 +14,12 @@ const [orders, participant, mayFail, proxy] = [...page.matchAll(/```ts\n(.*?)```
 test('a route, a participant, a call that may fail, and a proxy', async (t) => {
   const { port } = await startApp(t)
   const payment = await startCallee(t, ({ url }, response) =>
-    response.writeHead(url === '/points' ? 500 : 200).end('{"code":0}')
+    response.writeHead(url === '/points' ? 500 : url === '/empty' ? 204 : 200).end('{"code":0}')
   )
   const code = `${orders}${proxy}
     app.post('/points', { config: { transaction: true } }, async () => { ${mayFail}; return points.status })
     for (const url of ['/orders', '/points', '/checkout']) console.log((await app.inject({ method: 'POST', url })).body)
+    for (const method of ['DELETE', 'GET']) console.log((await app.inject({ method, url: '/checkout/empty' })).statusCode)
     await app.close()
     {
       const app = Fastify().addHook('preHandler', async (request) => { request.user = { isService: true } })
@@ -34,6 +35,6 @@ test('a route, a participant, a call that may fail, and a proxy', async (t) => {
   )
   const program = new NodeProgram(t, ['--import', './test/docs/from-source.ts', join(folder, 'app.mts')])
   t.is((await program.exited).code, 0, program.stderr)
-  t.is(program.stdout, '{"message":"thank you"}\n500\n{"code":0}\n{"joined":"127.0.0.1:1:1"}\n')
-  t.is(new Set(payment.requests.flatMap(({ headers }) => headers.tx_xid ?? [])).size, 3)
+  t.is(program.stdout, '{"message":"thank you"}\n500\n{"code":0}\n204\n204\n{"joined":"127.0.0.1:1:1"}\n')
+  t.is(new Set(payment.requests.flatMap(({ headers }) => headers.tx_xid ?? [])).size, 4)
 })

@@ -7,6 +7,11 @@ import { ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS } from './headers.ts'
 
 /** Names the call on its way through the dispatcher, and is removed before the request is sent. */
 export const CALL_HEADER = 'seata-call'
+/** The same for a request of `reply.from`. Because of the capitals, that function does not send it over HTTP/2. */
+export const FORWARD_HEADER = 'Seata-Forward'
+const ID_HEADERS: readonly string[] = [CALL_HEADER, FORWARD_HEADER.toLowerCase()]
+/** A service answers with these before it does any work. */
+const LOGIN_STATUSES: readonly number[] = [401, 407]
 const CREATE = 'undici:request:create'
 
 interface Request {
@@ -28,12 +33,18 @@ const watchers = new Set<(origin: string) => void>()
 export class Attempts {
   readonly id = randomUUID()
   readonly #call: Call
-  readonly #origins: ReadonlySet<string>
+  readonly #origins: ReadonlySet<string> | 'any'
+  readonly #isForwarded: boolean
   /** The last request was sent, and neither redirected nor refused. */
   #mayHaveWorked = false
   #isRedirected = false
 
-  constructor(call: Call, origins: ReadonlySet<string>) {
+  /**
+   * @param origins get the XID after a redirect
+   * @param isForwarded a 4xx would roll the transaction back, so a retry must not turn that attempt into a commit
+   */
+  constructor(call: Call, origins: ReadonlySet<string> | 'any', isForwarded = false) {
+    this.#isForwarded = isForwarded
     this.#call = call
     this.#origins = origins
     running.set(this.id, this)
@@ -41,7 +52,7 @@ export class Attempts {
 
   /** The first request goes to the listed origin, even if a proxy or a cache of addresses has changed that. */
   mayCarryXid({ origin, host }: Request): boolean {
-    if (!this.#isRedirected) return true
+    if (!this.#isRedirected || this.#origins === 'any') return true
     const url = URL.parse(String(origin))
     return this.#origins.has(url?.origin ?? '') || this.#origins.has(`${url?.protocol}//${host}`)
   }
@@ -53,10 +64,16 @@ export class Attempts {
   }
 
   answered({ statusCode, headers }: Message['response']): void {
+    this.checkHeaders(headers)
+    const isRedirect = statusCode >= 300 && statusCode < 400
+    const isRefusal = this.#isForwarded ? LOGIN_STATUSES.includes(statusCode) : statusCode >= 400 && statusCode < 500
+    if (isRedirect || isRefusal) this.#mayHaveWorked = false
+    if (isRedirect) this.#isRedirected = true
+  }
+
+  checkHeaders(headers: Message['response']['headers']): void {
     const names = Array.isArray(headers) ? pairsOf(headers).map(([name]) => name) : Object.keys(headers)
     if (names.some((name) => name.toLowerCase() === ROLLBACK_ONLY_HEADER)) this.#call.forbidCommit(IS_ROLLBACK_ONLY)
-    if (statusCode >= 300 && statusCode < 500) this.#mayHaveWorked = false
-    if (statusCode >= 300 && statusCode < 400) this.#isRedirected = true
   }
 
   /** Reports what the caller gets. A dispatcher may still repeat the request if the body breaks off. */
@@ -69,6 +86,11 @@ export class Attempts {
   }
 }
 
+/** Whether a header shows that its request has the XID and a guard already. A caller cannot guess such an id. */
+export function marksForward(name: string, value: unknown): boolean {
+  return name.toLowerCase() === FORWARD_HEADER.toLowerCase() && running.get(value) !== undefined
+}
+
 export function pairsOf(headers: readonly unknown[]): [name: string, value: unknown][] {
   return headers.flatMap((name, i): [string, unknown][] => (i % 2 === 0 ? [[String(name), headers[i + 1]]] : []))
 }
@@ -78,14 +100,16 @@ function onCreate(message: unknown): void {
   const { headers } = request
   const pairs = pairsOf(typeof headers === 'string' ? headers.split(/: (.*)\r\n/).slice(0, -1) : headers)
   const isXid = (name: string) => XID_SPELLINGS.includes(name.toLowerCase())
-  const attempts = running.get(pairs.find(([name]) => name === CALL_HEADER)?.[1])
+  const isId = (name: string) => ID_HEADERS.includes(name.toLowerCase())
+  // The caller of a proxy may have sent headers with these names too.
+  const [attempts] = pairs.flatMap(([name, value]) => (isId(name) && running.get(value)) || [])
   if (!attempts) {
     if (!pairs.some(([name]) => isXid(name))) for (const watcher of watchers) watcher(String(request.origin))
     return
   }
   const carriesXid = attempts.mayCarryXid(request)
   if (carriesXid) byRequest.set(request, attempts)
-  const kept = pairs.filter(([name]) => name !== CALL_HEADER && (carriesXid || !isXid(name)))
+  const kept = pairs.filter(([name]) => !isId(name) && (carriesXid || !isXid(name)))
   request.headers = typeof headers === 'string' ? kept.map((pair) => `${pair.join(': ')}\r\n`).join('') : kept.flat()
 }
 

@@ -4,11 +4,14 @@ import { errorMonitor } from 'node:events'
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
+import { FORWARD_HEADER, marksForward } from './attempts.ts'
 import { type Call, type Calls, IS_ROLLBACK_ONLY } from './calls.ts'
 import { ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS, xidHeaders } from './headers.ts'
 
 /** Newer versions of Node.js keep the real host and port of a request under a symbol of this name. */
 const AUTHORITY = 'kAuthority'
+/** The requests of `reply.from` that have the XID already. All clients of the process see each request. */
+const forwarded = new WeakSet<ClientRequest>()
 
 /** Returns a function that undoes it. */
 export function watchNodeHttp(calls: Calls): () => void {
@@ -16,6 +19,11 @@ export function watchNodeHttp(calls: Calls): () => void {
 
   function onRequest(message: unknown): void {
     const { request } = message as { request: ClientRequest }
+    if (marksForward(FORWARD_HEADER, request.getHeader(FORWARD_HEADER))) {
+      forwarded.add(request)
+      if (!request.headersSent) request.removeHeader(FORWARD_HEADER)
+    }
+    if (forwarded.has(request)) return
     const transaction = calls.transactions.current()
     // CONNECT only opens a tunnel for another request, although its Host names the same target.
     if (!transaction || request.method === 'CONNECT') return

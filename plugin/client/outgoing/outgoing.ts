@@ -1,7 +1,7 @@
 // Carries a client's transactions to other services.
 import type { Logger } from '../../../tc-core/base/logger.ts'
-import type { Transactions } from '../transactions/transaction.ts'
-import { watchAttempts } from './attempts.ts'
+import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
+import { Attempts, watchAttempts } from './attempts.ts'
 import { Calls } from './calls.ts'
 import { intercept, stopIntercepting } from './global-dispatcher.ts'
 import { watchNodeHttp } from './node-http.ts'
@@ -20,6 +20,7 @@ export class Outgoing {
   readonly #log: Logger
   readonly #warnedOf = new Set<string>()
   #unwatch: (() => void)[] | undefined
+  #hasWarnedOfUnlisted = false
   #isClosed = false
 
   constructor(transactions: Transactions, log: Logger, propagateTo: readonly string[] | undefined) {
@@ -33,7 +34,32 @@ export class Outgoing {
   install(): void {
     if (this.#isClosed || this.#calls.origins.size === 0) return
     intercept(this.api.interceptor)
+    this.#watch()
+  }
+
+  #watch(): void {
+    if (this.#isClosed) return
     this.#unwatch ??= [watchNodeHttp(this.#calls), watchAttempts((origin) => this.#warnIfMissed(origin))]
+  }
+
+  isListed(origin: string): boolean {
+    return this.#calls.origins.has(origin)
+  }
+
+  /** Begins a call whose request `reply.from` sends. A proxy needs no `propagateTo`, not even for redirects. */
+  forward(transaction: ManagedTransaction, isProxy: boolean): Attempts {
+    this.#watch()
+    return new Attempts(this.#calls.begin(transaction, 'the upstream'), isProxy ? 'any' : this.#calls.origins, true)
+  }
+
+  /** Only once, because callers may be able to choose the origin. */
+  warnOfUnlisted(origin: string): void {
+    if (this.#hasWarnedOfUnlisted) return
+    this.#hasWarnedOfUnlisted = true
+    this.#log.warn(
+      { origin },
+      'reply.from sends no XID to this origin, so a rollback does not undo its work: list the origin in propagateTo'
+    )
   }
 
   /** Only a warning, because undici may start a queued request in the context of another caller. */

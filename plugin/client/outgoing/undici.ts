@@ -1,7 +1,7 @@
 // The XID on calls of fetch and undici. Their diagnostics channel cannot find the transaction: for a queued request it fires in the context of another one.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { SeataError } from '../common/errors.ts'
-import { Attempts, CALL_HEADER, pairsOf, traceHeadersForUndici } from './attempts.ts'
+import { Attempts, CALL_HEADER, marksForward, pairsOf, traceHeadersForUndici } from './attempts.ts'
 import type { Calls } from './calls.ts'
 import { XID_SPELLINGS, xidHeaders } from './headers.ts'
 
@@ -48,6 +48,10 @@ export function createInterceptor(calls: Calls): Interceptor {
       }
       const transaction = calls.transactions.current()
       if (!transaction) return dispatch(options, handler)
+      if (withoutXid(options.headers).some((header) => marksForward(...header))) {
+        const observed = observe(handler, undefined)
+        return calls.transactions.outside(() => dispatch(options, observed))
+      }
       const origin = originOf(options)
       if (origin === '') {
         const message = 'a call in a transaction needs the option origin, also on a Pool or Client'

@@ -21,7 +21,10 @@ declare module 'fastify' {
   }
 
   interface SeataDecorator {
-    /** Returns the options of @fastify/http-proxy with which its routes are transactional. */
+    /**
+     * Returns the options of @fastify/http-proxy with which its routes are transactional. The proxy then decides by the
+     * status and `commitIf`, so use this only for a backend that begins no transactions itself.
+     */
     proxied<Proxy extends object>(proxy: Proxy, transaction?: RouteTransaction): Proxy
   }
 }

@@ -1,114 +1,62 @@
-// Transactional routes of @fastify/http-proxy: the upstream gets the XID, and its whole answer decides.
-import { Readable } from 'node:stream'
-import type { FastifyReply, FastifyRequest } from 'fastify'
-import { SeataError } from '../common/errors.ts'
-import { traceHeadersForUndici } from '../outgoing/attempts.ts'
-import { XID_SPELLINGS, xidHeaders } from '../outgoing/headers.ts'
-import { type AnswerOptions, readBody } from './commit-if.ts'
-import type { Exchange } from './exchange.ts'
-import { discard, type Head, headOf, removeHeader, restoreHead, withStatus } from './response.ts'
+// Which forwarded requests carry the XID: all of @fastify/http-proxy, and otherwise those to `propagateTo`.
+import type { FastifyReply } from 'fastify'
+import { hasCode } from '../common/errors.ts'
+import type { ClientParts } from '../instance/client.ts'
+import { xidHeaders } from '../outgoing/headers.ts'
+import { isTemporary } from './busy.ts'
+import { READ_METHODS } from './exemptions.ts'
+import { Forwarding, type ForwardingRoute } from './forwarding.ts'
+import { type Base, baseOf, passOn, reportError, rewrite, wrapFrom } from './reply-from.ts'
+import { removeHeader, withStatus } from './response.ts'
+import { UpstreamBody } from './upstream-body.ts'
 
-type Headers = Record<string, string | string[] | undefined>
+/** The replies whose request was forwarded without the XID, and may have written something that no rollback undoes. */
+const escaped = new WeakSet<FastifyReply>()
 
-// The parts of @fastify/reply-from that are used here. The client does not depend on that package.
-interface UpstreamResponse {
-  readonly statusCode: number
-  readonly headers: Headers
-  readonly stream: Readable
-}
-interface FromOptions {
-  rewriteRequestHeaders?(request: FastifyRequest, headers: Headers): Headers
-  onResponse?(request: FastifyRequest, reply: FastifyReply, response: UpstreamResponse): unknown
-  onError?(reply: FastifyReply, failure: { error: Error }): void
-  retryDelay?(): null
-}
-interface ProxyReply {
-  from(source?: string, options?: FromOptions): unknown
+export function forwardInTransaction(route: ForwardingRoute, { transactions, outgoing }: ClientParts): void {
+  const { reply, exchange, isProxy } = route
+  const { transaction } = exchange
+  wrapFrom(reply, (from, given, source = '/') => {
+    if (isProxy) return new Forwarding(route, outgoing, given).start(from)
+    const hasLeft = transaction.outcome === 'committed' || transactions.suspendedXids.includes(transaction.xid)
+    if (hasLeft) return from(given)
+    const base = baseOf(from)
+    const sendTo = (upstream: Base) => {
+      const options = { ...given, getUpstream: () => upstream }
+      // With most transports, `base` wins over the result of `getUpstream`, so each of them can be the target.
+      const targets = [upstream || source, base || []].flat()
+      const unlisted = targets.map((url) => URL.parse(url)?.origin ?? '').find((origin) => !outgoing.isListed(origin))
+      if (unlisted === undefined) return new Forwarding(route, outgoing, options).start(from)
+      // This answer waits for the decision too, which an HTTP/2 stream would not survive.
+      from({
+        ...options,
+        onResponse: (_request, _reply, answer) => passOn(reply, given, { ...answer, stream: new UpstreamBody(answer) })
+      })
+      outgoing.warnOfUnlisted(unlisted)
+      if (!READ_METHODS.includes(reply.request.method)) escaped.add(reply)
+    }
+    const upstream = given.getUpstream ? given.getUpstream(reply.request, base) : base
+    if (upstream instanceof Promise) upstream.then(sendTo).catch((error) => reportError(reply, given, error))
+    else sendTo(upstream)
+  })
 }
 
-/** Changes `reply.from` for one request, so that it also works if the proxy has a `handler` of its own. */
-export function forwardInTransaction(reply: FastifyReply, exchange: Exchange, options: AnswerOptions): void {
-  const proxyReply = reply as unknown as ProxyReply
-  const { from } = proxyReply
-  proxyReply.from = (source, given = {}) => {
-    exchange.transaction.assertOpen()
-    const head = headOf(reply)
-    const result = from.call(reply, source, {
+/** For an `onError` hook. The status 503 would promise that nothing stands. */
+export function forbidRetryIfEscaped(reply: FastifyReply, error: Error): void {
+  if (!escaped.has(reply) || !(hasCode(error, 'SEATA_ROLLED_BACK') || isTemporary(error))) return
+  if ((error as { statusCode?: number }).statusCode !== 503) return
+  withStatus(error, 500)
+  removeHeader(reply.code(500), 'retry-after')
+}
+
+/** Leaves the transaction to the caller and the upstream, as a plain proxy does. */
+export function passXid(reply: FastifyReply, xid: string): void {
+  wrapFrom(reply, (from, given) =>
+    from({
       ...given,
       // A second attempt with the same XID would add the branches of both.
       retryDelay: () => null,
-      rewriteRequestHeaders: (request, headers) =>
-        withXid(given.rewriteRequestHeaders?.(request, headers) ?? headers, exchange.transaction.xid, options),
-      onError(_reply, failure) {
-        if (exchange.isAnswered) return
-        exchange.fail(failure.error)
-        if (given.onError) given.onError(reply, failure)
-        else reply.send(failure.error)
-      },
-      onResponse: (_request, _reply, response) => relay(reply, exchange, response, head, { ...options, ...given })
+      rewriteRequestHeaders: (request, headers) => rewrite(request, headers, given, xidHeaders(xid))
     })
-    exchange.awaitsUpstream = true
-    return result
-  }
-}
-
-function withXid(headers: Headers, xid: string, { commitIf }: AnswerOptions): Headers {
-  const sent = inLowerCase(headers)
-  // The proxy would remove the headers that Connection names.
-  for (const name of ['connection', ...XID_SPELLINGS]) delete sent[name]
-  // Otherwise the caller could choose whether commitIf gets a compressed body.
-  if (commitIf) sent['accept-encoding'] = 'identity'
-  return { ...sent, ...inLowerCase({ ...traceHeadersForUndici(), ...xidHeaders(xid) }) }
-}
-
-/** For an HTTP/2 upstream, the proxy drops every header whose name has a capital letter. */
-function inLowerCase(headers: Headers): Headers {
-  return Object.fromEntries(Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]))
-}
-
-/** @param head of the reply before the proxy gave it that of the upstream */
-async function relay(
-  reply: FastifyReply,
-  exchange: Exchange,
-  response: UpstreamResponse,
-  head: Head,
-  { commitIf, bufferLimit, onResponse }: AnswerOptions & FromOptions
-): Promise<void> {
-  const { statusCode, headers } = response
-  let { stream } = response
-  try {
-    if (exchange.isAnswered || exchange.isUnwanted) return discard(stream)
-    if (statusCode >= 400) {
-      const failure = new Error(`the upstream answered ${statusCode}`)
-      if (statusCode >= 500) exchange.transaction.setRollbackOnly(failure)
-      exchange.fail(failure)
-    } else {
-      const body = await readAnswer(stream, bufferLimit, exchange)
-      if (commitIf && (await commitIf({ statusCode, headers, body }, reply.request)) !== true)
-        exchange.fail(new Error('commitIf refused the answer of the upstream'))
-      if (exchange.isAnswered) return
-      // A stream, as from a plain proxy, so that the upstream's headers still fit.
-      stream = Readable.from([body], { objectMode: false })
-    }
-    exchange.awaitsUpstream = false
-    // Trailers are not passed on, and Node.js throws if they are announced for a body that is not chunked.
-    removeHeader(reply, 'trailer')
-    if (onResponse) await onResponse(reply.request, reply, { ...response, stream })
-    else reply.send(stream)
-  } catch (error) {
-    if (exchange.isAnswered) return
-    restoreHead(reply, head)
-    reply.send(error instanceof Error ? error : new Error(String(error)))
-  }
-}
-
-/** Reads the whole body before the commit, because it can still break off after a status of 200. */
-async function readAnswer(stream: Readable, limit: number | undefined, { transaction }: Exchange): Promise<Buffer> {
-  try {
-    return await readBody(stream, transaction, limit)
-  } catch (cause) {
-    const { xid } = transaction
-    const message = `the upstream's answer in ${xid} cannot be read: ${(cause as Error).message}`
-    throw withStatus(new SeataError('SEATA_CALL_FAILED', message, { xid, cause }), 502)
-  }
+  )
 }

@@ -1,4 +1,5 @@
 // What a transactional route does with a response that has not left yet.
+import type { EventEmitter } from 'node:events'
 import { validateHeaderName, validateHeaderValue } from 'node:http'
 import type { Readable } from 'node:stream'
 import type { FastifyReply } from 'fastify'
@@ -26,6 +27,12 @@ export function restoreHead(reply: FastifyReply, { status, headers }: Head): voi
   reply.headers(headers)
   // After reply.code(), a redirect by the error handler would keep this status.
   reply.raw.statusCode = status
+}
+
+/** If the caller of a HEAD request hangs up, the response of HTTP/2 does not report that. Only its stream does. */
+export function onClose({ raw }: FastifyReply, listener: () => void): void {
+  const emitter: EventEmitter = (raw as { stream?: EventEmitter }).stream ?? raw
+  emitter.once('close', listener)
 }
 
 export type HttpError = Error & { readonly statusCode: number }

@@ -10,14 +10,17 @@ import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
 import { inviteRetry, markIfBusy } from './busy.ts'
 import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
 import { Exchange, type ExchangeOptions, isCallerGone } from './exchange.ts'
+import { checkMethods, exemptionOf, type MethodOptions, READ_METHODS } from './exemptions.ts'
 import { Idempotency, type IdempotencyOptions } from './idempotency.ts'
 import { hideXid, type Trust, trustedXid } from './incoming.ts'
-import { forwardInTransaction } from './proxy.ts'
+import { forbidRetryIfEscaped, forwardInTransaction, passXid } from './proxy.ts'
+import { hasReplyFrom } from './reply-from.ts'
 import { withStatus } from './response.ts'
 
 /** The name defaults to the route's method and URL. */
 export type RouteTransaction = Omit<TransactionOptions, 'signal'> &
-  AnswerOptions & { readonly idempotency?: IdempotencyOptions | undefined }
+  AnswerOptions &
+  MethodOptions & { readonly idempotency?: IdempotencyOptions | undefined }
 
 export interface RouteServices extends ClientParts {
   readonly trust: Trust | undefined
@@ -29,7 +32,7 @@ interface RouteConfig {
 }
 
 const HAS_HOOKS = Symbol('has the hooks of a transaction')
-const OPTIONS = ['name', 'timeout', 'propagation', 'commitIf', 'bufferLimit', 'idempotency']
+const OPTIONS = ['name', 'timeout', 'propagation', 'methods', 'commitIf', 'bufferLimit', 'idempotency']
 /** Errors before the handler that are the caller's fault. After all others the request may be repeated. */
 const STATUSES: Partial<Record<SeataErrorCode, number>> = {
   SEATA_XID_INVALID: 400,
@@ -43,6 +46,8 @@ const MAX_NAME_LENGTH = 128
 
 /** The routes that have our hooks. HAS_HOOKS cannot tell here, because a plugin that copies a route also copies its config. */
 const served = new WeakSet<object>()
+/** The clients that have logged the notice about reads. */
+const noticed = new WeakSet<RouteServices>()
 const exchanges = new WeakMap<FastifyRequest, Exchange>()
 
 export function addTransactionalRoutes(app: FastifyInstance, services: RouteServices): void {
@@ -94,7 +99,8 @@ function rootOf(app: FastifyInstance): FastifyInstance {
 export function optionsOf(given: RouteTransaction | true): RouteTransaction {
   if (given === true) return {}
   checkKeys('config.transaction', given, OPTIONS)
-  const { commitIf, bufferLimit, idempotency, ...options } = given
+  const { commitIf, bufferLimit, idempotency, methods, ...options } = given
+  checkMethods(methods)
   if (idempotency && ['supports', 'notSupported', 'never'].includes(options.propagation!))
     throw invalidOption('propagation', 'required, requiresNew or mandatory for a route with idempotency')
   checkTransactionOptions(options)
@@ -130,9 +136,12 @@ function addHooks(
     try {
       outgoing.install()
       const xid = await trustedXid(request, trust)
-      const claim = idempotency && (await idempotency.claimOf(request))
+      const exemption = exemptionOf(request, options, isProxy)
+      if (isProxy && xid && exemption === 'supports') passXid(reply, xid)
+      const propagation = isProxy && exemption ? 'notSupported' : (exemption ?? options.propagation)
+      const claim = !exemption && idempotency && (await idempotency.claimOf(request))
       if (claim && (await idempotency.replay(reply, claim, xid))) return
-      transaction = await transactions.open({ name, timeout: options.timeout, propagation: options.propagation }, xid)
+      transaction = await transactions.open({ name, timeout: options.timeout, propagation }, xid)
       if (claim) answerOptions = await idempotency.claim(reply, transaction!, claim, answerOptions)
     } catch (error) {
       if (hasCode(error, 'SEATA_KEY_IN_USE')) inviteRetry(reply)
@@ -143,7 +152,8 @@ function addHooks(
       return void transaction.rollback(new Error('the request ended early'))
     const exchange = new Exchange(reply, transaction, transactions, answerOptions)
     exchanges.set(request, exchange)
-    if (isProxy) forwardInTransaction(reply, exchange, options)
+    if (isProxy || ('from' in reply && hasReplyFrom(scope)))
+      forwardInTransaction({ reply, exchange, options, isProxy }, services)
     transaction.enter(done)
   }
 
@@ -154,7 +164,8 @@ function addHooks(
     route.preHandler = [route.preHandler ?? []].flat().concat((request, reply, next) => {
       inTraceOf(request, () => begin(request, reply, next)).catch(next)
     })
-    route.onError = [route.onError ?? []].flat().concat((request, _reply, cause, next) => {
+    route.onError = [route.onError ?? []].flat().concat((request, reply, cause, next) => {
+      forbidRetryIfEscaped(reply, cause)
       exchanges.get(request)?.fail(cause)
       next()
     })
@@ -163,12 +174,28 @@ function addHooks(
       if (exchange) exchange.send(payload, next)
       else next(null, idempotency ? idempotency.finishReplay(reply, payload) : payload)
     })
-    if (isProxy) return
+    if (isProxy) return noticeReads(scope, route, options, services)
     if (scope.pluginName.startsWith('@fastify/http-proxy'))
       throw invalidOption('@fastify/http-proxy', 'of version 11.2 or later to pass the XID to its upstream')
-    if (options.bufferLimit !== undefined && !options.commitIf && !idempotency)
+    if (options.bufferLimit !== undefined && !options.commitIf && !idempotency && !hasReplyFrom(scope))
       throw invalidOption('a route with bufferLimit', 'one of @fastify/http-proxy, or have commitIf or idempotency')
   })
+}
+
+/** Released programs may write with GET, so only the user can exempt reads. */
+function noticeReads(
+  scope: FastifyInstance,
+  route: RouteOptions,
+  options: RouteTransaction,
+  services: RouteServices
+): void {
+  const begins = ['required', 'requiresNew'].includes(options.propagation ?? 'required')
+  const hasReads = [route.method].flat().some((method) => READ_METHODS.includes(method))
+  if (options.methods || !begins || !hasReads || noticed.has(services)) return
+  noticed.add(services)
+  scope.log.warn(
+    "a proxy begins a transaction for every read, which breaks downloads and event streams: give seata.proxied the option methods, such as ['POST', 'PUT', 'PATCH', 'DELETE']"
+  )
 }
 
 /** Continues the caller's trace, unless an instrumentation of the server has done so. */

@@ -234,6 +234,9 @@ test('bad options stop the start', async (t) => {
     { timeOut: 1 },
     { timeout: -1 },
     { propagation: 'always' },
+    { methods: 'POST' },
+    { methods: ['post'] },
+    { methods: [] },
     { commitIf: true },
     { bufferLimit: -1 }
   ]) {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { request as httpRequest, type IncomingMessage, type RequestListener } from 'node:http'
 import { createServer as createHttp2Server } from 'node:http2'
-import type { AddressInfo, Socket } from 'node:net'
+import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import proxy from '@fastify/http-proxy'
 import type { ExecutionContext } from 'ava'
@@ -159,30 +159,29 @@ export const PROXY_CASES: Record<string, Case> = {
     t.deepEqual([(await app.inject('/')).body, (await app.inject('/')).body], xids)
   },
 
-  async 'a WebSocket is refused, and a caller that resets it during the begin is no crash'(t, server) {
+  async 'a caller that resets an offered upgrade during the begin is no crash'(t, server) {
     const network = await TcpProxy.start(t, server)
-    let onUpgrade = (_socket: Socket) => {}
-    const more = {
-      websocket: true,
-      preHandler: ({ raw }: FastifyRequest, _: unknown, done: () => void) => {
-        done()
-        onUpgrade(raw.socket)
-      }
+    const { app, listen } = await createService(t, network.address)
+    await app.register(proxy, { upstream: (await startCallee(t)).origin, prefix: '/sockets', websocket: true })
+    const closed = Promise.withResolvers<unknown>()
+    function preHandler({ raw }: FastifyRequest, _: unknown, done: () => void): void {
+      done()
+      raw.socket.once('close', closed.resolve)
+      request.socket!.resetAndDestroy()
     }
-    const { call, send, upstream } = await startProxy(t, network.address, says(200, ''), {}, more)
-    const headers = { connection: 'upgrade', upgrade: 'websocket' }
-    t.regex((await call('/shop', headers)).body, /SEATA_NOT_COMMITTED/)
-
+    let runs = 0
+    app.post('/', { config: { transaction: true }, preHandler }, async () => ++runs)
+    const origin = await listen()
     network.cut('all')
-    const request = send('/shop', headers).on('error', () => {})
-    await new Promise((resolve) => {
-      onUpgrade = (socket) => {
-        socket.once('close', resolve)
-        request.socket!.resetAndDestroy()
-      }
+    const request = httpRequest(origin, {
+      method: 'POST',
+      headers: { connection: 'upgrade', upgrade: 'h2c' },
+      agent: false
     })
+    request.on('error', () => {}).end()
+    await closed.promise
     network.mend()
-    t.is(upstream.requests.length, 0)
+    t.is(runs, 0)
   },
 
   async 'a handler that answers before its upstream rolls back'(t, server) {

@@ -1,0 +1,153 @@
+// One call of `reply.from` in a transaction: the upstream gets the XID, and the decision waits for its answer.
+import type { FastifyReply, FastifyRequest } from 'fastify'
+import { SeataError } from '../common/errors.ts'
+import { type Attempts, FORWARD_HEADER, traceHeadersForUndici } from '../outgoing/attempts.ts'
+import { xidHeaders } from '../outgoing/headers.ts'
+import type { Outgoing } from '../outgoing/outgoing.ts'
+import { type AnswerOptions, DEFAULT_BUFFER_LIMIT } from './commit-if.ts'
+import { type Exchange, isCallerGone } from './exchange.ts'
+import {
+  type From,
+  type FromOptions,
+  type Headers,
+  passOn,
+  reportError,
+  rewrite,
+  type UpstreamResponse
+} from './reply-from.ts'
+import { discard, type Head, headOf, onClose, removeHeader, restoreHead, withStatus } from './response.ts'
+import { UpstreamBody } from './upstream-body.ts'
+
+export interface ForwardingRoute {
+  readonly reply: FastifyReply
+  readonly exchange: Exchange
+  readonly options: AnswerOptions
+  /** In @fastify/http-proxy, the upstream's answer decides. In other routes, the route's own response does. */
+  readonly isProxy: boolean
+}
+
+export class Forwarding {
+  readonly #route: ForwardingRoute
+  readonly #outgoing: Outgoing
+  readonly #given: FromOptions
+  /** Of the reply, before it gets the head of the upstream's answer. */
+  readonly #head: Head
+  #attempts: Attempts | undefined
+  #hasResult = false
+
+  constructor(route: ForwardingRoute, outgoing: Outgoing, given: FromOptions) {
+    this.#route = route
+    this.#outgoing = outgoing
+    this.#given = given
+    this.#head = headOf(route.reply)
+  }
+
+  start(from: From): void {
+    const { exchange, isProxy } = this.#route
+    exchange.transaction.assertOpen()
+    try {
+      from({
+        ...this.#given,
+        // A second attempt with the same XID would add the branches of both.
+        retryDelay: () => null,
+        rewriteRequestHeaders: (request, headers) => this.#begin(request, headers),
+        onError: (_reply, { error }) => this.#fail(error),
+        onResponse: (_request, _reply, response) => this.#relay(response)
+      })
+    } catch (error) {
+      this.#end(error as Error)
+      throw error
+    }
+    exchange.awaitsUpstream = isProxy
+  }
+
+  /** Returns the headers for the upstream. */
+  #begin(request: FastifyRequest, headers: Headers): Headers {
+    const { exchange, options, isProxy } = this.#route
+    const { transaction } = exchange
+    const sent = rewrite(request, headers, this.#given, {
+      ...traceHeadersForUndici(),
+      ...xidHeaders(transaction.xid),
+      // Otherwise the caller could choose whether commitIf gets a compressed body.
+      ...(options.commitIf && { 'accept-encoding': 'identity' })
+    })
+    this.#attempts = this.#outgoing.forward(transaction, isProxy)
+    // If the caller hangs up, reply-from reports no result.
+    transaction.onAbort((cause) => this.#end(new Error('the transaction was rolled back', { cause })))
+    if (isProxy) transaction.onWait(() => this.#end(new Error('the route answered before its upstream')))
+    return { ...sent, [FORWARD_HEADER]: this.#attempts.id }
+  }
+
+  /** A dispatcher may repeat the request for as long as the body is passed on, so the guard stays until then. */
+  #end(result: number | Error): void {
+    const { reply } = this.#route
+    const attempts = this.#attempts
+    if (!attempts) return
+    this.#attempts = undefined
+    attempts.end(result)
+    if (reply.sent || isCallerGone(reply)) attempts.close()
+    else onClose(reply, () => attempts.close())
+  }
+
+  #fail(error: Error): void {
+    const { reply, exchange, isProxy } = this.#route
+    // After the head, the body's stream reports the same failure.
+    if (this.#hasResult) return
+    this.#hasResult = true
+    this.#end(error)
+    if (exchange.isAnswered) return
+    if (isProxy) exchange.fail(error)
+    reportError(reply, this.#given, error)
+  }
+
+  async #relay(response: UpstreamResponse): Promise<void> {
+    const { reply, exchange, options, isProxy } = this.#route
+    const { statusCode, headers } = response
+    if (this.#hasResult) return discard(response.stream)
+    this.#hasResult = true
+    const stream = new UpstreamBody(response)
+    try {
+      this.#attempts?.checkHeaders(headers)
+      const body = statusCode < 400 && !exchange.transaction.isEnded ? await this.#readAhead(stream) : undefined
+      this.#end(statusCode)
+      if (isProxy && !exchange.isAnswered) {
+        const { commitIf } = options
+        if (statusCode >= 400) exchange.fail(new Error(`the upstream answered ${statusCode}`))
+        else if (body && commitIf && (await commitIf({ statusCode, headers, body }, reply.request)) !== true)
+          exchange.fail(new Error('commitIf refused the answer of the upstream'))
+      }
+      if (exchange.isAnswered || exchange.isUnwanted) return discard(stream)
+      exchange.awaitsUpstream = false
+      // Trailers are not passed on, and Node.js throws if they are announced for a body that is not chunked.
+      removeHeader(reply, 'trailer')
+      await passOn(reply, this.#given, { ...response, stream })
+    } catch (thrown) {
+      const error = thrown instanceof Error ? thrown : new Error(String(thrown))
+      this.#end(error)
+      if (exchange.isAnswered) return
+      discard(stream)
+      restoreHead(reply, this.#head)
+      reply.send(error)
+    }
+  }
+
+  /** A body can still break off after a status of 200. Resolves with undefined for one that is streamed instead. */
+  async #readAhead(stream: UpstreamBody): Promise<Buffer | undefined> {
+    const { exchange, options, isProxy } = this.#route
+    const { bufferLimit = DEFAULT_BUFFER_LIMIT } = options
+    const { transaction } = exchange
+    if (!isProxy && String(stream.headers['content-type']).startsWith('text/event-stream')) return undefined
+    const stopListening = transaction.onAbort(() => discard(stream))
+    try {
+      const body = await stream.readAhead(bufferLimit)
+      if (!body && isProxy) throw new RangeError(`the body is longer than bufferLimit, ${bufferLimit} bytes`)
+      return body
+    } catch (cause) {
+      const { xid } = transaction
+      const message = `the upstream's answer in ${xid} cannot be read: ${(cause as Error).message}`
+      throw withStatus(new SeataError('SEATA_CALL_FAILED', message, { xid, cause }), 502)
+    } finally {
+      stopListening()
+    }
+  }
+}

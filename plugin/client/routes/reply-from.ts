@@ -1,0 +1,82 @@
+// What the client knows of @fastify/reply-from, on which @fastify/http-proxy builds. The client depends on neither.
+import type { Readable } from 'node:stream'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { XID_SPELLINGS } from '../outgoing/headers.ts'
+
+export type Headers = Record<string, string | string[] | undefined>
+/** A list is a pool of upstreams. */
+export type Base = string | string[] | undefined
+
+export interface UpstreamResponse {
+  readonly statusCode: number
+  readonly headers: Headers
+  readonly stream: Readable
+}
+
+export interface FromOptions {
+  getUpstream?(request: FastifyRequest, base: Base): Base | Promise<Base>
+  rewriteRequestHeaders?(request: FastifyRequest, headers: Headers): Headers
+  onResponse?(request: FastifyRequest, reply: FastifyReply, response: UpstreamResponse): unknown
+  onError?(reply: FastifyReply, failure: { error: Error }): void
+  retryDelay?(): null
+}
+
+/** `reply.from` for one source. */
+export type From = (options: FromOptions) => unknown
+
+/** An encapsulated instance does not list the plugins that its parent has registered after it. */
+export function hasReplyFrom(scope: FastifyInstance): boolean {
+  return (
+    scope.hasPlugin?.('@fastify/reply-from') || ('hasPlugin' in scope && hasReplyFrom(Object.getPrototypeOf(scope)))
+  )
+}
+
+/** Changes `reply.from` for one request, so that it also works if a proxy has a `handler` of its own. */
+export function wrapFrom(
+  reply: FastifyReply,
+  wrapper: (from: From, given: FromOptions, source?: string) => void
+): void {
+  const target = reply as unknown as { from(source?: string, options?: FromOptions | null): unknown }
+  const { from } = target
+  target.from = (source, given) => {
+    wrapper((options) => from.call(reply, source, options), given ?? {}, source)
+    return reply
+  }
+}
+
+/** The plugin shows its option `base` only to `getUpstream`, which it calls first. Throwing there sends nothing. */
+export function baseOf(from: From): Base {
+  const found: { base?: Base } = {}
+  try {
+    from({
+      getUpstream(_request, base) {
+        throw Object.assign(found, { base })
+      }
+    })
+  } catch (thrown) {
+    if (thrown !== found) throw thrown
+  }
+  return found.base
+}
+
+export function passOn(reply: FastifyReply, { onResponse }: FromOptions, response: UpstreamResponse): unknown {
+  return onResponse ? onResponse(reply.request, reply, response) : void reply.send(response.stream)
+}
+
+export function reportError(reply: FastifyReply, { onError }: FromOptions, error: Error): void {
+  if (onError) onError(reply, { error })
+  else reply.send(error)
+}
+
+/** The headers after the app's own hook, which can neither add an XID nor remove the one in `added`. */
+export function rewrite(request: FastifyRequest, headers: Headers, given: FromOptions, added: Headers): Headers {
+  const sent = inLowerCase(given.rewriteRequestHeaders?.(request, headers) ?? headers)
+  // The proxy would remove the headers that Connection names.
+  for (const name of ['connection', ...XID_SPELLINGS]) delete sent[name]
+  return { ...sent, ...inLowerCase(added) }
+}
+
+/** For an HTTP/2 upstream, the proxy drops every header whose name has a capital letter. */
+function inLowerCase(headers: Headers): Headers {
+  return Object.fromEntries(Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]))
+}

@@ -1,0 +1,135 @@
+// What the generated exchanges leave out: trusted callers, notices, and the app's own code around `reply.from`.
+import { once } from 'node:events'
+import { request as httpRequest } from 'node:http'
+import { text } from 'node:stream/consumers'
+import proxy from '@fastify/http-proxy'
+import from from '@fastify/reply-from'
+import test, { type ExecutionContext } from 'ava'
+import type { FastifyReply } from 'fastify'
+import { Agent, RetryAgent } from 'undici'
+import { startProxy } from './proxy-cases.ts'
+import { createService, sharedCoordinator, startCallee, TRANSACTIONAL } from './service.ts'
+
+const server = sharedCoordinator()
+const XID = '127.0.0.1:1:1'
+
+test('only a proxy that makes reads transactions gets the notice, and only once', async (t) => {
+  const { origin: upstream } = await startCallee(t)
+  const { app, logged } = await createService(t, server())
+  const notices = () => logged.filter(({ msg }) => msg.includes('the option methods')).length
+  await app.register(proxy, app.seata.proxied({ upstream, prefix: '/a' }, { methods: ['GET'] }))
+  await app.register(proxy, app.seata.proxied({ upstream, prefix: '/b', httpMethods: ['POST'] }))
+  await app.register(proxy, app.seata.proxied({ upstream, prefix: '/c' }, { propagation: 'supports' }))
+  t.is(notices(), 0)
+  for (const prefix of ['/d', '/e']) await app.register(proxy, app.seata.proxied({ upstream, prefix }))
+  t.is(notices(), 1)
+})
+
+test("another method keeps a trusted caller's XID, and a proxy does not buffer its answer", async (t) => {
+  const { origin: upstream } = await startCallee(t, ({ headers }, response) => response.end(`${headers.tx_xid}`))
+  const { app } = await createService(t, server(), { trust: ({ headers }) => headers.user === 'service' })
+  await app.register(proxy, app.seata.proxied({ upstream }, { methods: ['POST'], bufferLimit: 1 }))
+  app.all('/own', { config: { transaction: { methods: ['POST'] } } }, async (request) => `${request.transaction?.xid}`)
+  for (const url of ['/', '/own']) {
+    const read = async (user: string) => (await app.inject({ url, headers: { tx_xid: XID, user } })).body
+    t.deepEqual([await read('service'), await read('outsider')], [XID, 'undefined'])
+  }
+})
+
+test('upgrades and preflights begin nothing, but their headers exempt no write', async (t) => {
+  const { app, listen } = await createService(t, server())
+  await app.register(proxy, { upstream: (await startCallee(t)).origin, prefix: '/sockets', websocket: true })
+  app.all('/', TRANSACTIONAL, async (request) => (request.transaction ? 'inside' : 'outside'))
+  app.all('/mandatory', { config: { transaction: { propagation: 'mandatory' } } }, async () => 'ran')
+  const origin = await listen()
+  const send = async (method: string, headers: Record<string, string>, path = '/') =>
+    text((await once(httpRequest(origin + path, { method, headers, agent: false }).end(), 'response'))[0])
+  const upgrade = { connection: 'upgrade', upgrade: 'websocket' }
+  const preflight = { origin, 'access-control-request-method': 'POST' }
+  t.is(await send('GET', upgrade), 'outside')
+  t.is(await send('OPTIONS', preflight), 'outside')
+  t.is(await send('POST', { ...upgrade, ...preflight }), 'inside')
+  t.is(await send('GET', { ...upgrade, upgrade: 'h2c' }), 'inside')
+  t.is(await send('OPTIONS', {}), 'inside')
+  t.regex(await send('GET', upgrade, '/mandatory'), /SEATA_NO_TRANSACTION/)
+})
+
+for (const [first, status, fate] of [
+  [503, 503, 'rolled back'],
+  [401, 200, 'committed']
+] as const)
+  test(`a request that a dispatcher repeats after ${first} is ${fate}, whatever headers the caller sends`, async (t) => {
+    const undici = new RetryAgent(new Agent(), { minTimeout: 1, statusCodes: [first] })
+    const statuses = [first, 200]
+    const gateway = await startProxy(
+      t,
+      server(),
+      (_, response) => response.writeHead(statuses.shift()!).end(),
+      {},
+      { undici }
+    )
+    t.is((await gateway.call('/shop', { 'seata-call': 'x', 'seata-forward': 'x' })).status, status)
+    t.is(await gateway.fate(1), fate)
+  })
+
+test('a proxy obeys Seata-Rollback-Only', async (t) => {
+  const headers = { 'seata-rollback-only': 'true' }
+  const gateway = await startProxy(
+    t,
+    server(),
+    (_, response) => response.writeHead(200, headers).end(),
+    {},
+    { http: {} }
+  )
+  t.deepEqual([(await gateway.call()).status, await gateway.fate()], [503, 'rolled back'])
+})
+
+/** The route adds a branch, and then forwards. The listed upstream answers with the status in the path. */
+async function forwardWith(t: ExecutionContext, forward: (reply: FastifyReply, origin: string) => unknown) {
+  const { origin } = await startCallee(t, ({ url, headers }, response) =>
+    response.writeHead(Number(url!.slice(1))).end(JSON.stringify({ hasXid: 'tx_xid' in headers }))
+  )
+  const { app, work, fate, logged } = await createService(t, server(), { propagateTo: [origin] })
+  await app.register(async (scope) =>
+    scope.post('/', TRANSACTIONAL, (_, reply) => work().then(() => forward(reply, origin)))
+  )
+  await app.register(from)
+  const { statusCode, body, headers } = await app.inject({ method: 'POST', url: '/' })
+  return { statusCode, body, headers, logged, fate: await fate() }
+}
+
+test("the route's own response decides, and its hook can read the answer as it could from undici", async (t) => {
+  const result = await forwardWith(t, (reply, origin) =>
+    reply.from('/404', {
+      getUpstream: () => origin,
+      onResponse: async (_request, _reply, { stream }: any) => reply.code(200).send(await stream.json())
+    })
+  )
+  t.like(result, { statusCode: 200, body: '{"hasXid":true}', fate: 'committed' })
+})
+
+test('a hook can hide a 5xx only inside mayFail', async (t) => {
+  const hide = (reply: FastifyReply, origin: string) =>
+    reply.from(`${origin}/500`, { onResponse: () => void reply.code(200).send() })
+  t.like(await forwardWith(t, hide), { statusCode: 503, fate: 'rolled back' })
+  const tolerated = await forwardWith(t, (reply, origin) => reply.server.seata.mayFail(() => hide(reply, origin)))
+  t.like(tolerated, { statusCode: 200, fate: 'committed' })
+})
+
+test('a handler that has committed forwards without the XID', async (t) => {
+  const result = await forwardWith(t, async (reply, origin) => {
+    await reply.request.transaction.commit()
+    return reply.from(`${origin}/200`)
+  })
+  t.like(result, { body: '{"hasXid":false}', fate: 'committed' })
+})
+
+test('an unlisted origin gets no XID, so a rollback invites no retry', async (t) => {
+  const outsider = await startCallee(t)
+  const { statusCode, headers, logged } = await forwardWith(t, (reply) => {
+    reply.request.transaction.setRollbackOnly()
+    return reply.from(outsider.origin)
+  })
+  t.deepEqual([statusCode, headers['retry-after'], outsider.requests[0]!.headers.tx_xid], [500, undefined, undefined])
+  t.is(logged.filter(({ msg }) => msg.includes('propagateTo')).length, 1)
+})
