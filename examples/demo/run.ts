@@ -9,14 +9,15 @@ const TRANSACTIONS_PER_SECOND = 8
 const { values } = parseArgs({ options: { 'http-port': { type: 'string', default: '0' } } })
 
 const app = Fastify()
-await app.register(coordinator, { name: 'demo', port: 0, kv: 'memory:', loadControl: ['flash-sale=1'] })
-const url = await app.listen({ host: '127.0.0.1', port: Number(values['http-port']) })
+const routesAddress = `127.0.0.1:${values['http-port']}`
+await app.register(coordinator, { name: 'demo', port: 0, kv: 'memory:', routesAddress, loadControl: ['flash-sale=1'] })
+await app.ready()
 const serveCustomer = await openShop(app.seata.address!.port)
 setInterval(serveCustomer, 1_000 / TRANSACTIONS_PER_SECOND)
 
 console.log(`A shop runs about ${TRANSACTIONS_PER_SECOND} transactions a second. Open the web console:
 
-  ${url}/ui/#/traces
+  ${app.seata.routesUrl}/ui/#/traces
 
 Look for the slow services "risk" and "points", and declined payments. Buyers of "clearance" fail on the hot row
 product:1. Those of "flash-sale" do the same work, but take turns, because of loadControl: 'flash-sale=1'.

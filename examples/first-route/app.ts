@@ -4,7 +4,7 @@ import coordinator from 'fastify-seata'
 import client from 'fastify-seata/client'
 
 const app = Fastify()
-await app.register(coordinator, { port: 0, kv: 'memory:' })
+await app.register(coordinator, { port: 0, kv: 'memory:', routes: 'none' })
 await app.register(client, { nested: 'outside' })
 
 const reserve = app.seata.tcc('stock', {
