@@ -1,5 +1,5 @@
 // The kinds of problems, and how each is described to people. The console has the Chinese texts, in texts/problems-zh.js.
-import { NO_WRITES } from '../../tc-core/base/no-writes.ts'
+import { BEING_REPAIRED, NO_WRITES } from '../../tc-core/base/no-writes.ts'
 
 /** What is known about a problem. Texts may come from clients. */
 export type Values = Readonly<Record<string, string | number>>
@@ -63,6 +63,13 @@ function transactions(xids: readonly string[], one: string, many: string): strin
 /** A store that answers, and is refused. Processes of all versions tell that only in words. */
 const WRONG_DATA = /has lost data|has moved|must not be used|should have the id/
 
+function outageTitle(subjects: readonly string[], detail: string): string {
+  if (WRONG_DATA.test(detail)) return `${they(subjects, 'has', 'have')} the wrong data`
+  if (detail.includes(BEING_REPAIRED)) return `${they(subjects, 'is', 'are')} being repaired after a failover`
+  if (detail.includes(NO_WRITES)) return `${they(subjects, 'takes', 'take')} no writes`
+  return `${they(subjects, 'does', 'do')} not answer`
+}
+
 const CRITICAL = { severity: 'critical', resolveMs: RESOLVE_MS, page: 'cluster' } as const
 const WARNING = { ...CRITICAL, severity: 'warning' } as const
 /** After a failover, the next leader needs a moment to report them. */
@@ -73,15 +80,10 @@ const KINDS = {
   'store-outage': {
     ...CRITICAL,
     openMs: 500,
-    title: (subjects, detail) =>
-      WRONG_DATA.test(detail)
-        ? `${they(subjects, 'has', 'have')} the wrong data`
-        : detail.includes(NO_WRITES)
-          ? `${they(subjects, 'takes', 'take')} no writes`
-          : `${they(subjects, 'does', 'do')} not answer`,
+    title: outageTitle,
     detail: ({ where, reason }) => (where ? `${where}: ${reason}` : `${reason}`),
     advice:
-      'Transactions cannot begin or end while the store cannot be used. Unless the reason says otherwise, check the servers of the store, their disks and locks, and the network between them and the nodes. If data is missing, follow "A store that loses data" in docs/guides/operate/backup.md.'
+      'Transactions cannot begin or end while the store cannot be used. Unless the reason says otherwise, check the servers of the store, their disks and locks, and the network between them and the nodes. Do not restart the peers: only their memory has the writes that a failover may lose. If data is missing, follow "A store that loses data" in docs/guides/operate/backup.md.'
   },
   'no-nodes': {
     ...CRITICAL,

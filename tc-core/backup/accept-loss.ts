@@ -15,6 +15,7 @@ import { MemoryData, openMemory } from '../storage/memory.ts'
 import type { BackupOptions } from './backup.ts'
 import { type Harmed, harmedIn } from './harmed.ts'
 import { removeLateClusterRecords, removeLateRecords } from './late-records.ts'
+import { findOpenCall } from './open-call.ts'
 import { type Access, StoreCalls } from './store-calls.ts'
 import { readState } from './stored-state.ts'
 
@@ -41,6 +42,8 @@ export interface Loss {
   readonly forgottenStores: number
   /** Nothing is left, so a new cluster will begin. */
   readonly isEmpty: boolean
+  /** No process has halted, but a repair waits for answers. */
+  readonly isRepairing: boolean
 }
 
 export interface AcceptOptions extends Pick<BackupOptions, 'cluster' | 'first' | 'further' | 'clock'> {
@@ -60,15 +63,27 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
     const stores = await findStores(whole, first, await further(whole.state.stores), calls.identityOf)
     const reportsOf = async (storage: Storage) =>
       (await calls.identityOf(storage)).reports.map((report) => ({ ...report, url: storage.url }))
-    const readReports = async () => (await Promise.all(stores.map(reportsOf))).flat()
-    const reports = await readReports()
+    const readReports = async () => {
+      const halts = (await Promise.all(stores.map(reportsOf))).flat()
+      const call = halts.length > 0 ? null : await findOpenCall(calls.access(first, 'meta'), whole.fullId)
+      return { call, reports: call ? [{ ...call.report, url: first.url }] : halts }
+    }
+    const { call, reports } = await readReports()
     if (reports.length === 0) return false
     const { gaps, harmed, fence } = await findGaps(whole, stores, reports, calls)
     const own = reports.filter(({ id }) => whole.version === 0 || id === whole.fullId)
     const forgottenStores = Math.max(0, ...own.map((report) => (report.stores ?? 0) - stores.length))
-    await agree({ reports, gaps, harmed, forgottenStores, recovered: missing.length, isEmpty: whole.version === 0 })
+    await agree({
+      reports,
+      gaps,
+      harmed,
+      forgottenStores,
+      recovered: missing.length,
+      isEmpty: whole.version === 0,
+      isRepairing: call !== null
+    })
     // The question may have been open for long. Further nodes may have reported the same loss meanwhile.
-    const present = new Set((await readReports()).map(nameOf))
+    const present = new Set((await readReports()).reports.map(nameOf))
     if (!reports.some((report) => present.has(nameOf(report))))
       throw new SeataError('SEATA_ACCEPT_FAILED', ['this loss is no longer the recorded one: repeat the command'])
 
@@ -92,6 +107,10 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
       }
       return protocol < AUTOMATION_PROTOCOL ? [] : [...ends, { type: EventNoted.code, ...event }]
     })
+    if (call) {
+      await call.end()
+      return true
+    }
     // The halt notes go last, so that an interrupted command can be repeated.
     for (const note of ['seen', 'rollCall', 'halt'] as const)
       for (const meta of metas) await retry(meta, () => meta.lane.delete([meta.keys[note]]))

@@ -2,6 +2,7 @@
 // First all fragments are copied and followed, which takes most of the time. Then their ends are read a few times in quick succession to find a
 // consistent cut. That counts only if the cluster log has not changed meanwhile, so the file has the layout that was valid for the cut.
 import { SeataError } from '../base/errors.ts'
+import { BEING_REPAIRED } from '../base/no-writes.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
 import { addReport } from '../cluster/metadata/halt.ts'
@@ -17,6 +18,7 @@ import { consistentCut } from './cut.ts'
 import { type BackupWriter, keysInFile, type Summary } from './file.ts'
 import { FragmentCopy } from './fragment-copy.ts'
 import type { HistoryCopyOptions } from './history-copy.ts'
+import { findOpenCall } from './open-call.ts'
 import { StoreCalls } from './store-calls.ts'
 
 export interface BackupOptions extends HistoryCopyOptions {
@@ -117,6 +119,8 @@ class Backup {
       if (loss) throw new SeataError('SEATA_STORE_LOST_DATA', [loss.evidence])
       if (reports[0] && !this.#options.isFinal) throw new SeataError('SEATA_STORE_MOVED', [reports[0].evidence])
     }
+    const call = await findOpenCall(this.#calls.access(this.#options.first, 'meta'), this.#log.fullId)
+    if (call) throw new SeataError('SEATA_BACKUP_FAILED', [`${BEING_REPAIRED}: ${call.report.evidence}`])
   }
 
   async #halt(): Promise<void> {

@@ -21,7 +21,6 @@ export interface Holdings {
   fullId(): string
   stores(): number
   replicasIn(store: number): (readonly [fragment: number, replica: Replica])[]
-  isLinked?(node: string): boolean
   closed(): boolean
 }
 

@@ -1,4 +1,5 @@
 // Peers on databases whose asynchronous replica takes over without the newest writes, and on those that are in the way.
+import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import mysql2 from 'mysql2/promise'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
@@ -8,6 +9,7 @@ import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { conclude } from '../e2e/judged.ts'
 import { Peers } from '../e2e/peers.ts'
 import { runCommand } from '../support/command.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { connect } from '../support/processes.ts'
@@ -89,24 +91,37 @@ longTest('a new peer that finds the new primary first waits for the survivor, an
   t.true((await next.register((await next.begin()).xid, 'db', BranchType.AT, 't:1')).msg.includes(xid))
 })
 
-test.serial('if a peer dies with the primary, the other halts, and accept-loss names what may be harmed', async (t) => {
-  const database = await FailingOver.start(t, 'PostgreSQL')
-  const peers = new Peers(t, database.url)
-  await peers.growTo(2)
-  await peers.settled()
-  const failOver = await database.lag()
-  const leader = await peers.leader()
-  const client = await clientOf(t, leader)
-  const { xid } = await client.begin('open', 600_000)
-  await client.register(xid, 'db', BranchType.AT, 't:1')
-  await failOver(() => peers.end('SIGKILL', peers.all.find((peer) => peer !== leader)!))
-  await reports(peers, /has lost data.*writes of peer:\S+ may be missing/)
-  await peers.end('SIGTERM', leader)
-  t.true((await runCommand(['accept-loss', '--kv', database.url, '--yes'])).join().includes(`${xid} is undecided`))
-  const next = await clientOf(t, await peers.start())
-  await peers.settled()
-  t.true((await next.register((await next.begin()).xid, 'db', BranchType.AT, 't:1')).msg.includes(xid))
-})
+for (const [declare, signal, fate] of [
+  [test.serial, 'SIGTERM', 'is stopped'],
+  [test.serial, null, 'still waits'],
+  [longTest, 'SIGKILL', 'is killed']
+] as const)
+  declare(`if a peer dies with the primary and the other ${fate}, accept-loss names what may be harmed`, async (t) => {
+    const database = await FailingOver.start(t, 'PostgreSQL')
+    const peers = new Peers(t, database.url)
+    await peers.growTo(2)
+    await peers.settled()
+    const failOver = await database.lag()
+    const leader = await peers.leader()
+    const other = peers.all.find((peer) => peer !== leader)!
+    const client = await clientOf(t, leader)
+    const { xid } = await client.begin('open', 600_000)
+    await client.register(xid, 'db', BranchType.AT, 't:1')
+    await failOver(() => peers.end('SIGKILL', other))
+    await reports(peers, /^(?=.*being repaired after a failover).*waiting for peer:[^\s,]+\. If .* accept-loss/)
+    const backup = await runCommand(['backup', join(temporaryDirectory(t), 'backup'), '--kv', database.url]).catch(
+      String
+    )
+    t.regex(String(backup), /is being repaired: writes of peer:/)
+    if (signal) await peers.end(signal, leader)
+    const shown = (await runCommand(['accept-loss', '--kv', database.url, '--yes'])).join()
+    t.true(shown.includes(`${xid} is undecided`))
+    t.regex(shown, signal === 'SIGTERM' ? /was stopped before the repair/ : /writes of peer:\S+ may be missing/)
+    const serving = signal ? await peers.start() : leader
+    await peers.settled()
+    const next = await clientOf(t, serving)
+    t.true((await next.register((await next.begin()).xid, 'db', BranchType.AT, 't:1')).msg.includes(xid))
+  })
 
 for (const product of PRODUCTS)
   test.serial(`${product}: listed servers that accept writes must share them`, async (t) => {

@@ -8,6 +8,7 @@ import {
   isExpected,
   type Lane,
   type Primary,
+  type Replication,
   type Storage,
   StorageError,
   ValueMissing
@@ -68,6 +69,8 @@ interface Queue {
 }
 
 export class Kv {
+  /** What the server says of itself. */
+  replication: Replication = 'none'
   readonly values = new Map<string, Buffer>()
   readonly deleted = new Map<string, Buffer>()
   /** Deleted keys that reappeared. The product does not have to delete them again. */
@@ -151,6 +154,7 @@ export class Kv {
     const queue: Queue = { calls: [], lastArrival: 0, lastAnswer: 0 }
     const { values } = this
     return {
+      replication: async () => this.replication,
       read: (keys, bytes) =>
         this.#call(machine, queue, 'getMany', '', () => keys.map((key) => values.get(key)?.subarray(0, bytes) ?? null)),
       insert: (writes, after, guard) => {

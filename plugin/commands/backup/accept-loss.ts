@@ -12,6 +12,8 @@ import { openSources } from './stores.ts'
 
 const LOST = `More may be missing. Lost transactions get no phase two, lost locks guard no rows, and a transaction whose commit is lost is rolled back.
 If newer data exists, bring that back instead.`
+const REPAIRING =
+  'The repair can still succeed if the missing processes run. Agree only if they have ended: waiting processes then serve again at once.'
 const MOVED =
   'If a coordinator has used another copy of this data, stop it for good: this store lacks whatever it has done.'
 
@@ -58,7 +60,7 @@ function lineOf({ xid, stored, told }: Harmed): string {
   return `  The open transaction ${xid} ${STORED[stored]}.`
 }
 
-function describe({ reports, gaps, harmed, forgottenStores, recovered, isEmpty }: Loss): string[] {
+function describe({ reports, gaps, harmed, forgottenStores, recovered, isEmpty, isRepairing }: Loss): string[] {
   return [
     ...reports.map(({ at, node, url, evidence }) => `${new Date(at).toISOString()}, ${node} about ${url}: ${evidence}`),
     ...gaps.flatMap(({ fragment, has, had, forgotten }) => [
@@ -73,6 +75,7 @@ function describe({ reports, gaps, harmed, forgottenStores, recovered, isEmpty }
       ? [`Further stores that are given up with all their transactions: ${forgottenStores}.`]
       : []),
     ...(isEmpty ? ['The store is empty: a new cluster will begin, with another storeId.'] : []),
+    ...(isRepairing ? [REPAIRING] : []),
     reports.some(({ kind }) => kind === 'lost') ? LOST : MOVED
   ]
 }

@@ -111,9 +111,9 @@ export class CheckedStorage extends StorageWrapper {
     const { journal, repair } = this.#options
     journal.isInDoubt = false
     try {
-      const isRepaired = await repair.check()
+      const hasChores = await repair.check()
       for (const { go } of this.#held.splice(0)) go()
-      if (isRepaired) this.repeatChores().catch(() => {})
+      if (hasChores) this.repeatChores().catch(() => {})
     } catch (error) {
       if (repair.rollCall.isOpen) this.#steps++
       journal.doubt()

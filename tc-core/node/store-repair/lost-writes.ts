@@ -33,7 +33,7 @@ export class LostWrites {
     this.#access = access
   }
 
-  /** Rejects with DataLost if the loss cannot be repaired. */
+  /** Rejects with DataLost if another value has taken the place of a missing one. */
   async find(): Promise<Tail[]> {
     const { ends } = this.#journal
     const covered = new Map(
@@ -81,15 +81,18 @@ export class LostWrites {
 
   /** @param wrong the newest first, each with what the store has in its place */
   repairable(wrong: ReadonlyMap<Entry, Buffer | null>): Entry[] {
-    for (const [entry, found] of wrong) {
-      if (found) throw new DataLost(`${keyOf(entry)} is another value`)
-      if (this.#journal.isExpired(entry)) throw new DataLost(`${keyOf(entry)} is missing, and too old to be put back`)
-    }
+    for (const [entry, found] of wrong) if (found) throw new DataLost(`${keyOf(entry)} is another value`)
     return [...wrong.keys()].reverse()
   }
 
-  /** Goes as far as the store has what the values build on. Others may put back the rest. False: it wrote nothing. */
-  async putBack({ entries, cover }: Tail, call: Expected): Promise<boolean> {
+  /** Throws DataLost. */
+  refuseExpired(tails: readonly Tail[]): void {
+    const old = tails.flatMap(({ entries }) => entries).findLast((entry) => this.#journal.isExpired(entry))
+    if (old) throw new DataLost(`${keyOf(old)} is missing, and too old to be put back`)
+  }
+
+  /** Goes as far as the store has what the values build on, and counts the inserts. Others may put back the rest. */
+  async putBack({ entries, cover }: Tail, call: Expected): Promise<number> {
     let done = 0
     while (done < entries.length) {
       const after = await this.anchorOf(entries[done]!, cover)
@@ -99,7 +102,7 @@ export class LostWrites {
       if (!(await this.#primary.insert(writes, after, call))) break
       done += batch.length
     }
-    return done > 0
+    return done
   }
 
   /** Undefined: the entry needs none. Null: it has to wait. */

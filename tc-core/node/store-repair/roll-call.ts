@@ -3,6 +3,7 @@
 // are in the store itself: they bind processes that start later, and a second failover takes an answer away before it
 // takes the values for which that answer vouches.
 import type { Clock } from '../../base/runtime.ts'
+import { type Answer, absentFrom, type Call, parse, readAnswers } from '../../cluster/metadata/stored-call.ts'
 import { isTransient } from '../../cluster/metadata/transient.ts'
 import { MAX_REPAIRED_XIDS, type Repaired } from '../../cluster/stores/store-health.ts'
 import type { Keys } from '../../replication/keys.ts'
@@ -10,25 +11,6 @@ import type { Lane } from '../../storage/common/port.ts'
 
 /** How long a repair is reported (ms). */
 export const REPORTED_MS = 3_600_000
-
-export interface Call {
-  readonly id: string
-  /** Higher than that of every call that its author has seen. A second failover can bring an earlier call back. */
-  readonly round: number
-  readonly names: readonly string[]
-  /** At most so long before the call, the store still had the lost data (ms). */
-  readonly age: number
-  /** Unix ms. */
-  readonly at: number
-  readonly isOver?: boolean
-}
-
-interface Answer {
-  readonly id: string
-  readonly xids: readonly string[]
-}
-
-export const parse = <T>(bytes: Buffer | null | undefined): T | null => (bytes ? JSON.parse(String(bytes)) : null)
 
 export interface RollCallOptions {
   /** It reads from the primary. */
@@ -117,7 +99,7 @@ export class RollCall {
   /** To be called when the store has all that this process knows. Resolves with those whose answers are missing. */
   async answer(call: Call): Promise<string[]> {
     const { keys, node } = this.#options
-    const answers = await this.#answersTo(call)
+    const answers = await readAnswers(this.#options, call)
     const absent = this.absent(call, answers)
     if (absent.length === 0) await this.#end(call, answers)
     else if (absent.includes(node) && this.mayAnswer)
@@ -125,13 +107,13 @@ export class RollCall {
     return absent
   }
 
-  absent({ id, names }: Call, answers: readonly (Answer | null)[]): string[] {
-    return names.filter((_, i) => answers[i]?.id !== id)
+  absent(call: Call, answers: readonly (Answer | null)[]): string[] {
+    return absentFrom(call, answers)
   }
 
-  async #answersTo({ names }: Call): Promise<(Answer | null)[]> {
-    const { lane, keys } = this.#options
-    return (await lane.getMany(names.map((name) => keys.answer(name)))).map(parse<Answer>)
+  /** The other processes whose answers are missing. */
+  async awaited(call: Call): Promise<string[]> {
+    return this.absent(call, await readAnswers(this.#options, call)).filter((name) => name !== this.#options.node)
   }
 
   async #end(call: Call, answers: readonly (Answer | null)[]): Promise<void> {
@@ -143,7 +125,7 @@ export class RollCall {
   async reportOf(call: Call): Promise<Repaired | null> {
     const stored = await this.storedReport()
     if (!this.isOpen || (stored?.at === call.at && this.#hasOwnXids(stored))) return stored
-    return this.#writeReport(call, [{ id: call.id, xids: [...this.xids] }, ...(await this.#answersTo(call))])
+    return this.#writeReport(call, [{ id: call.id, xids: [...this.xids] }, ...(await readAnswers(this.#options, call))])
   }
 
   /** If the answers were lost too, another process has reported only what it knew itself. */

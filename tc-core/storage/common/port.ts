@@ -46,6 +46,9 @@ export interface StoreMember {
   readonly unsafe?: readonly string[]
 }
 
+/** Whether a server that takes writes also applies the log of another server. `unknown`: the server does not tell. */
+export type Replication = 'none' | 'running' | 'unknown'
+
 /** What it takes to repair a store. Such a store never writes a value whose anchor is missing. */
 export interface Primary {
   /**
@@ -59,6 +62,7 @@ export interface Primary {
     after?: Expected,
     guard?: Expected
   ): Promise<boolean>
+  replication(): Promise<Replication>
 }
 
 export interface Storage {

@@ -1,6 +1,6 @@
 // What the SQL store needs of a kind of database. Each call is one statement, and commits by itself.
 import type { Socket } from 'node:net'
-import type { Expected } from '../common/port.ts'
+import type { Expected, Replication } from '../common/port.ts'
 import type { Server, SqlAddress } from './url.ts'
 
 export const TABLE = 'fastify_seata_log'
@@ -41,6 +41,7 @@ export interface Connection {
   set(key: string, value: Buffer): Promise<unknown>
   delete(keys: readonly string[], cover?: string): Promise<unknown>
   settings(): Promise<Settings>
+  replication(): Promise<Replication>
   /** Any statement, for what lies beside the store. */
   query(sql: string): Promise<readonly Record<string, unknown>[]>
   /** Says goodbye, so that the server logs no aborted connection. */

@@ -153,6 +153,8 @@ function connectionOf(client: Client, table: { name: string }, searchPath: strin
       ]
       return { unsafe, hasStandby: standbys !== '' }
     },
+    // A standby takes writes only after it has applied all of its log.
+    replication: async () => 'none',
     query,
     end: () => client.end()
   }

@@ -100,7 +100,8 @@ class SqlStorage implements Storage {
       const writes = values.map((one) => ({ ...one, after }))
       // For a single row, a key that exists need not cause an error in the server's log.
       return (await this.#channels.writes.run((it) => it.insert(writes, writes.length > 1, guard))).length > 0
-    }
+    },
+    replication: () => this.#channels.reads.run((it) => it.replication())
   }
   readonly #choice: ServerChoice
   readonly #logins: Logins

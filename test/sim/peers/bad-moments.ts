@@ -4,6 +4,7 @@ import { Breach } from '../../tc-core/core/judge.ts'
 import { type Kv, NORMAL } from '../kv.ts'
 import { leaderOf, othersThan, separate } from './episodes.ts'
 import { wholeOrHalted } from './failovers.ts'
+import { RelayLog } from './relay-log.ts'
 import type { Site } from './site.ts'
 
 function nextCall(kv: Kv, matches: (...call: Parameters<Kv['onCall']>) => boolean): Promise<void> {
@@ -71,6 +72,42 @@ async function deathInRepair(site: Site): Promise<void> {
   await wholeOrHalted(site)
 }
 
+/** The store loses the start of a peer, which dies. Only the lost records show that this peer has existed. */
+async function lostNewcomer(site: Site): Promise<void> {
+  const { world, replication } = site
+  await startPeers(site, 1)
+  const promote = replication.lag()
+  await startPeers(site, 2)
+  const newcomer = site.everStarted[1]!
+  site.mayHalt = true
+  newcomer.kill()
+  promote()
+  await world.pause(world.scaled(5_000))
+  if (site.repairedAt > 0) throw new Breach(`a repair has ended without an answer of ${newcomer.name}`)
+  await wholeOrHalted(site)
+}
+
+/** The new primary has received all writes, and applies them while it already takes ours. */
+async function lateReplay(site: Site): Promise<void> {
+  const { world, replication, kv } = site
+  await startPeers(site, world.random.pick([1, 2, 3]))
+  const promote = replication.lag()
+  const log = new RelayLog(kv.values)
+  await site.serves('before a failover')
+  await world.pause(world.scaled(2_000))
+  // The connections break with the former primary.
+  kv.conditions = { ...NORMAL, lost: 1 }
+  await world.pause(world.scaled(3_000))
+  log.close()
+  promote()
+  kv.conditions = NORMAL
+  kv.replication = world.random.pick(['running', 'unknown'] as const)
+  await world.pause(kv.replication === 'running' ? world.random.pick([0, 20_000]) : 1_000)
+  while (log.applyNext()) await world.pause(50)
+  await site.serves('after a failover', 15_000)
+  for (const key of replication.missing()) throw new Breach(`${key} stays lost`)
+}
+
 /** A new peer has read the manifest of a snapshot that the replica lacks. */
 async function snapshotBeingRead(site: Site): Promise<void> {
   const { world, replication, kv } = site
@@ -102,4 +139,11 @@ async function snapshotBeingWritten(site: Site): Promise<void> {
   )
 }
 
-export const BAD_MOMENTS = { appendInFlight, deathInRepair, snapshotBeingRead, snapshotBeingWritten }
+export const BAD_MOMENTS = {
+  appendInFlight,
+  deathInRepair,
+  lostNewcomer,
+  lateReplay,
+  snapshotBeingRead,
+  snapshotBeingWritten
+}

@@ -12,10 +12,13 @@ import { Seniority } from '../../../tc-core/cluster/peers/seniority.ts'
 import { StoreHeartbeat } from '../../../tc-core/cluster/peers/store-heartbeat.ts'
 import { Strangers } from '../../../tc-core/cluster/peers/strangers.ts'
 import { Stores } from '../../../tc-core/cluster/stores/stores.ts'
+import { ReplicaFactory } from '../../../tc-core/node/replica-factory.ts'
+import { Arrivals } from '../../../tc-core/node/store-repair/arrivals.ts'
 import { CheckedStorage } from '../../../tc-core/node/store-repair/checked-storage.ts'
 import { LostWrites } from '../../../tc-core/node/store-repair/lost-writes.ts'
 import { RollCall } from '../../../tc-core/node/store-repair/roll-call.ts'
 import { StoreRepair } from '../../../tc-core/node/store-repair/store-repair.ts'
+import { DataLost } from '../../../tc-core/replication/anchor.ts'
 import { Appender } from '../../../tc-core/replication/append.ts'
 import { Journal } from '../../../tc-core/replication/journal.ts'
 import type { Storage } from '../../../tc-core/storage/common/port.ts'
@@ -52,6 +55,11 @@ export const PEER_BUGS = {
     /shortened log/
   ),
   'roll-call': bug('a repair ends only when every member has answered', 'lostZone', /ended without/),
+  'authors-called': bug('the authors of lost records must answer too', 'lostNewcomer', /ended without/),
+  'no-deadline': bug('a repair waits for a survivor, however late', 'lateSurvivor', /has lost data/),
+  'stop-reports': bug('a peer that is stopped during a repair leaves a report', 'lostZone', /leaves no report/),
+  'awaits-replication': bug('nothing is put back while the server replicates', 'lateReplay', /replication stops/),
+  'awaits-quiet': bug('nothing is put back while missing values arrive', 'lateReplay', /replication stops/),
   'fresh-answers': bug('an answer counts only for its own roll call', 'lostZone', /ended without/),
   'same-process': bug('a restarted node does not answer for its predecessor', 'lostNode', /ended without/),
   'trimmed-ignored': bug('what a snapshot covers is not lost', 'freeze', /has lost nothing|has lost data/),
@@ -82,6 +90,9 @@ export const TRUSTED = 'trusted'
 const { change } = ClusterLog.prototype
 const { has } = Strangers.prototype
 const { repairable } = LostWrites.prototype
+const { noteLoss } = RollCall.prototype
+const { waitFor } = StoreRepair.prototype
+const waits = new WeakMap<StoreRepair, number>()
 const { propose } = Repair.prototype
 
 type Patch = readonly [object, object]
@@ -114,7 +125,7 @@ const PATCHES: Partial<Record<PeerBug, Patch>> = {
   outvoted: patch(OtherData.prototype, { objection: null }),
   'outdated-halts': patch(OtherData.prototype, { checkOutdated: () => null }),
   'sends-away': patch(Readiness.prototype, { whyNot: () => null }),
-  'puts-back': patch(LostWrites.prototype, { putBack: async () => false }),
+  'puts-back': patch(LostWrites.prototype, { putBack: async () => 0 }),
   'fork-halts': patch(LostWrites.prototype, {
     repairable(wrong) {
       return [...wrong.values()].some(Boolean) ? [] : repairable.call(this, wrong)
@@ -124,6 +135,24 @@ const PATCHES: Partial<Record<PeerBug, Patch>> = {
   'joins-behind': patch(OtherData.prototype, { versionAt: () => 0 }),
   'awaits-survivors': patch(OtherData.prototype, { endsAt: () => undefined }),
   'roll-call': patch(RollCall.prototype, { absent: () => [] }),
+  'authors-called': patch(RollCall.prototype, {
+    noteLoss(names, wholeAt) {
+      noteLoss.call(
+        this,
+        [...names].filter((name) => name !== 'peer:shop2'),
+        wholeAt
+      )
+    }
+  }),
+  'no-deadline': patch(StoreRepair.prototype, {
+    waitFor(absent) {
+      waits.set(this, (waits.get(this) ?? 0) + 1)
+      return waits.get(this)! > 300 ? Promise.reject(new DataLost('no answer')) : waitFor.call(this, absent)
+    }
+  }),
+  'stop-reports': patch(ReplicaFactory.prototype, { settleLoss: async () => {} }),
+  'awaits-replication': patch(Arrivals.prototype, { areExpected: false }),
+  'awaits-quiet': patch(Arrivals.prototype, { areRecent: false }),
   'fresh-answers': patch(RollCall.prototype, { absent: ({ names }, answers) => names.filter((_, i) => !answers[i]) }),
   'same-process': patch(RollCall.prototype, { mayAnswer: true }),
   'trimmed-ignored': patch(LostWrites.prototype, { isTrimmed: () => false }),
@@ -167,10 +196,11 @@ export function storageWith(name: PeerBug | undefined, storage: Storage, machine
           .catch(() => {})
       )
     )
-  const { read, insert } = storage.primary!
+  const { read, insert, replication } = storage.primary!
   return {
     ...storage,
     primary: {
+      replication,
       // Only the check before a manifest asks whether a single key exists.
       read: (keys, bytes) =>
         name === 'manifest-looks' && keys.length === 1 && bytes === 1

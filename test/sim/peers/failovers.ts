@@ -1,10 +1,12 @@
 // Episodes in which the store loses its newest writes. If all peers survive, they must go on with a whole history.
-// Otherwise they may halt instead, which ends the run.
+// Otherwise they may halt, or wait until an operator stops them, which ends the run.
+import { type Call, parse } from '../../../tc-core/cluster/metadata/stored-call.ts'
 import { JOURNAL_MS } from '../../../tc-core/replication/journal.ts'
 import { Breach } from '../../tc-core/core/judge.ts'
 import { KV_HOST, NORMAL } from '../kv.ts'
 import { hostsOf, leaderOf, othersThan, separate, storm } from './episodes.ts'
 import { NODES } from './generations.ts'
+import type { Peer } from './peer.ts'
 import type { Site } from './site.ts'
 
 async function outage({ world, kv }: Site, promote: () => void): Promise<void> {
@@ -100,15 +102,57 @@ async function lateSurvivors(site: Site): Promise<void> {
   for (const peer of [early, ...added]) await peer.stop()
 }
 
+/** One survivor finds the new primary minutes after the others, and may have no link to them either. */
+async function lateSurvivor(site: Site): Promise<void> {
+  const { world, replication } = site
+  const { random } = world
+  while (site.peers.size < 2) site.start()
+  await site.serves('before a failover', 8_000)
+  await site.settles('before a failover')
+  const promote = replication.lag()
+  await site.serves('before a failover', 8_000)
+  await world.pause(world.scaled(1_500))
+  const late = random.pick([...site.peers])
+  const others = random.next() < 0.5 ? hostsOf(othersThan(late, site)) : []
+  const heal = separate(site, late.machine.host, [KV_HOST, ...others], false)
+  await outage(site, promote)
+  await world.pause(random.pick([40_000, 70_000, 180_000]))
+  if (!othersThan(late, site).some(({ node }) => node.health.trouble?.includes(late.node.health.name)))
+    throw new Breach(`nobody says that ${late.name} is missing`)
+  heal()
+  await site.serves('after a failover', 10_000)
+  await world.within(5_000, 'after a failover', () => replication.missing().map((key) => `${key} stays lost`))
+  if (replication.isForked) await world.end()
+}
+
+function openCall({ kv }: Site): Call | null {
+  const call = parse<Call>(kv.values.get('{sim:meta}:roll-call'))
+  return call?.isOver ? null : call
+}
+
+/** What an operator does if a repair waits for a process that has ended. */
+async function giveUpRepair(site: Site): Promise<void> {
+  const { world, kv } = site
+  const isCalled = ({ node }: Peer) => openCall(site)?.names.includes(node.health.name)
+  const isStuck = () => site.halted.size === 0 && site.everStarted.some((peer) => isCalled(peer) && !peer.machine.alive)
+  for (const until = world.time.now + world.scaled(12_000); world.time.now < until; await world.pause(200))
+    if (!isStuck()) return
+  const survivor = [...site.peers].find(isCalled)
+  if (!survivor) return world.end('halts')
+  await survivor.stop()
+  if (!kv.values.has('{sim:meta}:halt')) throw new Breach(`${survivor.name} leaves no report`)
+}
+
 /** Nobody can notice the loss of records that only dead processes knew, unless a repair has been begun. */
 export async function wholeOrHalted(site: Site): Promise<void> {
   const { world, replication, kv } = site
   await world.pause(world.scaled(2_000))
-  const call = () => String(kv.values.get('{sim:meta}:roll-call') ?? 'isOver')
+  let operator: Promise<void> | null = null
   await world.within(40_000, 'without a halt', () => {
+    operator ??= giveUpRepair(site).finally(() => (operator = null))
     if (kv.values.has('{sim:meta}:halt'))
       return [...site.peers].flatMap(({ name }) => (site.halted.has(name) ? [] : `${name} goes on`))
-    if (site.halted.size > 0 || !call().includes('isOver')) return ['the repair does not end']
+    if (site.halted.size > 0 || openCall(site)) return ['the repair does not end']
     return replication.missing(({ machine }) => machine.alive).map((key) => `${key} stays lost`)
   })
   if (site.halted.size > 0) return world.end('halts')
@@ -186,4 +230,4 @@ export async function deliberateRestore(site: Site): Promise<void> {
   throw new Breach('a restore is undone')
 }
 
-export const FAILOVERS = { failover, lateSurvivors, failoverInStorm, lostZone, forkedStore }
+export const FAILOVERS = { failover, lateSurvivor, lateSurvivors, failoverInStorm, lostZone, forkedStore }

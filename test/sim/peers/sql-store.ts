@@ -26,8 +26,9 @@ export class SqlStore {
     this.#plain = kv.storage(machine)
     this.#machine = machine
     this.#statementMs = statementMs
-    const { read, insert } = kv.primary(machine)
+    const { read, insert, replication } = kv.primary(machine)
     const primary: Primary = {
+      replication,
       read: async (keys, bytes) => (keys.length > 0 ? this.#statement('reads', () => read(keys, bytes)) : []),
       insert: (...args) => this.#statement('writes', () => insert(...args))
     }

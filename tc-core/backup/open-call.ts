@@ -1,0 +1,25 @@
+// A repair that still waits for answers. Only an operator knows whether the missing processes are gone for good.
+import type { HaltReport } from '../cluster/metadata/halt.ts'
+import { absentFrom, type Call, parse, readAnswers } from '../cluster/metadata/stored-call.ts'
+import { retry } from '../replication/slot.ts'
+import type { Access } from './store-calls.ts'
+
+export interface OpenCall {
+  /** What a process would report that gave up the repair now. */
+  readonly report: HaltReport
+  /** Ends the call without the missing answers. If the call were deleted, waiting processes would write it again. */
+  end(): Promise<void>
+}
+
+/** @param id the full id of the data in the store */
+export async function findOpenCall(meta: Access, id: string): Promise<OpenCall | null> {
+  const { lane, keys } = meta
+  const call = parse<Call>(await retry(meta, () => lane.get(keys.rollCall)))
+  if (!call || call.isOver) return null
+  const absent = absentFrom(call, await retry(meta, () => readAnswers(meta, call)))
+  const evidence = absent.length > 0 ? `writes of ${absent.join(', ')} may be missing` : 'the repair has not ended'
+  return {
+    report: { kind: 'lost', id, node: 'a repair', at: call.at, evidence, fragments: [] },
+    end: () => retry(meta, () => lane.set(keys.rollCall, Buffer.from(JSON.stringify({ ...call, isOver: true }))))
+  }
+}

@@ -1,0 +1,35 @@
+// What MySQL and MariaDB tell about their place among other servers, also to a user without global privileges.
+import type { QueryError } from 'mysql2/promise'
+import type { Replication } from '../common/port.ts'
+
+type Query = (sql: string) => Promise<Record<string, string | null>[]>
+
+/**
+ * MASTER_POS_WAIT needs no privilege, and gives a number only while a log of that name is being applied. The name of the
+ * source's log is hidden, but is mostly that of the server's own log, or a default.
+ */
+const LOG_NAMES = ["SUBSTRING_INDEX(@@global.log_bin_basename, '/', -1)", "'binlog'", "'mysql-bin'"]
+const APPLIED = `SELECT COALESCE(${LOG_NAMES.map((name) => `MASTER_POS_WAIT(CONCAT(${name}, '.000000'), 4, 1)`)}) AS events`
+
+export function replicationOf(query: Query): Promise<Replication> {
+  const ifAllowed = (sql: string) =>
+    query(sql).catch((error: QueryError) => (error.fatal ? Promise.reject(error) : null))
+  return onPrimary(query, async () => {
+    // Only MariaDB has this counter.
+    const [appliers] = await query("SHOW GLOBAL STATUS LIKE 'Slaves_running'")
+    if (Number(appliers?.Value) > 0) return 'running'
+    const channels = (await ifAllowed('SHOW REPLICA STATUS')) ?? (await ifAllowed('SHOW SLAVE STATUS'))
+    const threads = channels?.flatMap(Object.entries).filter(([column]) => /_(IO|SQL)_Running$/.test(column))
+    if (threads?.some(([, state]) => state !== 'No')) return 'running'
+    if (threads || appliers) return 'none'
+    return (await ifAllowed(APPLIED))?.some(({ events }) => events !== null) ? 'running' : 'unknown'
+  })
+}
+
+/** Outside a transaction, a proxy may send a question to a replica. After a failure, the caller drops the connection. */
+async function onPrimary<T>(query: Query, ask: () => Promise<T>): Promise<T> {
+  await query('START TRANSACTION')
+  const answer = await ask()
+  await query('COMMIT')
+  return answer
+}
