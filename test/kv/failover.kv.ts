@@ -130,7 +130,7 @@ for (const product of PRODUCTS)
     const behind = ({ port }: { port: number }) => url.replace('@', `@127.0.0.1:${port},`)
     await (await openStorage(behind(await movingAddress(t, current.port)))).close()
     await t.throwsAsync(openStorage(url.replace(`:${current.port}`, `$&,127.0.0.1:${old.port}`)), {
-      message: /cannot be compared/
+      message: /accept writes, but do not share them/
     })
     await old.kill()
     const running = await openStorage(behind(old))

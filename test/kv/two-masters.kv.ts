@@ -70,3 +70,11 @@ test.serial(`${PRODUCT}: a server tells whether it replicates`, async (t) => {
   await second.sql('STOP REPLICA')
   t.deepEqual(await answers(), [hidden, 'none'])
 })
+
+test.serial(`${PRODUCT}: a list of two masters is refused before anything is written`, async (t) => {
+  const { first, second } = await startMasters(t)
+  await t.throwsAsync(openStorage(urlOf(first, second)), { message: /as one server or one synchronous cluster/ })
+  t.is((await first.sql('SHOW TABLES FROM seata')).length, 1)
+  await second.set('read_only', 1)
+  await (await openStorage(urlOf(second, first))).close()
+})

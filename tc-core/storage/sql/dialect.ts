@@ -42,6 +42,8 @@ export interface Connection {
   delete(keys: readonly string[], cover?: string): Promise<unknown>
   settings(): Promise<Settings>
   replication(): Promise<Replication>
+  /** Names the server, or its synchronous cluster. A copy of either may have the same name. */
+  identity(): Promise<string>
   /** Any statement, for what lies beside the store. */
   query(sql: string): Promise<readonly Record<string, unknown>[]>
   /** Says goodbye, so that the server logs no aborted connection. */

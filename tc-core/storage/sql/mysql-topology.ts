@@ -26,6 +26,19 @@ export function replicationOf(query: Query): Promise<Replication> {
   })
 }
 
+const GROUP = ['group_replication_group_name', 'group_replication_single_primary_mode']
+const IDENTITY = ['server_id', 'server_uuid', 'hostname', 'port', 'wsrep_on', ...GROUP].map((name) => `'${name}'`)
+
+export function identityOf(query: Query): Promise<string> {
+  return onPrimary(query, async () => {
+    const rows = await query(`SHOW GLOBAL VARIABLES WHERE Variable_name IN (${IDENTITY})`)
+    const values = Object.fromEntries(rows.map((row) => [row.Variable_name, row.Value]))
+    const [galera] = values.wsrep_on === 'ON' ? await query("SHOW GLOBAL STATUS LIKE 'wsrep_cluster_state_uuid'") : []
+    const group = values.group_replication_single_primary_mode === 'OFF' && values.group_replication_group_name
+    return galera?.Value || group || `${values.server_id} ${values.server_uuid ?? `${values.hostname}:${values.port}`}`
+  })
+}
+
 /** Outside a transaction, a proxy may send a question to a replica. After a failure, the caller drops the connection. */
 async function onPrimary<T>(query: Query, ask: () => Promise<T>): Promise<T> {
   await query('START TRANSACTION')

@@ -4,7 +4,7 @@ import type { Connection as Client, QueryError, ResultSetHeader } from 'mysql2/p
 import { readTlsFiles } from '../common/tls-files.ts'
 import { type Connection, type Dialect, missingDriver, type Row, SetupError, TABLE } from './dialect.ts'
 import { offersTls } from './mysql-greeting.ts'
-import { replicationOf } from './mysql-topology.ts'
+import { identityOf, replicationOf } from './mysql-topology.ts'
 
 /** Keys are binary, because collations take `Prod` and `prod` for the same. */
 const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (k VARBINARY(255) PRIMARY KEY, v MEDIUMBLOB NOT NULL) ENGINE=InnoDB`
@@ -127,6 +127,7 @@ function connectionOf(client: Client): Connection {
       return { unsafe: unsafeIn({ ...settings, ...status }), hasStandby: status !== false }
     },
     replication: () => replicationOf(query),
+    identity: () => identityOf(query),
     query,
     end: () => client.end()
   }

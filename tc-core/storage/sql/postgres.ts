@@ -155,6 +155,8 @@ function connectionOf(client: Client, table: { name: string }, searchPath: strin
     },
     // A standby takes writes only after it has applied all of its log.
     replication: async () => 'none',
+    // Replicas share the system identifier, but not the microsecond of their start.
+    identity: async () => (await query('SELECT extract(epoch FROM pg_postmaster_start_time()) AS at FOR UPDATE'))[0].at,
     query,
     end: () => client.end()
   }

@@ -1,5 +1,5 @@
 // Chooses one of the listed servers for all connections of a process. Several may accept writes: the nodes of Galera,
-// two proxies, but also a former primary that has booted again. Only a write shows whether they have the same data.
+// two proxies, but also two asynchronous masters, or a former primary that has booted again.
 import { randomUUID } from 'node:crypto'
 import { formatAddress } from '../../base/address.ts'
 import { systemRuntime as clock } from '../../base/runtime.ts'
@@ -10,7 +10,7 @@ import type { Server, SqlAddress } from './url.ts'
 
 /** How long the other servers are waited for once one accepts writes, and how long a write may take to reach them (ms). */
 const OTHERS_MS = 2_000
-const COMPARE_MS = 5_000
+const COMPARE_MS = 20_000
 const POLL_MS = 20
 /** Every process uses its store more often than this (ms). */
 const IN_USE_MS = 5_000
@@ -83,7 +83,7 @@ export class ServerChoice {
     )
   }
 
-  /** Resolves with the first server that accepts writes, if all others that do so see its writes. */
+  /** Resolves with the first server that accepts writes, if all that do so are one database. */
   async #survey(): Promise<Server> {
     const attempts = this.#address.servers.map((server) => this.#open(server, this.#probes))
     try {
@@ -93,7 +93,7 @@ export class ServerChoice {
       })
       const answers = attempts.map((attempt) => withDeadline(clock, OTHERS_MS, attempt).catch(() => undefined))
       const writable = (await Promise.all(answers)).filter((session) => session !== undefined)
-      const isShared = writable.length === 1 || (await withDeadline(clock, COMPARE_MS, shareData(writable)))
+      const isShared = writable.length === 1 || (await withDeadline(clock, COMPARE_MS, areOne(writable)))
       if (isShared) return writable[0]!.server
       const names = writable.map(({ server }) => nameOf(server)).join(' and ')
       // Galera pauses when it loses a server, and a former primary may wait for its synchronous standby.
@@ -102,7 +102,7 @@ export class ServerChoice {
           `${names} cannot be compared, because a test write hangs or cannot be read: if one is a former primary, stop it`
         )
       throw new Diverged(
-        `${names} accept writes, but do not share them: stop all but the current primary, or make them read-only`
+        `${names} accept writes, but do not share them as one server or one synchronous cluster: stop all but the current primary, or make them read-only`
       )
     } finally {
       for (const attempt of attempts) attempt.then((session) => session.end()).catch(() => {})
@@ -113,6 +113,15 @@ export class ServerChoice {
     this.isClosed = true
     await Promise.all([...this.#sessions, ...this.#probes].map((session) => session.end()))
   }
+}
+
+/**
+ * A write also reaches an asynchronous master, where two inserts of one key do not exclude each other. So the servers'
+ * own word comes first. The write then exposes copies, such as two halves of Galera that were bootstrapped separately.
+ */
+async function areOne(sessions: readonly Session[]): Promise<boolean | undefined> {
+  const identities = await Promise.all(sessions.map(({ connection }) => connection.identity()))
+  return new Set(identities).size === 1 && shareData(sessions)
 }
 
 /** Undefined: a server could not be read. */
