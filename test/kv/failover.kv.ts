@@ -108,7 +108,7 @@ for (const [declare, signal, fate] of [
     const { xid } = await client.begin('open', 600_000)
     await client.register(xid, 'db', BranchType.AT, 't:1')
     await failOver(() => peers.end('SIGKILL', other))
-    await reports(peers, /^(?=.*being repaired after a failover).*waiting for peer:[^\s,]+\. If .* accept-loss/)
+    await reports(peers, /^(?=.*being repaired after a failover).*waiting for peer:[^\s,]+, whose .* accept-loss/)
     const backup = await runCommand(['backup', join(temporaryDirectory(t), 'backup'), '--kv', database.url]).catch(
       String
     )

@@ -8,7 +8,7 @@ import { eventually } from '../support/eventually.ts'
 import { connect, NodeProgram } from '../support/processes.ts'
 import { checkout } from './released.ts'
 
-test.serial('beside a peer of version 0.5, a loss halts both, and its transactions are named', async (t) => {
+test.serial('beside a peer of version 0.5, a repair cannot end, and its transactions are named', async (t) => {
   const database = await FailingOver.start(t, 'PostgreSQL')
   const peers = new Peers(t, database.url)
   const current = await peers.start()
@@ -20,8 +20,10 @@ test.serial('beside a peer of version 0.5, a loss halts both, and its transactio
   await client.registerTM()
   const { xid } = await client.begin('lost', 600_000)
   await failOver()
-  for (const peer of peers.all)
-    await eventually(async () => /has lost data/.test((await peers.get('/health/detail', peer)).trouble), 'the halt')
+  await eventually(
+    async () => /may be missing|has lost data/.test((await peers.get('/health/detail', current)).trouble),
+    'the roll call'
+  )
   await peers.end('SIGTERM', ...peers.all)
   t.true((await runCommand(['accept-loss', '--kv', database.url, '--yes'])).join().includes(xid))
 })

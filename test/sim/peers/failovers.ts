@@ -117,7 +117,7 @@ async function lateSurvivor(site: Site): Promise<void> {
   const heal = separate(site, late.machine.host, [KV_HOST, ...others], false)
   await outage(site, promote)
   await world.pause(random.pick([40_000, 70_000, 180_000]))
-  if (!othersThan(late, site).some(({ node }) => node.health.trouble?.includes(late.node.health.name)))
+  if (!othersThan(late, site).some(({ node }) => node.health.stores[0]!.trouble?.includes(late.node.health.name)))
     throw new Breach(`nobody says that ${late.name} is missing`)
   heal()
   await site.serves('after a failover', 10_000)
