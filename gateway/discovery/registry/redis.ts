@@ -7,7 +7,7 @@ const LIFE_S = '5'
 /** Tells our entries from those of Seata's servers. */
 const OWNER = 'fastify-seata'
 const PERIOD_MS = 2_000
-const LIMITS = { connectMs: REQUEST_TIMEOUT_MS, commandMs: REQUEST_TIMEOUT_MS }
+const LIMITS = { connectMs: 2 * REQUEST_TIMEOUT_MS, commandMs: REQUEST_TIMEOUT_MS }
 
 export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
   const { servers, tls, username, password, path, options } = url

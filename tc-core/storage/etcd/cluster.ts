@@ -12,8 +12,11 @@ import { EtcdSurvey } from './survey.ts'
 
 /** Time limit for an answer (ms). After that another member is used, because this one may be frozen. */
 const MEMBER_TIMEOUT_MS = 1000
-/** Time limit for a member to accept a connection and to report its status (ms). */
-const CONNECT_MS = 500
+/**
+ * Time limits for a member to accept a connection and to report its status (ms). The quick one keeps a frozen member
+ * from delaying the search during an election. If no member meets it, each round trip gets the time of a call.
+ */
+const CONNECT_MS = { quick: 500, slow: 5 * MEMBER_TIMEOUT_MS }
 /** How long to wait for the leader's status after another member has answered (ms). */
 const LEADER_MS = 100
 /** Pause after no member has answered (ms). */
@@ -38,6 +41,7 @@ export class EtcdCluster {
   readonly #ids = new Map<string, string>()
   /** A leader that does not answer although other members name it, and since when. */
   #lostLeader = { id: '', since: 0 }
+  #connectMs = CONNECT_MS.quick
   #closed = false
 
   constructor(address: EtcdAddress) {
@@ -98,8 +102,7 @@ export class EtcdCluster {
     const candidates = (others.length > 0 ? others : all).map((address) => new EtcdMember(address, this.#address))
     let chosen: EtcdMember | null = null
     try {
-      const ready = candidates.map((member) => this.#askStatus(member, CONNECT_MS))
-      const first = await Promise.any(ready)
+      const { ready, first } = await this.#askAll(candidates)
       const best = first.isLeader ? first : await preferLeader(ready, first)
       // An AggregateError, as if no member had answered, so that opening the store is retried.
       if (await this.#checkForLostLeader(best))
@@ -118,6 +121,22 @@ export class EtcdCluster {
       throw storageError(error)
     } finally {
       for (const member of candidates) if (member !== chosen) member.close()
+    }
+  }
+
+  /** Resolves as soon as one member is ready, and chooses the time limit of the next search. */
+  async #askAll(members: readonly EtcdMember[]): Promise<{ ready: Promise<EtcdMember>[]; first: EtcdMember }> {
+    const since = performance.now()
+    const isSlow = () => performance.now() - since > CONNECT_MS.quick / 2
+    const ready = members.map((member) => this.#askStatus(member, this.#connectMs))
+    try {
+      const first = await Promise.any(ready)
+      this.#connectMs = isSlow() ? CONNECT_MS.slow : CONNECT_MS.quick
+      return { ready, first }
+    } catch (error) {
+      if (members.some(({ id }) => id !== '')) this.#connectMs = CONNECT_MS.quick
+      else if (isSlow()) this.#connectMs = CONNECT_MS.slow
+      throw error
     }
   }
 
@@ -145,7 +164,8 @@ export class EtcdCluster {
     if (!login) return
     const request = authenticateRequest(login.name, login.password)
     const metadata = new Metadata()
-    metadata.set('token', tokenIn(await member.call(RPC.authenticate, request, new Metadata(), MEMBER_TIMEOUT_MS)))
+    // Hashing the password takes a starved member much longer than any call.
+    metadata.set('token', tokenIn(await member.call(RPC.authenticate, request, new Metadata(), CONNECT_MS.slow)))
     this.#metadata = metadata
   }
 

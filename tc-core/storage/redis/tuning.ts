@@ -1,7 +1,7 @@
 // Time limits and size limits of the Redis engine. Tests use shorter ones; they are not user options.
 
 export interface RedisTuning {
-  /** Time limit for a connection, including TLS and authentication. */
+  /** Time limit for a connection, including TLS and authentication. Each round trip gets the time of a command. */
   readonly connectMs: number
   /**
    * Time limit for the answer to a command. After that the connection is closed, because a late answer would be taken for that of another command.
@@ -26,7 +26,7 @@ export interface RedisTuning {
 }
 
 export const REDIS_TUNING: RedisTuning = {
-  connectMs: 500,
+  connectMs: 2000,
   commandMs: 1000,
   operationMs: 2000,
   openMs: 5000,
@@ -38,4 +38,4 @@ export const REDIS_TUNING: RedisTuning = {
 }
 
 /** All connections of a process shake hands at once, which takes long on a small share of a core. */
-export const TLS_TUNING: RedisTuning = { ...REDIS_TUNING, connectMs: 2000 }
+export const TLS_TUNING: RedisTuning = { ...REDIS_TUNING, connectMs: 4000 }

@@ -2,7 +2,6 @@
 // name again. A statement is never cancelled: PostgreSQL would then show a commit that its standby does not have.
 
 import { systemRuntime } from '../../base/runtime.ts'
-import { withDeadline } from '../../base/timing.ts'
 import { StorageError } from '../common/port.ts'
 import type { Connection } from './dialect.ts'
 import type { Logins } from './logins.ts'
@@ -42,7 +41,7 @@ export class Channel {
   async #run<T>(work: (connection: Connection) => Promise<T>, ms = this.#callMs): Promise<T> {
     try {
       if (!this.#session?.isOpen) this.#session = await this.#logins.attempt(() => this.#connect())
-      const result = await withDeadline(systemRuntime, ms, work(this.#session.connection), () => {
+      const result = await this.#session.unlessSilent(ms, work(this.#session.connection), () => {
         this.#callMs = Math.min(2 * ms, MAX_CALL_MS)
         throw new Error(`the database did not answer within ${ms} ms`)
       })

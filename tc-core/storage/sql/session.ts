@@ -8,6 +8,8 @@ import type { Server, SqlAddress } from './url.ts'
 const CONNECT_MS = 5_000
 const KEEP_ALIVE_MS = 32_000
 const END_MS = 500
+/** How often a deadline begins again because the server has sent something. */
+const MAX_EXTENSIONS = 8
 
 export async function refuseReadOnly(connection: Connection): Promise<void> {
   if (await connection.isReadOnly()) throw new Error('the server is read-only')
@@ -32,13 +34,25 @@ export class Session {
 
   async open(dialect: Dialect, address: SqlAddress, ms = CONNECT_MS): Promise<void> {
     try {
-      await withDeadline(systemRuntime, ms, this.#login(dialect, address), () => {
+      await this.unlessSilent(ms, this.#login(dialect, address), () => {
         throw new Error(`${this.server.host} did not answer within ${ms} ms`)
       })
     } catch (error) {
       await this.end()
       throw error
     }
+  }
+
+  /**
+   * Like withDeadline, but the time begins again if the server has sent anything. A login or a retry has many round
+   * trips. With one deadline for all, a server that is fast enough for appends could be too slow to recover.
+   */
+  async unlessSilent<T>(ms: number, work: Promise<T>, onSilence: () => never, left = MAX_EXTENSIONS): Promise<T> {
+    const [socket, bytes] = [this.#socket, this.#socket?.bytesRead]
+    return withDeadline(systemRuntime, ms, work, () => {
+      const hasAnswered = this.#socket !== socket || socket?.bytesRead !== bytes
+      return hasAnswered && left > 0 ? this.unlessSilent(ms, work, onSilence, left - 1) : onSilence()
+    })
   }
 
   async #login(dialect: Dialect, address: SqlAddress): Promise<void> {
