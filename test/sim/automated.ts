@@ -93,7 +93,7 @@ export class Automated {
     }
     const rules = automationRules().map(quick)
     // A node that has stepped aside wants to be treated as dead.
-    const see = ({ me, isUnreachable }: Sample) => void (isUnreachable && this.#livesSince.delete(me))
+    const see = ({ me, changesMembers }: Sample) => void (!changesMembers && this.#livesSince.delete(me))
     return rules.map((rule) =>
       filtered(rule, see, (proposal) => {
         if (proposal?.event.event === 'replace' && !proposal.event.text.startsWith(CRASH_LOOP))

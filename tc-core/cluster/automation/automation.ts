@@ -35,7 +35,7 @@ export interface AutomationOptions extends NodeParts {
   busy(): number
   /** The fragments of the cluster that have too few replicas. */
   missing(): readonly MissingReplicas[]
-  isUnreachable(): boolean
+  changesMembers(): boolean
   isOutsider?(): boolean
   crowding(): Crowding
   /** Sends a frame to all nodes and gateways. */
@@ -135,7 +135,7 @@ export class Automation {
   }
 
   #sample(now: number): Sample {
-    const { name: me, peers, cluster, isUnreachable } = this.#options
+    const { name: me, peers, cluster, changesMembers } = this.#options
     const silent = new Map([...this.#silence.all(now)].filter(([, ms]) => ms >= SILENT_MS))
     const loads = new Map(this.#loads.map((load) => [load.fragment, { ...load, leader: me }]))
     for (const peer of peers.all) {
@@ -153,7 +153,7 @@ export class Automation {
       lost: this.#silence.proven,
       crashing,
       uptime,
-      isUnreachable: isUnreachable(),
+      changesMembers: changesMembers(),
       isOutsider: this.#options.isOutsider?.() === true,
       crowding: this.#options.crowding(),
       loads

@@ -44,7 +44,7 @@ export class Repair implements AutomationRule {
     // Its replicas could not take over, and keep other peers from having them.
     if (sample.isOutsider && role === 'member')
       return replace([sample.me], 'it cannot link to the others', state, rules)
-    if (sample.isUnreachable) return null
+    if (sample.changesMembers === false) return null
     if (role === undefined && this.#self && isTransient(sample.me))
       return { effects: join(state, this.#self, rules), event: returnOf(sample.me) }
     // Only the node itself knows that it is back and reaches the store.

@@ -22,8 +22,8 @@ export interface Sample {
   readonly isOutsider?: boolean
   /** By the app in which this node runs. */
   readonly crowding?: Crowding
-  /** No other node can link to this one, or that is not known yet. */
-  readonly isUnreachable?: boolean
+  /** See peers/standing.ts. Default: true. */
+  readonly changesMembers?: boolean
   /** By fragment, as its leader reports it. Fragments without a leader are missing. */
   readonly loads: ReadonlyMap<number, FragmentLoad & { readonly leader: string }>
 }

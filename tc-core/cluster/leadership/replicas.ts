@@ -136,7 +136,7 @@ export class Replicas {
   /** Whether some store answers this node, and it has not stepped aside. A node that is stopping stays ready, so that others wait for its transfer. */
   get #ready(): boolean {
     const { stores, reachability } = this.#options
-    return this.unready.length < stores.count && !reachability.isUnreachable
+    return this.unready.length < stores.count && reachability.leads !== 'release'
   }
 
   /** How far this node has read the fragments that it follows, and written those that it leads. */
@@ -185,7 +185,7 @@ export class Replicas {
     for (const [fragment, status] of this.#replicas) {
       this.#compare(fragment, status)
       const { role } = status.replica
-      if (role === 'leader' && reachability.isUnreachable) {
+      if (role === 'leader' && reachability.leads === 'release') {
         void this.#transferLead(fragment, status, undefined)
         continue
       }
@@ -239,7 +239,7 @@ export class Replicas {
     const { peers, reachability } = this.#options
     // All nodes count: one that had the fragment may no longer be in its placement.
     const hasMet = now - this.#startedAt! >= MEET_MS || [...peers.all].every(({ name }) => known(name))
-    return hasMet && reachability.mayLead
+    return hasMet && reachability.leads === 'claim'
   }
 
   /** A node that has just taken the lead from this one is alive, even if it refuses connections. Otherwise the two would keep deposing each other. */

@@ -9,6 +9,7 @@ import type { ClusterState } from '../metadata/cluster-state.ts'
 import { isTransient } from '../metadata/transient.ts'
 import type { Peer, Peers } from './peers.ts'
 import { Seniority } from './seniority.ts'
+import { type Standing, type StandingView, standingOf } from './standing.ts'
 import type { StoreHeartbeat } from './store-heartbeat.ts'
 
 const POLL_MS = 10
@@ -43,11 +44,13 @@ export interface ReachabilityOptions {
   objection(): string | null
 }
 
+/** The facts that change only with a look. */
+type Seen = Omit<StandingView, 'isRemoved' | 'awaitsMembers'>
+
 export class Reachability {
-  /** This node has stepped aside. */
-  isUnreachable = false
-  /** Whether this node may claim a lead now. */
-  mayLead = false
+  /** What the last look allows. */
+  leads: Standing['leads'] = 'keep'
+  #seen: Seen = { hasOtherData: false, outranked: 'no', mayBeOutranked: false }
   readonly #options: ReachabilityOptions
   readonly #startedAt: number
   /** Null for a node with a lasting name. */
@@ -68,20 +71,18 @@ export class Reachability {
     this.#seniority = isTransient(options.name) ? new Seniority(options) : null
   }
 
+  get view(): StandingView {
+    const { name, cluster, lacksRecords } = this.#options
+    return {
+      ...this.#seen,
+      isRemoved: isTransient(name) && !cluster.members.has(name),
+      awaitsMembers: this.#seniority?.awaitsAnswers === true || lacksRecords()
+    }
+  }
+
+  /** This peer has stepped aside for others that it has never reached. */
   get isOutsider(): boolean {
-    return this.isUnreachable && this.#seniority?.level(this.#options.clock.steady()) === -1
-  }
-
-  /** This node must not take the silence of others for their end. */
-  get isInDoubt(): boolean {
-    if (this.isUnreachable && !this.lacksOnlyMembership) return true
-    return this.#seniority?.awaitsAnswers === true || this.#options.lacksRecords()
-  }
-
-  /** Nobody dials a peer that was removed, so missing links must not keep it from joining again. */
-  get lacksOnlyMembership(): boolean {
-    const { name, cluster } = this.#options
-    return this.#reason === UNREACHABLE && isTransient(name) && !cluster.members.has(name)
+    return this.leads === 'release' && this.#seniority?.level(this.#options.clock.steady()) === -1
   }
 
   get trouble(): string | null {
@@ -121,11 +122,15 @@ export class Reachability {
       if (!rivals.some((peer) => peer.name === name)) this.#superiors.delete(name)
     for (const { name } of rivals) this.#compare(name, rank, now)
     const times = [...this.#superiors.values()]
-    this.#set(
-      this.#options.objection() ?? (times.some(({ first, last }) => last - first >= DIAL_MS) ? UNREACHABLE : null)
-    )
-    const isUndecided = isIsolated && gateways === 0 && rivals.some(({ name }) => heartbeats.state(name) === 'unknown')
-    this.mayLead = times.length === 0 && !isUndecided && !this.isInDoubt
+    const isLasting = times.some(({ first, last }) => last - first >= DIAL_MS)
+    const objection = this.#options.objection()
+    this.#seen = {
+      hasOtherData: objection !== null,
+      outranked: isLasting ? 'lastingly' : times.length > 0 ? 'briefly' : 'no',
+      mayBeOutranked: isIsolated && gateways === 0 && rivals.some(({ name }) => heartbeats.state(name) === 'unknown')
+    }
+    this.leads = standingOf(this.view).leads
+    this.#set(this.leads === 'release' ? (objection ?? UNREACHABLE) : null)
   }
 
   #rank(linked: readonly Peer[], now: number): Rank {
@@ -135,7 +140,7 @@ export class Reachability {
     const leads = this.#options.leads()
     seniority.observe(linked, leads || linked.some((peer) => peer.leads.size > 0))
     // Stepping aside for a peer that it was linked to shows only that the network is split.
-    const superiors = this.isUnreachable ? [...this.#superiors.keys()] : []
+    const superiors = this.leads === 'release' ? [...this.#superiors.keys()] : []
     if (superiors.length > 0 && !superiors.some((name) => this.#linked.has(name))) seniority.steppedAside(now)
     if (linked.some(({ name }) => this.#superiors.has(name))) seniority.reunited()
     return [
@@ -165,9 +170,10 @@ export class Reachability {
       return
     }
     // The other one may only be paused. Without a gateway, this node could not serve in its place anyway.
-    const isOver = this.isUnreachable
-      ? this.#options.gateways() > 0 && heartbeats.unchangedFor(name) >= LINK_SILENT_MS
-      : heartbeats.state(name) === 'still'
+    const isOver =
+      this.leads === 'release'
+        ? this.#options.gateways() > 0 && heartbeats.unchangedFor(name) >= LINK_SILENT_MS
+        : heartbeats.state(name) === 'still'
     if (isOver) this.#superiors.delete(name)
   }
 
@@ -175,7 +181,7 @@ export class Reachability {
     if (reason === this.#reason) return
     const { heartbeats, logger } = this.#options
     this.#reason = reason
-    this.isUnreachable = heartbeats.isMuted = reason !== null
+    heartbeats.isMuted = reason !== null
     if (reason === UNREACHABLE) logger.error({ reason }, 'this node cannot link to the others, and steps aside')
     else if (reason !== null) logger.error({ reason }, 'this node has other data than its cluster, and steps aside')
     else logger.info({}, 'this node can be reached again')

@@ -93,6 +93,7 @@ const { repairable } = LostWrites.prototype
 const { noteLoss } = RollCall.prototype
 const { waitFor } = StoreRepair.prototype
 const waits = new WeakMap<StoreRepair, number>()
+const viewOf = Object.getOwnPropertyDescriptor(Reachability.prototype, 'view')!.get!
 const { propose } = Repair.prototype
 
 type Patch = readonly [object, object]
@@ -114,7 +115,11 @@ const PATCHES: Partial<Record<PeerBug, Patch>> = {
   'cut-off-yields': patch(StoreHeartbeat.prototype, { rankOf: () => [0, 0, 0] }),
   'forgets-dead': neverProposes('leave'),
   'joins-again': neverProposes('return'),
-  'removed-returns': patch(Reachability.prototype, { lacksOnlyMembership: false }),
+  'removed-returns': patch(Reachability.prototype, {
+    get view() {
+      return { ...viewOf.call(this), isRemoved: false }
+    }
+  }),
   'few-leftovers': patch(ClusterLog.prototype, {
     change(decide, expired) {
       const isRemoval = ({ type }: { type: number }) => type === NodeLeft.code

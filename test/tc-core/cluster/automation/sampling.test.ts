@@ -14,7 +14,7 @@ test('each fragment is sampled at the configured interval, also after a change',
   const automation = new Automation({
     ...{ name: 'n1', automationRules: [], led: () => led, busy: () => 0, missing: () => [], announce: () => {} },
     ...{ runtime: { steady: () => now }, cluster: { isMember: true, log: { state } }, peers: { all: [] } },
-    isUnreachable: () => false,
+    changesMembers: () => true,
     crowding: () => 'none'
   } as unknown as AutomationOptions)
   for (const interval of [200, 5_000, 100]) {
