@@ -24,7 +24,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
   nacos: {
     port: 8848,
     path: 'nacos',
-    // Seata's shipped configuration files and its Spring Boot starter have this group. Without any configuration, clients look in DEFAULT_GROUP.
+    // Seata's shipped configuration files name this group. Clients without a group mostly look in DEFAULT_GROUP.
     options: { namespace: '', group: 'SEATA_GROUP', application: 'seata-server', cluster },
     login: 'user',
     load: async () => (await import('./nacos.ts')).openNacos

@@ -47,6 +47,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
 }
 
 const STANDARD_PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 }
+/** Seata's default is the first since version 1.7, and was the second in Spring's files before. No file states its version. */
+const NACOS_GROUPS = ['DEFAULT_GROUP', 'SEATA_GROUP']
 const GROUPS = 'service.vgroupMapping'
 
 /** With these, clients know the address, or ask the gateway for it. */
@@ -80,32 +82,33 @@ export function urlsOf(type: string, settings: Settings, block: 'registry' | 'co
   // As in Seata, a password without a user is none, except at Redis.
   const [name = '', password] = login.map(text)
   const hasLogin = password !== undefined && (name !== '' || login[0] === '')
-  const { path: key, origin } = settings.find(`${block}.type`)!
-  const isSpring = /^seata\./i.test(key) || origin === 'variable'
   const query: Values = {
-    // Seata's default in a registry.conf. In Spring's files it is the same as ours.
-    ...(type === 'nacos' && block === 'registry' && !isSpring && { group: 'DEFAULT_GROUP' }),
     ...(type === 'seata' && { groups: groupsOf(text('cluster') ?? 'default', settings) }),
     ...Object.fromEntries(Object.entries(options).flatMap(([key, option]) => (text(key) ? [[option, text(key)]] : [])))
   }
+  const lacksGroup = type === 'nacos' && block === 'registry' && !query.group
+  const queries = lacksGroup ? NACOS_GROUPS.map((group) => ({ group, ...query })) : [query]
   // Each URL of Eureka is complete: it has its own login and path, and no path means the root.
   const isEureka = type === 'eureka'
   const groups = Map.groupBy(
     addresses,
     (one) => isEureka && `${one.scheme} ${one.user} ${one.folder?.replace(/\/$/, '')}`
   )
-  return [...groups.values()].map((servers) => {
+  return [...groups.values()].flatMap((servers) => {
     const before = hasLogin ? `${encodeURIComponent(name)}:${encodeURIComponent(password)}` : servers[0]!.user
     // ZooKeeper's root follows the last server. A slash after the address of Nacos does not replace its context path.
     const folder = servers.map((one) => one.folder).find((one) => one !== undefined && one !== '/')
     const root = text(path) ?? folder ?? (isEureka && servers[0]!.scheme ? '/' : undefined)
     const after = root === undefined ? '' : `/${root.replace(/^\/+|\/+$/g, '')}`
     const tls = servers.some((one) => one.scheme === 'https') ? 'true' : undefined
-    const given = Object.entries({ ...query, tls }).filter(([, value]) => value !== undefined)
-    const search = given.map(([option, value]) => `${option}=${encodeURIComponent(value!)}`).join('&')
     const hosts = servers.map(({ host }) => host).join(',')
-    return `${scheme}://${before && `${before}@`}${hosts}${after}${search && `?${search}`}`
+    return queries.map((one) => `${scheme}://${before && `${before}@`}${hosts}${after}${searchOf({ ...one, tls })}`)
   })
+}
+
+function searchOf(query: Values): string {
+  const given = Object.entries(query).filter(([, value]) => value !== undefined)
+  return given.map(([option, value], i) => `${i === 0 ? '?' : '&'}${option}=${encodeURIComponent(value!)}`).join('')
 }
 
 /** The transaction groups of a cluster. A NamingServer has to learn them from the gateway; other registries do not know groups. */

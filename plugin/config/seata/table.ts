@@ -237,6 +237,7 @@ export const ROWS: readonly Row[] = [
       'transport.type',
       'transport.server',
       'transport.threadFactory.*',
+      'transport.threadpool',
       ...['min', 'max'].flatMap((end) =>
         ['Server', 'Http', 'BranchResult'].map((pool) => `transport.${end}${pool}PoolSize`)
       ),

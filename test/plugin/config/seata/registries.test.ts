@@ -6,20 +6,19 @@ import { type Layer, nameOf, Settings } from '../../../../plugin/config/seata/se
 import { ROWS } from '../../../../plugin/config/seata/table.ts'
 import { readText } from './read.ts'
 
+const inBothGroups = (url: string, rest = '') => `${url}?group=DEFAULT_GROUP${rest} ${url}?group=SEATA_GROUP${rest}`
+const LOCAL_NACOS = inBothGroups('nacos://127.0.0.1:8848')
+
 /** By type: settings below `registry.TYPE`, and the URL. */
 const URLS: readonly (readonly [string, Readonly<Record<string, string>>, string])[] = [
-  ['nacos', {}, 'nacos://127.0.0.1:8848?group=DEFAULT_GROUP'],
+  ['nacos', {}, LOCAL_NACOS],
   [
     'nacos',
     { 'server-addr': 'http://a:8848,b:8848', namespace: 'n 1', group: 'G', application: 's', cluster: 'c' },
-    'nacos://a:8848,b:8848?group=G&namespace=n%201&application=s&cluster=c'
+    'nacos://a:8848,b:8848?namespace=n%201&group=G&application=s&cluster=c'
   ],
-  [
-    'nacos',
-    { serverAddr: 'a:1', username: 'u', password: 'p@/?#:' },
-    'nacos://u:p%40%2F%3F%23%3A@a:1?group=DEFAULT_GROUP'
-  ],
-  ['nacos', { serverAddr: 'https://a:1/', contextPath: '/n' }, 'nacos://a:1/n?group=DEFAULT_GROUP&tls=true'],
+  ['nacos', { serverAddr: 'a:1', username: 'u', password: 'p@/?#:' }, inBothGroups('nacos://u:p%40%2F%3F%23%3A@a:1')],
+  ['nacos', { serverAddr: 'https://a:1/', contextPath: '/n' }, inBothGroups('nacos://a:1/n', '&tls=true')],
   [
     'seata',
     { serverAddr: 'a:8081,b:8081', namespace: 'public', cluster: 'c' },
@@ -64,15 +63,15 @@ test('each registry becomes a URL that the gateway takes', (t) => {
   }
 })
 
-test("Nacos's group without a setting is the one that clients with the same file look in", (t) => {
-  t.is(readText(t, 'seata.registry.type=nacos').config.registry, 'nacos://127.0.0.1:8848')
-  t.is(readText(t, 'registry { type = "nacos" }').config.registry, 'nacos://127.0.0.1:8848?group=DEFAULT_GROUP')
+test("without a group, a server registers in the default groups of all of Seata's versions", (t) => {
+  t.is(readText(t, 'seata.registry.type=nacos').config.registry, LOCAL_NACOS)
+  t.is(readText(t, 'registry { type = "nacos" }').config.registry, LOCAL_NACOS)
 })
 
 test('several registries are several URLs, and file and raft are none', (t) => {
   t.is(registryOf(settingsOf('file', {})), undefined)
   t.is(registryOf(settingsOf('raft', {})), undefined)
-  t.is(registryOf(settingsOf('nacos, seata', {})), 'nacos://127.0.0.1:8848?group=DEFAULT_GROUP seata://127.0.0.1:8081')
+  t.is(registryOf(settingsOf('nacos, seata', {})), `${LOCAL_NACOS} seata://127.0.0.1:8081`)
   t.is(nameOf('registry.nacos.server-addr'), nameOf('seata.registry.nacos.serverAddr'))
 })
 
@@ -90,5 +89,5 @@ test('a registry that is not available is a warning', (t) => {
 
 test('the log shows no password', (t) => {
   const { result } = readText(t, 'registry.type=nacos\nregistry.nacos.username=u\nregistry.nacos.password=secret')
-  t.is(result.given.registry, 'nacos://127.0.0.1:8848?group=DEFAULT_GROUP')
+  t.is(result.given.registry, 'nacos://127.0.0.1:8848?group=DEFAULT_GROUP nacos://127.0.0.1:8848')
 })
