@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { StoreUnavailable } from '../../tc-core/storage/common/port.ts'
+import { TRIAL_MS } from '../../tc-core/storage/sql/logins.ts'
 import type { SeataDatabase } from '../config/seata/shared-store.ts'
 import { type SeataTables, withTables } from './seata-tables.ts'
 
@@ -39,8 +40,10 @@ export class JavaWatch {
         if (!this.trouble) continue
       } catch (error) {
         // A database locks an account whose login keeps failing.
-        if (!((error as Error).cause instanceof StoreUnavailable))
-          return this.#logger.warn({ err: error }, "no longer looks for Seata's servers in the database")
+        if (!((error as Error).cause instanceof StoreUnavailable)) {
+          this.#logger.warn({ err: error }, "cannot look for Seata's servers in the database: tries again later")
+          await sleep(TRIAL_MS.refused, null, { ref: false })
+        }
       }
       await sleep(RETRY_MS)
     }

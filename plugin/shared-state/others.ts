@@ -12,6 +12,7 @@ import { withDeadline } from '../../tc-core/base/timing.ts'
 import { whenStoreAnswers } from '../../tc-core/node/open-store.ts'
 import { FOLDER_BEAT_MS, StoreUse } from '../../tc-core/node/store-use.ts'
 import { StorageError, StoreUnavailable } from '../../tc-core/storage/common/port.ts'
+import { TRIAL_MS } from '../../tc-core/storage/sql/logins.ts'
 import type { Config } from '../config/config.ts'
 import { urlsOf } from '../config/options/values.ts'
 import type { SeataDatabase } from '../config/seata/shared-store.ts'
@@ -112,6 +113,7 @@ export class FolderWatch {
   #store: StoreUse | undefined
   #isStopped = false
   #hasWarned = false
+  #pausedUntil = 0
 
   constructor(kv: string, cluster: string, logger: Logger) {
     this.#open = () => StoreUse.open(kv, cluster)
@@ -129,7 +131,7 @@ export class FolderWatch {
   async #watch(onOther: (other: string) => void): Promise<void> {
     while (!this.#isStopped) {
       await systemRuntime.sleep(FOLDER_BEAT_MS)
-      const other = !this.#isStopped && (await this.#look())
+      const other = !this.#isStopped && systemRuntime.steady() >= this.#pausedUntil && (await this.#look())
       if (other) return onOther(other)
     }
   }
@@ -147,7 +149,8 @@ export class FolderWatch {
       if (!this.#hasWarned) this.#logger.warn({ err: error }, 'cannot look for other servers in the database')
       this.#hasWarned = true
       // A database locks an account whose login keeps failing.
-      this.#isStopped ||= !this.#store && !((error as Error).cause instanceof StoreUnavailable)
+      const isRefused = !this.#store && !((error as Error).cause instanceof StoreUnavailable)
+      if (isRefused) this.#pausedUntil = systemRuntime.steady() + TRIAL_MS.refused
     }
     return undefined
   }
