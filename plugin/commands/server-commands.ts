@@ -10,6 +10,7 @@ import {
   variableOf
 } from '../config/options/options.ts'
 import { loadArguments } from './common/arguments.ts'
+import { awaitingNacos } from './common/await-nacos.ts'
 import type { Command, Context } from './common/command.ts'
 
 const ABOUT: Readonly<Record<Server, readonly [description: string, ...examples: string[]]>> = {
@@ -47,7 +48,7 @@ export function defineServer(command: Command, { args, env }: Context): void {
   command.optionsGroup('Other options:').option('-h, --help', 'Shows this text.')
   // These commands accept more spellings than commander does, so arguments.ts reads their flags.
   command.uncheckedAction(async () => {
-    const loaded = await loadArguments(name, args, env)
+    const loaded = await loadArguments(name, args, env, undefined, awaitingNacos())
     const { serve } = await import('./serve.ts')
     await serve(name, args, loaded)
   })

@@ -4,7 +4,7 @@ import { safeJson } from '../../tc-core/base/one-line.ts'
 
 /** Maximum size of lines that wait for the reader (bytes). */
 export const MAX_WAITING_BYTES = 4 * 1024 * 1024
-const WARN = 40
+export const WARN = 40
 
 /**
  * Node.js writes to terminals and pipes synchronously, so a terminal stopped by Ctrl-S would stop the whole process. There is no public way to change

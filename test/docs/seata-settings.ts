@@ -69,7 +69,7 @@ of these checks off.
 | branches in Seata's \`branch_table\` or \`store.file.dir\`, at the first start there | Let Seata's servers finish these transactions |
 | redis mode, an unsupported database, an encrypted password or a Java key store | Set \`kv\` |
 | raft mode with several servers | Set \`kv\` to a database, or run [nodes](../guides/operate/cluster.md) with \`--kv etcd:DIR\` |
-| a file or a configuration center that it cannot read | Provide those settings, or set \`kv\` |
+| a file that it cannot read, or a configuration center other than [Nacos](#settings-in-nacos) | Provide those settings, or set \`kv\` |
 
 A server whose folder has held transactions keeps using that folder, and raises the alert \`store-unshared\`. It refuses
 to run beside other servers of the same database.
@@ -147,8 +147,12 @@ If you set \`config.type: nacos\`, the process reads its settings from one data 
 default \`seata.properties\`. You can also store each setting under its own data ID, as Seata's script \`nacos-config.sh\`
 does. The process reads Nacos only at startup, so restart the process after you change a setting.
 
-If Nacos does not answer within 10 seconds, refuses the login or has no settings, the process normally logs a warning
-and starts without the settings from Nacos. But it [may refuse to start](#when-a-server-refuses-to-start).
+Nacos may name a store that all servers share. So while Nacos is down or refuses the login, a server that would begin a
+folder of its own for other machines waits, and logs the reason. It opens no port meanwhile. If the store is known
+without Nacos, for example from the option \`kv\`, the server starts with a warning after at most 10 seconds.
+
+If Nacos answers but has no settings, the server warns and uses the remaining ones, by default with a folder, as Seata's
+server does. A common cause is \`namespace: public\` with Nacos 2, where the ID of that namespace is empty.
 
 The process ignores the following settings in Nacos:
 

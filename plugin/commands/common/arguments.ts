@@ -19,7 +19,7 @@ import { folderOf, holdsStore, parseValue, sameName, urlsOf } from '../../config
 import { SEATA_HOME } from '../../config/seata/image.ts'
 import type { Note } from '../../config/seata/row.ts'
 import { NO_SHARING, type Sharing } from '../../config/seata/shared-store.ts'
-import { optionsOf, readSources, type Sources, withConfigCenter } from '../../config/seata/sources.ts'
+import { NACOS_FAILED, optionsOf, readSources, type Sources, withConfigCenter } from '../../config/seata/sources.ts'
 import { isOfKubernetes, OWN_VARIABLES } from '../../config/seata/variables.ts'
 import { nearest } from '../../config/spelling.ts'
 import { refuseNewFolder } from '../../shared-state/rule.ts'
@@ -36,15 +36,38 @@ export interface Arguments {
   readonly sharing: Sharing
 }
 
-/** Reads all sources, including the configuration center that Seata's settings may name. Throws SEATA_OPTION_INVALID. */
+/** A slow Nacos must not miss the deadline of every attempt (ms). */
+const NACOS_RETRY_TIMEOUT_MS = 60_000
+
+/**
+ * Reads all sources, including the configuration center that Seata's settings may name. Throws SEATA_OPTION_INVALID.
+ * @param awaitNacos is called if a server cannot start without Nacos, and resolves when Nacos should be asked again
+ */
 export async function loadArguments(
   command: Command,
   args: readonly string[],
   env: NodeJS.ProcessEnv,
-  home = SEATA_HOME
+  home = SEATA_HOME,
+  awaitNacos?: (outage: string) => Promise<void>
 ): Promise<Arguments> {
   const flags = readFlags(args, command)
-  const sources = await withConfigCenter(localSources(command, flags, env, home))
+  for (let timeoutMs: number | undefined; ; timeoutMs = NACOS_RETRY_TIMEOUT_MS) {
+    const sources = await withConfigCenter(localSources(command, flags, env, home), timeoutMs)
+    try {
+      return await combineWithFolders(command, flags, env, sources)
+    } catch (error) {
+      if (!awaitNacos || sources.outage === undefined || !(error as Error).message.includes(NACOS_FAILED)) throw error
+      await awaitNacos(sources.outage)
+    }
+  }
+}
+
+async function combineWithFolders(
+  command: Command,
+  flags: ReadonlyMap<string, string>,
+  env: NodeJS.ProcessEnv,
+  sources: Sources
+): Promise<Arguments> {
   // A folder that has never held a transaction does not override the settings.
   const unused = new Set<string>()
   const isUsed = (folder: string) => holdsStore(folder) && !unused.has(resolve(folder))

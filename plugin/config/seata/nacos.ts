@@ -12,7 +12,7 @@ import { urlsOf } from './registries.ts'
 import type { Note } from './row.ts'
 import { flatten, type Layer, nameOf, type Settings } from './settings.ts'
 
-/** How long the start waits for Nacos (ms). */
+/** How long the first attempt to read the settings may take (ms). */
 const TIMEOUT_MS = 10_000
 const PARALLEL_REQUESTS = 8
 /** Seata's server needs these before it can ask Nacos, and never takes them from there. */
@@ -27,13 +27,13 @@ const SINGLE_KEYS = PATTERNS.filter(({ row, key }) => row.options && /^[a-z]+\.[
 export interface FromNacos {
   /** Nacos has failed, so settings may be missing. */
   readonly isIncomplete: boolean
+  /** Why, if another attempt may succeed. Nacos also refuses correct logins for some seconds after its start. */
+  readonly outage: string | undefined
   readonly layers: readonly Layer[]
   readonly notes: readonly Note[]
 }
 
-/**
- * If Nacos fails, the start goes on with a warning, as that of Seata's server does. Throws SEATA_OPTION_INVALID if the text cannot be parsed.
- */
+/** A failure of Nacos is only a warning here. Throws SEATA_OPTION_INVALID if the text cannot be parsed. */
 export async function readNacos(settings: Settings, timeoutMs = TIMEOUT_MS): Promise<FromNacos> {
   const dataId = settings.textOrWritten('config.nacos.dataId') ?? 'seata.properties'
   const file = `Nacos (${dataId})`
@@ -55,7 +55,8 @@ export async function readNacos(settings: Settings, timeoutMs = TIMEOUT_MS): Pro
     warn(`${local.join(', ')} in ${file} is ignored, as by Seata's server: set it in a file or variable`)
   // Above the file that names Nacos, but below later files and all variables.
   const rank = Math.min(settings.find('config.type')!.rank, Number.MAX_SAFE_INTEGER)
-  return { layers: [{ entries, file, origin: 'nacos', rank }], notes, isIncomplete: trouble !== undefined }
+  const outage = place === '' ? undefined : trouble
+  return { layers: [{ entries, file, origin: 'nacos', rank }], notes, isIncomplete: trouble !== undefined, outage }
 }
 
 function parsed(text: string, dataId: string, file: string): Entry[] {
@@ -69,6 +70,7 @@ function parsed(text: string, dataId: string, file: string): Entry[] {
 interface Download {
   /** By data ID. */
   readonly texts: Map<string, string>
+  /** Empty if the settings give no valid address. */
   place: string
   trouble?: string
 }
@@ -79,7 +81,7 @@ async function download(settings: Settings, dataId: string, timeoutMs: number): 
     if (settings.text('config.nacos.serverAddr') === undefined) throw new Error('config.nacos.serverAddr is missing')
     const url = parseRegistryUrl(urlsOf('nacos', settings, 'config')[0]!)[0]!
     result.place = `the group ${url.options.group} of the namespace ${url.options.namespace || 'public'}`
-    // Unlike a registration, this is not tried again, so each server gets its share of the whole time.
+    // Unlike a registration, this may not be tried again, so each server gets its share of the whole time.
     const get = openNacosConfig(url, Math.ceil(timeoutMs / url.servers.length))
     const fetch = async (id: string) => {
       const text = await get(id).catch((error) => Promise.reject(new Error(withoutSecrets(error.message, url))))

@@ -16,7 +16,7 @@ import { folderIn, isInFolder, whyUnshared } from './store.ts'
 import { configWarning } from './table.ts'
 import { ignoredNotes, isOfService, readVariables } from './variables.ts'
 
-const NACOS_FAILED = 'Nacos may name a store that all servers share, but cannot be read'
+export const NACOS_FAILED = 'Nacos may name a store that all servers share, but cannot be read'
 
 export interface Sources {
   /** Null if nothing is a setting of Seata's server. */
@@ -27,6 +27,8 @@ export interface Sources {
   readonly earlierFolder?: string
   /** Nacos has failed, so settings may be missing. */
   readonly isIncomplete?: boolean
+  /** Why, if another attempt may succeed. */
+  readonly outage?: string | undefined
   readonly notes: readonly Note[]
 }
 
@@ -84,12 +86,12 @@ function leadToServer(variables: Settings, parsed: Context['parsed']): boolean {
 }
 
 /** Adds the settings from Nacos, if others say that they are there. */
-export async function withConfigCenter(sources: Sources): Promise<Sources> {
+export async function withConfigCenter(sources: Sources, timeoutMs?: number): Promise<Sources> {
   const { settings } = sources
   if (settings?.peek('config.type')?.toLowerCase() !== 'nacos') return sources
   const { readNacos } = await import('./nacos.ts')
-  const { layers, notes, isIncomplete } = await readNacos(settings)
-  return { ...sources, isIncomplete, settings: settings.with(layers), notes: [...sources.notes, ...notes] }
+  const { layers, notes, ...failure } = await readNacos(settings, timeoutMs)
+  return { ...sources, ...failure, settings: settings.with(layers), notes: [...sources.notes, ...notes] }
 }
 
 /**
