@@ -21,6 +21,7 @@ export const NOT_ME = 410
 /** Status of an app that closes. */
 const CLOSING = 503
 const REQUEST_TIMEOUT_MS = 2_000
+const REGISTRIES_TIMEOUT_MS = 30_000
 /** The body limit of the routes for groups. There may be thousands of groups, and news of thousands of branches. */
 export const BODY_BYTES = 2 * 1024 * 1024
 
@@ -42,8 +43,10 @@ export class HttpPeer implements GatewayPeer {
     this.#isNear = network !== '' && gateway.network === network && gateway.localUrl !== ''
   }
 
-  survey(): Promise<Survey> {
-    return this.#post(SURVEY_PATH, {})
+  async survey(asksRegistries = false): Promise<Survey> {
+    // The quick question comes first, so that a silent gateway is noticed soon.
+    const survey = await this.#post<Survey>(SURVEY_PATH, {})
+    return asksRegistries ? this.#post(SURVEY_PATH, { asksRegistries }, REGISTRIES_TIMEOUT_MS) : survey
   }
 
   async adopt(state: GroupState): Promise<boolean> {
@@ -54,11 +57,11 @@ export class HttpPeer implements GatewayPeer {
     for (const part of partsOf(news)) await this.#post(NEWS_PATH, part)
   }
 
-  async #post<Answer>(path: string, body: object): Promise<Answer> {
+  async #post<Answer>(path: string, body: object, ms = REQUEST_TIMEOUT_MS): Promise<Answer> {
     const { id, localUrl } = this.#gateway
     const url = this.#isNear ? localUrl : this.#gateway.url
     if (url === '') throw new Error('its HTTP server does not listen')
-    const post = (base: string) => signedPost<Answer>(`${base}${path}`, { id, ...body }, this.#key, REQUEST_TIMEOUT_MS)
+    const post = (base: string) => signedPost<Answer>(`${base}${path}`, { id, ...body }, this.#key, ms)
     try {
       return await post(url)
     } catch (error) {

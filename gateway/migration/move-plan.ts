@@ -15,6 +15,8 @@ export interface Survey {
   readonly learnedFor: number
   /** Whether it takes the name of an upstream for all of its groups. Missing up to version 0.2. */
   readonly movesUpstreams?: boolean
+  /** See shared-names.ts. Only if the registries were asked, which versions up to 0.6 never do. */
+  readonly objections?: readonly string[]
 }
 
 export interface Plan {

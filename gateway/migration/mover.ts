@@ -24,7 +24,7 @@ import {
 
 /** Another gateway, or this one. Both reject with a GatewayGone if its process has ended. */
 export interface GatewayPeer {
-  survey(): Promise<Survey>
+  survey(asksRegistries?: boolean): Promise<Survey>
   /** Resolves when the gateway has adopted the state. The result tells whether no begin of a moving group is under way any more. */
   adopt(state: GroupState): Promise<boolean>
 }
@@ -167,7 +167,7 @@ export class Mover {
     const dead = new Set<string>()
     const ask = async (gateway: MovingGateway) => {
       try {
-        surveys.push(this.#checked(gateway, await this.#options.peer(gateway).survey(), whole.length > 0))
+        surveys.push(this.#checked(gateway, await this.#options.peer(gateway).survey(true), whole.length > 0))
       } catch (error) {
         if (error instanceof MoveRefused) throw error
         if (error instanceof GatewayGone || gone.includes(gateway.name)) dead.add(gateway.id)
@@ -176,7 +176,11 @@ export class Mover {
     }
     await Promise.all(state.gateways.map(ask))
     if (silent.length > 0) throw new MoveRefused(silent.join('\n'))
-    return { ...planOf(groups, to, state, surveys, configured), dead }
+    const plan = planOf(groups, to, state, surveys, configured)
+    // A move back to the Java servers is always allowed, because it ends a split of the row locks.
+    const objections = plan.from.some(isUpstream) ? surveys.flatMap((survey) => survey.objections ?? []) : []
+    if (objections.length > 0) throw new MoveRefused([...new Set(objections)].join('\n'))
+    return { ...plan, dead }
   }
 
   #checked({ name }: MovingGateway, survey: Survey, movesUpstream: boolean): Survey {

@@ -8,6 +8,7 @@ import { type AskOpen, openAtNodes } from '../../gateway/java/open-transactions.
 import { HttpPeer } from '../../gateway/migration/http-peer.ts'
 import type { Survey } from '../../gateway/migration/move-plan.ts'
 import { type GatewayPeer, Mover } from '../../gateway/migration/mover.ts'
+import { objectionsOf } from '../../gateway/migration/shared-names.ts'
 import type { Upstreams } from '../../gateway/migration/upstreams.ts'
 import { NO_AUDIT } from '../../tc-core/base/audit.ts'
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
@@ -26,6 +27,8 @@ export interface GroupMovesOptions {
   readonly key: string
   /** The name of this gateway. */
   readonly name: string
+  /** The URLs of the registries in which this gateway registers. */
+  readonly registries: readonly string[]
   /** All gateways that our nodes know. */
   readonly gateways: () => readonly GatewayAddress[]
 }
@@ -50,7 +53,7 @@ export class GroupMoves {
 
   constructor(options: GroupMovesOptions) {
     this.#options = options
-    const { upstreams, nodes, record, gateways } = options
+    const { upstreams, nodes, record, registries, gateways } = options
     const { assignments, resources } = upstreams
     const consoles = upstreams.java.map((servers) => [servers.name, new JavaConsole(servers)] as const)
     this.#openAt = new Map<string, AskOpen>([
@@ -61,8 +64,10 @@ export class GroupMoves {
       [NODES, []],
       ...upstreams.java.map(({ name, url }) => [name, url.groups] as const)
     ]
+    const addresses = () => gateways().map(({ transaction }) => transaction)
     this.#self = {
-      survey: async () => ({
+      survey: async (asksRegistries) => ({
+        ...(asksRegistries && { objections: await objectionsOf(registries, addresses) }),
         upstreams: names,
         uses: resources.uses,
         seen: [...resources.seen],

@@ -51,7 +51,7 @@ const ADOPT = {
     }
   }
 } as const
-const SURVEY = { type: 'object', properties: { id: { type: 'string' } } } as const
+const SURVEY = { type: 'object', properties: { id: { type: 'string' }, asksRegistries: { type: 'boolean' } } } as const
 const PAIRS = { type: 'array', items: { ...TEXTS, minItems: 2, maxItems: 2 } } as const
 const NEWS = { type: 'object', required: ['uses', 'foreign'], properties: { uses: PAIRS, foreign: PAIRS } } as const
 
@@ -114,7 +114,9 @@ export async function groupRoutes(app: FastifyInstance, options: GroupRoutesOpti
           ? undefined
           : reply.code(NOT_ME).send({ error: 'another gateway has this address now' })
       )
-      peers.post(SURVEY_PATH, admin(SURVEY), () => peer.survey())
+      peers.post(SURVEY_PATH, admin(SURVEY), ({ body }) =>
+        peer.survey((body as { asksRegistries?: boolean }).asksRegistries)
+      )
       peers.post(ADOPT_PATH, admin(ADOPT, BODY_BYTES), async ({ body }) => ({
         isQuiet: await peer.adopt((body as { state: GroupState }).state)
       }))

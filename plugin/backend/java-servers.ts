@@ -32,8 +32,10 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
   })
   const java = upstreams.java
   const gateways = () => own?.gateways() ?? []
+  const registries = urlsOf(config.registry)
   const moves =
-    own && new GroupMoves({ upstreams, nodes: own.upstream, record: own.record, key, name: own.name, gateways })
+    own &&
+    new GroupMoves({ upstreams, nodes: own.upstream, record: own.record, key, name: own.name, registries, gateways })
   const health = (): JavaHealth[] =>
     upstreams.javaInUse.map(({ name, serves, url, servers }) => ({
       upstream: name,

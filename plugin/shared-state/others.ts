@@ -91,9 +91,8 @@ export async function runningServer(config: Config, hosts: readonly string[]): P
   const lists = await Promise.all(urls.filter(({ kind }) => kind === 'nacos').map(list))
   const atOurPort = (host: string) => ({ host, port: config.port })
   const own = [parseAddress(config.advertise) ?? [], ownAddresses(config.host).map(atOurPort)].flat().map(formatAddress)
-  const others = [...lists.flatMap((some) => some ?? []), ...hosts.map(atOurPort)].filter(
-    (one) => !own.includes(formatAddress(one))
-  )
+  const listed = lists.flatMap((some) => some ?? []).flatMap((one) => parseAddress(one) ?? [])
+  const others = [...listed, ...hosts.map(atOurPort)].filter((one) => !own.includes(formatAddress(one)))
   const running = others[(await Promise.all(others.map(listens))).indexOf(true)]
   return running && `another server of this cluster runs at ${formatAddress(running)}`
 }

@@ -4,6 +4,7 @@
 import test from 'ava'
 import { createClient } from 'redis'
 import { NO_SESSION, ZooKeeperConnection } from '../../gateway/discovery/registry/zookeeper-connection.ts'
+import { objectionsOf } from '../../gateway/migration/shared-names.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { ServerProcess } from '../support/processes.ts'
@@ -73,14 +74,17 @@ async function awaitEntries(place: string, exist: boolean, registries = ALL, ms 
   }
 }
 
-async function startGateway(t: TestContext): Promise<[gateway: ServerProcess, at: string]> {
+function urls(): string[] {
   const { etcd, redis, zookeeper } = servers
-  const urls = [
+  return [
     etcd.url,
     `redis://:${encodeURIComponent(PASSWORD)}@127.0.0.1:${redis.port}/3`,
     `zookeeper://127.0.0.1:${zookeeper.port}`
   ]
-  const args = ['start', '--port', '0', '--http-port', '0', '--kv', 'memory:', '--registry', urls.join(' ')]
+}
+
+async function startGateway(t: TestContext): Promise<[gateway: ServerProcess, at: string]> {
+  const args = ['start', '--port', '0', '--http-port', '0', '--kv', 'memory:', '--registry', urls().join(' ')]
   const gateway = new ServerProcess(t, args)
   const { port } = await gateway.ready()
   return [gateway, `127.0.0.1:${port}`]
@@ -89,6 +93,11 @@ async function startGateway(t: TestContext): Promise<[gateway: ServerProcess, at
 test.serial('a gateway registers in each registry, and leaves them at the beginning of its stop', async (t) => {
   const [gateway, place] = await startGateway(t)
   await awaitEntries(place, true)
+  t.deepEqual(await objectionsOf(urls(), () => [place]), [])
+  const elsewhere = urls().map((url) => `${url}?cluster=new`)
+  t.deepEqual(await objectionsOf(elsewhere, () => []), [])
+  const strangers = (await objectionsOf(urls(), () => [])).map((text) => /lists (\S+) under/.exec(text)?.[1])
+  t.deepEqual(strangers, [place, place, place], 'a move would find it in each registry')
   await gateway.kill('SIGTERM')
   for (const registry of ALL) t.is(await FIND[registry](place), undefined, registry)
   t.notRegex(gateway.stderr, /p@ss|p%40ss/)

@@ -14,8 +14,8 @@ interface Check {
 }
 
 export function openConsul(url: RegistryUrl, { transaction: { host, port } }: Entry): Registry {
-  const { cluster, token } = url.options
-  const servers = new HttpServers(url, async () => ({ ...(token && { 'x-consul-token': token }) }))
+  const { cluster } = url.options
+  const servers = serversOf(url)
   const id = `${cluster}-${seataAddress({ host, port })}`
   const service = {
     ID: id,
@@ -53,4 +53,16 @@ export function openConsul(url: RegistryUrl, { transaction: { host, port } }: En
       accepted(await servers.send({ method: 'PUT', path: `/v1/agent/service/deregister/${encodeURIComponent(id)}` }))
     }
   }
+}
+
+export async function listedInConsul(url: RegistryUrl): Promise<string[]> {
+  const path = `/v1/health/service/${encodeURIComponent(url.options.cluster!)}`
+  const answer = await serversOf(url).send({ method: 'GET', path, query: { passing: true, tag: 'services' } })
+  const found = Object.values(jsonOf(accepted(answer))) as { Service: { Address: string; Port: number } }[]
+  return found.map(({ Service }) => `${Service.Address}:${Service.Port}`)
+}
+
+function serversOf(url: RegistryUrl): HttpServers {
+  const { token } = url.options
+  return new HttpServers(url, async () => ({ ...(token && { 'x-consul-token': token }) }))
 }

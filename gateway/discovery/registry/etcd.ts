@@ -5,19 +5,13 @@ import { type Entry, type Registry, type RegistryUrl, seataAddress } from './reg
 const LEASE_S = 10
 const PERIOD_MS = 3_000
 
+const prefixOf = ({ options }: RegistryUrl) => `registry-seata-${options.cluster}`
+const base64 = (text: string) => Buffer.from(text).toString('base64')
+
 export function openEtcd(url: RegistryUrl, { transaction }: Entry): Registry {
-  const { username: name, password, options } = url
-  const servers = new HttpServers(url, async (send): Promise<Record<string, string>> => {
-    if (name === '') return {}
-    const answer = await send({ method: 'POST', path: '/v3/auth/authenticate', json: { name, password } })
-    return { authorization: String(jsonOf(accepted(answer)).token) }
-  })
-  const call = async (path: string, json: object) =>
-    jsonOf(accepted(await servers.send({ method: 'POST', path: `/v3/${path}`, json })))
+  const call = callerOf(url)
   const ownAddress = seataAddress(transaction)
-  const [key, value] = [`registry-seata-${options.cluster}-${ownAddress}`, ownAddress].map((text) =>
-    Buffer.from(text).toString('base64')
-  )
+  const [key, value] = [`${prefixOf(url)}-${ownAddress}`, ownAddress].map(base64)
   let lease = '0'
   /** Whether the key was written with this lease. */
   let isWritten = false
@@ -47,4 +41,22 @@ export function openEtcd(url: RegistryUrl, { transaction }: Entry): Registry {
       if (lease !== '0') await call('lease/revoke', { ID: lease })
     }
   }
+}
+
+/** As for clients, this includes the clusters whose names only begin with ours. */
+export async function listedInEtcd(url: RegistryUrl): Promise<string[]> {
+  const range = { key: base64(prefixOf(url)), rangeEnd: base64(`${prefixOf(url)}\u{10ffff}`) }
+  const { kvs = [] } = (await callerOf(url)('kv/range', range)) as { kvs?: { value: string }[] }
+  return kvs.map(({ value }) => String(Buffer.from(value, 'base64')))
+}
+
+function callerOf(url: RegistryUrl) {
+  const { username: name, password } = url
+  const servers = new HttpServers(url, async (send): Promise<Record<string, string>> => {
+    if (name === '') return {}
+    const answer = await send({ method: 'POST', path: '/v3/auth/authenticate', json: { name, password } })
+    return { authorization: String(jsonOf(accepted(answer)).token) }
+  })
+  return async (path: string, json: object) =>
+    jsonOf(accepted(await servers.send({ method: 'POST', path: `/v3/${path}`, json })))
 }

@@ -6,13 +6,15 @@ const PERIOD_S = 10
 /** Eureka removes an instance that was silent for this long, at its next check, and in fact waits twice as long. Its standard is 90 s. */
 const LEASE_S = 30
 
+interface Instance {
+  readonly ipAddr: string
+  readonly port: { readonly $: number }
+  readonly status: string
+}
+
 export function openEureka(url: RegistryUrl, { transaction }: Entry): Registry {
-  const { username, password, options } = url
-  const login = username && `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`
-  const servers = new HttpServers(url, async () => ({
-    accept: 'application/json',
-    ...(login && { authorization: login })
-  }))
+  const { options } = url
+  const servers = serversOf(url)
   const { host, port } = transaction
   const app = options.cluster!.toUpperCase()
   const instanceId = `${host}:${options.cluster}:${port}`
@@ -48,4 +50,18 @@ export function openEureka(url: RegistryUrl, { transaction }: Entry): Registry {
       accepted(await servers.send({ method: 'DELETE', path }))
     }
   }
+}
+
+export async function listedInEureka(url: RegistryUrl): Promise<string[]> {
+  const path = `/apps/${encodeURIComponent(url.options.cluster!.toUpperCase())}`
+  const answer = await serversOf(url).send({ method: 'GET', path })
+  if (answer.status === 404) return []
+  const { instance } = jsonOf(accepted(answer)).application as { instance: Instance | Instance[] }
+  return [instance].flat().flatMap(({ ipAddr, port, status }) => (status === 'UP' ? `${ipAddr}:${port.$}` : []))
+}
+
+function serversOf(url: RegistryUrl): HttpServers {
+  const { username, password } = url
+  const login = username && `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`
+  return new HttpServers(url, async () => ({ accept: 'application/json', ...(login && { authorization: login }) }))
 }

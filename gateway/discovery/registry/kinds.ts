@@ -1,5 +1,5 @@
 // The kinds of registries: what their URLs may contain, with defaults. The defaults are what Seata's clients look for if nothing else is configured.
-import type { OpenRegistry } from './registry.ts'
+import type { ListServers, OpenRegistry } from './registry.ts'
 
 export interface Kind {
   readonly port: number
@@ -16,6 +16,7 @@ export interface Kind {
   check?(path: string, options: Kind['options']): string | false
   /** Loaded only when it is used, because most gateways use no registry. */
   load(): Promise<OpenRegistry>
+  readonly list: ListServers
 }
 
 const cluster = 'default'
@@ -27,40 +28,46 @@ export const KINDS: Readonly<Record<string, Kind>> = {
     // Seata's shipped configuration files name this group. Clients without a group mostly look in DEFAULT_GROUP.
     options: { namespace: '', group: 'SEATA_GROUP', application: 'seata-server', cluster },
     login: 'user',
-    load: async () => (await import('./nacos.ts')).openNacos
+    load: async () => (await import('./nacos.ts')).openNacos,
+    list: async (url) => (await import('./nacos.ts')).listedInNacos(url)
   },
   seata: {
     port: 8081,
     options: { namespace: 'public', cluster, groups: 'default_tx_group' },
     login: 'user',
     servers: 'separate',
-    load: async () => (await import('./naming-server.ts')).openNamingServer
+    load: async () => (await import('./naming-server.ts')).openNamingServer,
+    list: async (url) => (await import('./naming-server.ts')).listedInNamingServer(url)
   },
   eureka: {
     port: 8761,
     path: 'eureka',
     options: { cluster },
     login: 'user',
-    load: async () => (await import('./eureka.ts')).openEureka
+    load: async () => (await import('./eureka.ts')).openEureka,
+    list: async (url) => (await import('./eureka.ts')).listedInEureka(url)
   },
   consul: {
     port: 8500,
     options: { cluster, token: '' },
     servers: 'one',
-    load: async () => (await import('./consul.ts')).openConsul
+    load: async () => (await import('./consul.ts')).openConsul,
+    list: async (url) => (await import('./consul.ts')).listedInConsul(url)
   },
   zookeeper: {
     port: 2181,
     options: { cluster },
     login: 'user',
     check: (_, options) => options.cluster!.includes('/') && 'cannot have a cluster with a /',
-    load: async () => (await import('./zookeeper.ts')).openZooKeeper
+    load: async () => (await import('./zookeeper.ts')).openZooKeeper,
+    list: async (url) => (await import('./zookeeper.ts')).listedInZooKeeper(url)
   },
   etcd: {
     port: 2379,
     options: { cluster },
     login: 'user',
-    load: async () => (await import('./etcd.ts')).openEtcd
+    load: async () => (await import('./etcd.ts')).openEtcd,
+    list: async (url) => (await import('./etcd.ts')).listedInEtcd(url)
   },
   redis: {
     port: 6379,
@@ -73,6 +80,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
         ? 'must have the number of a database after the /'
         : options.cluster!.includes('_') &&
           'cannot have a cluster with a _, because clients take it for the end of the name',
-    load: async () => (await import('./redis.ts')).openRedis
+    load: async () => (await import('./redis.ts')).openRedis,
+    list: async (url) => (await import('./redis.ts')).listedInRedis(url)
   }
 }

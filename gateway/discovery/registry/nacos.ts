@@ -2,7 +2,6 @@
 //
 // In a cluster one member is responsible for each address, and only that member tells the others. Requests of the API v1 are always forwarded to it,
 // so that API is preferred. Requests of the API v3 are not forwarded up to Nacos 3.2.1, so they are sent to every server.
-import { type Address, parseAddress } from '../../../tc-core/base/address.ts'
 import { type Answer, accepted, type HttpServers, jsonOf, type Request } from './http.ts'
 import { lacksApi, nacosServers } from './nacos-api.ts'
 import { type Entry, NotListed, type Registry, type RegistryUrl } from './registry.ts'
@@ -21,6 +20,8 @@ interface Instance {
   readonly healthy?: boolean
   readonly enabled?: boolean
 }
+
+const hostOf = ({ ip }: Instance) => ip?.replace(/^\[|\]$/g, '')
 
 class ApiMissing extends Error {}
 
@@ -51,14 +52,15 @@ export function openNacos(url: RegistryUrl, entry: Entry): Registry {
   }
 }
 
-/** The servers that Nacos gives to clients now. Rejects if it cannot be reached. */
-export async function listedInNacos(url: RegistryUrl): Promise<Address[]> {
+/** The servers that Nacos gives to clients now. Rejects if it does not tell. */
+export async function listedInNacos(url: RegistryUrl): Promise<string[]> {
   const nobody = { host: '', port: 0 }
   const { v1, v3 } = apisOf(url, { transaction: nobody, control: nobody })
   const servers = nacosServers(url)
   const answer = await servers.send(v1.list)
-  const instances = instancesIn(lacksApi(answer) ? await servers.send(v3.list) : answer) ?? []
-  return instances.flatMap(({ ip, port, healthy }) => (healthy && parseAddress(`${ip}:${port}`)) || [])
+  const instances = instancesIn(accepted(lacksApi(answer) ? await servers.send(v3.list) : answer))
+  if (!instances) throw new Error('the answer has no list of instances')
+  return instances.filter((one) => one.healthy && one.enabled !== false).map((one) => `${hostOf(one)}:${one.port}`)
 }
 
 function apisOf({ options }: RegistryUrl, { transaction }: Entry): Readonly<Record<'v1' | 'v3', Api>> {
@@ -132,7 +134,7 @@ class Channel {
     const answer = await this.#servers.send(this.#api.list)
     if (answer.status === 403) this.#mayList = false
     const { host, port } = this.#entry.transaction
-    const isOurs = (one: Instance) => one.ip?.replace(/^\[|\]$/g, '') === host && one.port === port
+    const isOurs = (one: Instance) => hostOf(one) === host && one.port === port
     if (instancesIn(answer)?.some((one) => isOurs(one) && one.healthy && one.enabled) === false)
       throw new NotListed('Nacos does not give the address to clients: it is offline there, or in another cluster')
   }

@@ -1,20 +1,27 @@
 // Seata's own NamingServer. It keeps nothing on disk and forgets a server after 90 s, so the entry is sent again and again. It knows which
 // transaction groups a server serves, and clients ask for theirs.
+import type { Address } from '../../../tc-core/base/address.ts'
+import { type Clock, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { type Answer, accepted, HttpServers, jsonOf } from './http.ts'
 import { type Entry, type Registry, type RegistryUrl, seataAddress } from './registry.ts'
 
 const PERIOD_MS = 5_000
 /** A conflict is reported for this many renewals, because it does not show in each: failed renewals are repeated faster than the other cluster renews. */
 const CONFLICT_RENEWALS = 5
+const LOOK_MS = 100
+
+interface Cluster {
+  readonly clusterName: string
+  readonly unitData?: readonly { readonly namingInstanceList: readonly { readonly transaction: Address }[] }[]
+}
 
 export function openNamingServer(url: RegistryUrl, { transaction, control }: Entry): Registry {
-  const { username, password, options } = url
-  const { namespace, cluster: clusterName, groups } = options as { namespace: string; cluster: string; groups: string }
-  const servers = new HttpServers(url, async (send): Promise<Record<string, string>> => {
-    if (username === '') return {}
-    const answer = await send({ method: 'POST', path: '/api/v1/auth/login', json: { username, password } })
-    return { authorization: String(succeeded(answer).data) }
-  })
+  const {
+    namespace,
+    cluster: clusterName,
+    groups
+  } = url.options as { namespace: string; cluster: string; groups: string }
+  const servers = serversOf(url)
   // Seata's server invents a name at each start. With the same name, a gateway that was killed and restarted replaces its old entry.
   const unit = seataAddress(transaction)
   const node = {
@@ -63,6 +70,35 @@ export function openNamingServer(url: RegistryUrl, { transaction, control }: Ent
     },
     remove: () => send('unregister')
   }
+}
+
+/** Two clusters take a group from each other with every renewal, so this watches for a whole period. */
+export async function listedInNamingServer(
+  url: RegistryUrl,
+  clock: Pick<Clock, 'steady' | 'sleep'> = systemRuntime
+): Promise<string[]> {
+  const { namespace, cluster, groups } = url.options as { namespace: string; cluster: string; groups: string }
+  const servers = serversOf(url)
+  const clustersOf = async (vGroup: string) => {
+    const answer = await servers.send({ method: 'GET', path: '/naming/v1/discovery', query: { vGroup, namespace } })
+    return jsonOf(accepted(answer)).clusterList as Cluster[]
+  }
+  const found = new Set<string>()
+  for (const until = clock.steady() + PERIOD_MS + LOOK_MS; clock.steady() <= until; await clock.sleep(LOOK_MS))
+    for (const { clusterName, unitData = [] } of (await Promise.all(groups.split(',').map(clustersOf))).flat()) {
+      if (clusterName !== cluster) return [`the cluster ${clusterName}`]
+      for (const one of unitData.flatMap((unit) => unit.namingInstanceList)) found.add(seataAddress(one.transaction))
+    }
+  return [...found]
+}
+
+function serversOf(url: RegistryUrl): HttpServers {
+  const { username, password } = url
+  return new HttpServers(url, async (send): Promise<Record<string, string>> => {
+    if (username === '') return {}
+    const answer = await send({ method: 'POST', path: '/api/v1/auth/login', json: { username, password } })
+    return { authorization: String(succeeded(answer).data) }
+  })
 }
 
 /** A refused request has the status 200 as well, and says so in its body. */

@@ -9,10 +9,10 @@ const OWNER = 'fastify-seata'
 const PERIOD_MS = 2_000
 const LIMITS = { connectMs: 2 * REQUEST_TIMEOUT_MS, commandMs: REQUEST_TIMEOUT_MS }
 
+const channelOf = ({ options }: RegistryUrl) => `registry.redis.${options.cluster}`
+
 export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
-  const { servers, tls, username, password, path, options } = url
-  const login = { username: username || undefined, password: password || undefined, tls: tls ? {} : null }
-  const channel = `registry.redis.${options.cluster}`
+  const channel = channelOf(url)
   const ownAddress = seataAddress(transaction)
   const keyOf = (address: string) => `${channel}_${address}`
   let connection: Connection | null = null
@@ -43,22 +43,11 @@ export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
     }
   }
 
-  async function connect(): Promise<Connection> {
-    const opened = await Connection.open(seataAddress(servers[0]!), login, LIMITS)
-    try {
-      if (Number(path) > 0) await opened.send(['SELECT', path])
-    } catch (error) {
-      opened.drop('the database cannot be selected')
-      throw error
-    }
-    return opened
-  }
-
   return {
     period: PERIOD_MS,
     async keep() {
       const isNew = !connection?.up
-      if (!connection?.up) connection = await connect()
+      if (!connection?.up) connection = await connect(url)
       await connection.send(['SET', keyOf(ownAddress), OWNER, 'EX', LIFE_S]).catch((error: Error) => {
         // After a failover, the old server stays connected, and the name leads to the new one.
         connection?.drop(error.message)
@@ -78,4 +67,36 @@ export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
       }
     }
   }
+}
+
+export async function listedInRedis(url: RegistryUrl): Promise<string[]> {
+  const prefix = `${channelOf(url)}_`
+  const redis = await connect(url)
+  const found = new Set<string>()
+  try {
+    let cursor = '0'
+    do {
+      const [next, keys] = (await redis.send(['SCAN', cursor, 'MATCH', `${prefix}*`, 'COUNT', '10000'])) as [
+        unknown,
+        unknown[]
+      ]
+      for (const key of keys) found.add(String(key).slice(prefix.length))
+      cursor = String(next)
+    } while (cursor !== '0')
+    return [...found]
+  } finally {
+    redis.drop('the list is complete')
+  }
+}
+
+async function connect({ servers, tls, username, password, path }: RegistryUrl): Promise<Connection> {
+  const login = { username: username || undefined, password: password || undefined, tls: tls ? {} : null }
+  const opened = await Connection.open(seataAddress(servers[0]!), login, LIMITS)
+  try {
+    if (Number(path) > 0) await opened.send(['SELECT', path])
+  } catch (error) {
+    opened.drop('the database cannot be selected')
+    throw error
+  }
+  return opened
 }

@@ -44,6 +44,9 @@ export interface Registry {
   remove(): Promise<void>
 }
 
+/** Resolves with the servers that clients find under the name in the URL, as {@link seataAddress} writes them. */
+export type ListServers = (url: RegistryUrl) => Promise<string[]>
+
 export type OpenRegistry = (url: RegistryUrl, entry: Entry) => Registry
 
 /** `host:port` as Seata's servers write it: IPv6 addresses without brackets. */

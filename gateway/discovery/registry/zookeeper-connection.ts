@@ -23,6 +23,7 @@ const MAX_FRAME_BYTES = 1024 * 1024
 const CREATE = 1
 const DELETE = 2
 const EXISTS = 3
+const CHILDREN = 8
 const AUTH = 100
 const CLOSE = -11
 /** The number of an auth request. All others count from 1. */
@@ -116,6 +117,22 @@ export class ZooKeeperConnection {
       return stat.i64()
     } catch (error) {
       if (error instanceof ZooKeeperError && error.code === NO_NODE) return null
+      throw error
+    }
+  }
+
+  /** Empty also if the node does not exist. */
+  async childrenOf(path: string): Promise<string[]> {
+    try {
+      const names = await this.#call(CHILDREN, ++this.#lastXid, (w) => {
+        buffer(w, path)
+        w.u8(0) // no watch
+      })
+      return Array.from({ length: Math.min(names.i32(), names.left) }, () =>
+        String(Buffer.from(names.raw(names.i32())))
+      )
+    } catch (error) {
+      if (error instanceof ZooKeeperError && error.code === NO_NODE) return []
       throw error
     }
   }

@@ -6,8 +6,8 @@ import { NO_SESSION, NODE_EXISTS, ZooKeeperConnection, ZooKeeperError } from './
 const PERIOD_MS = 2_000
 
 export function openZooKeeper(url: RegistryUrl, { transaction }: Entry): Registry {
-  const { tls, username, password, path, options } = url
-  const parents = [...path.split('/').filter((part) => part !== ''), 'registry', 'zk', options.cluster!]
+  const { tls, username, password } = url
+  const parents = parentsOf(url)
   const node = `/${parents.join('/')}/${seataAddress(transaction)}`
   const servers = [...url.servers]
   let connection: ZooKeeperConnection | null = null
@@ -53,6 +53,23 @@ export function openZooKeeper(url: RegistryUrl, { transaction }: Entry): Registr
     keep: () => run(async () => write(connection ?? (await connected()))),
     remove: () => run(async () => connection?.end())
   }
+}
+
+export async function listedInZooKeeper(url: RegistryUrl): Promise<string[]> {
+  const lists = url.servers.map(async (server) => {
+    const connection = await ZooKeeperConnection.open(server, url.tls, NO_SESSION)
+    try {
+      if (url.username !== '') await connection.login(url.username, url.password)
+      return await connection.childrenOf(`/${parentsOf(url).join('/')}`)
+    } finally {
+      await connection.end().catch(() => connection.close())
+    }
+  })
+  return Promise.any(lists).catch(({ errors }: AggregateError) => Promise.reject(errors[0]))
+}
+
+function parentsOf({ path, options }: RegistryUrl): string[] {
+  return [...path.split('/').filter((part) => part !== ''), 'registry', 'zk', options.cluster!]
 }
 
 async function createParent(to: ZooKeeperConnection, path: string): Promise<void> {

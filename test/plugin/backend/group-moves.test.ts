@@ -3,7 +3,10 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import Fastify, { type FastifyInstance } from 'fastify'
+import { openNacos } from '../../../gateway/discovery/registry/nacos.ts'
 import seata from '../../../plugin/index.ts'
+import { FakeNacos } from '../../gateway/discovery/registry/fake-nacos.ts'
+import { open } from '../../gateway/discovery/registry/http-registry.ts'
 import { connect } from '../../support/app.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -43,3 +46,28 @@ for (const [name, { prefix = '', listen }] of Object.entries(APPS)) {
     t.like(JSON.parse(readFileSync(auditLog, 'utf8')), moved)
   })
 }
+
+test('no group leaves the Java servers while the registry may list them beside the gateway', async (t) => {
+  const [upstream, nacos] = await Promise.all([startJava(t), FakeNacos.start(t)])
+  const registry = `nacos://${nacos.hosts}`
+  const javaEntry = open(registry, openNacos)
+  await javaEntry.keep()
+  const app = Fastify({ forceCloseConnections: true })
+  t.teardown(() => app.close())
+  await app.register(seata, { port: 0, kv: 'memory:', upstream, registry })
+  await app.listen({ port: 0, host: '127.0.0.1' })
+  const client = await connect(t, { port: app.seata.address!.port })
+  await client.registerTM()
+  await eventually(() => app.seata.health().ok && nacos.instances[0]!.size === 2, 'the registration')
+  const move = async (to: string) =>
+    (await app.inject({ method: 'POST', url: '/groups/move', payload: { groups: [GROUP], to } })).body
+  t.regex(await move('nodes'), /"refused":"nacos:\S+ lists 10.0.0.21:8091 under .* cluster=NEW/)
+  t.truthy((await client.begin('forwarded', 60_000)).xid)
+  await javaEntry.remove()
+  nacos.mayRead = false
+  t.regex(await move('nodes'), /"refused":"nacos:\S+ does not tell/)
+  nacos.mayRead = true
+  t.regex(await move('nodes'), /moved to nodes/)
+  await javaEntry.keep()
+  t.regex(await move((await app.inject('/groups')).json().upstreams[1].name), /moved to java:/)
+})

@@ -1,6 +1,6 @@
 // Registering at Seata's NamingServer.
 import test from 'ava'
-import { openNamingServer } from '../../../../gateway/discovery/registry/naming-server.ts'
+import { listedInNamingServer, openNamingServer } from '../../../../gateway/discovery/registry/naming-server.ts'
 import { parseRegistryUrl } from '../../../../gateway/discovery/registry/url.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { HttpRegistry, open } from './http-registry.ts'
@@ -84,4 +84,17 @@ test('naming servers share nothing, so each of them is a registry of its own', (
       ['seata://b:81?cluster=c1', 'u', 'c1']
     ]
   )
+})
+
+test("the list of a naming server has our cluster's servers, or a cluster that has the group for a moment", async (t) => {
+  let now = 0
+  const clock = { steady: () => now, sleep: async () => void (now += 1_000) }
+  const unitData = [{ namingInstanceList: [{ transaction: { host: '10.0.0.5', port: 8091 } }] }]
+  const { port } = await HttpRegistry.start(t, () => ({
+    json: { clusterList: [{ clusterName: now === 4_000 ? 'java' : 'default', unitData }] }
+  }))
+  const list = () => listedInNamingServer(parseRegistryUrl(`seata://127.0.0.1:${port}`)[0]!, clock)
+  t.deepEqual(await list(), ['the cluster java'])
+  now = 5_000
+  t.deepEqual(await list(), ['10.0.0.5:8091'])
 })
