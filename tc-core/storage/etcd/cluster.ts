@@ -42,6 +42,7 @@ export class EtcdCluster {
   /** A leader that does not answer although other members name it, and since when. */
   #lostLeader = { id: '', since: 0 }
   #connectMs = CONNECT_MS.quick
+  #loginMs = MEMBER_TIMEOUT_MS
   #closed = false
 
   constructor(address: EtcdAddress) {
@@ -164,8 +165,12 @@ export class EtcdCluster {
     if (!login) return
     const request = authenticateRequest(login.name, login.password)
     const metadata = new Metadata()
-    // Hashing the password takes a starved member much longer than any call.
-    metadata.set('token', tokenIn(await member.call(RPC.authenticate, request, new Metadata(), CONNECT_MS.slow)))
+    const answer = await member.call(RPC.authenticate, request, new Metadata(), this.#loginMs).catch((error) => {
+      // Hashing the password takes a starved member much longer than any call.
+      this.#loginMs = CONNECT_MS.slow
+      throw error
+    })
+    metadata.set('token', tokenIn(answer))
     this.#metadata = metadata
   }
 
