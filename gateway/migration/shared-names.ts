@@ -16,8 +16,9 @@ export async function objectionsOf(
 ): Promise<string[]> {
   const objectionOf = async (url: RegistryUrl) => {
     const listed = await KINDS[url.kind]!.list(url).catch((error: Error) => error)
-    if (listed instanceof Error)
-      return `${url.shown} does not tell whether clients still find the Java servers there (${withoutSecrets(listed.message, url)}): let the gateways read this registry, and try again`
+    if (listed instanceof Error) return doubtOf(url, withoutSecrets(listed.message, url))
+    // A registry that has just restarted is empty, and Consul silently leaves out what a token may not read.
+    if (listed.length === 0) return doubtOf(url, 'it does not even list our gateways')
     const own = gateways()
       .flatMap((address) => parseAddress(address) ?? [])
       .map(seataAddress)
@@ -25,6 +26,14 @@ export async function objectionsOf(
     return others.length === 0 ? [] : refusalOf(url, others)
   }
   return (await Promise.all(registries.flatMap(parseRegistryUrl).map(objectionOf))).flat()
+}
+
+function doubtOf({ kind, shown }: RegistryUrl, reason: string): string {
+  const right = kind === 'consul' ? ' (node:read)' : ''
+  return (
+    `${shown} does not tell whether clients still find the Java servers there: ${reason}. ` +
+    `Check that the gateways may read this registry${right}, and try again`
+  )
 }
 
 function refusalOf({ kind, shown }: RegistryUrl, others: readonly string[]): string {

@@ -50,9 +50,9 @@ export class ConsulServer {
     await this.#run()
   }
 
-  /** A token that may write one service, and nothing else. */
-  async tokenFor(service: string): Promise<string> {
-    await this.ask('PUT', 'acl/policy', { Name: service, Rules: `service "${service}" { policy = "write" }` })
+  /** A token that may write one service, and has these further rules. */
+  async tokenFor(service: string, rules = ''): Promise<string> {
+    await this.ask('PUT', 'acl/policy', { Name: service, Rules: `service "${service}" { policy = "write" }\n${rules}` })
     return (await this.ask<{ SecretID: string }>('PUT', 'acl/token', { Policies: [{ Name: service }] })).SecretID
   }
 

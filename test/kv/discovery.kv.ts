@@ -8,6 +8,7 @@ import { createClient } from 'redis'
 import { openConsul } from '../../gateway/discovery/registry/consul.ts'
 import { openEureka } from '../../gateway/discovery/registry/eureka.ts'
 import { openRedis } from '../../gateway/discovery/registry/redis.ts'
+import { objectionsOf } from '../../gateway/migration/shared-names.ts'
 import { ENTRY, open } from '../gateway/discovery/registry/http-registry.ts'
 import { Processes } from '../interop/processes.ts'
 import type { TestContext } from '../support/context.ts'
@@ -52,17 +53,19 @@ withConsul('Consul: clients find gateways, but not one that has stopped or was k
   await Promise.all([stopped!.kill('SIGTERM'), killed!.kill('SIGKILL')])
   await eventually(async () => (await consul.find('default')).length === 1, 'one entry')
   t.deepEqual(await consul.find('default'), [staying])
+  t.regex(String(await objectionsOf([env.SEATA_REGISTRY], () => [])), /does not even list.*node:read/)
 })
 
 withConsul('Consul: an agent that has forgotten the gateway, maintenance, and a token without the right', async (t) => {
   const consul = await consulServer()
   const address = await silentServer(t)
-  const url = `consul://127.0.0.1:${consul.port}?token=${await consul.tokenFor('c1')}`
+  const url = `consul://127.0.0.1:${consul.port}?token=${await consul.tokenFor('c1', 'node_prefix "" { policy = "read" }')}`
   const registry = open(`${url}&cluster=c1`, openConsul, entryAt(portOf(address)))
   await registry.keep()
   await consul.restartEmpty()
   await registry.keep()
   await eventually(async () => (await consul.find('c1')).includes(address), 'the entry')
+  t.deepEqual(await objectionsOf([`${url}&cluster=c1`], () => [address]), [])
   await consul.ask('PUT', `agent/service/maintenance/c1-${address}?enable=true`)
   await t.throwsAsync(() => registry.keep(), { message: /does not give the address to clients: .*Maintenance/ })
   const stranger = open(`${url}&cluster=c2`, openConsul, entryAt(portOf(address)))
@@ -89,6 +92,8 @@ withEureka("Eureka: what Seata's server left, a lost entry, one out of service, 
   const registry = open(`eureka://${EUREKA_LOGIN}@127.0.0.1:${eureka.port}?cluster=c1`, openEureka)
   await registry.keep()
   t.deepEqual(await eureka.find('c1'), ['10.0.0.21:8091'])
+  const url = `eureka://${EUREKA_LOGIN}@127.0.0.1:${eureka.port}?cluster=c1`
+  t.regex(String(await objectionsOf([url], () => [])), /lists 10.0.0.21:8091 under/)
   await eureka.ask('DELETE', `apps/C1/${instanceId}`)
   await registry.keep()
   t.deepEqual(await eureka.find('c1'), ['10.0.0.21:8091'])

@@ -95,7 +95,7 @@ test.serial('a gateway registers in each registry, and leaves them at the beginn
   await awaitEntries(place, true)
   t.deepEqual(await objectionsOf(urls(), () => [place]), [])
   const elsewhere = urls().map((url) => `${url}?cluster=new`)
-  t.deepEqual(await objectionsOf(elsewhere, () => []), [])
+  t.is((await objectionsOf(elsewhere, () => [])).filter((text) => text.includes('does not even list')).length, 3)
   const strangers = (await objectionsOf(urls(), () => [])).map((text) => /lists (\S+) under/.exec(text)?.[1])
   t.deepEqual(strangers, [place, place, place], 'a move would find it in each registry')
   await gateway.kill('SIGTERM')

@@ -47,7 +47,7 @@ for (const [name, { prefix = '', listen }] of Object.entries(APPS)) {
   })
 }
 
-test('no group leaves the Java servers while the registry may list them beside the gateway', async (t) => {
+test.serial('no group leaves the Java servers while the registry may list them beside the gateway', async (t) => {
   const [upstream, nacos] = await Promise.all([startJava(t), FakeNacos.start(t)])
   const registry = `nacos://${nacos.hosts}`
   const javaEntry = open(registry, openNacos)

@@ -45,7 +45,8 @@ test('a registry, its groups and the address in it come from variables alone', (
     },
     SEATA_SERVICE_VGROUPMAPPING_ORDER_TX_GROUP: 'default'
   })
-  const registry = 'nacos://u:p%20@n:1 seata://127.0.0.1:8081?groups=order_tx_group'
+  const registry =
+    'nacos://u:p%20@n:1?group=DEFAULT_GROUP nacos://u:p%20@n:1?group=SEATA_GROUP seata://127.0.0.1:8081?groups=order_tx_group'
   t.like(config, { advertise: '10.0.0.7:8092', registry })
   t.deepEqual(warnings, [])
 })
