@@ -52,7 +52,7 @@ test('the file of a profile may have another format, and its empty value takes a
     'application-prod.properties': ['seata.registry.nacos.namespace=']
   }
   const { config, infos } = readFiles(t, { files })
-  t.is(config.registry, 'nacos://127.0.0.1:8848')
+  t.is(config.registry, 'nacos://127.0.0.1:8848?group=DEFAULT_GROUP nacos://127.0.0.1:8848?group=SEATA_GROUP')
   t.true(infos.includes('the active profiles are prod'))
 })
 
