@@ -1,8 +1,7 @@
-// An ordinary API gateway with a login and a proxy. Two plugins make each order a global transaction.
+// An ordinary API gateway with a login and a proxy. With one plugin, it also serves Seata's clients.
 import proxy from '@fastify/http-proxy'
 import Fastify from 'fastify'
 import seata from 'fastify-seata'
-import seataClient from 'fastify-seata/client'
 
 const { PORT, TC_PORT, CONSOLE_PORT, NODES, ORDERS_URL, LOGIN_TOKEN, SEATA_CLUSTER } = process.env
 const app = Fastify({ logger: { level: 'warn' } })
@@ -19,10 +18,7 @@ await app.register(seata, {
   routesAddress: `127.0.0.1:${CONSOLE_PORT}`
 })
 
-// Begins and ends transactions. Without the option `servers`, it uses the plugin above.
-await app.register(seataClient, { applicationId: 'gateway' })
-const orders = { upstream: ORDERS_URL, prefix: '/orders', rewritePrefix: '/orders' }
-await app.register(proxy, app.seata.proxied(orders, { name: 'order' }))
+await app.register(proxy, { upstream: ORDERS_URL, prefix: '/orders', rewritePrefix: '/orders' })
 
 console.log(`listening on ${await app.listen({ host: '127.0.0.1', port: Number(PORT) })}`)
 process.once('SIGTERM', () => app.close())

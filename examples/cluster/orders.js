@@ -1,16 +1,11 @@
-// The service behind the gateways. It joins their transaction, and reserves stock with a TCC action.
+// The service behind the gateways. It makes each order a transaction, and reserves stock with a TCC action.
 import { trace } from '@opentelemetry/api'
 import Fastify from 'fastify'
 import seataClient from 'fastify-seata/client'
 
 const { PORT, GATEWAYS } = process.env
 const app = Fastify({ logger: { level: 'warn' } })
-await app.register(seataClient, {
-  servers: GATEWAYS.split(','),
-  applicationId: 'orders',
-  nested: 'outside',
-  trust: (request) => request.ip === '127.0.0.1' // in production, check a token or a client certificate
-})
+await app.register(seataClient, { servers: GATEWAYS.split(','), applicationId: 'orders', nested: 'outside' })
 
 const reserve = app.seata.tcc('stock', {
   fence: false, // in production a pool of pg or mysql2, which guards against repeated and early calls
@@ -19,7 +14,7 @@ const reserve = app.seata.tcc('stock', {
   rollback: (item) => console.log(`${item}: back on the shelf`)
 })
 
-app.post('/orders/:item', { config: { transaction: { propagation: 'mandatory' } } }, async (request) => {
+app.post('/orders/:item', { config: { transaction: { name: 'order' } } }, async (request) => {
   await reserve(request.params.item)
   return { xid: request.transaction.xid, traceId: trace.getActiveSpan()?.spanContext().traceId }
 })

@@ -49,7 +49,7 @@ test("an order survives the store's leader as one trace, and the gateways add no
   let output = ''
   for (const stream of [shell.stdout, shell.stderr]) stream.on('data', (chunk) => (output += chunk))
   await eventually(() => output.includes('ended with'), 'the last command', 10 * PATIENCE_MS)
-  t.regex(output, /"traceId".*order of gateway.*ended with 0/s)
+  t.regex(output, /"traceId".*order of orders.*ended with 0/s)
 
   const { traceId } = JSON.parse(readFileSync(join(folder, 'order.json'), 'utf8'))
   const shown = blocksOf(PAGE, 'text')
