@@ -4,7 +4,7 @@ import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, invalidOption, SeataError } from '../common/errors.ts'
 import type { NewBranch, Resources } from '../connection/resource.ts'
 import type { LocalTransactions } from '../databases/local-transactions.ts'
-import { isWriting, kindsOf, mayWriteRows } from '../databases/statements.ts'
+import { readSql } from '../databases/sql/sql.ts'
 import { isLockCheck, type ManagedTransaction, type Transactions } from '../transactions/transaction.ts'
 import type { Prisma } from '../wrapping/prisma.ts'
 import { encodeChanges, type LoggedChanges, netOf, type Row } from './common/changes.ts'
@@ -61,9 +61,9 @@ export class PhaseOne implements Branches {
 
   lockCheckFor(sql: string): ManagedTransaction | undefined {
     const { transactions, settings, schema } = this.#parts
-    const isNeeded =
-      settings.respectLocks && (mayWriteRows(sql, schema.dialect) || kindsOf(sql, schema.dialect).includes('begin'))
-    return isNeeded ? transactions.standingLockCheck : undefined
+    if (!settings.respectLocks) return undefined
+    const { mayWriteRows, kinds } = readSql(sql, schema.dialect)
+    return mayWriteRows || kinds.includes('begin') ? transactions.standingLockCheck : undefined
   }
 
   /** Changing the rows checks their locks. Which rows a query has read is not known, so its tables must do. */
@@ -82,7 +82,7 @@ export class PhaseOne implements Branches {
 
   noteOutside(sql: unknown): void {
     const { transactions, schema } = this.#parts
-    if (transactions.onWrite && isWriting(String(sql), schema.dialect)) transactions.onWrite()
+    if (transactions.onWrite && readSql(String(sql), schema.dialect).isWriting) transactions.onWrite()
   }
 
   async ready(): Promise<void> {

@@ -18,6 +18,8 @@ export interface Pools {
   readonly reserve: Database
   /** For transactions that hold rows in XA branches. Those that wait for these rows may have all of `app`. */
   readonly spare: Database
+  /** For work outside of transactions while XA branches fill `app`. A branch may await that work, as in a call back. */
+  readonly overflow: Database
 }
 
 const MAX_OWN_CONNECTIONS = 32
@@ -47,7 +49,8 @@ export class Databases {
         own: app.copy(ownSize(app.size)),
         reserve: app.copy(1),
         // The step of each request may have one, and want another for a query of its own.
-        spare: app.copy(app.size + 1)
+        spare: app.copy(app.size + 1),
+        overflow: app.copy(ownSize(app.size))
       })
     return this.#byPool.get(original)!
   }
@@ -55,7 +58,7 @@ export class Databases {
   /** The pools of the application stay open. */
   async close(): Promise<void> {
     await Promise.allSettled(
-      [...this.#byPool.values()].flatMap(({ own, reserve, spare }) => [own, reserve, spare]).map((one) => one.close())
+      [...this.#byPool.values()].flatMap(({ app, ...copies }) => Object.values(copies)).map((one) => one.close())
     )
   }
 }

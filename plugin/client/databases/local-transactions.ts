@@ -3,6 +3,7 @@
 // instead could lose one that concurrent code has added.
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
+import type { Sql } from './sql/sql.ts'
 
 export class LocalTransactions {
   readonly #open = new Set<LocalTransaction>()
@@ -55,15 +56,13 @@ export class LocalTransaction {
     this.#stopListening = owner.onWait(() => (this.#timer = setTimeout(giveUp, maxMs)))
   }
 
-  noteStatement(sql: string): void {
+  noteStatement(sql: Sql): void {
     if (!this.#message) return
     const { savepoints } = this.#message
-    for (const [, verb, name] of sql
-      .toLowerCase()
-      .matchAll(/(?:^|;|\*\/)\s*(savepoint|release|rollback)\b[^;]*\s([^\s;]+)/g)) {
-      if (verb === 'savepoint') savepoints.add(name!)
-      else if (verb === 'release') savepoints.delete(name!)
-      else if (!savepoints.has(name!)) this.#forbidCommit()
+    for (const { verb, name } of sql.savepoints) {
+      if (verb === 'savepoint') savepoints.add(name)
+      else if (verb === 'release') savepoints.delete(name)
+      else if (!savepoints.has(name)) this.#forbidCommit()
     }
   }
 

@@ -44,3 +44,10 @@ export interface Mode {
 export function unsupported(message: string, transaction?: { readonly xid: string }): SeataError {
   return new SeataError('SEATA_STATEMENT_UNSUPPORTED', message, { xid: transaction?.xid })
 }
+
+const REFUSALS = ['SEATA_STATEMENT_UNSUPPORTED', 'SEATA_TRANSACTION_ENDED', 'SEATA_LOCAL_TRANSACTION_LOST']
+
+/** A refused statement may have been the clean-up of its session, so its connection must not be used again. */
+export function isRefusal(error: unknown): boolean {
+  return error instanceof SeataError && REFUSALS.includes(error.code)
+}

@@ -6,12 +6,15 @@ import { type Interceptor, type Mode, unsupported } from './mode.ts'
 
 interface Config {
   readonly text?: string
+  readonly values?: unknown
   readonly callback?: unknown
   readonly submit?: unknown
   handleError?(error: unknown, connection: unknown): void
   /** Of pg-query-stream. */
   readonly cursor?: Config
   readonly destroyed?: boolean
+  /** Of pg-cursor. */
+  close?(...args: unknown[]): unknown
   on?(event: string, listener: () => void): unknown
 }
 
@@ -103,10 +106,10 @@ function clientMembers(client: Client, interceptor: Interceptor) {
       if (!isStream) return deliver(interceptor.run(sql, send(client)), callback)
       const [stream, bound] = [args[0] as Config, withBoundCallback(args)]
       let isStarted = false
+      const isUnwanted = watchEarlyEnd(stream)
       const start = () => {
         isStarted = true
-        // Nobody would close its cursor any more.
-        if (!stream.destroyed) void client.query(...bound)
+        if (!isUnwanted()) void client.query(...bound)
       }
       // The driver reports the errors of a stream that it has. A rollback must not crash a program that only pipes it.
       interceptor
@@ -130,7 +133,30 @@ function queryOf([config, values, last]: Arguments) {
   const isStream = typeof (config as Config)?.submit === 'function'
   const send = (client: Client) => () =>
     client.query(own ? rest : config, typeof values === 'function' ? undefined : values)
-  return { sql: String(rest.text ?? rest.cursor?.text ?? ''), callback, send, isStream }
+  const sql = sqlOf(String(rest.text ?? rest.cursor?.text ?? ''), Array.isArray(values) ? values : rest.values)
+  return { sql, callback, send, isStream }
+}
+
+/** The text that the mode reads, and never sends. Parameters can name a setting. */
+function sqlOf(text: string, values: unknown): string {
+  if (!Array.isArray(values) || !/set_config/i.test(text)) return text
+  return text.replace(/\$(\d+)/g, (parameter, number) => {
+    const value = values[number - 1]
+    return typeof value !== 'object' && /^[\w.]+(-\w+)*$|^$/.test(String(value)) ? `'${value}'` : parameter
+  })
+}
+
+/** Returns whether the reader has left while the stream waited for its turn. Nobody would close its cursor any more. */
+function watchEarlyEnd(stream: Config): () => boolean {
+  const { close } = stream
+  let isClosed = false
+  if (close)
+    stream.close = (...args) => {
+      isClosed = true
+      return close.apply(stream, args)
+    }
+  // A COPY whose source has failed ends only when the database has heard of that.
+  return () => isClosed || (stream.destroyed === true && !('writableEnded' in stream))
 }
 
 function withBoundCallback([config, values, callback]: Arguments): Arguments {

@@ -5,19 +5,23 @@ import type { Branch } from '../connection/resource.ts'
 import { answeredWithin, WAIT_TIMEOUT_MS } from '../databases/database.ts'
 import { explainConflict } from '../databases/lock-waits.ts'
 import { isDuplicateKey } from '../databases/own-tables.ts'
-import { hasWords, isPlainRead } from '../databases/statements.ts'
+import type { Effects } from '../databases/sql/effects.ts'
+import type { Sql } from '../databases/sql/sql.ts'
 import type { ManagedTransaction, OpenBranch } from '../transactions/transaction.ts'
 import { type Send, unsupported } from '../wrapping/mode.ts'
 import { type Begun, type Engine, isStronger, type Level, type Link } from './engine.ts'
 import { Savepoints } from './savepoints.ts'
+import type { SecondCalls } from './second-calls.ts'
+import { isAffected } from './session-state.ts'
 import type { SharedConnection } from './shared-connection.ts'
-import { Turns } from './turns.ts'
+import { type Turn, Turns } from './turns.ts'
 
 /** What a branch needs from its resource. */
 export interface Home {
   readonly engine: Engine
   readonly clock: Clock
   readonly lockTimeout: number
+  readonly secondCalls: SecondCalls
   register(branch: XaBranch): Promise<Branch>
   /** These two never reject. */
   reportPrepared(registered: Branch): Promise<void>
@@ -28,10 +32,22 @@ export interface Home {
 export class Local {
   /** Undefined for the default. */
   level: Level | undefined
+  hasSnapshot = false
 
   get protectsReads(): boolean {
     return this.level !== undefined && isStronger(this.level, 'READ COMMITTED')
   }
+}
+
+export interface Statement {
+  /** The connection of the application that sends it. */
+  readonly user: object
+  readonly local: Local | undefined
+  readonly sql: Sql
+  /** Also those that the text hides. */
+  readonly effects: Effects
+  readonly isStream: boolean
+  readonly send: Send
 }
 
 /** Deferred constraints are checked only then, so it can take long. */
@@ -59,7 +75,7 @@ export class XaBranch implements OpenBranch {
     this.#home = home
     // The error that names the cause must come before the transaction's timeout.
     this.lockTimeout = Math.max(1, Math.ceil(Math.min(home.lockTimeout, transaction.timeLeft / 2)))
-    this.#turns = new Turns(home.engine.dialect, home.clock, this.lockTimeout)
+    this.#turns = new Turns(home.engine.dialect, home.clock, this.lockTimeout, this.#refuse)
   }
 
   /** Until it has begun, it has one only while the application uses it. */
@@ -85,7 +101,7 @@ export class XaBranch implements OpenBranch {
 
   async endLocal(local: Local, isCommit: boolean): Promise<void> {
     try {
-      await this.#inTurn(local, '', async () => this.#open?.savepoints.end(local, isCommit))
+      await this.#inTurn({ sender: local }, async () => this.#open?.savepoints.end(local, isCommit))
     } catch (error) {
       // Knex ignores the error of a COMMIT. A ROLLBACK has succeeded, because the whole branch is undone now.
       this.lose(error)
@@ -95,14 +111,22 @@ export class XaBranch implements OpenBranch {
     }
   }
 
-  async run(local: Local | undefined, sql: string, send: Send, isStream: boolean): Promise<unknown> {
-    const running = this.#inTurn(local, sql, () => this.#statement(local, sql, send), isStream)
+  /** A connection of the application is released, and statements may have waited for its settings. */
+  wake(): void {
+    this.#turns.wake()
+  }
+
+  async run(statement: Statement): Promise<unknown> {
+    const { user, local: sender, effects, isStream } = statement
+    const { session } = this.#connection!
+    const mustWait = () => session.mustWait(user, effects)
+    const running = this.#inTurn({ sender, effects, isStream, mustWait }, () => this.#statement(statement))
     // The reader of a stream may wait for the decision, which waits for the stream. An empty turn limits that wait.
-    const limitWait = () => void this.#inTurn(local, '', async () => {}).catch((error) => this.lose(error))
+    const limitWait = () => void this.#inTurn({ sender }, async () => {}).catch((error) => this.lose(error))
     return isStream ? running.finally(this.transaction.onWait(limitWait)) : running
   }
 
-  async #inTurn(local: Local | undefined, sql: string, work: Send, isStream = false): Promise<unknown> {
+  async #inTurn(turn: Turn, work: Send): Promise<unknown> {
     this.#assertAlive()
     const run = async () => {
       this.#link = await this.#connection!.link
@@ -115,24 +139,37 @@ export class XaBranch implements OpenBranch {
       })
     }
     try {
-      return await this.#turns.run(local, sql, run, isStream)
+      return await this.#turns.run(turn, run)
     } finally {
       // Frees the rows now, although the request may go on for long.
       if (this.#failure) void this.abort()
     }
   }
 
-  async #statement(local: Local | undefined, sql: string, send: Send): Promise<unknown> {
-    const { engine } = this.#home
+  async #statement({ user, local, sql, effects, send: sendAsItIs }: Statement): Promise<unknown> {
+    const { engine, secondCalls } = this.#home
     const { dialect } = engine
-    if (!this.#open && !local && isPlainRead(sql, dialect) && !hasWords(sql, dialect, /\binto\b/i)) return send()
+    const send = async () => {
+      const refusal = this.#connection!.session.admit(user, sql, effects)
+      if (refusal) throw this.#refuse(refusal)
+      this.#assertAlive()
+      secondCalls.noteStatement(this.transaction, this.#open !== undefined && effects.writes)
+      return sendAsItIs()
+    }
+    const isRead = sql.isPlainRead && !sql.has(/\binto\b/i) && (effects.onlyReads || effects.isUnknown)
+    if (!this.#open && !local && isRead) return send()
     const { begun, savepoints } = (this.#open ??= await this.#begin(local?.level).catch(this.#fail))
     // MySQL's default protects no plain read on a plain database either.
     if (local && (dialect === 'postgres' || begun.defaultLevel === 'SERIALIZABLE')) local.level ??= begun.defaultLevel
+    if (local) local.hasSnapshot = isStronger(local.level ?? begun.defaultLevel, 'READ COMMITTED')
+    if ([...savepoints.lasting].some((name) => isAffected(effects, name)))
+      throw this.#refuse(
+        'a setting of an earlier local transaction cannot be undone: give set_config its name and scope as constants or parameters'
+      )
     const refusal = begun.refusalOf(sql, local?.level)
     if (refusal) throw unsupported(refusal, this.transaction)
     try {
-      return await (local ? savepoints.within(local, sql, send) : savepoints.alone(sql, send))
+      return await (local ? savepoints.within(local, sql, effects, send) : savepoints.alone(sql, effects, send))
     } catch (error) {
       explainConflict(error)
       throw engine.isFatal(error) ? this.#fail(error) : error
@@ -162,6 +199,13 @@ export class XaBranch implements OpenBranch {
   readonly #fail = (cause: unknown): never => {
     this.#markLost(cause)
     throw cause
+  }
+
+  /** On a plain pool the statement would have run. Code that catches all errors must not commit without it. */
+  readonly #refuse = (reason: string): SeataError => {
+    const error = unsupported(reason, this.transaction)
+    this.transaction.setRollbackOnly(error)
+    return error
   }
 
   #markLost(cause: unknown): void {
@@ -202,6 +246,11 @@ export class XaBranch implements OpenBranch {
     if (!this.transaction.isLauncher) await this.#home.reportPrepared(this.#registered!)
   }
 
+  /** Resolves when a branch that is ending has left its connection. */
+  async ended(): Promise<void> {
+    await this.#ending?.catch(() => {})
+  }
+
   abort(): Promise<void> {
     return (this.#ending ??= this.#abort()).catch(() => {})
   }
@@ -232,7 +281,7 @@ export class XaBranch implements OpenBranch {
   }
 
   async settle(outcome: Outcome): Promise<void> {
-    await this.#ending?.catch(() => {})
+    await this.ended()
     if (this.mayBePrepared) await this.#home.settle(this.#registered!, outcome)
   }
 }

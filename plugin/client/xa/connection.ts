@@ -1,23 +1,17 @@
 // A connection as the application sees it. In a global transaction, its BEGIN and COMMIT never reach the database.
 import type { LocalTransaction, LocalTransactions } from '../databases/local-transactions.ts'
-import {
-  hasWords,
-  isPlainRead,
-  isWriting,
-  type Kind,
-  kindsOf,
-  leavesOpen,
-  statementsOf
-} from '../databases/statements.ts'
+import { type Kind, readSql, type Sql } from '../databases/sql/sql.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
-import { type Interceptor, type Send, unsupported } from '../wrapping/mode.ts'
+import { type Interceptor, isRefusal, type Send, unsupported } from '../wrapping/mode.ts'
 import { Local, type XaBranch } from './branch.ts'
+import type { Catalog } from './catalog.ts'
 import { type Engine, type Link, levelIn } from './engine.ts'
 import { SharedConnection } from './shared-connection.ts'
 
 /** What a connection needs from its pool. */
 export interface Branches {
   readonly engine: Engine
+  readonly catalog: Catalog
   readonly transactions: Transactions
   readonly locals: LocalTransactions
   branchOf(transaction: ManagedTransaction): XaBranch
@@ -34,7 +28,6 @@ interface OpenLocal {
 
 const SETTING = /^set (local )?transaction (?!snapshot)/i
 const HIDDEN_SETTING = /^set (session (characteristics|transaction)|.*\b\w*transaction_(isolation|read_only))\b/i
-const SAVEPOINT = /^(savepoint|release|rollback)\b/i
 const SESSION_LOCK = /\b(pg_(try_)?advisory_lock(_shared)?|get_lock)\s*\(/i
 
 const ignore = () => {}
@@ -46,7 +39,10 @@ export class XaConnection implements Interceptor {
   #letGo: (() => void) | undefined
   /** For a connection that the application has taken from the original pool. */
   #giveBack: (() => void) | undefined
+  /** The XID of the code that has taken the connection. */
+  readonly #borrower: string | undefined
   #isReleased = false
+  #mustClose = false
   #open: OpenLocal | undefined
   /** A local transaction has begun outside of global transactions. */
   #isInPlainLocal = false
@@ -60,16 +56,25 @@ export class XaConnection implements Interceptor {
     this.#branches = branches
     this.#shared = borrowed
     this.#letGo = borrowed?.use()
+    this.#borrower = this.#branch?.transaction.xid
   }
 
   get owner(): ManagedTransaction | undefined {
     return this.#open?.branch.transaction
   }
 
+  get #branch(): XaBranch | undefined {
+    return this.#shared?.owner as XaBranch | undefined
+  }
+
+  #read(text: string): Sql {
+    return readSql(text, this.#branches.engine.dialect)
+  }
+
   passes(sql: string): boolean {
     if (this.#queued > 0 || this.#isReleased || this.#open || this.#isShared || this.#branches.transactions.current())
       return false
-    this.#notePlain(sql)
+    this.#notePlain(this.#read(sql))
     return true
   }
 
@@ -84,7 +89,8 @@ export class XaConnection implements Interceptor {
     this.#queued++
     const result = this.#last
       .then(() => transaction?.committing)
-      .then(() => this.#step(sql, send, isStream))
+      .then(() => this.#step(this.#read(sql), send, isStream))
+      .catch((error) => this.#noteFailure(error, this.#read(sql), transaction))
       .finally(() => {
         this.#queued--
         stopHolding()
@@ -99,7 +105,7 @@ export class XaConnection implements Interceptor {
     send: Send,
     isStream = false
   ): Promise<unknown> {
-    if (transaction && this.#kindOf(sql) !== 'other')
+    if (transaction && kindOf(this.#read(sql)) !== 'other')
       throw unsupported('send BEGIN, COMMIT and ROLLBACK alone, and on a connection instead of the pool', transaction)
     return this.run(sql, send, isStream)
   }
@@ -117,17 +123,18 @@ export class XaConnection implements Interceptor {
     if (this.#queued > 0 && !isClosing) return void this.#last.then(() => this.release(release))
     if (this.#isReleased) return
     const open = this.#open
-    const branch = open?.branch ?? (this.#shared?.owner as XaBranch | undefined)
+    const branch = open?.branch ?? this.#branch
     if (open || this.#queued > 0)
       branch?.lose(unsupported('a connection was released in the middle of its work', branch.transaction))
     open?.tracked.end(false)
     this.#open = undefined
     this.#settings = []
-    if (!this.#shared) return release(false)
+    if (!this.#shared) return release(this.#mustClose)
     // Until the pool has it back, a second release would give the open branch to another request.
     this.#isReleased = true
     this.#shared.session.forget(this)
-    if (isClosing) this.#shared.mustClose = true
+    branch?.wake()
+    if (isClosing || this.#mustClose) this.#shared.mustClose = true
     this.#giveBack = () => {
       this.#isReleased = false
       release(false)
@@ -136,10 +143,10 @@ export class XaConnection implements Interceptor {
     this.#shared = undefined
   }
 
-  async #step(sql: string, send: Send, isStream: boolean): Promise<unknown> {
-    const { engine, transactions } = this.#branches
+  async #step(sql: Sql, send: Send, isStream: boolean): Promise<unknown> {
+    const { engine, catalog, transactions } = this.#branches
     const transaction = transactions.current() ?? this.owner
-    const kind = this.#kindOf(sql)
+    const kind = kindOf(sql)
     const isEnd = kind === 'commit' || kind === 'rollback'
     if (!transaction || (this.#isInPlainLocal && isEnd)) {
       if (this.#isShared) throw unsupported('this connection belongs to a global transaction: take another one outside')
@@ -147,41 +154,54 @@ export class XaConnection implements Interceptor {
       return send()
     }
     if (isEnd) return this.#end(kind === 'commit').then(() => engine.resultOf(kind.toUpperCase()))
+    if (transaction.isEnded && (await this.#isCleanUp(sql))) return send()
     transaction.assertOpen()
     const branch = this.#branches.branchOf(transaction)
     const refusal = this.#refusalOf(sql, kind, branch)
     if (refusal) throw unsupported(refusal, transaction)
-    const { session } = branch.adopt(this.#share())
+    branch.adopt(this.#share())
     if (kind !== 'other') return this.#control(branch, sql, kind)
     this.#open?.tracked.noteStatement(sql)
-    if (!isPlainRead(sql, engine.dialect)) transactions.extending(transaction.xid)
-    const sendIfAdmitted = () => {
-      const refusal = session.admit(this, sql, engine.dialect)
-      return refusal ? Promise.reject(unsupported(refusal, transaction)) : send()
-    }
-    return branch.run(this.#open?.local, sql, sendIfAdmitted, isStream)
+    if (!sql.isPlainRead) transactions.extending(transaction.xid)
+    const local = this.#open?.local
+    return branch.run({ user: this, local, sql, effects: await catalog.effectsOf(sql), send, isStream })
   }
 
-  #refusalOf(sql: string, kind: Kind, branch: XaBranch): string | undefined {
-    const { dialect } = this.#branches.engine
+  /** A `finally` block resets its settings after the reply, or after a failure. That is no work of the transaction. */
+  async #isCleanUp(sql: Sql): Promise<boolean> {
+    if (!(await this.#branches.catalog.effectsOf(sql)).onlySets) return false
+    await this.#branch?.ended()
+    return !this.#open && !this.#isReleased && !this.#isShared
+  }
+
+  async #noteFailure(error: unknown, sql: Sql, transaction: ManagedTransaction | undefined): Promise<never> {
+    const isOver = transaction !== undefined && (transaction.isEnded || transaction.isRollbackOnly)
+    const isCleanUp = isOver && (await this.#branches.catalog.effectsOf(sql)).onlySets
+    this.#mustClose ||= isCleanUp || isRefusal(error)
+    if (this.#shared) this.#shared.mustClose ||= this.#mustClose
+    // Code whose clean-up fails often skips its release.
+    if (isCleanUp && this.#borrower === transaction.xid) this.#letGo!()
+    throw error
+  }
+
+  #refusalOf(sql: Sql, kind: Kind, branch: XaBranch): string | undefined {
     const open = this.#open
-    const statements = statementsOf(sql, dialect)
     if (this.#isInPlainLocal || (open && open.branch !== branch))
       return 'the local transaction of this connection began outside of this global transaction'
-    if (statements.some((one) => HIDDEN_SETTING.test(one)))
+    if (sql.statements.some((one) => HIDDEN_SETTING.test(one)))
       return 'choose the isolation level with BEGIN or SET TRANSACTION, or when the pool opens a connection'
     if (kind === 'unsupported' || kind === 'prepare' || (open && kind === 'begin'))
       return 'send BEGIN, COMMIT and ROLLBACK alone and in their simple forms, and do not nest them'
-    if (!open && statements.some((one) => SAVEPOINT.test(one))) return 'a savepoint needs a local transaction'
+    if (!open && sql.savepoints.length > 0) return 'a savepoint needs a local transaction'
     if (!open && kind === 'other' && this.#settings.length > 0) return 'SET TRANSACTION must be followed by BEGIN'
-    if (open?.isReadOnly && isWriting(sql, dialect)) return 'this local transaction is read-only'
-    if (hasWords(sql, dialect, SESSION_LOCK))
+    if (open?.isReadOnly && sql.isWriting) return 'this local transaction is read-only'
+    if (sql.has(SESSION_LOCK))
       return 'a lock of the session would be released before the commit: lock a row, or use pg_advisory_xact_lock'
   }
 
-  async #control(branch: XaBranch, sql: string, kind: Kind): Promise<unknown> {
+  async #control(branch: XaBranch, sql: Sql, kind: Kind): Promise<unknown> {
     const { engine, locals } = this.#branches
-    this.#settings.push(statementsOf(sql, engine.dialect).join(' '))
+    this.#settings.push(sql.statements.join(' '))
     if (kind === 'begin') {
       const local = new Local()
       await branch.beginLocal(local)
@@ -213,18 +233,14 @@ export class XaConnection implements Interceptor {
     return this.#shared
   }
 
-  #kindOf(sql: string): Kind {
-    const { dialect } = this.#branches.engine
-    const statements = statementsOf(sql, dialect)
-    const [first = 'other', ...rest] = kindsOf(sql, dialect).map((kind, i) =>
-      SETTING.test(statements[i]!) ? 'setting' : kind
-    )
-    const mayFollow = first === 'begin' ? 'setting' : first === 'other' && 'other'
-    return rest.every((kind) => kind === mayFollow) ? first : 'unsupported'
+  #notePlain(sql: Sql): void {
+    this.#branches.noteOutside(sql.text)
+    this.#isInPlainLocal = sql.leavesOpen ?? this.#isInPlainLocal
   }
+}
 
-  #notePlain(sql: string): void {
-    this.#branches.noteOutside(sql)
-    this.#isInPlainLocal = leavesOpen(sql, this.#branches.engine.dialect) ?? this.#isInPlainLocal
-  }
+function kindOf({ statements, kinds }: Sql): Kind {
+  const [first = 'other', ...rest] = kinds.map((kind, i) => (SETTING.test(statements[i]!) ? 'setting' : kind))
+  const mayFollow = first === 'begin' ? 'setting' : first === 'other' && 'other'
+  return rest.every((kind) => kind === mayFollow) ? first : 'unsupported'
 }

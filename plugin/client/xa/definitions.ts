@@ -15,6 +15,8 @@ export interface XaApi {
    * The given pool does not take part.
    */
   xa<Pool extends DatabasePool>(pool: Pool, options?: XaOptions): Pool
+  /** The number and age of the prepared branches in each database, in the text format of Prometheus. */
+  xaMetrics(): string
 }
 
 const DEFAULT_LOCK_TIMEOUT_MS = 10_000

@@ -5,6 +5,7 @@ import { isXid } from '../common/xid.ts'
 import type { Branch } from '../connection/resource.ts'
 import type { Dialect, Session } from '../databases/database.ts'
 import { isMissingTable } from '../databases/own-tables.ts'
+import type { Sql } from '../databases/sql/sql.ts'
 
 export type BranchKey = Pick<Branch, 'xid' | 'branchId'>
 export type Direction = 'commit' | 'rollback'
@@ -34,7 +35,7 @@ export interface Begun {
   /** The level of statements that ask for none. */
   readonly defaultLevel: Level
   /** Why the statement cannot run in this transaction. @param level of its local transaction, if it has one */
-  refusalOf(sql: string, level: Level | undefined): string | undefined
+  refusalOf(sql: Sql, level: Level | undefined): string | undefined
   prepare(): Promise<unknown>
   rollback(): Promise<unknown>
 }

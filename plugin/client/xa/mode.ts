@@ -1,12 +1,13 @@
 // Gives all code of a request the one connection of its branch.
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { SeataError } from '../common/errors.ts'
-import { type Database, WAIT_TIMEOUT_MS } from '../databases/database.ts'
+import { type Database, type Session, WAIT_TIMEOUT_MS } from '../databases/database.ts'
 import type { LocalTransactions } from '../databases/local-transactions.ts'
-import { isWriting } from '../databases/statements.ts'
+import { readSql } from '../databases/sql/sql.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import type { Borrowed, Mode } from '../wrapping/mode.ts'
 import { XaBranch } from './branch.ts'
+import type { Catalog } from './catalog.ts'
 import { type Branches, XaConnection } from './connection.ts'
 import type { Engine } from './engine.ts'
 import type { XaParts, XaResource } from './resource.ts'
@@ -14,13 +15,17 @@ import { SharedConnection } from './shared-connection.ts'
 
 export class XaMode implements Mode, Branches {
   readonly engine: Engine
+  readonly catalog: Catalog
   readonly transactions: Transactions
   readonly locals: LocalTransactions
   readonly #resource: XaResource
   readonly #parts: XaParts
+  /** How many connections branches hold or wait for. */
+  #takenByBranches = 0
 
   constructor(resource: XaResource, parts: XaParts) {
     this.engine = resource.engine
+    this.catalog = resource.catalog
     this.transactions = parts.transactions
     this.locals = parts.databases.locals
     this.#resource = resource
@@ -36,14 +41,14 @@ export class XaMode implements Mode, Branches {
   }
 
   passes(sql: string): boolean {
-    if (this.current() || this.#needsSpare()) return false
+    if (this.current() || this.#needsSpare() || this.#needsOverflow()) return false
     this.noteOutside(sql)
     return true
   }
 
   noteOutside(sql: string): void {
     const { onWrite } = this.transactions
-    if (onWrite && isWriting(sql, this.engine.dialect)) onWrite()
+    if (onWrite && readSql(sql, this.engine.dialect).isWriting) onWrite()
   }
 
   async statement<T>(_sql: string, run: (transaction?: ManagedTransaction) => Promise<T>): Promise<T> {
@@ -67,9 +72,11 @@ export class XaMode implements Mode, Branches {
     if (transaction && !transaction.isEnded)
       return transaction.track(() => {
         const branch = this.branchOf(transaction)
-        return this.#lend(branch.connection ?? branch.adopt(this.#take(this.#poolFor(branch.transaction))))
+        return this.#lend(branch.connection ?? branch.adopt(this.#takeFor(branch)))
       })
-    if (this.#needsSpare()) return this.#lend(this.#take(this.#resource.pools.spare))
+    const { app, spare, overflow } = this.#resource.pools
+    if (this.#needsSpare()) return this.#lend(this.#take(spare))
+    if (this.#needsOverflow()) return this.#lend(this.#take(app, overflow))
   }
 
   /** A transaction that holds rows also waits for its steps, and for work that has suspended it. */
@@ -88,11 +95,33 @@ export class XaMode implements Mode, Branches {
     return this.#resource.listPrepared().then((keys) => (keys?.some((key) => key.xid === xid) ? spare : app))
   }
 
-  #take(pool: Database | Promise<Database>): SharedConnection {
+  /** The branches may be waiting for this very work, as when a service that they call asks for something. */
+  #needsOverflow(): boolean {
+    return this.#takenByBranches > 0 && this.#resource.pools.app.isExhausted
+  }
+
+  #takeFor({ transaction }: XaBranch): SharedConnection {
+    const pool = this.#poolFor(transaction)
     return new SharedConnection(async (use) => {
-      // Without a pause, so that nobody else takes the last free connection first.
-      const database = pool instanceof Promise ? await pool : pool
-      await database.withConnection(({ client }) => use(this.engine.link(client as object)))
+      this.#takenByBranches++
+      try {
+        // Without a pause, so that nobody else takes the last free connection first.
+        const database = pool instanceof Promise ? await pool : pool
+        await database.withConnection(({ client }) => use(this.engine.link(client as object)))
+      } finally {
+        this.#takenByBranches--
+      }
+    })
+  }
+
+  /** From the pool that has a connection first. */
+  #take(...pools: Database[]): SharedConnection {
+    let offers = 0
+    return new SharedConnection(async (use) => {
+      const offer = async ({ client }: Session) => offers++ === 0 && use(this.engine.link(client as object))
+      await Promise.any(pools.map((pool) => pool.withConnection(offer))).catch(({ errors }) =>
+        Promise.reject(errors[0])
+      )
     })
   }
 

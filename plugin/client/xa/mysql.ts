@@ -4,7 +4,7 @@ import type { Session } from '../databases/database.ts'
 import { limitLockWaits, RESTORE_LOCK_WAITS } from '../databases/lock-waits.ts'
 import { type CallbackConnection, destroy } from '../databases/mysql.ts'
 import { errnoOf, type Queryable, query, type Rows } from '../databases/mysql-driver.ts'
-import { isDdl, isWriting, tablesIn } from '../databases/statements.ts'
+import type { Sql } from '../databases/sql/sql.ts'
 import { unsupported } from '../wrapping/mode.ts'
 import {
   type Begun,
@@ -64,8 +64,8 @@ export class MysqlEngine implements Engine {
   async check(session: Session): Promise<string[]> {
     const link = this.link(session.client as object)
     checkVersion((await link.send('SELECT VERSION()'))[0]![0]!)
-    const [[detaches, flushesLog, flushesBinlog] = []] = await link.send(
-      'SELECT @@xa_detach_on_prepare, @@innodb_flush_log_at_trx_commit, NOT @@log_bin OR @@sync_binlog = 1'
+    const [[detaches, flushesLog, flushesBinlog, level] = []] = await link.send(
+      'SELECT @@xa_detach_on_prepare, @@innodb_flush_log_at_trx_commit, NOT @@log_bin OR @@sync_binlog = 1, @@transaction_isolation'
     )
     if (detaches !== '1') throw unavailable('XA needs a setting of MySQL: run SET PERSIST xa_detach_on_prepare = ON')
     await checkFence(link, FENCE_TABLE)
@@ -78,8 +78,14 @@ export class MysqlEngine implements Engine {
       warnings.push(
         'a crash can lose prepared branches, like any commit: set innodb_flush_log_at_trx_commit and sync_binlog to 1'
       )
+    if (levelIn(level!) === 'REPEATABLE READ')
+      warnings.push(
+        "at MySQL's default isolation level, XA branches lock the gaps that they read, and unrelated requests can deadlock: run SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED in the pool's connection event"
+      )
     if (!(await this.listPrepared(link)))
-      warnings.push('old prepared branches cannot be reported: run GRANT XA_RECOVER_ADMIN ON *.* TO the user')
+      warnings.push(
+        'old prepared branches cannot be finished or reported: run GRANT XA_RECOVER_ADMIN ON *.* TO the user'
+      )
     return warnings
   }
 
@@ -115,14 +121,11 @@ export class MysqlEngine implements Engine {
     }
   }
 
-  #refusalOf(sql: string, actual: Level, asked: Level): string | undefined {
+  #refusalOf(sql: Sql, actual: Level, asked: Level): string | undefined {
     if (isStronger(asked, actual))
       return `the isolation level ${asked} cannot be honored, because this request has begun its branch with ${actual}: begin the strictest local transaction before its first write`
-    if (isDdl(sql, 'mysql')) return 'MySQL cannot prepare DDL or TRUNCATE: do that work in seata.afterCommit'
-    const table =
-      this.#unsafeTables.size > 0 &&
-      isWriting(sql, 'mysql') &&
-      tablesIn(sql).find((name) => this.#unsafeTables.has(name))
+    if (sql.isDdl) return 'MySQL cannot prepare DDL or TRUNCATE: do that work in seata.afterCommit'
+    const table = sql.isWriting && sql.effects.tables.find((name) => this.#unsafeTables.has(name))
     if (table) return `the table ${table} has no transactions: convert it to InnoDB, or write it in seata.afterCommit`
   }
 

@@ -6,12 +6,13 @@ import { jdbcUrlOf } from '../wrapping/wrappers.ts'
 import { checkXa } from './check.ts'
 import { readXaOptions, type XaApi } from './definitions.ts'
 import { FENCE_ACTION } from './engine.ts'
+import { metricsOf } from './metrics.ts'
 import { XaMode } from './mode.ts'
 import { Recovery } from './recovery.ts'
 import { type XaParts, XaResource } from './resource.ts'
 
 const SCAN_INTERVAL_MS = 10_000
-/** A migration may have added a table without transactions. */
+/** A migration may have added a trigger, or a table without transactions. */
 const SCANS_PER_CHECK = 6
 
 export class XaPools {
@@ -46,7 +47,9 @@ export class XaPools {
         this.#timer ??= setInterval(() => this.scan(), SCAN_INTERVAL_MS).unref()
       })
       return parts.wrappers.wrap(pool, new XaMode(resource, parts), 'xa', resourceId)
-    }
+    },
+    xaMetrics: () =>
+      metricsOf(this.#wrapped.flatMap(({ resource, recovery: { ages } }) => (ages ? [[resource.id, ages]] : [])))
   }
 
   /** Checks the databases of all pools so far. */
@@ -63,7 +66,7 @@ export class XaPools {
     for (const { resource, recovery } of this.#wrapped) {
       try {
         await recovery.scan()
-        if (isCheckDue) await checkXa(resource.pools.own, resource.engine)
+        if (isCheckDue) await checkXa(resource.pools.own, resource.engine).then(() => resource.catalog.load())
       } catch (err) {
         if (!this.#isClosed)
           this.#parts.log.warn({ err, resourceId: resource.id }, 'the check of a database in XA mode failed')

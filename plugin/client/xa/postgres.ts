@@ -4,7 +4,7 @@ import { FENCE_TABLE } from '../branches/fence/table.ts'
 import type { Session } from '../databases/database.ts'
 import { codeOf, limitLockWaits } from '../databases/lock-waits.ts'
 import { findOwnTable } from '../databases/own-tables.ts'
-import { hasWords } from '../databases/statements.ts'
+import type { Sql } from '../databases/sql/sql.ts'
 import { unsupported } from '../wrapping/mode.ts'
 import {
   type Begun,
@@ -150,12 +150,12 @@ function gidOf({ xid, branchId }: BranchKey): string {
  * A level with a snapshot is not simply stronger than READ COMMITTED, where code can take a lock and then read what
  * the last holder has committed. A single statement cannot rely on that.
  */
-function refusalOf(sql: string, actual: Level, ofLocal: Level | undefined, defaultLevel: Level): string | undefined {
+function refusalOf(sql: Sql, actual: Level, ofLocal: Level | undefined, defaultLevel: Level): string | undefined {
   const hasSnapshot = (level: Level) => isStronger(level, 'READ COMMITTED')
   const asked = ofLocal ?? defaultLevel
   if (hasSnapshot(asked) ? isStronger(asked, actual) : ofLocal && hasSnapshot(actual))
     return `the isolation level ${asked} cannot be honored, because this request has begun its branch with ${actual}: give all its local transactions the same level, and begin one before its first write`
-  if (hasSnapshot(actual) && hasWords(sql, 'postgres', /(^|;|\*\/)\s*lock\s/im))
+  if (hasSnapshot(actual) && sql.statements.some((one) => /^lock\b/i.test(one)))
     return `LOCK TABLE would come after the snapshot of ${actual}, and protect no read: use READ COMMITTED`
 }
 

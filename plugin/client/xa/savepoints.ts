@@ -1,10 +1,10 @@
 // Lets single statements and local transactions fail inside a branch, as they could on a plain database.
 import { SeataError } from '../common/errors.ts'
 import type { Dialect } from '../databases/database.ts'
-import { isPlainRead } from '../databases/statements.ts'
+import type { Effects } from '../databases/sql/effects.ts'
+import type { Sql } from '../databases/sql/sql.ts'
 import type { Send } from '../wrapping/mode.ts'
 import type { Link } from './engine.ts'
-import { settingsIn } from './session-state.ts'
 
 interface Local {
   readonly savepoint: string
@@ -12,11 +12,12 @@ interface Local {
   readonly marks: Map<string, number>
   /** The statements that undo its SET LOCAL. */
   readonly resets: string[]
+  readonly lasting: string[]
 }
 
-const SAVEPOINT_STATEMENT = /(?:^|;|\*\/)\s*(savepoint|rollback(?:\s+\w+)?\s+to(?:\s+savepoint)?)\s+["`]?([^\s;"`]+)/gim
-
 export class Savepoints {
+  /** Settings that should have ended with their local transaction, but whose names are not known. */
+  readonly lasting = new Set<string>()
   readonly #link: Link
   readonly #dialect: Dialect
   readonly #lose: (error: unknown) => never
@@ -35,41 +36,50 @@ export class Savepoints {
   }
 
   /** For a statement outside of local transactions. Only PostgreSQL would let its failure end the whole branch. */
-  async alone(sql: string, send: Send): Promise<unknown> {
+  async alone(sql: Sql, effects: Effects, send: Send): Promise<unknown> {
     const savepoint = this.#dialect === 'postgres' && (await this.#set())
+    let resets: string[] = []
     try {
+      resets = await this.#resetsFor(effects)
       const result = await send()
-      if (this.#locals.size > 0 && !isPlainRead(sql, this.#dialect)) this.#changes.push(undefined)
+      for (const name of lastingIn(effects)) this.lasting.add(name)
+      if (this.#locals.size > 0 && !isRead(sql, effects)) this.#changes.push(undefined)
       return result
     } catch (error) {
       if (savepoint) await this.#link.send(`ROLLBACK TO SAVEPOINT ${savepoint}`).catch(() => this.#lose(error))
       throw error
     } finally {
-      if (savepoint) this.#unsent = [`RELEASE SAVEPOINT ${savepoint}`]
+      if (savepoint) this.#unsent = [`RELEASE SAVEPOINT ${savepoint}`, ...resets]
     }
   }
 
-  async within(sender: object, sql: string, send: Send): Promise<unknown> {
+  async within(sender: object, sql: Sql, effects: Effects, send: Send): Promise<unknown> {
     if (!this.#locals.has(sender)) {
       const savepoint = await this.#set()
-      this.#locals.set(sender, { savepoint, marks: new Map([[savepoint, this.#changes.length]]), resets: [] })
+      this.#locals.set(sender, {
+        savepoint,
+        marks: new Map([[savepoint, this.#changes.length]]),
+        resets: [],
+        lasting: []
+      })
     }
     // Later, it would also release the savepoints that the application sets meanwhile.
     if (this.#unsent.length > 0) await this.#send()
-    const { marks, resets } = this.#locals.get(sender)!
-    for (const [, verb, name] of sql.matchAll(SAVEPOINT_STATEMENT)) {
-      if (/^savepoint/i.test(verb!)) marks.set(name!.toLowerCase(), this.#changes.length)
-      else this.#checkUndo(sender, marks.get(name!.toLowerCase()) ?? 0)
+    const { marks, resets, lasting } = this.#locals.get(sender)!
+    for (const { verb, name } of sql.savepoints) {
+      if (verb === 'savepoint') marks.set(name, this.#changes.length)
+      else if (verb === 'rollback') this.#checkUndo(sender, marks.get(name) ?? 0)
     }
-    if (!isPlainRead(sql, this.#dialect)) this.#changes.push(sender)
-    const own = await this.#resetsFor(sql)
+    if (!isRead(sql, effects)) this.#changes.push(sender)
+    const own = await this.#resetsFor(effects)
+    lasting.push(...lastingIn(effects))
     const result = await send()
     resets.unshift(...own)
     return result
   }
 
-  async #resetsFor(sql: string): Promise<string[]> {
-    const names = settingsIn(sql, this.#dialect).flatMap(({ name, isLocal }) => (isLocal ? name : []))
+  async #resetsFor({ settings }: Effects): Promise<string[]> {
+    const names = settings.flatMap(({ name, isLocal }) => (isLocal && isKnown(name) ? name : []))
     if (names.length === 0) return []
     const [values] = await this.#link.send(
       `SELECT ${names.map((name) => `quote_nullable(current_setting('${name}', true))`)}`
@@ -95,6 +105,9 @@ export class Savepoints {
     }
     // Not yet, because deferred triggers may need the settings if no further statement comes.
     if (isCommit) this.#unsent = local.resets
+    if (isCommit) for (const name of local.lasting) this.lasting.add(name)
+    // The rollback of a newer local transaction would bring the settings back.
+    if (this.#unsent.length > 0) this.#changes.push(undefined)
     if (this.#locals.size === 0) this.#changes.length = 0
   }
 
@@ -117,4 +130,16 @@ export class Savepoints {
       return this.#lose(new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { cause }))
     })
   }
+}
+
+function isRead(sql: Sql, effects: Effects): boolean {
+  return effects.onlyReads && sql.savepoints.length === 0
+}
+
+function isKnown(setting: string): boolean {
+  return /^[\p{L}\w$.]+$/u.test(setting)
+}
+
+function lastingIn({ settings }: Effects): string[] {
+  return settings.flatMap(({ name, isLocal }) => (isLocal && !isKnown(name) ? name : []))
 }

@@ -1,62 +1,82 @@
 // The connections of a request share one session of the database. None may be misled by the state of another.
-import type { Dialect } from '../databases/database.ts'
-import { hasWords, statementsOf } from '../databases/statements.ts'
+import type { Effects } from '../databases/sql/effects.ts'
+import { isCustom, type Setting } from '../databases/sql/settings.ts'
+import type { Sql } from '../databases/sql/sql.ts'
 
-interface Setting {
-  readonly name: string
-  readonly text: string
-  /** It ends with the transaction. */
-  readonly isLocal: boolean
-}
-
-interface User {
+/** A connection of the application. */
+class User {
   /** Another has sent a statement since its last INSERT. */
-  isDisturbed: boolean
-  /** The text that has changed each setting. */
-  readonly settings: Map<string, string>
+  isDisturbed = false
+  /** The tables that it has inserted into, with whether another has done so later. */
+  readonly inserted = new Map<string, boolean>()
+  /** The values of its settings. */
+  readonly settings = new Map<string, string | undefined>()
 }
 
-const SET = /(?:^|;|\*\/)\s*(?:re)?set\s+(?:(local|session)\s+)?(?!constraints\b)([\w.@"]+)[^;]*/gim
-const SET_CONFIG = /\bset_config\s*\(\s*'([\w.]+)'\s*,[^;]*?,\s*'?(true|false)'?\s*\)/gi
-const ALIASES: Readonly<Record<string, string>> = { time: 'timezone', schema: 'search_path' }
-const PARAMETER = /\?|\$\d/
-const LAST_RESULT = /\b((last_insert_id|row_count|found_rows|lastval)\s*\(\s*\)|currval\s*\()/i
+const LAST_RESULT =
+  /\b((last_insert_id|row_count|found_rows|lastval)\s*\(\s*\)|currval\s*\()|@@(\w+\.)?(identity|last_insert_id)\b/i
+/** These change no result. */
+const HARMLESS = /^(\w+_timeout|application_name|client_min_messages|work_mem|enable_\w+|jit|synchronous_commit)$/
+const SHARED = 'the connections of a request share a session, and'
 
-/** The settings that the text changes. */
-export function settingsIn(sql: string, dialect: Dialect): Setting[] {
-  const settings: Setting[] = []
-  const add = (text: string, name: string, scope = '') => {
-    const word = name.replaceAll('"', '').toLowerCase()
-    settings.push({ text, name: ALIASES[word] ?? word, isLocal: dialect === 'postgres' && /local|true/i.test(scope) })
-  }
-  if (statementsOf(sql, dialect).some((one) => /^(re)?set /i.test(one)))
-    for (const [text, scope, name] of sql.matchAll(SET)) add(text, name!, scope)
-  if (hasWords(sql, dialect, /\bset_config\b/i))
-    for (const [text, name, scope] of sql.matchAll(SET_CONFIG)) add(text, name!, scope)
-  return settings
+/** Whether the setting may change what the statement does. */
+export function isAffected(effects: Effects, setting: string): boolean {
+  if (effects.onlySets || HARMLESS.test(setting)) return false
+  return !isCustom(setting) || effects.readsSettings || effects.isUnknown
 }
 
 export class SessionState {
+  /** The application has changed a setting of the session, or may have. */
   hasSettings = false
   readonly #users = new Map<object, User>()
 
+  /** Whether the statement must wait until another connection has reset its settings, or is released. */
+  mustWait(sender: object, effects: Effects): boolean {
+    const own = this.#users.get(sender)?.settings
+    return this.#settingsBeside(sender).some(
+      ([name, value]) =>
+        !own?.has(name) && (isAffected(effects, name) || effects.settings.some((one) => overwrites(one, name, value)))
+    )
+  }
+
   /** To be called just before the statement is sent. Returns why it must not be. */
-  admit(sender: object, sql: string, dialect: Dialect): string | undefined {
-    const user = this.#users.get(sender) ?? { isDisturbed: false, settings: new Map() }
-    const others = [...this.#users.set(sender, user).values()].filter((one) => one !== user)
-    if (user.isDisturbed && hasWords(sql, dialect, LAST_RESULT))
-      return 'the connections of a request share a session, and another has used it meanwhile: take the id or count from the result of the statement'
-    for (const { name, text } of settingsIn(sql, dialect).filter(({ isLocal }) => !isLocal)) {
-      if (others.some(({ settings }) => settings.has(name) && (settings.get(name) !== text || PARAMETER.test(text))))
-        return `the connections of a request share a session, and another has set ${name}: release that one first`
-      user.settings.set(name, text)
-      this.hasSettings = true
+  admit(sender: object, sql: Sql, effects: Effects): string | undefined {
+    const user = this.#users.get(sender) ?? new User()
+    this.#users.set(sender, user)
+    if ((user.isDisturbed || [...user.inserted.values()].includes(true)) && sql.has(LAST_RESULT))
+      return `${SHARED} another has used it meanwhile: take the id or count from the result of the statement`
+    const settings = effects.settings.filter(({ isLocal }) => !isLocal)
+    for (const [name, value] of this.#settingsBeside(sender))
+      if (settings.some((one) => overwrites(one, name, value)))
+        return `${SHARED} another has set ${name}: release that one first`
+    this.hasSettings ||= settings.length > 0 || effects.isUnknown
+    for (const { name, value } of settings) {
+      if (name === 'all') user.settings.clear()
+      else if (value === '') user.settings.delete(name)
+      else user.settings.set(name, value)
     }
-    if (/^\s*insert\b/i.test(sql)) user.isDisturbed = false
-    for (const other of others) other.isDisturbed = true
+    this.#noteInserts(user, sql)
+  }
+
+  #noteInserts(user: User, sql: Sql): void {
+    const { inserts } = sql.effects
+    if (sql.has(/^\s*insert\b|\blast_insert_id\s*\(\s*[^\s)]/i)) user.isDisturbed = false
+    for (const one of this.#users.values()) {
+      one.isDisturbed ||= one !== user
+      for (const table of inserts) if (one === user || one.inserted.has(table)) one.inserted.set(table, one !== user)
+    }
+  }
+
+  #settingsBeside(sender: object): [string, string | undefined][] {
+    return [...this.#users].flatMap(([one, { settings }]) => (one === sender ? [] : [...settings]))
   }
 
   forget(sender: object): void {
     this.#users.delete(sender)
   }
+}
+
+function overwrites(setting: Setting, name: string, value: string | undefined): boolean {
+  if (setting.name === 'all' || `${setting.name}${name}`.includes('?')) return true
+  return setting.name === name && (value === undefined || value !== setting.value)
 }

@@ -3,18 +3,9 @@
 import { hasCode, SeataError } from '../../common/errors.ts'
 import type { Dialect } from '../../databases/database.ts'
 import type { LocalTransaction, LocalTransactions } from '../../databases/local-transactions.ts'
-import {
-  isDdl,
-  isLockingRead,
-  isPlainRead,
-  isWriting,
-  type Kind,
-  kindsOf,
-  leavesOpen,
-  mayWriteRows
-} from '../../databases/statements.ts'
+import { type Kind, readSql } from '../../databases/sql/sql.ts'
 import { isLockCheck, type ManagedTransaction } from '../../transactions/transaction.ts'
-import { type Interceptor, type Mode, type Send, unsupported } from '../../wrapping/mode.ts'
+import { type Interceptor, isRefusal, type Mode, type Send, unsupported } from '../../wrapping/mode.ts'
 import { AssignedVersions } from './assigned-versions.ts'
 import type { Capture, Captured, UndoRecord } from './engine.ts'
 
@@ -61,6 +52,7 @@ class AtConnection implements Interceptor {
   /** A statement takes several steps, and those of the next one must not come between them. */
   #last: Promise<unknown> = Promise.resolve()
   #queued = 0
+  #hasRefused = false
 
   constructor(capture: Capture, branches: Branches, dialect: Dialect) {
     this.#capture = capture
@@ -75,7 +67,7 @@ class AtConnection implements Interceptor {
 
   passes(sql: string, isStream = false): boolean {
     if (this.#queued > 0 || this.owner || this.#branches.current()) return false
-    if (this.#branches.lockCheckFor(sql) && (!isStream || isWriting(sql, this.#dialect))) return false
+    if (this.#branches.lockCheckFor(sql) && (!isStream || readSql(sql, this.#dialect).isWriting)) return false
     this.#branches.noteOutside(sql)
     this.#notePlain(sql)
     return true
@@ -101,6 +93,13 @@ class AtConnection implements Interceptor {
 
   /** Runs a statement for the transaction of the calling code. */
   run(sql: string, send: Send): Promise<unknown> {
+    return this.#run(sql, send).catch((error) => {
+      this.#hasRefused ||= isRefusal(error)
+      throw error
+    })
+  }
+
+  #run(sql: string, send: Send): Promise<unknown> {
     // A lock check is chosen only at the statement's turn, when the open local transaction may have ended.
     const transaction = this.#branches.current() ?? (this.owner?.xid ? this.owner : undefined)
     const kind = this.#kindOf(sql)
@@ -161,7 +160,7 @@ class AtConnection implements Interceptor {
       owner.setRollbackOnly(unsupported('a connection was released in the middle of a local transaction', owner))
       this.#abandonLocal()
     }
-    release(owner !== undefined)
+    release(owner !== undefined || this.#hasRefused)
   }
 
   #enqueue(work: Send): Promise<unknown> {
@@ -206,15 +205,16 @@ class AtConnection implements Interceptor {
   }
 
   async #inLocal(owner: ManagedTransaction, sql: string, send: Send): Promise<unknown> {
+    const read = readSql(sql, this.#dialect)
     // Migration tools send DDL after BEGIN, and MySQL commits before it.
-    if (isLockCheck(owner) && this.#dialect === 'mysql' && isDdl(sql, 'mysql')) {
+    if (isLockCheck(owner) && this.#dialect === 'mysql' && read.isDdl) {
       await this.#commitExplicit(owner)
       return send()
     }
-    if (typeof this.#local === 'object') this.#local.noteStatement(sql)
-    if (isLockingRead(sql, this.#dialect)) this.#lockingRead ??= sql
+    if (typeof this.#local === 'object') this.#local.noteStatement(read)
+    if (read.isLockingRead) this.#lockingRead ??= sql
     this.#versions.note(sql)
-    if (!mayWriteRows(sql, this.#dialect)) return this.#capture.send(send, sql)
+    if (!read.mayWriteRows) return this.#capture.send(send, sql)
     if (!isLockCheck(owner)) (this.#local as LocalTransaction).delayCommit(LATE_COMMIT_MS)
     // Libraries expect a conflict here, and not at the COMMIT. The database's locks then keep the rows free until that.
     return this.#capture.sendChecked(send, sql, (captured) => {
@@ -226,14 +226,14 @@ class AtConnection implements Interceptor {
   /** After a conflict the statement is rolled back and repeated, so it holds no row that a rollback of the other transaction would need. */
   #alone(transaction: ManagedTransaction, sql: string, send: Send): Promise<unknown> {
     return this.#orRollback(async () => {
-      const read = isPlainRead(sql, this.#dialect) && (await this.#capture.read(send, sql))
+      const read = readSql(sql, this.#dialect).isPlainRead && (await this.#capture.read(send, sql))
       if (read) return read.result
       await this.#capture.begin(isLockCheck(transaction))
       const result = await this.#capture.send(send, sql)
       const versions = new AssignedVersions()
       versions.note(sql)
       const captured = versions.mark(await this.#capture.take())
-      if (isLockingRead(sql, this.#dialect)) this.#branches.noteLockingRead(transaction, sql, [captured])
+      if (readSql(sql, this.#dialect).isLockingRead) this.#branches.noteLockingRead(transaction, sql, [captured])
       await this.#commit(transaction, await this.#branches.register(transaction, captured, false))
       return result
     })
@@ -289,13 +289,13 @@ class AtConnection implements Interceptor {
   }
 
   #kindOf(sql: string): Kind {
-    const kinds = kindsOf(sql, this.#dialect)
+    const { kinds } = readSql(sql, this.#dialect)
     if (kinds.length === 1) return kinds[0]!
     return kinds.every((kind) => kind === 'other') ? 'other' : 'unsupported'
   }
 
   #notePlain(sql: string): void {
-    const isOpen = leavesOpen(sql, this.#dialect)
+    const isOpen = readSql(sql, this.#dialect).leavesOpen
     if (isOpen !== undefined) this.#local = isOpen ? 'plain' : undefined
   }
 }

@@ -2,7 +2,7 @@
 
 import { SeataError } from '../../common/errors.ts'
 import type { FoundTable } from '../../databases/own-tables.ts'
-import { statementsOf } from '../../databases/statements.ts'
+import { readSql } from '../../databases/sql/sql.ts'
 import type { Send } from '../../wrapping/mode.ts'
 import { UNDO_CONTEXT } from '../common/changes.ts'
 import { type Capture, type Captured, type Check, cannotUndo, type Limits, type UndoRecord } from '../common/engine.ts'
@@ -97,7 +97,7 @@ export class PgCapture implements Capture {
   }
 
   send(send: Send, sql: string): Promise<unknown> {
-    this.#hasSentDdl ||= statementsOf(sql, 'postgres').some((statement) => DDL.test(statement))
+    this.#hasSentDdl ||= readSql(sql, 'postgres').statements.some((statement) => DDL.test(statement))
     return send().catch(explain)
   }
 

@@ -3,7 +3,7 @@ import { Activity } from '../../common/activity.ts'
 import { SeataError } from '../../common/errors.ts'
 
 import type { Dialect, Queries } from '../../databases/database.ts'
-import { kindsOf } from '../../databases/statements.ts'
+import { readSql } from '../../databases/sql/sql.ts'
 import { deliver, inCallerContext, withMembers } from '../../databases/wrap.ts'
 
 /** Gets the connection of its local transaction, and a way to the client's own tables. */
@@ -60,7 +60,7 @@ export async function runHandler<T>(
     (method: string) =>
     (statement: Statement, ...rest: unknown[]) => {
       const sql = typeof statement === 'string' ? statement : (statement?.text ?? statement?.sql ?? '')
-      if (kindsOf(sql, dialect).some((kind) => kind !== 'other' && kind !== 'setting')) refuse()
+      if (readSql(sql, dialect).kinds.some((kind) => kind !== 'other' && kind !== 'setting')) refuse()
       return send(client as object, method, [statement, ...rest])
     }
 

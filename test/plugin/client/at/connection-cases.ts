@@ -251,3 +251,22 @@ atTest('the round trips of a checkout', async (t, { url, dialect }) => {
   const [step, message, key] = [5, 2, dialect === 'mysql' ? 12 : 7]
   t.like(await countRoundTrips(t, url), { select: 3, step, message, key, plainSelect: 1 })
 })
+
+atTest('a connection whose clean-up came too late is not used again', async (t, { service, migrate, dialect }) => {
+  await migrate('CREATE TABLE note (id INT PRIMARY KEY)')
+  const { pool, transactions, onConnection } = await service({ size: 1 })
+  const [name, value] =
+    dialect === 'mysql' ? ['@tenant', '@tenant'] : ['app.tenant', "current_setting('app.tenant', true)"]
+  const call = (await transactions.open({}, await transactions.requests.begin('test', 600_000)))!
+  const work = async (one: any) => {
+    await one.query(`SET ${name} = 'a'`)
+    await call.complete()
+    await one.query(`SET ${name} = ''`)
+  }
+  await t.throwsAsync(
+    call.run(() => onConnection(work)),
+    { code: 'SEATA_TRANSACTION_ENDED' }
+  )
+  const result = await pool.query(`SELECT ${value} AS tenant`)
+  t.deepEqual(result.rows ?? result[0], [{ tenant: null }])
+})

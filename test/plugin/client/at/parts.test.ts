@@ -3,7 +3,7 @@ import test from 'ava'
 import { netOf } from '../../../../plugin/client/at/common/changes.ts'
 import { lockKeysOf } from '../../../../plugin/client/at/common/lock-keys.ts'
 import { readAtOptions } from '../../../../plugin/client/at/definitions.ts'
-import { kindsOf } from '../../../../plugin/client/databases/statements.ts'
+import { readSql } from '../../../../plugin/client/databases/sql/sql.ts'
 import { readLockKey } from '../../../../tc-core/core/model/lock-key.ts'
 
 test('statements that control transactions are found, but not in quotes and comments', (t) => {
@@ -19,7 +19,7 @@ test('statements that control transactions are found, but not in quotes and comm
     'select a$b$; commit; select $b$': 'other,commit,other',
     '': ''
   }
-  for (const [sql, kinds] of Object.entries(postgres)) t.is(String(kindsOf(sql, 'postgres')), kinds, sql)
+  for (const [sql, kinds] of Object.entries(postgres)) t.is(String(readSql(sql, 'postgres').kinds), kinds, sql)
 })
 
 test('the net effect does not depend on the order of the changes', (t) => {

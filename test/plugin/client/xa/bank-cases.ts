@@ -12,7 +12,7 @@ import { random } from '../../../tc-core/core/random.ts'
 import { PREPARED } from './harness.ts'
 
 const RECOVERY_MS = 240_000
-const SCHEMA = `CREATE TABLE account (id INT PRIMARY KEY); INSERT INTO account VALUES (0), (1), (2), (3), (4);
+const SCHEMA = `CREATE TABLE account (id INT PRIMARY KEY, version INT DEFAULT 0); INSERT INTO account (id) VALUES (0), (1), (2), (3), (4);
   CREATE TABLE entry (place SERIAL PRIMARY KEY, id INT, account INT, amount INT, balance INT); CREATE INDEX of_account ON entry (account)`
 
 async function bank(t: ExecutionContext, product: Product, hasBouncer = false): Promise<void> {

@@ -26,6 +26,8 @@ async function book({ ledger, id, account, amount }: any): Promise<void> {
   try {
     await one.query('BEGIN')
     await one.query(`SELECT id FROM account WHERE id = ${account} FOR UPDATE`)
+    // After a restart of MySQL, a prepared branch locks only the rows that it has changed.
+    if (!ledgers[ledger].connect) await one.query(`UPDATE account SET version = version + 1 WHERE id = ${account}`)
     const result = await one.query(`SELECT SUM(amount) AS sum FROM entry WHERE account = ${account}`)
     const balance = Number((result.rows ?? result[0])[0].sum) + amount
     if (balance < 0) throw new Error('overdrawn')

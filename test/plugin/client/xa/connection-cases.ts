@@ -142,10 +142,22 @@ xaTest(
         await one.query("SET LOCAL search_path = 'tenant'; SET LOCAL ROLE pg_monitor")
         for (const value of ['maybe', 'yes']) await one.query("SELECT set_config('app.admin', $1, TRUE)", [value])
         t.deepEqual(await settings(one), ['pg_monitor', 'tenant', 'yes'])
-        await t.throwsAsync(pool.query('SELECT 1'), UNSUPPORTED)
       })
       t.deepEqual(await settings(pool), before)
+      await pool.query("SELECT set_config('app.admin', 'yes', true)")
+      t.deepEqual(await settings(pool), before)
     })
+    const beside = (one: any) => one.query('SET LOCAL ROLE pg_monitor').then(() => pool.query('SELECT 1'))
+    await t.throwsAsync(
+      commit(() => local(beside)),
+      UNSUPPORTED
+    )
+    const computed = (one: any) => one.query("SELECT set_config('app.' || 'admin', 'yes', true)")
+    await commit(() => local(computed).then(() => pool.query(add(1))))
+    await t.throwsAsync(
+      commit(() => local(computed).then(() => settings(pool))),
+      { message: /cannot be undone/ }
+    )
   },
   'postgres'
 )
@@ -167,10 +179,10 @@ xaTest(
 
 xaTest('a connection never gets the last id or the setting of another one', async (t, { service, sql, dialect }) => {
   await sql('CREATE TABLE orders (id SERIAL PRIMARY KEY)')
-  const { commit, onConnection } = await service()
+  const { commit, onConnection } = await service({ lockTimeout: 1000 })
   const [lastId, tenant] = dialect === 'mysql' ? ['LAST_INSERT_ID()', '@tenant'] : ['lastval()::int', 'app.tenant']
   const order = 'INSERT INTO orders VALUES (DEFAULT)'
-  await commit(() =>
+  const catching = commit(() =>
     onConnection(async (first) => {
       await onConnection(async (second) => {
         for (const one of [first, second]) await one.query(order)
@@ -184,6 +196,7 @@ xaTest('a connection never gets the last id or the setting of another one', asyn
       await first.query(`SET ${tenant} = 'b'`)
     })
   )
+  await t.throwsAsync(catching, { code: 'SEATA_ROLLED_BACK', message: /share a session/ })
 })
 
 xaTest('a request that has the last connection can work outside its transaction', async (t, { service, entries }) => {
@@ -228,4 +241,51 @@ xaTest(
     t.deepEqual(await database.entries(), [1])
   },
   'MySQL'
+)
+
+xaTest('a connection on which a statement was refused is not used again', async (t, { service, dialect }) => {
+  const { api, pool, begin, transactions } = await service({ size: 1 })
+  const id = () => resultOf(pool, dialect === 'mysql' ? 'CONNECTION_ID()' : 'pg_backend_pid()')
+  for (const isEarly of [false, true]) {
+    const [first, xid] = [await id(), await begin()]
+    const call = (await transactions.open({}, xid))!
+    const one = await (isEarly ? connect(pool) : call.run(() => connect(pool)))
+    await call.complete()
+    await t.throwsAsync(
+      call.run(() => one.query(add(1))),
+      { code: 'SEATA_TRANSACTION_ENDED' }
+    )
+    one.release()
+    t.not(await api.transaction({}, id), first)
+  }
+})
+
+xaTest(
+  'a function that is newer than the start of the service cannot hide a setting',
+  async (t, { service, sql }) => {
+    const { pool, commit, local } = await service()
+    await sql("CREATE FUNCTION act_as(text) RETURNS text RETURN set_config('app.tenant', $1, true)")
+    await commit(async () => {
+      await local((one) => one.query("SELECT act_as('a')").then(() => pool.query(add(1))))
+      t.is(await resultOf(pool, "current_setting('app.tenant')"), '')
+    })
+  },
+  'postgres'
+)
+
+xaTest(
+  'a policy, a partition or a cascade hides nothing from the work beside a local transaction',
+  async (t, { service, sql }) => {
+    await sql(`CREATE POLICY own ON entry USING (id::text = current_setting('app.tenant'));
+      CREATE TABLE whole (id int) PARTITION BY LIST (id); CREATE TABLE part PARTITION OF whole DEFAULT;
+      CREATE TABLE child (id int REFERENCES stock ON DELETE CASCADE)`)
+    const { pool, commit, local } = await service({ lockTimeout: 200 })
+    const beside = (own: string, table: string) =>
+      commit(() => local((one) => one.query(own).then(() => pool.query(`SELECT * FROM ${table}`))))
+    await t.throwsAsync(beside("SET LOCAL app.tenant = '1'", 'entry'), UNSUPPORTED)
+    await t.throwsAsync(beside('INSERT INTO whole VALUES (1)', 'part'), UNSUPPORTED)
+    await t.throwsAsync(beside('DELETE FROM stock', 'child'), UNSUPPORTED)
+    await beside(take(1), 'child')
+  },
+  'postgres'
 )

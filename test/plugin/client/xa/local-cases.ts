@@ -224,3 +224,12 @@ xaTest('a stream reads the rows of its branch', async (t, { service, dialect }) 
     t.deepEqual(row, { id: 1 })
   })
 })
+
+xaTest('a local transaction can await queries that began before it', async (t, { service, entries }) => {
+  const { pool, commit, local } = await service({ lockTimeout: 600_000 })
+  await commit(async () => {
+    const earlier = pool.query('SELECT * FROM entry').then(() => pool.query(add(1)))
+    await local((one) => one.query(take(1)).then(() => earlier))
+  })
+  t.deepEqual(await entries(), [1])
+})

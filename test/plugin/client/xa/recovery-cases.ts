@@ -1,5 +1,6 @@
 // Phase two of XA branches at the wrong time, in another process, or never.
-import { SCANS_PER_REPORT } from '../../../../plugin/client/xa/recovery.ts'
+import { MAX_QUESTIONS, SCANS_PER_REPORT } from '../../../../plugin/client/xa/recovery.ts'
+import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { blocksOf, read } from '../../../docs/markdown.ts'
 import { startApp } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -114,3 +115,64 @@ xaTest('an operator settles branches as the manual says', async (t, { service, s
   }
   t.deepEqual(await entries(), [0])
 })
+
+xaTest('a launcher whose own prepared branch has vanished reports no success', async (t, { service }) => {
+  const [{ pool, commit, branches, transactions }, other] = [await service(), await service()]
+  const { requests } = transactions
+  const send = requests.commit.bind(requests)
+  requests.commit = (xid) => other.resource.rollback(branches[0]!, '').then(() => send(xid))
+  await t.throwsAsync(
+    commit(() => pool.query(add(1))),
+    { code: 'SEATA_NEEDS_OPERATOR' }
+  )
+})
+
+xaTest('a process keeps its prepared branch until a status proves the decision', async (t, { service, prepared }) => {
+  const { api, pool, begin, transactions, xaPools } = await service()
+  const xid = await begin()
+  await api.join(xid, () => pool.query(add(1)))
+  for (const [outcome, status] of [
+    ['committed', GlobalStatus.Committing],
+    ['rolledBack', GlobalStatus.TimeoutRollbacking],
+    ['unknown', GlobalStatus.Finished]
+  ] as const) {
+    transactions.requests.outcome = async () => ({ outcome, status, settled: false, needsOperator: false })
+    for (const _ of [1, 2, 3]) await xaPools.scan()
+    t.is(await prepared(), 1, outcome)
+  }
+  await transactions.requests.commit(xid)
+})
+
+xaTest('a branch whose phase two the database has lost is finished as decided', async (t, { service, entries }) => {
+  const first = await service()
+  first.resource.commit = first.resource.rollback = async () => 'done'
+  for (const [id, decision] of (['commit', 'rollback'] as const).entries()) {
+    const xid = await first.begin()
+    await first.api.join(xid, () => first.pool.query(add(id)))
+    await first.transactions.requests[decision](xid)
+  }
+  await first.close()
+  const { api, xaPools } = await service()
+  for (const _ of [1, 2]) await xaPools.scan()
+  t.deepEqual(await entries(), [0])
+  t.regex(api.xaMetrics(), /prepared_branches\{.*\} 0\n.*age_seconds\{.*\} 0\n$/s)
+})
+
+xaTest(
+  'many branches that cannot be finished are counted, and hold up no other',
+  async (t, { service, sql, prepared }) => {
+    const { api, begin, transactions, xaPools } = await service({ resourceId: 'a "b"' })
+    const [committed, rolledBack] = [await begin(), await begin()]
+    await Promise.all([transactions.requests.commit(committed), transactions.requests.rollback(rolledBack)])
+    // Like Java's, they have no row in the fence, and the transaction may have committed without such a branch.
+    const xids = [committed, ...Array.from({ length: MAX_QUESTIONS }, (_, i) => `127.0.0.1:1:${i + 1}`), rolledBack]
+    const gids = xids.map((xid) => `'9752_${btoa(xid)}_${btoa('-1')}'`)
+    await sql(gids.map((gid) => `BEGIN; PREPARE TRANSACTION ${gid}`).join(';'))
+    for (const _ of [1, 2, 3]) await xaPools.scan()
+    t.is(await prepared(), MAX_QUESTIONS + 1)
+    t.true(api.xaMetrics().includes(`\nseata_client_xa_prepared_branches{resource="a \\"b\\""} ${MAX_QUESTIONS + 1}\n`))
+    t.true(Number(/age_seconds\{.*\} (.*)/.exec(api.xaMetrics())![1]) > 0)
+    for (const gid of gids.slice(0, -1)) await sql(`ROLLBACK PREPARED ${gid}`)
+  },
+  'postgres'
+)

@@ -24,9 +24,10 @@ xaTest(
     t.notRegex(String(await migrationSql(plain, { mode: 'xa' })), /trigger/i)
     t.teardown(() => app.close())
     await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${port}`] })
-    new Function('app', 'pool', blocksOf(PAGE, 'js')[0]!)(app, plain)
+    new Function('app', 'pool', blocksOf(PAGE, 'js').join('\n'))(app, plain)
     for (const order of ['1?card=expired', '2']) await app.inject({ method: 'POST', url: `/orders/${order}` })
     t.deepEqual(await stock(), [10, 9])
+    t.regex((await app.inject('/metrics/xa')).body, /TYPE seata_client_xa_prepared_branches gauge/)
   },
   'postgres'
 )
@@ -104,4 +105,17 @@ xaTest(
     t.deepEqual(await entries(), [1])
   },
   'postgres'
+)
+
+xaTest(
+  'the start warns of the default isolation level, and names a remedy that works',
+  async (t, { service, pool, port }) => {
+    const [, remedy] = /run (SET SESSION .*? READ COMMITTED)/.exec(JSON.stringify((await service()).lines))!
+    const plain = pool().on('connection', (one: any) => one.query(remedy))
+    const { api, xaPools, lines } = await startClient(t, port)
+    api.xa(plain)
+    await xaPools.ready()
+    t.notRegex(JSON.stringify(lines), /isolation/)
+  },
+  'MySQL'
 )

@@ -138,3 +138,12 @@ for (const decision of ['commit', 'rollback'] as const)
       await eventually(async () => (await requests.status(xid)).outcome === 'unknown', 'the end')
     }
   )
+
+xaTest('branches that fill the pool can await plain work, as in a call back', async (t, { service, entries }) => {
+  const { pool, commit, transactions, local } = await service({ size: 3 })
+  const plainWork = () => pool.query('SELECT 1').then(() => local((one) => one.query('SELECT 1')))
+  const buy = (id: number) => commit(() => pool.query(add(id)).then(() => transactions.outside(plainWork)))
+  // As for LISTEN, the application keeps one connection for good.
+  await local(() => Promise.all([1, 2, 3, 4, 5, 6].map(buy)))
+  t.deepEqual(await entries(), [1, 2, 3, 4, 5, 6])
+})

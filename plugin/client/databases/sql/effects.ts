@@ -1,0 +1,162 @@
+// What an SQL text does to tables and to the session. In doubt, it lists too much.
+import type { Dialect } from '../database.ts'
+import { type Setting, settingsIn } from './settings.ts'
+import { literalIn, nameIn, scan, type Token, tokensOf, words } from './tokens.ts'
+
+/** `inserts` only adds rows, whatever the table holds. */
+export const ACCESSES = ['reads', 'locks', 'inserts', 'changes'] as const
+export type Access = (typeof ACCESSES)[number]
+
+/** Names are in lower case, and without their schemas. */
+export class Effects {
+  readonly reads = new Set<string>()
+  readonly locks = new Set<string>()
+  readonly inserts = new Set<string>()
+  readonly changes = new Set<string>()
+  /** The words before parentheses, which may be routines. */
+  readonly calls = new Set<string>()
+  readonly settings: Setting[] = []
+  mayDelete = false
+  /** It looks at custom settings or user variables. */
+  readsSettings = false
+  /** It may do anything, as DDL or dynamic SQL may. */
+  isUnknown = false
+
+  get tables(): string[] {
+    return ACCESSES.flatMap((access) => [...this[access]])
+  }
+
+  get writes(): boolean {
+    return this.isUnknown || this.inserts.size + this.changes.size > 0
+  }
+
+  get onlyReads(): boolean {
+    return !this.writes && this.locks.size + this.settings.length === 0
+  }
+
+  get onlySets(): boolean {
+    return this.settings.length > 0 && !this.isUnknown && this.tables.length === 0
+  }
+
+  /** @param reading how the tables count that the other one reads */
+  add(other: Effects, reading: Access = 'reads'): this {
+    for (const access of ACCESSES)
+      for (const name of other[access]) this[access === 'reads' ? reading : access].add(name)
+    for (const name of other.calls) this.calls.add(name)
+    for (const setting of other.settings) this.settings.push(setting)
+    this.mayDelete ||= other.mayDelete
+    this.readsSettings ||= other.readsSettings
+    this.isUnknown ||= other.isUnknown
+    return this
+  }
+}
+
+const KNOWN_VERBS = words(`select with values table ( insert replace update delete merge truncate copy lock call do set
+  reset show savepoint release rollback declare fetch move close explain notify discard`)
+const WRITES = words('insert replace update delete merge truncate')
+const BEFORE_TABLES = words('from join straight_join using table')
+const AFTER_TABLES = words('select perform where set values returning having window order group limit')
+const MODIFIERS = {
+  postgres: words('only lateral into with'),
+  mysql: words('lateral ignore low_priority high_priority delayed into with')
+}
+/** These built-in functions run SQL that they get as a value, or use data outside of tables. */
+const UNKNOWN_CALLS = /^((query|table|cursor|schema|database)_to_xml|lo_|lo(read|write)$|crosstab|set_user$)/
+/** All advisory locks count as one table. */
+const ADVISORY = 'advisory locks'
+/** Of code in a literal in code in a literal, and so on. */
+const MAX_DEPTH = 4
+
+/** @param depth above 0 for the body of a routine, whose statements may begin with any word */
+export function effectsOf(statements: readonly Token[][], dialect: Dialect, depth = 0): Effects {
+  const effects = new Effects()
+  for (const tokens of statements) {
+    const isDynamic = tokens.includes('execute')
+    effects.isUnknown ||= isDynamic || depth > MAX_DEPTH || (depth === 0 && !KNOWN_VERBS.has(tokens[0]))
+    effects.readsSettings ||= tokens[0] === 'show' || (dialect === 'mysql' && tokens.includes('@'))
+    // A definition does not run the code in it.
+    if (tokens[0] === 'create' || tokens[0] === 'alter') effects.isUnknown = true
+    else {
+      noteTables(tokens, dialect, effects)
+      noteCalls(tokens, effects)
+      // In a routine, a value may depend on arguments and conditions.
+      for (const setting of settingsIn(tokens, dialect, depth > 0))
+        effects.settings.push(depth > 0 ? { ...setting, value: undefined } : setting)
+    }
+    if (depth > MAX_DEPTH || !(isDynamic || (tokens[0] === 'do' && dialect === 'postgres'))) continue
+    for (const code of tokens.flatMap((token) => literalIn(token) ?? []))
+      effects.add(effectsOfBody(`${code} ?`, dialect, depth + 1))
+  }
+  return effects
+}
+
+export function effectsOfBody(body: string, dialect: Dialect, depth = 1): Effects {
+  return effectsOf(tokensOf(scan(body, dialect)), dialect, depth)
+}
+
+function noteCalls(tokens: readonly Token[], effects: Effects): void {
+  for (const [at, token] of tokens.entries()) {
+    // MySQL needs no parentheses after the name of a procedure.
+    const isCalled = tokens[at + 1] === '(' || tokens[at - (tokens[at - 1] === '.' ? 3 : 1)] === 'call'
+    const name = isCalled && nameIn(token)
+    if (!name) continue
+    effects.calls.add(name)
+    effects.readsSettings ||= name === 'current_setting'
+    effects.isUnknown ||= UNKNOWN_CALLS.test(name)
+    if (/^pg_.*advisory|^(get|release)_lock$/.test(name)) effects.locks.add(ADVISORY)
+  }
+}
+
+/** A name is a table if it begins an item of a list of tables. Each level of parentheses has its own list. */
+function noteTables(tokens: readonly Token[], dialect: Dialect, effects: Effects): void {
+  const [targets, others]: [string[], string[]] = [[], []]
+  const isInList = [false]
+  let expected: string[] | undefined
+  let access: Access = 'reads'
+  let isUpsert = false
+  let locksTables = false
+  for (const [at, token] of tokens.entries()) {
+    const [before, after] = [tokens[at - 1], tokens[at + 1]]
+    const beginList = (names: string[] | undefined) => {
+      isInList[isInList.length - 1] = names === others
+      expected = names
+    }
+    if (token === '(') isInList.push(expected !== undefined)
+    else if (token === ')' && isInList.length > 1) isInList.pop()
+    else if (token === ',') expected = isInList.at(-1) ? others : undefined
+    else if (token === '.' || after === '.') continue
+    else if (before === 'on' && (token === 'conflict' || token === 'duplicate')) isUpsert = true
+    else if (token === 'update' && (before === 'do' || before === 'key') && isUpsert) beginList(undefined)
+    else if ((token === 'update' || token === 'share') && ['for', 'key', 'in'].includes(before!)) {
+      if (access === 'reads') access = 'locks'
+    } else if (
+      WRITES.has(token) &&
+      before !== '.' &&
+      (!expected || before === '(') &&
+      (after !== '(' || token === 'update')
+    ) {
+      effects.mayDelete ||= token !== 'insert' && token !== 'update'
+      if (token !== 'insert') access = 'changes'
+      beginList(token === 'insert' ? targets : others)
+    } else if (token === 'lock' && (at === 0 || after === 'table')) {
+      // The strongest mode keeps readers out too.
+      access = 'changes'
+      locksTables = true
+      beginList(others)
+    } else if (token === 'copy' && at === 0) beginList(tokens.includes('to') ? others : targets)
+    else if (token === 'using' && after === '(') continue
+    else if (token === 'from' && (before === 'distinct' || after === 'stdin' || tokens[at - 3] === 'extract')) continue
+    else if (BEFORE_TABLES.has(token) && before !== '.') beginList(others)
+    else if (AFTER_TABLES.has(token) && before !== '.') beginList(undefined)
+    else if (MODIFIERS[dialect].has(token) && before !== '.') isUpsert ||= token === 'ignore' && expected === targets
+    else {
+      const name = nameIn(token)
+      const isFunction = after === '(' && expected === others && access !== 'changes'
+      if (name && !isFunction) expected?.push(name)
+      expected = undefined
+    }
+  }
+  for (const name of targets) effects[isUpsert ? 'changes' : 'inserts'].add(name)
+  for (const name of others) effects[access].add(name)
+  if (locksTables) for (const name of others) effects.locks.add(name)
+}

@@ -1,0 +1,87 @@
+// What the text of a statement hides: the work of views, routines, triggers, policies, defaults and cascades.
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../../tc-core/base/timing.ts'
+import type { Dialect } from '../databases/database.ts'
+import { ACCESSES, type Access, Effects, effectsOfBody } from '../databases/sql/effects.ts'
+import { HARMLESS, type Sql } from '../databases/sql/sql.ts'
+
+/**
+ * When the SQL of a definition runs: at a `call` of the name, or when the table of that name is used. What is done to
+ * an `alias`, such as a view, is done to the tables that its SQL reads. A name that only `exists` has no SQL.
+ */
+type Occasion = 'exists' | 'call' | 'alias' | 'use' | 'insert' | 'change' | 'delete'
+/** The SQL is null if it cannot be read. */
+export type Definition = readonly [occasion: Occasion, name: string, sql: string | null]
+
+/** The caller holds a connection, and behind a proxy that may be the last one. */
+const LOOKUP_TIMEOUT_MS = 5_000
+export const MAX_ABSENT_NAMES = 1_000
+const UNKNOWN = Object.assign(new Effects(), { isUnknown: true })
+
+export class Catalog {
+  readonly #dialect: Dialect
+  readonly #fetch: () => Promise<readonly Definition[]>
+  #byName = new Map<string, Definition[]>()
+  readonly #effects = new WeakMap<Definition, Effects>()
+  /** Names that the database did not define when they were first used, such as keywords and aliases. */
+  readonly #absent = new Set<string>()
+  #loading: Promise<void> | undefined
+
+  constructor(dialect: Dialect, fetch: () => Promise<readonly Definition[]>) {
+    this.#dialect = dialect
+    this.#fetch = fetch
+  }
+
+  load(): Promise<void> {
+    return (this.#loading ??= this.#fetch()
+      .then((definitions) => void (this.#byName = Map.groupBy(definitions, ([, name]) => name.toLowerCase())))
+      .finally(() => (this.#loading = undefined)))
+  }
+
+  /** Never rejects. A name that is new may come from a migration, so the definitions are then read again. */
+  async effectsOf({ effects }: Sql): Promise<Effects> {
+    const isNew = (name: string) => !this.#byName.has(name) && !this.#absent.has(name) && !HARMLESS.has(name)
+    const names = [...effects.tables, ...effects.calls].filter(isNew)
+    if (names.length === 0) return this.#expand(effects)
+    const loading = this.load().then(
+      () => true,
+      () => false
+    )
+    if (!(await withDeadline(systemRuntime, LOOKUP_TIMEOUT_MS, loading, () => false)))
+      return this.#expand(effects).add(UNKNOWN)
+    if (this.#absent.size > MAX_ABSENT_NAMES) this.#absent.clear()
+    for (const name of names.filter(isNew)) this.#absent.add(name)
+    return this.#expand(effects)
+  }
+
+  #expand(shown: Effects): Effects {
+    const all = new Effects().add(shown)
+    const followed = new Set<string>()
+    const follow = (occasion: Occasion, names: Iterable<string>, reading: Access = 'reads') => {
+      for (const name of names) {
+        const key = `${occasion} ${reading} ${name}`
+        const found = this.#byName.get(name)?.filter((one) => one[0] === occasion) ?? []
+        if (found.length === 0 || followed.has(key)) continue
+        followed.add(key)
+        for (const definition of found) all.add(this.#read(definition), reading)
+      }
+    }
+    for (let count = -1; count < followed.size; ) {
+      count = followed.size
+      for (const access of ACCESSES) follow('alias', all[access], access)
+      follow('call', all.calls)
+      follow('use', all.tables)
+      follow('insert', [...all.inserts, ...all.changes])
+      follow('change', all.changes)
+      if (all.mayDelete) follow('delete', all.changes)
+    }
+    return all
+  }
+
+  #read(definition: Definition): Effects {
+    const [, , sql] = definition
+    if (!this.#effects.has(definition))
+      this.#effects.set(definition, sql === null ? UNKNOWN : effectsOfBody(sql, this.#dialect))
+    return this.#effects.get(definition)!
+  }
+}

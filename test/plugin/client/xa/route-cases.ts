@@ -1,0 +1,54 @@
+// What routes with XA answer, and what they warn of.
+import type { ExecutionContext } from 'ava'
+import Fastify from 'fastify'
+import client from '../../../../plugin/client/index.ts'
+import { recordingLog } from '../../../support/log.ts'
+import { add, type XaDatabase, xaTest } from './harness.ts'
+
+const config = { transaction: { timeout: 600_000 } }
+
+async function startService(t: ExecutionContext, { pool, port }: XaDatabase) {
+  const [plain, app, logger] = [pool(), Fastify({ pluginTimeout: 0 }), recordingLog()]
+  t.teardown(() => app.close())
+  await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${port}`], trust: () => true, logger })
+  return { app, db: app.seata.xa(plain), lines: logger.lines }
+}
+
+xaTest(
+  'only a failure that a retry may cure answers 503',
+  async (t, database) => {
+    await database.sql('CREATE TABLE line (id int REFERENCES entry DEFERRABLE INITIALLY DEFERRED)')
+    const { app, db } = await startService(t, database)
+    app.get('/', { config }, ({ headers }) => db.query(headers.sql).then(String, String))
+    for (const [sql, status] of [
+      ['INSERT INTO line VALUES (1)', 500],
+      ['NOTIFY somebody', 500],
+      ['CREATE TEMP TABLE scratch ()', 500],
+      ['SELECT pg_terminate_backend(pg_backend_pid())', 503]
+    ] as const) {
+      const { statusCode, headers, json } = await app.inject({ url: '/', headers: { sql } })
+      t.deepEqual(
+        [statusCode, 'retry-after' in headers, json().code],
+        [status, status === 503, 'SEATA_ROLLED_BACK'],
+        sql
+      )
+    }
+  },
+  'postgres'
+)
+
+xaTest('each route that is called after a write of its transaction warns once', async (t, database) => {
+  const { app, db, lines } = await startService(t, database)
+  app.get('/write/:id', { config }, ({ params }: any) => db.query(add(params.id)).then(() => ''))
+  app.get('/read', { config }, () => db.query('SELECT * FROM stock FOR SHARE').then(() => ''))
+  await app.ready()
+  async function warningsAfter(...urls: string[]) {
+    await app.seata.transaction({}, async () => {
+      for (const url of urls) t.is((await app.inject({ url, headers: app.seata.headers() })).statusCode, 200)
+    })
+    return lines.flatMap(({ text }) => /(GET \S+) is a second call/.exec(text)?.[1] ?? [])
+  }
+  t.deepEqual(await warningsAfter('/read', '/read', '/write/1'), [])
+  t.deepEqual(await warningsAfter('/write/2', '/write/3', '/write/4'), ['GET /write/:id'])
+  t.deepEqual(await warningsAfter('/write/5', '/write/6', '/read'), ['GET /write/:id', 'GET /read'])
+})
