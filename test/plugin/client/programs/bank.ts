@@ -21,7 +21,7 @@ import { losingAnswers } from '../lossy-proxy.ts'
 import { HOUR_MS } from '../routes/service.ts'
 import type { Program } from './program.ts'
 import { Run } from './run.ts'
-import { createService } from './service.ts'
+import { createService, type Mode } from './service.ts'
 
 const LOSABLE: number[] = [BranchRegisterResult, BranchReportResult, GlobalCommitResult, GlobalRollbackResult].map(
   ({ code }) => code
@@ -30,7 +30,7 @@ const LOSABLE: number[] = [BranchRegisterResult, BranchReportResult, GlobalCommi
 type End = 'committed' | 'rolledBack' | 'stuck' | 'open'
 
 /** Resolves with a function that runs one program. @param released the sources of 0.3.0, to use its client */
-export async function openBank(t: TestContext, released?: string) {
+export async function openBank(t: TestContext, released?: string, mode: Mode = 'at') {
   const load = (path: string) =>
     import(join(released ?? join(import.meta.dirname, '../../../..'), 'plugin/client', path))
   const [{ addClient }, { atSql, fenceSql, tablesSql }] = await Promise.all([
@@ -44,7 +44,10 @@ export async function openBank(t: TestContext, released?: string) {
   await plain.query(
     'CREATE TABLE account (seed int, id int, balance int DEFAULT 0, held int DEFAULT 0, views int DEFAULT 0, version int DEFAULT 0, PRIMARY KEY (seed, id))'
   )
-  for (const sql of [...(tablesSql?.('postgres') ?? [fenceSql('postgres')]), ...(await atSql(plain))])
+  for (const sql of [
+    ...(tablesSql?.('postgres') ?? [fenceSql('postgres')]),
+    ...(mode === 'at' ? await atSql(plain) : [])
+  ])
     await plain.query(sql)
 
   let run: Run
@@ -84,6 +87,7 @@ export async function openBank(t: TestContext, released?: string) {
       run: () => run,
       plain,
       callee,
+      mode,
       isCurrent: !released,
       addClient: (app) => addClient(app, options, { runtime: { ...systemRuntime, timer } })
     })
@@ -151,7 +155,7 @@ export async function openBank(t: TestContext, released?: string) {
 }
 
 function* faultsOf(
-  { program, payments, spent, succeeded, later, views, deposits, versions }: Run,
+  { program, payments, spent, succeeded, unanswered, later, views, deposits, versions }: Run,
   end: End,
   rows: { balance: number; held: number; views: number; version: number }[]
 ) {
@@ -172,7 +176,9 @@ function* faultsOf(
   if (moved.reduce((sum, amount) => sum + amount) !== 0) yield `money does not add up when it is ${end}`
   if (rows.some(({ held }) => held !== 0)) yield 'money stays reserved'
   for (const write of program.writes) {
-    const expected = Number(end === 'committed' && succeeded.has(write))
+    const first = write.entries[0]!.account
+    const isDropped = unanswered.has(first) && moved[first] === 0
+    const expected = Number(end === 'committed' && succeeded.has(write) && !isDropped)
     for (const { account, amount } of write.entries)
       if (moved[account] !== expected * amount)
         yield `${write.kind} happened ${moved[account]! / amount} times, not ${expected}`

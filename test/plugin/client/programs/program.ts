@@ -1,7 +1,10 @@
 // Generates application programs that move money. Each is correct by the manual, however carelessly it is written.
 import { type Random, random } from '../../../tc-core/core/random.ts'
 
-/** `pooled` is a step that writes through the wrapped pool. `external` and `unfenced` use a payment provider. */
+/**
+ * `at` is SQL on the wrapped pool, with AT or XA, and `pooled` a step that writes through that pool. `external` and
+ * `unfenced` use a payment provider.
+ */
 const KINDS = ['at', 'at', 'tcc', 'step', 'pooled', 'external', 'unfenced'] as const
 export type Kind = (typeof KINDS)[number]
 

@@ -7,18 +7,12 @@ import { generate, show } from './program.ts'
 const FIRST = Number(process.env.SEED ?? 1)
 const COUNT = Number(process.env.PROGRAMS ?? runs(150, 2_000))
 
-const BATCH = 50
-
-const teardowns: (() => unknown)[] = []
-const run = await openBank({ teardown: (then) => teardowns.unshift(then) })
-test.after.always(async () => {
-  for (const then of teardowns) await then()
-})
-
-for (let first = FIRST; first < FIRST + COUNT; first += BATCH) {
-  test.serial(`programs from seed ${first}`, async (t) => {
+for (const mode of ['at', 'xa'] as const) {
+  test.serial(`${mode.toUpperCase()}: programs from seed ${FIRST}`, async (t) => {
+    t.timeout(3_600_000)
+    const run = await openBank(t, undefined, mode)
     const ends: string[] = []
-    for (let seed = first; seed < Math.min(first + BATCH, FIRST + COUNT); seed++) {
+    for (let seed = FIRST; seed < FIRST + COUNT; seed++) {
       const program = generate(seed)
       const { end, faults } = await run(program)
       t.deepEqual(faults, [], `seed ${seed}: ${show(program.body)}`)

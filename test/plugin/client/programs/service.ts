@@ -6,10 +6,13 @@ import { HOUR_MS } from '../routes/service.ts'
 import type { Entry, Node, Write } from './program.ts'
 import type { Run } from './run.ts'
 
+export type Mode = 'at' | 'xa'
+
 export interface Surroundings {
   run(): Run
   readonly plain: Pool
   readonly callee: string
+  readonly mode: Mode
   /** The client is that of this version. */
   readonly isCurrent: boolean
   addClient(app: FastifyInstance): void
@@ -18,12 +21,15 @@ export interface Surroundings {
 type Queryable = Pick<Pool, 'query'>
 
 /** Resolves with the app, and with a function that runs the current program and gives the code of its error, or `committed`. */
-export async function createService({ run, plain, callee, isCurrent, addClient }: Surroundings) {
+export async function createService({ run, plain, callee, mode, isCurrent, addClient }: Surroundings) {
   const app = Fastify({ forceCloseConnections: true, pluginTimeout: 0 })
   addClient(app)
   await app.after()
   const { seata } = app
-  const pool = seata.at(plain, isCurrent ? { respectLocks: true, lockTimeout: PATIENCE_MS } : {})
+  const pool =
+    mode === 'xa'
+      ? seata.xa(plain, { lockTimeout: PATIENCE_MS })
+      : seata.at(plain, isCurrent ? { respectLocks: true, lockTimeout: PATIENCE_MS } : {})
   const actionOptions = isCurrent ? ({ nested: 'outside' } as const) : {}
   const announce =
     isCurrent && seata.afterCommit('announce', { outbox: pool, run: (account: number) => run().sent.add(account) })
@@ -109,12 +115,14 @@ export async function createService({ run, plain, callee, isCurrent, addClient }
         `UPDATE account SET version = version + 1, balance = balance + amount FROM (VALUES ${rows}) AS entry (number, amount) WHERE seed = ${run().program.seed} AND id = number RETURNING id, version, balance`
       )
       if (isCurrent) {
-        await plain.query('UPDATE account SET views = views + 1 WHERE seed = $1 AND id = $2', [
+        const viewing = plain.query('UPDATE account SET views = views + 1 WHERE seed = $1 AND id = $2', [
           run().program.seed,
           write.entries[0]!.account
         ])
         run().views++
-        run().versions.push(...states)
+        // With XA, the row stays locked, and nobody else sees its undecided states.
+        if (mode === 'xa') void run().watch(viewing)
+        else await viewing.then(() => run().versions.push(...states))
         // A stuck transaction would keep this writer waiting.
         if (run().program.writes.every(({ trouble }) => trouble !== 'spent'))
           void run().watch(deposit(write.entries.at(-1)!))
@@ -177,6 +185,7 @@ export async function createService({ run, plain, callee, isCurrent, addClient }
   app.put('/', { config: { transaction: { propagation: 'mandatory' } } }, async ({ headers, socket }, reply) => {
     const text = String(headers.node)
     const { body, trouble } = JSON.parse(text)
+    if (mode === 'xa' && trouble === 'lost' && body.kind === 'at') run().unanswered.add(body.entries[0].account)
     await execute(body).finally(() => trouble === 'lost' && socket.destroy())
     if (trouble === 'retries' && !run().retried.has(text)) reply.code(503)
     run().retried.add(text)

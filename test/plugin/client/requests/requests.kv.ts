@@ -1,0 +1,31 @@
+// Generated requests get from XA what a plain pool gives, or a clear error. SEED and PROGRAMS choose others.
+import test from 'ava'
+import { startMySql, startPostgres } from '../../../support/databases.ts'
+import { runs } from '../../../support/runs.ts'
+import { openJudge } from './judge.ts'
+import { generate, show } from './program.ts'
+
+const { SEED = 1, PROGRAMS = runs(150, 2_000), MYSQLD } = process.env
+const SERVERS = { PostgreSQL: startPostgres, ...(MYSQLD && { MySQL: () => startMySql(MYSQLD) }) }
+
+for (const [product, start] of Object.entries(SERVERS)) {
+  test.serial(`${product}: generated requests get what a plain pool gives, or a clear error`, async (t) => {
+    t.timeout(3_600_000)
+    const server = await start()
+    t.teardown(() => server.stop())
+    let judge = await openJudge(t, server)
+    const [ends, failures]: [string[], string[]] = [[], []]
+    for (let seed = Number(SEED); ends.length < Number(PROGRAMS) && failures.length < 25; seed++) {
+      const program = generate(seed, server.dialect)
+      const { end, faults } = await judge(program).catch(async ({ message }) => {
+        // The next program must not inherit what hangs.
+        judge = await openJudge(t, server)
+        return { end: 'hanging', faults: [message] }
+      })
+      if (faults.length > 0) failures.push(`seed ${seed}: ${faults.join('; ')}\n  ${show(program.body)}`)
+      ends.push(end)
+    }
+    t.log(Array.from(Map.groupBy(ends, String), ([end, { length }]) => `${length} ${end}`).join(', '))
+    t.is(failures.length, 0, failures.join('\n'))
+  })
+}
