@@ -177,3 +177,15 @@ tests:
         exp_alerts:
           - exp_labels: { job: seata, fragment: "3", severity: warning }
             exp_annotations: { summary: "A follower of fragment 3 is far behind its leader. Run fastify-seata cluster" }
+
+  - name: an XA branch stays prepared
+    interval: 1m
+    input_series:
+      - { series: 'seata_client_xa_oldest_prepared_age_seconds{job="stock",resource="stock#xa"}', values: 0+60x5 }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: SeataXaBranchOld }
+      - eval_time: 3m
+        alertname: SeataXaBranchOld
+        exp_alerts:
+          - exp_labels: { resource: "stock#xa", severity: critical }
+            exp_annotations: { summary: "A prepared XA branch keeps rows of stock#xa locked. The log of its service names it" }
