@@ -2,10 +2,10 @@
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { Slots } from '../common/slots.ts'
+import type { Dialect } from './sql/tokens.ts'
 
 export type { DatabasePool } from '../common/options.ts'
-
-export type Dialect = 'postgres' | 'mysql'
+export type { Dialect }
 
 export type Values = readonly (string | number)[]
 
@@ -42,8 +42,11 @@ export interface Connections {
   /** A further caller would have to wait. */
   readonly isExhausted: boolean
   take(): Promise<Connection>
-  /** Opens a second pool with the settings of this one. Its logins have a deadline, and it commits each statement. */
-  copy(size: number): Connections
+  /**
+   * Opens a second pool with the settings of this one. Its logins have a deadline, and it commits each statement.
+   * @param isForApp the application uses its connections, so its hooks for their use and their reset apply
+   */
+  copy(size: number, isForApp: boolean): Connections
   close(): Promise<void>
 }
 
@@ -114,8 +117,8 @@ export class Database implements Queries {
   }
 
   /** Callers wait here and not in the driver, whose limits for its queue were chosen for a larger pool. */
-  copy(size: number): Database {
-    return new Database(this.#connections.copy(size), new Slots(size, WAIT_TIMEOUT_MS))
+  copy(size: number, isForApp = false): Database {
+    return new Database(this.#connections.copy(size, isForApp), new Slots(size, WAIT_TIMEOUT_MS))
   }
 
   close(): Promise<void> {

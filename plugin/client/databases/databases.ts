@@ -49,8 +49,8 @@ export class Databases {
         own: app.copy(ownSize(app.size)),
         reserve: app.copy(1),
         // The step of each request may have one, and want another for a query of its own.
-        spare: app.copy(app.size + 1),
-        overflow: app.copy(ownSize(app.size))
+        spare: app.copy(app.size + 1, true),
+        overflow: app.copy(ownSize(app.size), true)
       })
     return this.#byPool.get(original)!
   }

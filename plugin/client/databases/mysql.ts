@@ -88,7 +88,7 @@ export class MysqlConnections implements Connections {
     return connectionOf(client)
   }
 
-  copy(size: number): Connections {
+  copy(size: number, isForApp: boolean): Connections {
     const { config } = this.#pool
     const Pool = this.#pool.constructor as new (options: object) => CallbackPool
     const { maxIdle = Infinity, connectionLimit } = config
@@ -98,11 +98,13 @@ export class MysqlConnections implements Connections {
         connectionLimit: size,
         // The driver closes idle connections only if this is below the limit.
         maxIdle: maxIdle < connectionLimit ? Math.min(maxIdle, size - 1) : size,
-        resetOnRelease: false,
+        ...(!isForApp && { resetOnRelease: false }),
         // A pool writes to the settings of its connections, so the copy gets its own.
         connectionConfig: Object.create(...partsOf(config.connectionConfig))
       }
     })
+    if (isForApp)
+      for (const event of ['acquire', 'release']) pool.on(event, (...args) => this.#pool.emit(event, ...args))
     // Users prepare their connections in this event, for example with SET time_zone.
     const copy = new MysqlConnections(pool.on('connection', (connection) => this.#pool.emit('connection', connection)))
     copy.#prepared = new WeakSet()

@@ -58,11 +58,13 @@ export class PgConnections implements Connections {
     return this.#pool.options.connectionTimeoutMillis || LOGIN_TIMEOUT_MS
   }
 
-  copy(max: number): Connections {
+  copy(max: number, isForApp: boolean): Connections {
     const { options } = this.#pool
     const Pool = this.#pool.constructor as new (options: object) => PgPool
     // The password is not enumerable.
     const pool = new Pool({ ...options, password: options.password, max, connectionTimeoutMillis: this.#loginTimeout })
+    if (isForApp)
+      for (const event of ['acquire', 'release']) pool.on(event, (...args) => this.#pool.emit(event, ...args))
     // Users prepare their connections in this event, for example with SET search_path.
     pool.on('connect', (client) => this.#pool.emit('connect', client.on('error', ignore)))
     // An idle connection has broken, and the pool has dropped it.

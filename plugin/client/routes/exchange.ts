@@ -43,6 +43,8 @@ export class Exchange {
   #wasSent = false
   /** The handler returns or awaits its reply, so it answers in some other way. */
   #awaitsReply = false
+  /** The reply has resolved before it left, so Fastify sends again for an async error handler that has returned it. */
+  #hasResolvedEarly = false
   /** The transaction was rolled back while the handler still ran, and the caller is answered in its place. */
   #isAbandoned = false
   /** The error that has replaced the response. */
@@ -92,7 +94,7 @@ export class Exchange {
     const { send, header, callNotFound, hijack, then } = reply
     reply.header = (name: string, value: unknown) => (this.#isLate ? reply : header.call(reply, name, value))
     reply.send = (...args) => {
-      if (this.#isAbandoned && this.#phase === 'deciding') {
+      if ((this.#isAbandoned || this.#hasResolvedEarly) && this.#phase === 'deciding') {
         discard(args[0])
         return reply
       }
@@ -120,7 +122,9 @@ export class Exchange {
       then.call(reply, resolve, reject)
       // The decision waits for the COMMIT of a local transaction, whose callback may be the code that awaits the reply.
       transaction.onWait(() => {
-        if (transaction.awaitedLocals.size > 0 && this.#wasSent && !transaction.isEnded && !this.#failure) resolve()
+        if (transaction.awaitedLocals.size === 0 || !this.#wasSent || transaction.isEnded) return
+        this.#hasResolvedEarly = true
+        resolve()
       })
       promise.then(fulfilled, rejected ?? ((err) => reply.log.warn({ err }, 'an awaited reply has failed')))
     }

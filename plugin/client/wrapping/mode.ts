@@ -32,7 +32,7 @@ export interface Mode {
   /** The transaction that waits for this statement of the pool. */
   transactionFor(sql: string): ManagedTransaction | undefined
   /** True if the statement goes to the original pool. */
-  passes(sql: string): boolean
+  passes(sql: string, isStream?: boolean): boolean
   /** Runs any other statement of the pool: in the current transaction, or outside if that commits meanwhile. */
   statement<T>(sql: string, run: (transaction?: ManagedTransaction) => Promise<T>): Promise<T>
   /** @param connection one that the original pool has handed out */

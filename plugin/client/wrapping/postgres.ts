@@ -70,7 +70,9 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
     },
 
     query(...args: Arguments) {
-      if (mode.passes(String((args[0] as Config)?.text ?? args[0]))) return pool.query(...withBoundCallback(args))
+      const config = args[0] as Config
+      if (mode.passes(String(config?.text ?? config), config?.submit !== undefined))
+        return pool.query(...withBoundCallback(args))
       const { sql, callback, send, isStream } = queryOf(args)
       const result = mode.statement(sql, async (transaction) => {
         if (isStream) throw unsupported('a cursor or a stream needs a client of its own', transaction)

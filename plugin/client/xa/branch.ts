@@ -119,7 +119,7 @@ export class XaBranch implements OpenBranch {
   async run(statement: Statement): Promise<unknown> {
     const { user, local: sender, effects, isStream } = statement
     const { session } = this.#connection!
-    const mustWait = () => session.mustWait(user, effects)
+    const mustWait = (hasPaused: boolean) => session.mustWait(user, effects, hasPaused)
     const running = this.#inTurn({ sender, effects, isStream, mustWait }, () => this.#statement(statement))
     // The reader of a stream may wait for the decision, which waits for the stream. An empty turn limits that wait.
     const limitWait = () => void this.#inTurn({ sender }, async () => {}).catch((error) => this.lose(error))

@@ -17,6 +17,8 @@ export type Definition = readonly [occasion: Occasion, name: string, sql: string
 const LOOKUP_TIMEOUT_MS = 5_000
 export const MAX_ABSENT_NAMES = 1_000
 const UNKNOWN = Object.assign(new Effects(), { isUnknown: true })
+/** It may set any custom setting or user variable. */
+const UNKNOWN_ROUTINE = effectsOfBody('SET @? = ?', 'mysql').add(UNKNOWN)
 
 export class Catalog {
   readonly #dialect: Dialect
@@ -43,15 +45,14 @@ export class Catalog {
     const isNew = (name: string) => !this.#byName.has(name) && !this.#absent.has(name) && !HARMLESS.has(name)
     const names = [...effects.tables, ...effects.calls].filter(isNew)
     if (names.length === 0) return this.#expand(effects)
-    const loading = this.load().then(
-      () => true,
-      () => false
-    )
-    if (!(await withDeadline(systemRuntime, LOOKUP_TIMEOUT_MS, loading, () => false)))
-      return this.#expand(effects).add(UNKNOWN)
-    if (this.#absent.size > MAX_ABSENT_NAMES) this.#absent.clear()
-    for (const name of names.filter(isNew)) this.#absent.add(name)
-    return this.#expand(effects)
+    const lookUp = async () => {
+      await this.load()
+      if (this.#absent.size > MAX_ABSENT_NAMES) this.#absent.clear()
+      for (const name of names.filter(isNew)) this.#absent.add(name)
+      return this.#expand(effects)
+    }
+    const inDoubt = () => this.#expand(effects).add(UNKNOWN)
+    return withDeadline(systemRuntime, LOOKUP_TIMEOUT_MS, lookUp().catch(inDoubt), inDoubt)
   }
 
   #expand(shown: Effects): Effects {
@@ -79,9 +80,9 @@ export class Catalog {
   }
 
   #read(definition: Definition): Effects {
-    const [, , sql] = definition
-    if (!this.#effects.has(definition))
-      this.#effects.set(definition, sql === null ? UNKNOWN : effectsOfBody(sql, this.#dialect))
+    const [occasion, , sql] = definition
+    if (sql === null) return occasion === 'call' ? UNKNOWN_ROUTINE : UNKNOWN
+    if (!this.#effects.has(definition)) this.#effects.set(definition, effectsOfBody(sql, this.#dialect))
     return this.#effects.get(definition)!
   }
 }

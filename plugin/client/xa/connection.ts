@@ -176,7 +176,7 @@ export class XaConnection implements Interceptor {
 
   async #noteFailure(error: unknown, sql: Sql, transaction: ManagedTransaction | undefined): Promise<never> {
     const isOver = transaction !== undefined && (transaction.isEnded || transaction.isRollbackOnly)
-    const isCleanUp = isOver && (await this.#branches.catalog.effectsOf(sql)).onlySets
+    const isCleanUp = isOver && (await this.#branches.catalog.effectsOf(sql)).settings.length > 0
     this.#mustClose ||= isCleanUp || isRefusal(error)
     if (this.#shared) this.#shared.mustClose ||= this.#mustClose
     // Code whose clean-up fails often skips its release.

@@ -36,17 +36,17 @@ export class Footprint {
   excludes(other: Effects): boolean {
     const { reads, locks, inserts, changes, settings, isUnknown, tables } = this.#done
     if (settings.some(({ name, isLocal }) => isLocal && (other.onlySets || isAffected(other, name)))) return true
-    if (isUnknown) return other.tables.length > 0 || other.readsSettings || other.isUnknown
-    if (other.isUnknown) return tables.length > 0
-    if (meets([...other.reads, ...other.locks, ...other.changes], inserts, changes)) return true
+    const used = [...other.reads, ...other.locks, ...other.changes]
+    if (other.isUnknown) return isUnknown || tables.length > 0
+    if (isUnknown ? used.length > 0 || other.readsSettings : meets(used, inserts, changes)) return true
     // Code that holds a lock may rely on all that it reads.
     const guarded = this.#sender.protectsReads || locks.size + changes.size > 0 ? [locks, reads] : []
     return meets([...other.locks, ...other.inserts, ...other.changes], ...guarded)
   }
 
-  /** Whether the statement writes a table that this local transaction has used. */
+  /** Whether the statement writes a table that this local transaction may have used. */
   overlaps({ inserts, changes }: Effects): boolean {
-    return meets(this.#done.tables, inserts, changes)
+    return this.#done.isUnknown || meets(this.#done.tables, inserts, changes)
   }
 
   /** Whether its own statement would read changes that its snapshot should hide. */

@@ -40,8 +40,8 @@ export class XaMode implements Mode, Branches {
     return this.current()
   }
 
-  passes(sql: string): boolean {
-    if (this.current() || this.#needsSpare() || this.#needsOverflow()) return false
+  passes(sql: string, isStream = false): boolean {
+    if (this.current() || this.#needsSpare() || (!isStream && this.#needsOverflow())) return false
     this.noteOutside(sql)
     return true
   }

@@ -30,13 +30,19 @@ export class SessionState {
   hasSettings = false
   readonly #users = new Map<object, User>()
 
-  /** Whether the statement must wait until another connection has reset its settings, or is released. */
-  mustWait(sender: object, effects: Effects): boolean {
+  /**
+   * Whether the statement must wait until another connection has reset its settings, or is released.
+   * @param hasPaused that one may await the statement. They can then share a value, although neither may change it
+   */
+  mustWait(sender: object, effects: Effects, hasPaused: boolean): boolean {
     const own = this.#users.get(sender)?.settings
-    return this.#settingsBeside(sender).some(
-      ([name, value]) =>
-        !own?.has(name) && (isAffected(effects, name) || effects.settings.some((one) => overwrites(one, name, value)))
-    )
+    return this.#settingsBeside(sender).some(([name, value]) => {
+      if (own?.has(name)) return false
+      const made = effects.settings.filter((one) => overwrites(one, name, undefined))
+      return made.length === 0
+        ? isAffected(effects, name)
+        : !hasPaused || made.some((one) => overwrites(one, name, value))
+    })
   }
 
   /** To be called just before the statement is sent. Returns why it must not be. */

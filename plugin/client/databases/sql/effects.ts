@@ -1,7 +1,6 @@
 // What an SQL text does to tables and to the session. In doubt, it lists too much.
-import type { Dialect } from '../database.ts'
 import { type Setting, settingsIn } from './settings.ts'
-import { literalIn, nameIn, scan, type Token, tokensOf, words } from './tokens.ts'
+import { type Dialect, literalIn, nameIn, scan, type Token, tokensOf, words } from './tokens.ts'
 
 /** `inserts` only adds rows, whatever the table holds. */
 export const ACCESSES = ['reads', 'locks', 'inserts', 'changes'] as const
@@ -70,8 +69,9 @@ const MAX_DEPTH = 4
 /** @param depth above 0 for the body of a routine, whose statements may begin with any word */
 export function effectsOf(statements: readonly Token[][], dialect: Dialect, depth = 0): Effects {
   const effects = new Effects()
+  // Any literal may be a part of the dynamic SQL.
+  const isDynamic = statements.some((tokens) => tokens.includes('execute'))
   for (const tokens of statements) {
-    const isDynamic = tokens.includes('execute')
     effects.isUnknown ||= isDynamic || depth > MAX_DEPTH || (depth === 0 && !KNOWN_VERBS.has(tokens[0]))
     effects.readsSettings ||= tokens[0] === 'show' || (dialect === 'mysql' && tokens.includes('@'))
     // A definition does not run the code in it.
@@ -83,7 +83,7 @@ export function effectsOf(statements: readonly Token[][], dialect: Dialect, dept
       for (const setting of settingsIn(tokens, dialect, depth > 0))
         effects.settings.push(depth > 0 ? { ...setting, value: undefined } : setting)
     }
-    if (depth > MAX_DEPTH || !(isDynamic || (tokens[0] === 'do' && dialect === 'postgres'))) continue
+    if (depth > MAX_DEPTH || !((isDynamic && depth > 0) || (tokens[0] === 'do' && dialect === 'postgres'))) continue
     for (const code of tokens.flatMap((token) => literalIn(token) ?? []))
       effects.add(effectsOfBody(`${code} ?`, dialect, depth + 1))
   }

@@ -1,6 +1,5 @@
 // The settings and variables of the session that a statement changes.
-import type { Dialect } from '../database.ts'
-import { listAt, literalIn, nameIn, type Token, words } from './tokens.ts'
+import { type Dialect, listAt, literalIn, nameIn, type Token, words } from './tokens.ts'
 
 export interface Setting {
   /** A user variable of MySQL begins with `@`. The name ends with `?` if the text does not show all of it. */

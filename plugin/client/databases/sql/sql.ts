@@ -1,8 +1,7 @@
 // Reads an SQL text once, into a record that answers all questions about it. It goes by keywords, and has no grammar.
 import { RecentMap } from '../../../../tc-core/base/collections.ts'
-import type { Dialect } from '../database.ts'
 import { type Effects, effectsOf } from './effects.ts'
-import { nameIn, type Scanned, scan, tokensOf } from './tokens.ts'
+import { type Dialect, nameIn, type Scanned, scan, tokensOf } from './tokens.ts'
 
 /** `unsupported` controls transactions in a way that would get past the wrapper. A `setting` is for the next transaction, so it needs none of its own. */
 export type Kind = 'begin' | 'commit' | 'rollback' | 'prepare' | 'setting' | 'unsupported' | 'other'

@@ -1,5 +1,6 @@
 // Tells the code of an SQL text from its comments and quotes.
-import type { Dialect } from '../database.ts'
+
+export type Dialect = 'postgres' | 'mysql'
 
 /** A word or a sign in lower case, `"` followed by a quoted name, or `'` followed by the content of a literal. */
 export type Token = string

@@ -137,14 +137,12 @@ export function generate(seed: number, dialect: Dialect): Program {
   const parallel = (make: () => Step) =>
     all(...Array.from({ length: 2 + below(2) }, () => (next() < 0.5 ? make() : inTurn(PAUSE, make()))))
   const kinds = [number, transfer, tenant, order, failure, stream, single]
-  /** The dynamic SQL of the procedure could do anything. */
-  const readable = (middle: Step) => number(middle, pick(sql.raise.filter((one) => !one.startsWith('CALL'))))
   const promised = () =>
     oneOf(
       ...kinds,
       () => parallel(pick([number, transfer, tenant])),
       () => parallel(() => oneOf(transfer, sum)),
-      () => pick([transfer, readable])(apart(anywhere(audit())))
+      () => pick([transfer, number])(apart(anywhere(audit())))
     )
   const daring = () =>
     oneOf(

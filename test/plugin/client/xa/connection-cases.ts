@@ -289,3 +289,15 @@ xaTest(
   },
   'postgres'
 )
+
+xaTest('parallel connections can set and reset the same tenant', async (t, { service, dialect }) => {
+  const { commit, onConnection } = await service()
+  const [name, value] = dialect === 'mysql' ? ['@tenant', '@tenant'] : ['app.tenant', "current_setting('app.tenant')"]
+  const work = async (one: any) => {
+    await one.query(`SET ${name} = 'a'`)
+    t.is(await resultOf(one, value), 'a')
+    await one.query(`SET ${name} = ''`)
+  }
+  // The first run looks up the new names, which would count as a pause.
+  for (const count of [1, 3]) await commit(() => Promise.all(Array.from({ length: count }, () => onConnection(work))))
+})

@@ -52,3 +52,25 @@ xaTest('each route that is called after a write of its transaction warns once', 
   t.deepEqual(await warningsAfter('/write/2', '/write/3', '/write/4'), ['GET /write/:id'])
   t.deepEqual(await warningsAfter('/write/5', '/write/6', '/read'), ['GET /write/:id', 'GET /read'])
 })
+
+xaTest(
+  'a called route can answer inside a local transaction, also through an error handler',
+  async (t, database) => {
+    const { app, db } = await startService(t, database)
+    let responses = 0
+    app.addHook('onSend', async () => void responses++)
+    app.setErrorHandler(async (_, __, reply) => reply.code(404).send('missing'))
+    app.get('/:id', { config }, async ({ params: { id } }: any, reply) => {
+      const one = await db.connect()
+      for (const sql of ['BEGIN', add(id)]) await one.query(sql)
+      await reply.code(201).send(id === '1' ? 'stored' : new Error('missing'))
+      await one.query('COMMIT').finally(() => one.release())
+    })
+    await app.ready()
+    const call = (url: string) => app.seata.transaction({}, () => app.inject({ url, headers: app.seata.headers() }))
+    t.like(await call('/1'), { statusCode: 201, body: 'stored' })
+    t.like(await call('/2'), { statusCode: 404, body: 'missing' })
+    t.deepEqual([responses, await database.entries()], [2, [1, 2]])
+  },
+  'postgres'
+)

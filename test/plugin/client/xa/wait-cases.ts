@@ -1,7 +1,7 @@
 // Requests that want the rows of XA branches.
 import { eventually } from '../../../support/eventually.ts'
 import { declareResource } from '../../../support/node-client.ts'
-import { add, BROKEN, take, xaTest } from './harness.ts'
+import { add, BROKEN, rowsOf, take, xaTest } from './harness.ts'
 
 xaTest('a second call or a step that needs a row of its own transaction is told so', async (t, { service, stock }) => {
   const { api, pool, plain, begin, transactions, commit } = await service({ lockTimeout: 1000 })
@@ -146,4 +146,16 @@ xaTest('branches that fill the pool can await plain work, as in a call back', as
   // As for LISTEN, the application keeps one connection for good.
   await local(() => Promise.all([1, 2, 3, 4, 5, 6].map(buy)))
   t.deepEqual(await entries(), [1, 2, 3, 4, 5, 6])
+})
+
+xaTest('the hooks of a full pool also clean the connection that plain work gets', async (t, { service, dialect }) => {
+  const { pool, plain, commit, transactions } = await service({ size: 1 })
+  const [name, value] = dialect === 'mysql' ? ['@tenant', '@tenant'] : ['app.tenant', "current_setting('app.tenant')"]
+  plain.on('acquire', (one: any) => one.query(`SET ${name} = 'nobody'`))
+  await commit(async () => {
+    await pool.query(add(1))
+    t.deepEqual(rowsOf(await transactions.outside(() => pool.query(`SELECT ${value} AS tenant`))), [
+      { tenant: 'nobody' }
+    ])
+  })
 })
