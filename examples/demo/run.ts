@@ -20,5 +20,5 @@ console.log(`A shop runs about ${TRANSACTIONS_PER_SECOND} transactions a second.
   ${app.seata.routesUrl}/ui/#/traces
 
 Look for the slow services "risk" and "points", and declined payments. Buyers of "clearance" fail on the hot row
-product:1. Those of "flash-sale" do the same work, but take turns, because of loadControl: 'flash-sale=1'.
+product:1. Those of "flash-sale" do the same work, but with a concurrency limit: loadControl: 'flash-sale=1'.
 Ctrl+C stops the demo.`)

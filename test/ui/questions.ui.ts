@@ -223,7 +223,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
 
   // 6. Which row is hot, and who blocks it?
   await ask(() => page.getByRole('link', { name: '5 min', exact: true }).click())
-  await says(page, /refusals in the last 5 min/)
+  await says(page, /conflicts in the last 5 min/)
   await says(page, '=1". Without peers')
   await row(batch, 'nightly-repricing', 'batch-service', HOT).waitFor()
   await ask('Locks')
@@ -258,7 +258,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
     'status',
     `Node ${killed} does not answer`,
     `one more failure: member m${frozen}`,
-    '2 of 3 members are healthy; failure tolerance: 0',
+    'degraded; 2 of 3 members are healthy; failure tolerance: 0',
     /^capacity +\w+; highest utilization/m
   )
 

@@ -145,7 +145,7 @@ longTest('an export says what is missing in it', async (t) => {
     page.getByRole('button', { name: 'Export as CSV' }).click(),
     page.waitForEvent('download')
   ])
-  await page.getByText('Fragment 2 does not answer').waitFor()
+  await page.getByText('Fragment 2 is unreachable').waitFor()
   t.regex(file.suggestedFilename(), /csv$/)
 })
 

@@ -70,8 +70,9 @@ function nodesText({ members, fragments }: Report['cluster']): string {
 function storeText({ store, stores = [] }: Report['cluster']): string[] {
   const lines = stores.map(({ url, trouble, lostBy, members, spare, usedBytes, quotaBytes }) => {
     const well = members.filter((member) => member.trouble === null).length
+    const health = well < members.length ? 'degraded' : 'healthy'
     const facts = [
-      trouble === null ? 'healthy' : lostBy ? `unavailable to ${plain(lostBy.join(', '))}` : 'down',
+      trouble === null ? health : lostBy ? `unavailable to ${plain(lostBy.join(', '))}` : 'down',
       members.length > 0 && `${well} of ${members.length} members are healthy`,
       spare !== null && `failure tolerance: ${spare}`,
       usedBytes !== null && `${mebibytes(usedBytes)}${quotaBytes === null ? '' : ` of ${mebibytes(quotaBytes)}`} used`

@@ -193,7 +193,7 @@ export const en = {
   'column.instances': 'Hosts',
   'column.lastError': 'Last error',
   'column.leader': 'Leader',
-  'column.leads': 'Leader of',
+  'column.leads': 'Leaders',
   'column.name': 'Name',
   'column.node': 'Node',
   'column.note': 'Problem or reason',
