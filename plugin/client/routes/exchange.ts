@@ -16,6 +16,7 @@ import {
   type HttpError,
   headOf,
   hold,
+  onClose,
   removeHeader,
   restoreHead,
   unpack,
@@ -143,7 +144,7 @@ export class Exchange {
       () => this.#refuseRawWrite()
     )
     // The hooks onRequestAbort and onResponse miss some callers that hang up.
-    reply.raw.once('close', () => {
+    onClose(reply, () => {
       if (this.#options.outlivesCaller && !reply.raw.headersSent) return this.#hideHangUp()
       if (this.#phase !== 'decided') void transaction.rollback(this.#closedEarly())
     })

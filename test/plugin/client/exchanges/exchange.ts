@@ -84,6 +84,8 @@ export function generate(seed: number): Exchange {
   const isTaken = setup.servesWebSockets && (kind === 'websocket' || kind === 'h2c')
   const hasUpload = WRITES.includes(method) && method !== 'DELETE' && !isTaken && below(4) > 0
   const upload = { size: hasUpload ? size() : 0, framing: pick(['length', 'chunks'] as const) }
+  // Newer versions of reply-from crash on Expect with a chunked body, also in a plain proxy.
+  if (kind === 'expect') upload.framing = 'length'
   const status = pick(STATUSES)
   const answer = {
     status,
@@ -100,6 +102,8 @@ export function generate(seed: number): Exchange {
   const mishap = !isTaken && below(3) === 0 ? { of, at: pick(points), how: pick(BREAKS) } : undefined
   const firstStatus = !mishap && below(6) === 0 ? pick([429, 500, 503]) : undefined
   const answersEarly = !mishap && !firstStatus && upload.size > 0 && setup.hasCoordinator && below(6) === 0
+  // Node.js can loop forever if even a plain proxy cancels an HTTP/2 upload that flow control holds back.
+  if (answersEarly && setup.transport === 'http2') upload.size = 30
   return { seed, setup, kind, method, upload, answer, firstStatus, answersEarly, mishap }
 }
 
