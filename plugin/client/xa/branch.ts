@@ -33,6 +33,7 @@ export class Local {
   /** Undefined for the default. */
   level: Level | undefined
   hasSnapshot = false
+  isAbandoned = false
 
   get protectsReads(): boolean {
     return this.level !== undefined && isStronger(this.level, 'READ COMMITTED')

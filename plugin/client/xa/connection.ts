@@ -86,6 +86,7 @@ export class XaConnection implements Interceptor {
     if (this.#isReleased) return Promise.reject(unsupported('the connection has been released'))
     const transaction = this.#branches.transactions.current() ?? this.owner
     const stopHolding = transaction && !transaction.isEnded ? transaction.hold() : ignore
+    if (this.#open && this.#queued === 1 && kindOf(this.#read(sql)) === 'rollback') this.#open.local.isAbandoned = true
     this.#queued++
     const result = this.#last
       .then(() => transaction?.committing)

@@ -9,6 +9,8 @@ export interface Sender {
   readonly protectsReads: boolean
   /** On a plain database, its reads would not see what others commit meanwhile. */
   readonly hasSnapshot: boolean
+  /** Its ROLLBACK is queued behind its current statement, as after the query timeout of an ORM. */
+  readonly isAbandoned?: boolean
 }
 
 const meets = (names: Iterable<string>, ...sets: ReadonlySet<string>[]): boolean =>

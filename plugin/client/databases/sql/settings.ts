@@ -19,8 +19,8 @@ const ALIASES = new Map([
 const SCOPES = words('local session @@ .')
 const NO_SETTINGS = words('constraints transaction characteristics')
 const DEFAULTS = words('default null none')
-/** In a routine, a statement begins after these words. */
-const OPENERS = words('begin then else loop do repeat')
+/** In a routine or an executable comment, a statement begins after these tokens. */
+const OPENERS = words('begin then else loop do repeat !')
 
 /** @param isBody the statement is part of a routine, where MySQL also assigns to columns and variables with SET */
 export function settingsIn(tokens: readonly Token[], dialect: Dialect, isBody: boolean): Setting[] {

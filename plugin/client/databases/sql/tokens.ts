@@ -32,7 +32,8 @@ export function scan(text: string, dialect: Dialect): Scanned {
     const { comment, nested, code, tag } = found.groups!
     bare += text.slice(at, found.index)
     at = nested ? endOfComment(text, skipped.lastIndex) : skipped.lastIndex
-    if (code !== undefined) [text, at] = [` ${code} ${text.slice(at)}`, 0]
+    // The server's version decides whether it runs, so the mark keeps a whole statement from counting as a known one.
+    if (code !== undefined) [text, at] = [`${/(^|;)\s*$/.test(bare) ? '!' : ''} ${code} ${text.slice(at)}`, 0]
     else if (comment || nested) bare += ' '
     else {
       quotes.set(bare.length, tokenOf(found[0], tag?.length))

@@ -233,3 +233,10 @@ xaTest('a local transaction can await queries that began before it', async (t, {
   })
   t.deepEqual(await entries(), [1])
 })
+
+xaTest('a local transaction can give up a write that waits for another', async (t, { service, stock }) => {
+  const { commit, local } = await service()
+  const impatient = (one: any) => Promise.race([one.query(take(1)), Promise.reject(BROKEN)])
+  await commit(() => local((one) => one.query(take(1)).then(() => t.throwsAsync(local(impatient), { is: BROKEN }))))
+  t.deepEqual(await stock(), [9, 10])
+})
