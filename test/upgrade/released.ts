@@ -19,7 +19,7 @@ import { runs } from '../support/runs.ts'
 const root = join(import.meta.dirname, '../..')
 
 /** Every commit that users run: what it stored has to open, and its processes have to work beside ours. */
-export const RELEASED = ['b8c4942', '73d68de', '355affa', '7acf17e', '0b6f014'] as const
+export const RELEASED = ['b8c4942', '73d68de', '355affa', '7acf17e', '0b6f014', '643f1b9'] as const
 /** The releases that the tests run: the last one, and all of them with LONG_TESTS=1. */
 export const TESTED = RELEASED.slice(-runs(1, RELEASED.length))
 /** Those of them that have peers and SQL stores. */
@@ -34,7 +34,14 @@ const LAYERED = {
   core: ['test/support/state.ts', 'tc-core/core/state/state.ts', 'tc-core/core/snapshot/snapshot.ts']
 }
 /** Where each release has the private modules that tests compare with ours. */
-const MODULES = { b8c4942: FLAT, '73d68de': FLAT, '355affa': LAYERED, '7acf17e': LAYERED, '0b6f014': LAYERED }
+const MODULES = {
+  b8c4942: FLAT,
+  '73d68de': FLAT,
+  '355affa': LAYERED,
+  '7acf17e': LAYERED,
+  '0b6f014': LAYERED,
+  '643f1b9': LAYERED
+}
 
 /** All exports of one part of a release. @param folder its checkout */
 export async function internalsOf(commit: (typeof RELEASED)[number], folder: string, part: keyof typeof FLAT) {
