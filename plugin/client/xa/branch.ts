@@ -87,10 +87,7 @@ export class XaBranch implements OpenBranch {
   adopt(connection: SharedConnection): SharedConnection {
     if (connection.owner === this) return connection
     if (this.connection || connection.owner || connection.users > 1)
-      throw unsupported(
-        'a request has one connection to each database: take this one inside its global transaction',
-        this.transaction
-      )
+      throw this.#refuse('a request has one connection to each database: take this one inside its global transaction')
     connection.owner = this
     return (this.#connection = connection)
   }
@@ -167,7 +164,9 @@ export class XaBranch implements OpenBranch {
       throw this.#refuse(
         'a setting of an earlier local transaction cannot be undone: give set_config its name and scope as constants or parameters'
       )
-    const refusal = begun.refusalOf(sql, local?.level)
+    const conflict = begun.conflictOf(sql, local?.level)
+    if (conflict) throw this.#refuse(conflict)
+    const refusal = begun.refusalOf?.(sql)
     if (refusal) throw unsupported(refusal, this.transaction)
     try {
       return await (local ? savepoints.within(local, sql, effects, send) : savepoints.alone(sql, effects, send))

@@ -34,8 +34,10 @@ export interface Link {
 export interface Begun {
   /** The level of statements that ask for none. */
   readonly defaultLevel: Level
-  /** Why the statement cannot run in this transaction. @param level of its local transaction, if it has one */
-  refusalOf(sql: Sql, level: Level | undefined): string | undefined
+  /** Why the statement cannot run at this transaction's level. @param level of its local transaction, if it has one */
+  conflictOf(sql: Sql, level: Level | undefined): string | undefined
+  /** Why the statement can run in no branch. */
+  refusalOf?(sql: Sql): string | undefined
   prepare(): Promise<unknown>
   rollback(): Promise<unknown>
 }

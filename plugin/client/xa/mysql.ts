@@ -110,7 +110,8 @@ export class MysqlEngine implements Engine {
     }
     return {
       defaultLevel,
-      refusalOf: (sql, level = defaultLevel) => this.#refusalOf(sql, actual, level),
+      conflictOf: (_, level = defaultLevel) => conflictOf(actual, level),
+      refusalOf: (sql) => this.#refusalOf(sql),
       prepare: () => link.send(`XA END ${id}`).then(() => end('PREPARE')),
       // XA END fails after a deadlock.
       rollback: () =>
@@ -121,9 +122,7 @@ export class MysqlEngine implements Engine {
     }
   }
 
-  #refusalOf(sql: Sql, actual: Level, asked: Level): string | undefined {
-    if (isStronger(asked, actual))
-      return `the isolation level ${asked} cannot be honored, because this request has begun its branch with ${actual}: begin the strictest local transaction before its first write`
+  #refusalOf(sql: Sql): string | undefined {
     if (sql.isDdl) return 'MySQL cannot prepare DDL or TRUNCATE: do that work in seata.afterCommit'
     const table = sql.isWriting && sql.effects.tables.find((name) => this.#unsafeTables.has(name))
     if (table) return `the table ${table} has no transactions: convert it to InnoDB, or write it in seata.afterCommit`
@@ -159,6 +158,11 @@ export class MysqlEngine implements Engine {
     })
     return rows?.flatMap(([format, , , name]) => (format === String(FORMAT) ? keysIn(name!) : []))
   }
+}
+
+function conflictOf(actual: Level, asked: Level): string | undefined {
+  if (isStronger(asked, actual))
+    return `the isolation level ${asked} cannot be honored, because this request has begun its branch with ${actual}: begin the strictest local transaction before its first write`
 }
 
 export function checkVersion(version: string): void {

@@ -87,7 +87,7 @@ export class PostgresEngine implements Engine {
     const defaultLevel = levelIn(setting!)!
     return {
       defaultLevel,
-      refusalOf: (sql, level) => refusalOf(sql, asked ?? defaultLevel, level, defaultLevel),
+      conflictOf: (sql, level) => conflictOf(sql, asked ?? defaultLevel, level, defaultLevel),
       // PREPARE alone reports no error if the transaction has failed or ended. SAVEPOINT does. Deferred triggers must
       // run before the role changes.
       prepare: () =>
@@ -150,7 +150,7 @@ function gidOf({ xid, branchId }: BranchKey): string {
  * A level with a snapshot is not simply stronger than READ COMMITTED, where code can take a lock and then read what
  * the last holder has committed. A single statement cannot rely on that.
  */
-function refusalOf(sql: Sql, actual: Level, ofLocal: Level | undefined, defaultLevel: Level): string | undefined {
+function conflictOf(sql: Sql, actual: Level, ofLocal: Level | undefined, defaultLevel: Level): string | undefined {
   const hasSnapshot = (level: Level) => isStronger(level, 'READ COMMITTED')
   const asked = ofLocal ?? defaultLevel
   if (hasSnapshot(asked) ? isStronger(asked, actual) : ofLocal && hasSnapshot(actual))

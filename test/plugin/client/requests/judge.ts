@@ -49,6 +49,9 @@ export async function openJudge(t: TestContext, server: DatabaseServer) {
   // A pool with a lost connection never ends.
   for (const pool of [admin, control, patient, hasty]) t.teardown(() => void pool.end().catch(() => {}))
   for (const sql of SPELLINGS[dialect].schema) await admin.query(sql)
+  // The locks of a vacuum could outlast the short lock timeout.
+  if (dialect === 'postgres')
+    for (const sql of ['ALTER SYSTEM SET autovacuum = off', 'SELECT pg_reload_conf()']) await admin.query(sql)
   await migrate(admin, { mode: 'xa' })
 
   const { port } = await startApp(t, { routes: 'none', retryPeriod: 20 })

@@ -147,6 +147,10 @@ xaTest(
         .then(strict)
         .then(() => pool.query(add(1)))
     )
+    await t.throwsAsync(
+      commit(() => pool.query(add(2)).then(strict).catch(ignore)),
+      { code: 'SEATA_ROLLED_BACK' }
+    )
     const refusal = { ...UNSUPPORTED, message: /cannot be honored/ }
     await t.throwsAsync(
       commit(() => pool.query(add(2)).then(strict)),
