@@ -98,3 +98,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A follower of fragment {{ $labels.fragment }} is far behind its leader. Run fastify-seata cluster
+
+      # From services in Node.js that serve seata.xaMetrics(). The age must exceed the timeout of your transactions.
+      - alert: SeataXaBranchOld
+        expr: max by (namespace, resource) (seata_client_xa_oldest_prepared_age_seconds) > 120
+        keep_firing_for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: A prepared XA branch keeps rows of {{ $labels.resource }} locked. The log of its service names it
