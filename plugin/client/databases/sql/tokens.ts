@@ -20,6 +20,8 @@ const SKIPPED: Readonly<Record<Dialect, RegExp>> = {
     /\/\*!\d*(?<code>.*?)\*\/|(?<comment>(?:#|--(?=\s))[^\n]*|\/\*.*?\*\/)|'[^'\\]*(?:\\.[^'\\]*)*'|"[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`/gs
 }
 const TOKEN = /[\p{L}\w$]+|::|:=|@@|\S/gu
+/** A bulk INSERT can have a million tokens in rows that hold only constants. */
+const CONSTANT_ROW = /(?<=\)),\s*\((?:[\s\d?$,.-]|null|true|false|default|now\(\)){1,5000}\)/gi
 
 export function scan(text: string, dialect: Dialect): Scanned {
   const skipped = SKIPPED[dialect]
@@ -60,7 +62,9 @@ function endOfComment(text: string, from: number): number {
 /** One list for each statement. */
 export function tokensOf({ bare, quotes }: Scanned): Token[][] {
   const statements: Token[][] = [[]]
-  for (const { 0: text, index } of bare.matchAll(TOKEN)) {
+  const isInsert = /^\s*insert\b/i.test(bare) && !/\b(select|set_config)\b|;\s*\S/i.test(bare)
+  const code = isInsert ? bare.replace(CONSTANT_ROW, (row) => ' '.repeat(row.length)) : bare
+  for (const { 0: text, index } of code.matchAll(TOKEN)) {
     const [tokens, quote] = [statements.at(-1)!, quotes.get(index)]
     if (text === ';') statements.push([])
     // A doubled quotation mark continues its literal.

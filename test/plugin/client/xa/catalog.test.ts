@@ -27,6 +27,7 @@ const SPELLINGS: Record<Dialect, Record<string, string>> = {
   },
   mysql: {
     'REPLACE a (x) VALUES (1)': 'changes a',
+    "INSERT INTO a VALUES (1), ('x'), (NULL), (@`n` := 2)": 'inserts a; @n=undefined',
     'INSERT IGNORE INTO a VALUES (1)': 'changes a',
     'SELECT * FROM a USE INDEX (x, y), b LOCK IN SHARE MODE': 'locks a,b',
     'UPDATE a SET x = (@n := x + 1)': 'changes a; @n=undefined',
