@@ -102,6 +102,8 @@ export function generate(seed: number): Exchange {
   const mishap = !isTaken && below(3) === 0 ? { of, at: pick(points), how: pick(BREAKS) } : undefined
   const firstStatus = !mishap && below(6) === 0 ? pick([429, 500, 503]) : undefined
   const answersEarly = !mishap && !firstStatus && upload.size > 0 && setup.hasCoordinator && below(6) === 0
+  // Even a plain proxy ends an abandoned HTTP/2 upload short of its length, and then reuses the socket of node:http.
+  if (answersEarly && setup.servesHttp2 && setup.transport === 'http') upload.framing = 'chunks'
   // Node.js can loop forever if even a plain proxy cancels an HTTP/2 upload that flow control holds back.
   if (answersEarly && setup.transport === 'http2') upload.size = 30
   return { seed, setup, kind, method, upload, answer, firstStatus, answersEarly, mishap }

@@ -74,7 +74,7 @@ function* inRequest(exchange: Exchange, plain: Seen, { attempts }: Seen): Iterab
 
 function* inAnswer(exchange: Exchange, plain: Seen, seen: Seen): Iterable<string> {
   // What arrives of a broken exchange depends on timing, also through a plain proxy.
-  if (seen.hadMishap && exchange.mishap?.of !== 'timeout') return
+  if ((plain.hadMishap || seen.hadMishap) && exchange.mishap?.of !== 'timeout') return
   // After an early answer, both proxies close the connection, and the rest of the upload can then reset it.
   if (exchange.answersEarly && [plain.body, seen.body].includes(undefined)) return
   const begins = beginsTransaction(exchange)

@@ -15,7 +15,7 @@ for (const [title, run] of Object.entries(PROXY_CASES)) test(`proxy: ${title}`, 
 test('a commit that the coordinator refuses is 503, with the XID', async (t) => {
   const { app, work, fate, xids } = await createService(t, server())
   const other = await connect(t, { port: Number(server().split(':')[1]) })
-  await other.registerTM()
+  await other.keepAlive().registerTM()
   app.post('/', TRANSACTIONAL, async (request) => {
     await work()
     await other.rollback(request.transaction.xid)
