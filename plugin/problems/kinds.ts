@@ -186,7 +186,7 @@ const KINDS = {
     title: () => 'The store lost its newest writes, and the coordinator has put them back',
     detail: ({ count, xids }) => `${count} transactions${xids && `, such as ${xids}`}`,
     advice:
-      'Tables of your services on the same database server may have lost these writes too. Check the data of the transactions that GET /health/detail lists under "repaired", and use synchronous replication. If you restored the database on purpose, stop all processes of the coordinator, and restore it again.'
+      'Tables of your services on the same database server may have lost these writes too, or may have got them late by replication. Check the data of the transactions that GET /health/detail lists under "repaired", and use synchronous replication. If you restored the database on purpose, stop all processes of the coordinator, and restore it again.'
   },
   'store-unsafe': {
     ...WARNING,

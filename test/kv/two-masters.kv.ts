@@ -15,6 +15,8 @@ const PRODUCT = process.env.MYSQLD ? 'MySQL' : 'MariaDB'
 async function startMasters(t: ExecutionContext) {
   const first = await SqlServer.start(t, PRODUCT)
   const second = await first.replica(t)
+  // Further workers would lock our rows early, and the peers would wait for those locks instead.
+  if (PRODUCT === 'MySQL') await second.sql('STOP REPLICA; SET GLOBAL replica_parallel_workers = 1; START REPLICA')
   await first.sql('CREATE DATABASE seata; CREATE USER app; GRANT ALL ON seata.* TO app')
   await first.sql('CREATE TABLE seata.paid (id INT PRIMARY KEY)')
   await second.set('read_only', 0)
