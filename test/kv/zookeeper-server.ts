@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { freePort } from '../support/ports.ts'
 
 /** Where Debian's package puts it. */
-const JAR = '/usr/share/java/zookeeper.jar'
+export const JAR = '/usr/share/java/zookeeper.jar'
 
 export class ZooKeeperServer {
   readonly port: number

@@ -98,12 +98,21 @@ export function urlsOf(type: string, settings: Settings, block: 'registry' | 'co
     const before = hasLogin ? `${encodeURIComponent(name)}:${encodeURIComponent(password)}` : servers[0]!.user
     // ZooKeeper's root follows the last server. A slash after the address of Nacos does not replace its context path.
     const folder = servers.map((one) => one.folder).find((one) => one !== undefined && one !== '/')
-    const root = text(path) ?? folder ?? (isEureka && servers[0]!.scheme ? '/' : undefined)
-    const after = root === undefined ? '' : `/${root.replace(/^\/+|\/+$/g, '')}`
+    const written = type === 'nacos' && folder ? nacosPath(folder, text(path)) : (text(path) ?? folder)
+    const root = written ?? (isEureka && servers[0]!.scheme ? '/' : undefined)
+    const after = root === undefined ? '' : `/${trimmed(root)}`
     const tls = servers.some((one) => one.scheme === 'https') ? 'true' : undefined
     const hosts = servers.map(({ host }) => host).join(',')
     return queries.map((one) => `${scheme}://${before && `${before}@`}${hosts}${after}${searchOf({ ...one, tls })}`)
   })
+}
+
+const trimmed = (path: string) => path.replace(/^\/+|\/+$/g, '')
+
+/** Seata adds the context path to the path in the address. Doubling it would break the common `HOST:8848/nacos`. */
+function nacosPath(folder: string, contextPath = 'nacos'): string {
+  const [prefix, context] = [`/${trimmed(folder)}`, `/${trimmed(contextPath)}`]
+  return prefix.endsWith(context) ? prefix : prefix + context
 }
 
 function searchOf(query: Values): string {

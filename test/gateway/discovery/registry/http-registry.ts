@@ -44,7 +44,7 @@ export class HttpRegistry {
     const handle: RequestListener = async (request, response) => {
       const chunks: Buffer[] = []
       for await (const chunk of request) chunks.push(chunk as Buffer)
-      const { pathname, searchParams } = new URL(request.url!, 'http://registry')
+      const { pathname, searchParams } = new URL(`http://registry${request.url}`)
       const received = {
         method: request.method!,
         path: pathname,
