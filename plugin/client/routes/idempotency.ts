@@ -145,7 +145,7 @@ export class Idempotency {
           throw new RangeError(`the body is longer than bufferLimit, ${bufferLimit} bytes`)
         const headers = Object.fromEntries(Object.entries(answer.headers).filter(isStored))
         const stored: Stored = { statusCode: answer.statusCode, headers, body: answer.body.toString('base64') }
-        const save = () => this.#keys.save(claim.id, transaction.xid, JSON.stringify(stored))
+        const save = () => transaction.withinTimeout(this.#keys.save(claim.id, transaction.xid, JSON.stringify(stored)))
         // A participant's response is replayed before the decision, so work that can still fail must end first.
         if (!transaction.isLauncher) await transaction.complete().catch(() => {})
         if (transaction.isRollbackOnly) return true

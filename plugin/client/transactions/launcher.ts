@@ -34,6 +34,12 @@ export class Launcher extends Scope {
     return this.#deadline - this.shared.clock.steady()
   }
 
+  override withinTimeout<T>(work: Promise<T>): Promise<T> {
+    return withDeadline(this.shared.clock, Math.max(0, this.timeLeft), work, () => {
+      throw this.#timedOut()
+    })
+  }
+
   #timedOut(): SeataError {
     return new SeataError('SEATA_TIMEOUT', `its timeout of ${this.#timeout} ms has passed`, { xid: this.xid })
   }

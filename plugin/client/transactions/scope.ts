@@ -79,6 +79,10 @@ export abstract class Scope implements ManagedTransaction {
     return Infinity
   }
 
+  withinTimeout<T>(work: Promise<T>): Promise<T> {
+    return work
+  }
+
   get awaitedLocals(): Set<object> {
     return (this.#awaitedLocals ??= new Set())
   }

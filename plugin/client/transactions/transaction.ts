@@ -50,6 +50,8 @@ export interface ManagedTransaction extends Transaction {
   readonly isRollbackOnly: boolean
   /** Until its timeout, in ms. Infinite if another process has begun it. */
   readonly timeLeft: number
+  /** Rejects at the timeout. For the `prepare` of an open branch, which nothing else interrupts. */
+  withinTimeout<T>(work: Promise<T>): Promise<T>
   /** It is inside another scope of this process. */
   readonly isNested: boolean
   /** Set before `commit`, `complete` or `rollback` settle. */

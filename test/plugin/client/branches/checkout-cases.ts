@@ -1,6 +1,7 @@
 // Kept results, messages after the commit, and idempotency keys on real databases. branches.kv.ts runs these tests.
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
+import { setImmediate } from 'node:timers/promises'
 import proxy from '@fastify/http-proxy'
 import type { ExecutionContext } from 'ava'
 import { Outbox } from '../../../../plugin/client/branches/outbox.ts'
@@ -12,7 +13,7 @@ import { blocksOf } from '../../../docs/markdown.ts'
 import { startApp } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { losingFirstCommit } from '../lossy-proxy.ts'
-import { createService, startCallee } from '../routes/service.ts'
+import { createService, HOUR_MS, startCallee } from '../routes/service.ts'
 import { databaseTest, note, type TestDatabase } from './drivers.ts'
 
 const declined = () => Promise.reject(new Error('declined'))
@@ -352,6 +353,40 @@ databaseTest('a commit asks for an operator if the database has lost its key', a
   const calling = seata.transaction({}, () => post('participant', {}, { user: 'a', ...seata.headers() }))
   await t.throwsAsync(calling, { code: 'SEATA_NEEDS_OPERATOR' })
 })
+
+databaseTest(
+  'a response that cannot be saved, or not within the timeout, rolls back and frees its key',
+  async (t, database) => {
+    const { app, idempotency, post, work, fate, expire } = await start(t, database)
+    const { save } = RequestKeys.prototype
+    t.teardown(() => void (RequestKeys.prototype.save = save))
+    app.post('/', { config: { transaction: { idempotency, timeout: HOUR_MS } } }, () => work().then(() => 'paid'))
+    const slow = Promise.withResolvers<void>()
+    t.teardown(() => slow.resolve())
+    const failures: [() => Promise<any>, number, RegExp][] = [
+      [() => database.sql('SELECT missing'), 500, /missing/],
+      [() => Promise.reject(new Error('connection lost')), 503, /connection lost/],
+      [
+        () =>
+          setImmediate()
+            .then(expire)
+            .then(() => slow.promise),
+        503,
+        /its timeout/
+      ]
+    ]
+    for (const [i, [fail, statusCode, message]] of failures.entries()) {
+      RequestKeys.prototype.save = fail
+      const answer = (await post('one')).json()
+      t.like(answer, { statusCode, code: 'SEATA_ROLLED_BACK' })
+      t.regex(answer.message, message)
+      t.is(await fate(i), 'rolled back')
+    }
+    RequestKeys.prototype.save = save
+    t.is((await post('one')).body, 'paid')
+  },
+  'postgres'
+)
 
 databaseTest('a rollback frees a key whose row in the fence was deleted', async (t, database) => {
   const { app, idempotency, post } = await start(t, database)
