@@ -3,12 +3,12 @@ import type { Action, ActionName } from '../../link/operator.ts'
 import { BranchType, GlobalStatus } from '../../wire/messages/codes.ts'
 import { StatusChanged } from '../model/effects.ts'
 import { type Branch, canCommitAsync, type Direction, type Session } from '../model/global-session.ts'
-import { needsNoCommit, needsNoRollback } from '../model/modes.ts'
+import { isXa, needsNoCommit, needsNoRollback } from '../model/modes.ts'
 import type { Context } from '../step/context.ts'
 import { decisionOf, directionOf, endStatus, isPaused, PAUSED, rollbackRetryStatus } from '../step/direction.ts'
 import { logLastAnswer } from '../step/logged-notes.ts'
 import { end, replyToWaiting } from '../transactions/pass.ts'
-import { finishBranch, startPass } from '../transactions/phase-two.ts'
+import { finishBranch, hasXaRound, startPass } from '../transactions/phase-two.ts'
 import { isSaga } from '../transactions/saga.ts'
 import { rollBackUnasked } from '../transactions/tm.ts'
 import type { Change } from './plan.ts'
@@ -110,7 +110,8 @@ function restsUntil(f: Context, session: Session): number {
   if (isSaga(session)) return f.calls.restsUntil(session, kind, f.now)
   const isLeft = (branch: Branch) => !(kind === 'commit' ? needsNoCommit(branch) : needsNoRollback(branch))
   const left = session.branches.filter(isLeft)
-  const next = kind === 'commit' ? left : left.slice(-1)
+  const xa = hasXaRound(f, session) ? left.filter(isXa) : []
+  const next = kind === 'rollback' ? [...xa, ...left.slice(-1)] : xa.length > 0 ? xa : left
   return next.length === 0 ? 0 : Math.min(...next.map((branch) => f.calls.restsUntil(branch, kind, f.now)))
 }
 

@@ -86,6 +86,18 @@ for (const { kind, done, again, never, ended, retrying, failed, others } of DIRE
     t.deepEqual(called(), ['a'])
   })
 
+  test(`an operator can retry a ${kind} if any XA branch can be called, and only then`, (t) => {
+    const { h, xid, called, answer } = begin('ab')
+    h[kind](xid)
+    answer('a', never)
+    h.pass(31_000)
+    h.calls.length = 0
+    t.is(h.act('retry', xid).refused, null)
+    t.deepEqual(called(), ['a'])
+    answer('a', done)
+    t.is(h.act('retry', xid).refused?.code, 'busy')
+  })
+
   test(`a ${kind} also calls two XA branches of one resource at once`, (t) => {
     const { h, xid, called } = begin('aba')
     h[kind](xid)
