@@ -68,3 +68,13 @@ test('a rollback that cannot finish is stuck, unlike a declined payment', (t) =>
   })
   t.like(view({}, [DECISION], { status: 'Rollbacked' }), { state: 'rolled-back', outcome: 'failed' })
 })
+
+test('the pause before a retry belongs to the XA branch that has failed, not to one that was called beside it', (t) => {
+  const { shares } = view({ stock: ['XA', 5], pay: ['XA', 10] }, [
+    DECISION,
+    { kind: 'answer', branch: 'pay', at: 1_010, took: 9, status: DONE },
+    { kind: 'no-answer', branch: 'stock', at: 1_100, took: 100, text: 'connection-lost' },
+    { kind: 'answer', branch: 'stock', at: 5_000, took: 10, status: DONE }
+  ])
+  t.like(shares[0], { kind: 'rm', service: 'stock', ms: 4_000 })
+})

@@ -109,7 +109,7 @@ export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[]
     while (waiting.length > 0 && waiting.at(-1)!.span.start <= from) {
       const next = waiting.pop()!
       if (next.end > (open.get(next.rank)?.end ?? 0)) open.set(next.rank, next)
-      if (isRmCall(next.span.name) || (isRequest(next.span.name) && !isRmCall(before?.name ?? ''))) before = next.span
+      if (explainsNextGap(next.span, before)) before = next.span
     }
     let best: Open | undefined
     for (const one of open.values()) if (one.end > from && one.rank > (best?.rank ?? -1)) best = one
@@ -127,6 +127,13 @@ export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[]
     from = to
   }
   return path
+}
+
+/** Whether `span` replaces `before`. A failed call stays the cause while other branches succeed beside it. */
+function explainsNextGap(span: SpanNode, before: SpanNode | undefined): boolean {
+  if (!isRmCall(span.name)) return isRequest(span.name) && !isRmCall(before?.name ?? '')
+  const isRetry = textOf(span, Attribute.BranchId) === textOf(before, Attribute.BranchId)
+  return isRetry || isFailedCall(span) || !isFailedCall(before)
 }
 
 /** Explains a time in which no span is open, by the request or call before it, and the span after it. */
