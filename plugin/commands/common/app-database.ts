@@ -2,6 +2,7 @@
 import { createRequire } from 'node:module'
 import { Option } from 'commander'
 import { redacted } from '../../../tc-core/base/secrets.ts'
+import { splitUrl } from '../../../tc-core/base/url.ts'
 import type { Findings } from '../../client/at/migration.ts'
 import type { DatabasePool } from '../../client/databases/database.ts'
 import { invalid } from '../../system/invalid.ts'
@@ -50,7 +51,7 @@ export async function withPool<T>(url: string, work: (pool: Pool) => Promise<T>)
   try {
     const [jdbc, withoutTls] = url.startsWith('jdbc:') ? jdbcOptions(url, isPostgres(url)) : []
     if (jdbc) passwords.push(jdbc.password)
-    pool = open(jdbc ?? (isPostgres(url) ? { connectionString: url } : { uri: url }))
+    pool = open(jdbc ?? (isPostgres(url) ? { connectionString: forDriver(url) } : { uri: forDriver(url) }))
     try {
       if (withoutTls) await pool.query('SELECT 1')
     } catch (error) {
@@ -66,6 +67,19 @@ export async function withPool<T>(url: string, work: (pool: Pool) => Promise<T>)
   } finally {
     await pool?.end()
   }
+}
+
+/** Encodes a password that a store accepts as it is, but that the drivers would refuse or mistake for the host. */
+function forDriver(url: string): string {
+  const parts = splitUrl(url, { prefersPassword: true })
+  if (typeof parts === 'string') {
+    if (URL.canParse(url)) return url
+    throw new Error(`the URL is invalid: ${parts}`)
+  }
+  const { scheme, login, hosts, path, query } = parts
+  if (!path || !login?.password || !/[#%/?]/.test(login.password)) return url
+  const encoded = [login.user, login.password].map(encodeURIComponent).join(':')
+  return `${scheme}://${encoded}@${hosts}/${path}${query && `?${query}`}`
 }
 
 /** Its command-line client would end a trigger at the first semicolon. */
