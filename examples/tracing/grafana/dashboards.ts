@@ -117,7 +117,7 @@ const cluster = dashboard('seata-cluster', 'Seata cluster', COMMON, [
     ])
   ],
   [
-    curves('Store members that may still fail', 'short', [
+    curves('Store failure tolerance', 'short', [
       [`min by (store) (${of('seata_store_spare_members')})`, 'store {{store}}']
     ]),
     curves(
@@ -232,7 +232,7 @@ const spans = dashboard(
       curves('Duration', 's', percentiles(`${BUCKETS}{${OWN}}`, 'seata_application_id'), EXEMPLAR),
       curves('Rolled back, by cause', 'ops', each('seata_cause', rate(`${CALLS}{${OWN},seata_cause!=""}`)))
     ],
-    'Where the time goes',
+    'Latency breakdown',
     [
       curves('Time per hop, p50', 's', [[quantile(0.5, HOPS, 'span_name'), '{{span_name}}']]),
       curves('Time per hop, p99', 's', [[quantile(0.99, HOPS, 'span_name'), '{{span_name}}']], EXEMPLAR)

@@ -82,7 +82,7 @@ function tablesText({ tables = [] }: ClusterStatus): string[] {
       short(resource, 60),
       homesText(homes),
       String(rate),
-      `its node was busy at ${movedAtRate}/s`,
+      `high node load at ${movedAtRate}/s`,
       state
     ]
   })

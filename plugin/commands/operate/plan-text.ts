@@ -7,7 +7,7 @@ type Branch = ActionPlan['branches'][number]
 const FATE: Readonly<Record<Branch['fate'], string>> = {
   called: 'its RM will be called',
   forgotten: 'its RM is never called again',
-  kept: 'nothing changes for now'
+  kept: 'no change'
 }
 
 const REMAINS: Readonly<Record<Branch['remains'], string>> = {

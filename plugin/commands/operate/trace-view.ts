@@ -50,7 +50,7 @@ export function traceText(trace: TraceView): string[] {
           'It was not sampled or its spans are gone, so the times of services include those of the network and the store.'
         ]
       : []),
-    ...(dropped > 0 ? [`There was no room for ${dropped} more spans.`] : []),
+    ...(dropped > 0 ? [`${dropped} spans were dropped.`] : []),
     ...(unavailable.length > 0 ? [`Not complete, because no spans came from ${unavailable.map(plain).join(', ')}`] : [])
   ]
 }

@@ -194,7 +194,7 @@ async function events(call: Call): Promise<void> {
   const { items: all, unavailable } = await client.get<{ items: RecentEvent[]; unavailable: string[] }>('/events')
   const items = all.slice(0, limit)
   if (values.json) return terminal.print(JSON.stringify({ items, unavailable }))
-  if (items.length === 0) terminal.print('Nothing has happened since the gateways were started.')
+  if (items.length === 0) terminal.print('No events since the gateways started.')
   else for (const line of eventTable(items)) terminal.print(line)
   if (unavailable.length > 0) terminal.print(`Not complete, because these do not answer: ${unavailable.join(', ')}`)
 }
