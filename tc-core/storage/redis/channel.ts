@@ -144,7 +144,7 @@ export class Channel {
     this.#inFlight.shift()
     const verdict = error instanceof NodeError ? interpretError(error.message, node) : null
     if (verdict?.done === 'no') this.#isOutdated = true
-    if (isMget(call) && isUnknownCommand(error.message)) this.#hasMget = false
+    if (this.#hasMget !== false && isMget(call) && isUnknownCommand(error.message)) this.#hasMget = false
     else if (verdict?.done === 'no' && verdict.leader) this.#leader.redirect(node, verdict.leader, error.message)
     else this.#leader.tryNext(node, error.message)
     if (call.read || verdict?.done === 'no') this.#refused.push(call)

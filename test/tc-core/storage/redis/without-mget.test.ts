@@ -33,3 +33,16 @@ test('a current probe of one node never vouches for a stale value of another', a
   }
   t.deepEqual(await lane.getMany(['probe', 'record']), [null, null])
 })
+
+test('a node that refuses GET too is left for the next one', async (t) => {
+  const cluster = await start(t)
+  const lane = await laneTo(t, cluster)
+  await lane.set('a', bytes('1'))
+  cluster.fault = ({ name, node }) => {
+    if (name === 'MGET') return { line: UNSUPPORTED }
+    if (name !== 'GET' || node !== 0) return null
+    cluster.leader = 1
+    return { line: "-NOPERM User u has no permissions to run the 'get' command" }
+  }
+  t.deepEqual(await lane.getMany(['a']), [bytes('1')])
+})
