@@ -186,6 +186,19 @@ export class Exchange {
     return !this.#options.outlivesCaller && isCallerGone(this.#reply)
   }
 
+  /** Once this is set, the transaction cannot commit, whatever the response says. */
+  get failure(): { readonly cause: unknown } | undefined {
+    return this.#error ? { cause: this.#error } : this.#failure
+  }
+
+  /** The request has failed, and the calling code can no longer answer it. */
+  get isGivenUp(): boolean {
+    const isReplaced = this.#isAbandoned && answering.getStore() !== this
+    const isOver = isReplaced || this.#phase === 'deciding' || this.#reply.sent
+    if (isOver && this.#failure) return true
+    return (isOver || isCallerGone(this.#reply)) && this.transaction.signal.aborted
+  }
+
   fail(cause: unknown): void {
     if (!this.#failure && cause && cause === this.#commitError) this.#checkpoint.restore(this.#commitError.statusCode)
     this.#failure ??= { cause }

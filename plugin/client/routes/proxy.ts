@@ -1,12 +1,12 @@
 // Which forwarded requests carry the XID: all of @fastify/http-proxy, and otherwise those to `propagateTo`.
 import type { FastifyReply } from 'fastify'
-import { hasCode } from '../common/errors.ts'
+import { SeataError } from '../common/errors.ts'
 import type { ClientParts } from '../instance/client.ts'
-import { xidHeaders } from '../outgoing/headers.ts'
+import { XID_SPELLINGS, xidHeaders } from '../outgoing/headers.ts'
 import { isTemporary } from './busy.ts'
 import { READ_METHODS } from './exemptions.ts'
 import { Forwarding, type ForwardingRoute } from './forwarding.ts'
-import { type Base, baseOf, passOn, reportError, rewrite, wrapFrom } from './reply-from.ts'
+import { type Base, baseOf, type From, type FromOptions, passOn, reportError, rewrite, wrapFrom } from './reply-from.ts'
 import { removeHeader, withStatus } from './response.ts'
 import { UpstreamBody } from './upstream-body.ts'
 
@@ -16,24 +16,28 @@ const escaped = new WeakSet<FastifyReply>()
 export function forwardInTransaction(route: ForwardingRoute, { transactions, outgoing }: ClientParts): void {
   const { reply, exchange, isProxy } = route
   const { transaction } = exchange
+
+  function send(from: From, given: FromOptions, unlisted?: string): void {
+    // The caller may have been told that nothing stands. An error would crash a handler that forwards in a callback.
+    if (exchange.isGivenUp) return
+    // The fallback of an error handler, for example. With the XID, its success would be rolled back.
+    const isFallback = exchange.failure !== undefined || (!isProxy && transaction.outcome !== undefined)
+    if (isFallback && isProxy && writes(reply, given)) refuseFallback(route)
+    else if (isFallback) transactions.outside(() => sendUnguarded(route, from, given))
+    else if (unlisted !== undefined) sendUnguarded(route, from, given, () => outgoing.warnOfUnlisted(unlisted))
+    else new Forwarding(route, outgoing, given).start(from)
+  }
+
   wrapFrom(reply, (from, given, source = '/') => {
-    if (isProxy) return new Forwarding(route, outgoing, given).start(from)
+    if (isProxy) return send(from, given)
     const hasLeft = transaction.outcome === 'committed' || transactions.suspendedXids.includes(transaction.xid)
     if (hasLeft) return from(given)
     const base = baseOf(from)
     const sendTo = (upstream: Base) => {
-      const options = { ...given, getUpstream: () => upstream }
       // With most transports, `base` wins over the result of `getUpstream`, so each of them can be the target.
       const targets = [upstream || source, base || []].flat()
       const unlisted = targets.map((url) => URL.parse(url)?.origin ?? '').find((origin) => !outgoing.isListed(origin))
-      if (unlisted === undefined) return new Forwarding(route, outgoing, options).start(from)
-      // This answer waits for the decision too, which an HTTP/2 stream would not survive.
-      from({
-        ...options,
-        onResponse: (_request, _reply, answer) => passOn(reply, given, { ...answer, stream: new UpstreamBody(answer) })
-      })
-      outgoing.warnOfUnlisted(unlisted)
-      if (!READ_METHODS.includes(reply.request.method)) escaped.add(reply)
+      send(from, { ...given, getUpstream: () => upstream }, unlisted)
     }
     const upstream = given.getUpstream ? given.getUpstream(reply.request, base) : base
     if (upstream instanceof Promise) upstream.then(sendTo).catch((error) => reportError(reply, given, error))
@@ -41,10 +45,51 @@ export function forwardInTransaction(route: ForwardingRoute, { transactions, out
   })
 }
 
+function writes({ request }: FastifyReply, { method }: FromOptions): boolean {
+  return !READ_METHODS.includes((method || request.method).toUpperCase())
+}
+
+/** Adds no XID, although the app's own hook may. */
+function sendUnguarded(
+  { reply, exchange }: ForwardingRoute,
+  from: From,
+  given: FromOptions,
+  onNoXid?: () => void
+): void {
+  from({
+    ...given,
+    rewriteRequestHeaders(request, headers) {
+      const sent = given.rewriteRequestHeaders?.(request, headers) ?? headers
+      if (
+        Object.keys(sent).some(
+          (name) => XID_SPELLINGS.includes(name.toLowerCase()) && sent[name] === exchange.transaction.xid
+        )
+      )
+        return sent
+      onNoXid?.()
+      if (writes(reply, given)) escaped.add(reply)
+      const cause = exchange.failure?.cause
+      if (cause instanceof Error) forbidRetryIfEscaped(reply, cause)
+      return sent
+    },
+    // This answer waits for the decision too, which an HTTP/2 stream would not survive.
+    onResponse: (_request, _reply, answer) => passOn(reply, given, { ...answer, stream: new UpstreamBody(answer) })
+  })
+}
+
+/** The backend of a proxy relies on the XID, so a write must not reach it without one. */
+function refuseFallback({ reply, exchange }: ForwardingRoute): void {
+  const { xid } = exchange.transaction
+  const message = `${xid} has failed, so the proxy forwards no further write`
+  // The reply may have the head of the first answer.
+  removeHeader(reply.code(502), 'content-encoding')
+  reply.send(withStatus(new SeataError('SEATA_CALL_FAILED', message, { xid, cause: exchange.failure?.cause }), 502))
+}
+
 /** For an `onError` hook. The status 503 would promise that nothing stands. */
-export function forbidRetryIfEscaped(reply: FastifyReply, error: Error): void {
-  if (!escaped.has(reply) || !(hasCode(error, 'SEATA_ROLLED_BACK') || isTemporary(error))) return
-  if ((error as { statusCode?: number }).statusCode !== 503) return
+export function forbidRetryIfEscaped(reply: FastifyReply, error: Error & { code?: string; statusCode?: number }): void {
+  if (!escaped.has(reply) || error.statusCode !== 503) return
+  if (!['SEATA_ROLLED_BACK', 'FST_ERR_HANDLER_TIMEOUT'].includes(error.code!) && !isTemporary(error)) return
   withStatus(error, 500)
   removeHeader(reply.code(500), 'retry-after')
 }

@@ -14,6 +14,7 @@ export interface UpstreamResponse {
 }
 
 export interface FromOptions {
+  readonly method?: string
   getUpstream?(request: FastifyRequest, base: Base): Base | Promise<Base>
   rewriteRequestHeaders?(request: FastifyRequest, headers: Headers): Headers
   onResponse?(request: FastifyRequest, reply: FastifyReply, response: UpstreamResponse): unknown

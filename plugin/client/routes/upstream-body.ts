@@ -5,6 +5,18 @@ import { arrayBuffer, blob, buffer, json, text } from 'node:stream/consumers'
 import type { UpstreamResponse } from './reply-from.ts'
 import { discard } from './response.ts'
 
+/** An `onResponse` hook finds these on a stream of node:http. Some are set only at the end of the body. */
+const SOURCE_FIELDS = [
+  'statusMessage',
+  'httpVersion',
+  'rawHeaders',
+  'headersDistinct',
+  'trailers',
+  'rawTrailers',
+  'complete',
+  'socket'
+]
+
 export class UpstreamBody extends Readable {
   readonly #source: Readable
   /** What has arrived, and is not passed on yet. */
@@ -13,7 +25,6 @@ export class UpstreamBody extends Readable {
   #received = 0
   #end: 'complete' | Error | undefined
   #wake = () => {}
-  // An `onResponse` hook finds these two on a stream of node:http.
   readonly statusCode: number
   readonly headers: UpstreamResponse['headers']
 
@@ -22,6 +33,8 @@ export class UpstreamBody extends Readable {
     this.#source = stream
     this.statusCode = statusCode
     this.headers = headers
+    for (const name of SOURCE_FIELDS)
+      if (name in stream) Object.defineProperty(this, name, { get: () => Reflect.get(stream, name) })
     // Iterators and Fastify take an HTTP/2 stream for broken if it has arrived completely before they begin to read.
     stream.on('data', (chunk: Buffer) => {
       stream.pause()

@@ -5,10 +5,10 @@ import { text } from 'node:stream/consumers'
 import proxy from '@fastify/http-proxy'
 import from from '@fastify/reply-from'
 import test, { type ExecutionContext } from 'ava'
-import type { FastifyReply } from 'fastify'
+import { errorCodes, type FastifyReply } from 'fastify'
 import { Agent, RetryAgent } from 'undici'
 import { startProxy } from './proxy-cases.ts'
-import { createService, sharedCoordinator, startCallee, TRANSACTIONAL } from './service.ts'
+import { createService, HOUR_MS, sharedCoordinator, startCallee, TRANSACTIONAL } from './service.ts'
 
 const server = sharedCoordinator()
 const XID = '127.0.0.1:1:1'
@@ -132,4 +132,110 @@ test('an unlisted origin gets no XID, so a rollback invites no retry', async (t)
   })
   t.deepEqual([statusCode, headers['retry-after'], outsider.requests[0]!.headers.tx_xid], [500, undefined, undefined])
   t.is(logged.filter(({ msg }) => msg.includes('propagateTo')).length, 1)
+})
+
+test('the method that is sent, and an XID that the app adds itself, decide whether a retry is safe', async (t) => {
+  const { origin } = await startCallee(t)
+  const { app } = await createService(t, server())
+  await app.register(from, { base: origin })
+  const options = {
+    write: { method: 'POST' },
+    read: { method: 'GET' },
+    xid: { rewriteRequestHeaders: () => app.seata.headers() }
+  } as const
+  for (const [name, given] of Object.entries(options))
+    app.all(`/${name}`, TRANSACTIONAL, (request, reply) => {
+      request.transaction.setRollbackOnly()
+      return reply.from('/', given)
+    })
+  const answers = [await app.inject().get('/write'), await app.inject().post('/read'), await app.inject().post('/xid')]
+  t.deepEqual(
+    answers.map(({ statusCode }) => statusCode),
+    [500, 503, 503]
+  )
+})
+
+for (const way of ['throw', 'not-found', 'failed-commit', 'timeout'])
+  test(`a fallback after a ${way} is forwarded outside the transaction, which would undo its work`, async (t) => {
+    const { origin } = await startCallee(t, ({ headers }, response) => response.end(`${headers.tx_xid}`))
+    const { app, work, fate, expire } = await createService(t, server(), { propagateTo: [origin] })
+    await app.register(from, { base: origin, http: { requestOptions: { timeout: HOUR_MS } } })
+    app.setErrorHandler((_error, _request, reply) => reply.from('/'))
+    app.setNotFoundHandler((_request, reply) => reply.from('/'))
+    app.post('/', TRANSACTIONAL, async (request, reply) => {
+      await work()
+      if (way === 'throw') throw new Error('not here')
+      if (way === 'not-found') reply.callNotFound()
+      else if (way === 'timeout') expire()
+      else {
+        request.transaction.setRollbackOnly()
+        reply.send()
+      }
+      return reply
+    })
+    const { statusCode, body } = await app.inject().post('/')
+    t.deepEqual([statusCode, body, await fate()], [way === 'timeout' ? 500 : 200, 'undefined', 'rolled back'])
+  })
+
+for (const isListed of [true, false])
+  for (const end of ['timeout', 'hang-up'])
+    test(`after a ${end}, a late callback sends nothing to ${isListed ? 'a listed' : 'another'} origin`, async (t) => {
+      const { origin } = await startCallee(t)
+      const { app, work, fate, expire, listen } = await createService(t, server(), {
+        propagateTo: isListed ? [origin] : []
+      })
+      await app.register(from, { base: origin })
+      const working = Promise.withResolvers<{ reply: FastifyReply }>()
+      app.post('/', TRANSACTIONAL, (_, reply) => void work().then(() => working.resolve({ reply })))
+      const caller = httpRequest(await listen(), { method: 'POST', agent: false })
+        .on('error', () => {})
+        .end()
+      const { reply } = await working.promise
+      if (end === 'timeout') expire()
+      else caller.destroy()
+      t.is(await fate(), 'rolled back')
+      t.notThrows(() => void reply.from('/', { rewriteRequestHeaders: () => t.fail('the request is sent') }))
+    })
+
+test("a proxy's hook may fall back for a read, but not for a write that the rollback would undo", async (t) => {
+  const { origin: upstream, requests } = await startCallee(t, ({ url }, response) =>
+    response.writeHead(url === '/spare' ? 200 : 404).end()
+  )
+  const { app } = await createService(t, server())
+  const replyOptions = { onResponse: (_: unknown, reply: any) => void reply.from('/spare') }
+  await app.register(proxy, app.seata.proxied({ upstream, replyOptions }))
+  t.is((await app.inject().post('/')).statusCode, 502)
+  t.is((await app.inject().get('/')).statusCode, 200)
+  t.deepEqual(
+    requests.map(({ url, headers }) => [url, 'tx_xid' in headers]),
+    [
+      ['/', true],
+      ['/', true],
+      ['/spare', false]
+    ]
+  )
+})
+
+test('a hook finds the fields of an answer of node:http', async (t) => {
+  const { origin } = await startCallee(t, (_, response) => {
+    response.writeHead(200, 'Booked', { 'X-Bank': '1' }).addTrailers({ sum: '7' })
+    response.end('ok')
+  })
+  const { app } = await createService(t, server())
+  await app.register(from, { base: origin, http: { requestOptions: { timeout: HOUR_MS } } })
+  app.get('/', TRANSACTIONAL, (_, reply) =>
+    reply.from('/', {
+      onResponse: async (_request, _reply, { stream }: any) =>
+        reply.send([await text(stream), stream.statusMessage, stream.rawHeaders?.[0], stream.trailers, stream.complete])
+    })
+  )
+  t.deepEqual((await app.inject('/')).json(), ['ok', 'Booked', 'X-Bank', { sum: '7' }, true])
+})
+
+test("Fastify's handlerTimeout invites no retry of a write to an unlisted origin", async (t) => {
+  const outsider = await startCallee(t)
+  const { statusCode, headers } = await forwardWith(t, (reply) =>
+    reply.from(outsider.origin, { onResponse: () => void reply.send(new errorCodes.FST_ERR_HANDLER_TIMEOUT(1, '/')) })
+  )
+  t.deepEqual([statusCode, headers['retry-after']], [500, undefined])
 })
