@@ -18,7 +18,9 @@ export function replicationOf(query: Query): Promise<Replication> {
     // Only MariaDB has this counter.
     const [appliers] = await query("SHOW GLOBAL STATUS LIKE 'Slaves_running'")
     if (Number(appliers?.Value) > 0) return 'running'
-    const channels = (await ifAllowed('SHOW REPLICA STATUS')) ?? (await ifAllowed('SHOW SLAVE STATUS'))
+    // MariaDB lists its named connections only on request.
+    const all = appliers ? 'SHOW ALL SLAVES STATUS' : 'SHOW REPLICA STATUS'
+    const channels = (await ifAllowed(all)) ?? (await ifAllowed('SHOW SLAVE STATUS'))
     const threads = channels?.flatMap(Object.entries).filter(([column]) => /_(IO|SQL)_Running$/.test(column))
     if (threads?.some(([, state]) => state !== 'No')) return 'running'
     if (threads || appliers) return 'none'
@@ -26,14 +28,21 @@ export function replicationOf(query: Query): Promise<Replication> {
   })
 }
 
+export const GALERA = ['wsrep_on', 'wsrep_provider']
+
+/** Takes the global variables. Percona XtraDB Cluster has `wsrep_on` only in sessions. */
+export function runsGalera(values: Readonly<Record<string, string>>): boolean {
+  return values.wsrep_on !== 'OFF' && (values.wsrep_provider || 'none') !== 'none'
+}
+
 const GROUP = ['group_replication_group_name', 'group_replication_single_primary_mode']
-const IDENTITY = ['server_id', 'server_uuid', 'hostname', 'port', 'wsrep_on', ...GROUP].map((name) => `'${name}'`)
+const IDENTITY = ['server_id', 'server_uuid', 'hostname', 'port', ...GALERA, ...GROUP].map((name) => `'${name}'`)
 
 export function identityOf(query: Query): Promise<string> {
   return onPrimary(query, async () => {
     const rows = await query(`SHOW GLOBAL VARIABLES WHERE Variable_name IN (${IDENTITY})`)
     const values = Object.fromEntries(rows.map((row) => [row.Variable_name, row.Value]))
-    const [galera] = values.wsrep_on === 'ON' ? await query("SHOW GLOBAL STATUS LIKE 'wsrep_cluster_state_uuid'") : []
+    const [galera] = runsGalera(values) ? await query("SHOW GLOBAL STATUS LIKE 'wsrep_cluster_state_uuid'") : []
     const group = values.group_replication_single_primary_mode === 'OFF' && values.group_replication_group_name
     return galera?.Value || group || `${values.server_id} ${values.server_uuid ?? `${values.hostname}:${values.port}`}`
   })

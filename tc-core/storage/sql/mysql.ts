@@ -4,7 +4,7 @@ import type { Connection as Client, QueryError, ResultSetHeader } from 'mysql2/p
 import { readTlsFiles } from '../common/tls-files.ts'
 import { type Connection, type Dialect, missingDriver, type Row, SetupError, TABLE } from './dialect.ts'
 import { offersTls } from './mysql-greeting.ts'
-import { identityOf, replicationOf } from './mysql-topology.ts'
+import { GALERA, identityOf, replicationOf, runsGalera } from './mysql-topology.ts'
 
 /** Keys are binary, because collations take `Prod` and `prod` for the same. */
 const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (k VARBINARY(255) PRIMARY KEY, v MEDIUMBLOB NOT NULL) ENGINE=InnoDB`
@@ -86,7 +86,7 @@ function connectionOf(client: Client): Connection {
     },
     async isReadOnly() {
       if (Number((await query(`SELECT ${WRITABLE} AS writable FOR UPDATE`))[0]!.writable) === 0) return true
-      isGalera ??= (await show('VARIABLES', ['wsrep_on'])).wsrep_on === 'ON'
+      isGalera ??= runsGalera(await show('VARIABLES', GALERA))
       // A server that is cut off from its cluster still accepts logins.
       return isGalera && (await show('STATUS', ['wsrep_ready'])).wsrep_ready === 'OFF'
     },
@@ -119,7 +119,7 @@ function connectionOf(client: Client): Connection {
         'innodb_flush_log_at_trx_commit',
         'log_bin',
         'sync_binlog',
-        'wsrep_on',
+        ...GALERA,
         ...semiSync
       ])
       const status =
@@ -142,7 +142,7 @@ function unsafeIn(values: Readonly<Record<string, string>>): string[] {
   return [
     (flush === '0' || flush === '2') && `innodb_flush_log_at_trx_commit is ${flush}: set it to 1`,
     values.log_bin === 'ON' && sync !== '1' && `sync_binlog is ${sync}: set it to 1`,
-    values.wsrep_on === 'ON' && 'Galera can lose commits: use another kind of replication',
+    runsGalera(values) && 'Galera can lose commits: use another kind of replication',
     isSemiSync &&
       values.rpl_semi_sync_master_wait_point === 'AFTER_COMMIT' &&
       'the wait point of semi-synchronous replication is AFTER_COMMIT: set it to AFTER_SYNC',
