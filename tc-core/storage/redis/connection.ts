@@ -45,7 +45,9 @@ type Limits = Pick<RedisTuning, 'connectMs' | 'commandMs'>
 function clientTo(node: string, address: Login, tuning: Limits) {
   const { host, port } = splitNode(node)
   const { username, password, tls, aliases = [] } = address
-  const socket = { host, port, connectTimeout: tuning.connectMs, reconnectStrategy: false as const }
+  // A host that has vanished does not also get the time of the login, because that delays a failover.
+  const connectTimeout = Math.max(tuning.commandMs, tuning.connectMs / 2)
+  const socket = { host, port, connectTimeout, reconnectStrategy: false as const }
   return template.duplicate({
     ...(password === undefined ? {} : { username, password }),
     socket: tls ? { ...socket, ...readTlsFiles(tls), tls: true, ...identityOf([host, ...aliases]) } : socket
