@@ -44,6 +44,8 @@ export interface Loss {
   readonly isEmpty: boolean
   /** No process has halted, but a repair waits for answers. */
   readonly isRepairing: boolean
+  /** The missing writes may still arrive. This is no reason to refuse: a hosted database may never stop replicating. */
+  readonly isReplicating: boolean
 }
 
 export interface AcceptOptions extends Pick<BackupOptions, 'cluster' | 'first' | 'further' | 'clock'> {
@@ -73,6 +75,8 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
     const { gaps, harmed, fence } = await findGaps(whole, stores, reports, calls)
     const own = reports.filter(({ id }) => whole.version === 0 || id === whole.fullId)
     const forgottenStores = Math.max(0, ...own.map((report) => (report.stores ?? 0) - stores.length))
+    const replicationOf = (storage: Storage) =>
+      retry(calls.access(storage, 'meta'), async () => storage.primary?.replication())
     await agree({
       reports,
       gaps,
@@ -80,7 +84,8 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
       forgottenStores,
       recovered: missing.length,
       isEmpty: whole.version === 0,
-      isRepairing: call !== null
+      isRepairing: call !== null,
+      isReplicating: (await Promise.all(stores.map(replicationOf))).includes('running')
     })
     // The question may have been open for long. Further nodes may have reported the same loss meanwhile.
     const present = new Set((await readReports()).reports.map(nameOf))

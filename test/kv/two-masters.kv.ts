@@ -1,6 +1,7 @@
 // Two MySQL servers that both take writes, and replicate asynchronously. The coordinator must not stop their replication.
 import test, { type ExecutionContext } from 'ava'
 import mysql2 from 'mysql2/promise'
+import { runProgram } from '../../plugin/commands/program.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { Peers } from '../e2e/peers.ts'
@@ -52,6 +53,10 @@ test.serial(`${PRODUCT}: nothing is put back while the server applies its log`, 
   await eventually(async () =>
     /still replicates.*STOP REPLICA/.test(JSON.stringify(await peers.get('/api/v1/problems')))
   )
+  const shown: string[] = []
+  const terminal = { print: (text: string) => void shown.push(text), ask: null, fail: () => {} }
+  await t.throwsAsync(runProgram(['accept-loss', '--kv', urlOf(second)], {}, terminal), { message: /--yes/ })
+  t.regex(shown.join(), /still replicates.*STOP REPLICA/)
   await blocker.end()
   await arrival(4)
   await eventually(async () => (await peers.get('/health/detail')).ok, 'the end of the repair')
@@ -61,7 +66,7 @@ test.serial(`${PRODUCT}: nothing is put back while the server applies its log`, 
 })
 
 test.serial(`${PRODUCT}: a server tells whether it replicates`, async (t) => {
-  const { second } = await startMasters(t)
+  const { first, second } = await startMasters(t)
   const stores = [await openStorage(urlOf(second)), await openStorage(second.url('seata'))]
   for (const store of stores) t.teardown(() => store.close())
   const answers = () => Promise.all(stores.map(({ primary }) => primary!.replication()))
@@ -70,6 +75,15 @@ test.serial(`${PRODUCT}: a server tells whether it replicates`, async (t) => {
   const hidden = PRODUCT === 'MySQL' ? 'unknown' : 'none'
   t.deepEqual(await answers(), [hidden, 'running'])
   await second.sql('STOP REPLICA')
+  t.deepEqual(await answers(), [hidden, 'none'])
+  if (PRODUCT === 'MySQL') return
+  await second.sql('RESET REPLICA ALL')
+  await second.sql(
+    `CHANGE MASTER 'named' TO MASTER_HOST = '127.0.0.1', MASTER_PORT = ${first.port}, MASTER_USER = 'root'`
+  )
+  await second.sql("START REPLICA 'named' IO_THREAD")
+  t.deepEqual(await answers(), [hidden, 'running'])
+  await second.sql('STOP ALL REPLICAS')
   t.deepEqual(await answers(), [hidden, 'none'])
 })
 

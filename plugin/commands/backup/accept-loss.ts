@@ -14,6 +14,8 @@ const LOST = `More may be missing. Lost transactions get no phase two, lost lock
 If newer data exists, bring that back instead.`
 const REPAIRING =
   'The repair can still succeed if the missing processes run. Agree only if they have ended: waiting processes then serve again at once.'
+const REPLICATING =
+  'The database still replicates from another server. If the missing writes arrive after you agree, replication stops for all tables. First let the database apply its relay log, and run STOP REPLICA.'
 const MOVED =
   'If a coordinator has used another copy of this data, stop it for good: this store lacks whatever it has done.'
 
@@ -60,7 +62,8 @@ function lineOf({ xid, stored, told }: Harmed): string {
   return `  The open transaction ${xid} ${STORED[stored]}.`
 }
 
-function describe({ reports, gaps, harmed, forgottenStores, recovered, isEmpty, isRepairing }: Loss): string[] {
+function describe(loss: Loss): string[] {
+  const { reports, gaps, harmed, forgottenStores, recovered, isEmpty, isRepairing, isReplicating } = loss
   return [
     ...reports.map(({ at, node, url, evidence }) => `${new Date(at).toISOString()}, ${node} about ${url}: ${evidence}`),
     ...gaps.flatMap(({ fragment, has, had, forgotten }) => [
@@ -76,6 +79,7 @@ function describe({ reports, gaps, harmed, forgottenStores, recovered, isEmpty, 
       : []),
     ...(isEmpty ? ['The store is empty: a new cluster will begin, with another storeId.'] : []),
     ...(isRepairing ? [REPAIRING] : []),
+    ...(isReplicating ? [REPLICATING] : []),
     reports.some(({ kind }) => kind === 'lost') ? LOST : MOVED
   ]
 }
