@@ -234,9 +234,11 @@ export class Judges {
   }
 
   /** A status request that was sent at `since` got this answer. */
-  status(xid: string, status: number, since: number): void {
+  status(xid: string, status: number, since: number, wantsOutcome = false): void {
     this.count.statuses++
-    const possible = this.history.statusesSince(xid, since).map(saidOf)
+    const possible = this.history
+      .statusesSince(xid, since)
+      .map((one) => (wantsOutcome ? statusFor(one, V2_0_0) : saidOf(one)))
     if (!possible.includes(status))
       throw new Breach(`${xid} was said to be ${status}, and was ${possible} since it was asked`)
   }

@@ -9,6 +9,7 @@ const QUICK: readonly Mutation[] = [
   'same-index',
   'same-branch',
   'own-rollback',
+  'told-outcome',
   'never-guess',
   'whole-key',
   'record-fits'

@@ -1,7 +1,7 @@
 // The clients of a run. Each application is TM and RM, and retries like Java clients: commit, rollback and reports up to five times, and registrations
 // with a lock conflict up to thirty times, every 10 ms.
 
-import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
+import { BranchStatus, BranchType, TELL_OUTCOME } from '../../tc-core/wire/messages/codes.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import type { Random } from '../tc-core/core/random.ts'
 import { Connection, GROUP, type Message } from './client.ts'
@@ -51,8 +51,9 @@ export interface WorkloadOptions {
   /** An injected bug. */
   readonly planted?: Planted | undefined
   readonly numbers?: CallNumbers | undefined
-  /** A request got no answer, although its connection stayed open. */
+  /** Most branches are XA's, and clients ask for outcomes, as XA's recovery does. */
   readonly xa?: boolean
+  /** A request got no answer, although its connection stayed open. */
   unanswered(name: string, type: number, since: number): void
   trace(text: string): void
 }
@@ -332,8 +333,9 @@ export class App {
 
   async status(xid: string): Promise<void> {
     const since = this.#machine.time.now
-    const answer = await this.#ask({ type: 15, xid, extraData: '' })
-    if (answer?.resultCode === 1) this.#options.judges.status(xid, answer.globalStatus, since)
+    const { xa, judges } = this.#options
+    const answer = await this.#ask({ type: 15, xid, extraData: xa ? TELL_OUTCOME : '' })
+    if (answer?.resultCode === 1) judges.status(xid, answer.globalStatus, since, xa)
   }
 
   async #query(xid: string): Promise<void> {
