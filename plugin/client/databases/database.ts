@@ -26,6 +26,8 @@ export interface Queries {
 export interface Session extends Queries {
   /** The driver's own object, for the handlers of the user. */
   readonly client: unknown
+  /** Keeps the pool from handing the connection out again. */
+  closeAtRelease(): void
 }
 
 export interface Connection extends Session {

@@ -136,6 +136,7 @@ function explainLostSavepoint(cause: { errno?: number }): never {
 }
 
 function connectionOf(client: PromiseConnection): Connection {
+  let mustClose = false
   async function send(sql: string, values: Values = []): Promise<unknown> {
     const [result] = await client.execute({ sql, ...OWN_OPTIONS }, values).catch((error) => {
       if (READ_ONLY.includes(error.errno)) client.destroy()
@@ -149,7 +150,8 @@ function connectionOf(client: PromiseConnection): Connection {
     change: async (sql, values) => ((await send(sql, values)) as { affectedRows: number }).affectedRows,
     transaction: (work) => transaction(client, work),
     destroy: () => destroy(client.connection),
-    release: () => client.release()
+    closeAtRelease: () => void (mustClose = true),
+    release: () => (mustClose ? client.destroy() : client.release())
   }
 }
 

@@ -93,6 +93,7 @@ function connectionOf(client: PgClient): Connection {
   // Without a listener, a connection that breaks while it is in use ends the process. The next query reports the error.
   client.on('error', ignore)
   let isReleased = false
+  let mustClose = false
   function release(isBroken: boolean): void {
     if (isReleased) return
     isReleased = true
@@ -126,6 +127,7 @@ function connectionOf(client: PgClient): Connection {
       }
     },
     destroy: () => release(true),
-    release: () => release(false)
+    closeAtRelease: () => void (mustClose = true),
+    release: () => release(mustClose)
   }
 }

@@ -17,6 +17,8 @@ export interface Interceptor {
   runOnce(transaction: ManagedTransaction | undefined, sql: string, send: Send, isStream?: boolean): Promise<unknown>
   /** The same for a cursor of pg, which does not tell its end. */
   stream(sql: string, start: () => void): Promise<unknown>
+  /** The error for a command of the driver that is not sent. The connection is then closed at its release. */
+  refuse(reason: string): Error
   /** Calls `release` when the connection may go back to its pool. For a borrowed one, the mode does that itself. */
   release(release: (mustClose: boolean) => void, isClosing?: boolean): void
 }

@@ -3,7 +3,7 @@ import { READ_ONLY } from '../databases/mysql.ts'
 import type { Callback, ConnectionConfig, Pool } from '../databases/mysql-driver.ts'
 import { ownUse, PLAIN_POOL } from '../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
-import { type Interceptor, type Mode, type Send, unsupported } from './mode.ts'
+import type { Interceptor, Mode, Send } from './mode.ts'
 import {
   type Arguments,
   type Command,
@@ -169,7 +169,7 @@ class WrappedConnection {
   /** Both methods roll the local transaction back, and clear the variables that our triggers read. */
   #reset(method: 'changeUser' | 'reset', args: unknown[]): unknown {
     if (this.interceptor.passes('ROLLBACK')) return this.connection[method](...args.map(inCallerContext))
-    const error = unsupported(`${method} cannot be used in a global transaction`, this.#mode.current())
+    const error = this.interceptor.refuse(`${method} cannot be used in a global transaction`)
     const callback = args.find((one) => typeof one === 'function')
     if (!callback) throw error
     return process.nextTick(callback, error)

@@ -54,6 +54,13 @@ export interface Statement {
 /** Deferred constraints are checked only then, so it can take long. */
 const PREPARE_TIMEOUT_MS = 60_000
 
+/** On a plain pool the statement would have run. Code that catches all errors must not commit without it. */
+export function refuse(reason: string, transaction: ManagedTransaction | undefined): SeataError {
+  const error = unsupported(reason, transaction)
+  if (!transaction?.isEnded) transaction?.setRollbackOnly(error)
+  return error
+}
+
 export class XaBranch implements OpenBranch {
   readonly transaction: ManagedTransaction
   readonly lockTimeout: number
@@ -164,10 +171,8 @@ export class XaBranch implements OpenBranch {
       throw this.#refuse(
         'a setting of an earlier local transaction cannot be undone: give set_config its name and scope as constants or parameters'
       )
-    const conflict = begun.conflictOf(sql, local?.level)
-    if (conflict) throw this.#refuse(conflict)
-    const refusal = begun.refusalOf?.(sql)
-    if (refusal) throw unsupported(refusal, this.transaction)
+    const refusal = begun.conflictOf(sql, local?.level) ?? begun.refusalOf?.(sql)
+    if (refusal) throw this.#refuse(refusal)
     try {
       return await (local ? savepoints.within(local, sql, effects, send) : savepoints.alone(sql, effects, send))
     } catch (error) {
@@ -201,12 +206,7 @@ export class XaBranch implements OpenBranch {
     throw cause
   }
 
-  /** On a plain pool the statement would have run. Code that catches all errors must not commit without it. */
-  readonly #refuse = (reason: string): SeataError => {
-    const error = unsupported(reason, this.transaction)
-    this.transaction.setRollbackOnly(error)
-    return error
-  }
+  readonly #refuse = (reason: string): SeataError => refuse(reason, this.transaction)
 
   #markLost(cause: unknown): void {
     if (this.#failure) return

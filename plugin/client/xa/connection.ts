@@ -1,9 +1,10 @@
 // A connection as the application sees it. In a global transaction, its BEGIN and COMMIT never reach the database.
 import type { LocalTransaction, LocalTransactions } from '../databases/local-transactions.ts'
+import type { Effects } from '../databases/sql/effects.ts'
 import { type Kind, readSql, type Sql } from '../databases/sql/sql.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { type Interceptor, isRefusal, type Send, unsupported } from '../wrapping/mode.ts'
-import { Local, type XaBranch } from './branch.ts'
+import { Local, refuse, type XaBranch } from './branch.ts'
 import type { Catalog } from './catalog.ts'
 import { type Engine, type Link, levelIn } from './engine.ts'
 import { SharedConnection } from './shared-connection.ts'
@@ -17,6 +18,7 @@ export interface Branches {
   branchOf(transaction: ManagedTransaction): XaBranch
   /** The calling code sends this outside of any global transaction. */
   noteOutside(sql: string): void
+  assertInTime(transaction: ManagedTransaction, sql: string): void
 }
 
 interface OpenLocal {
@@ -28,7 +30,8 @@ interface OpenLocal {
 
 const SETTING = /^set (local )?transaction (?!snapshot)/i
 const HIDDEN_SETTING = /^set (session (characteristics|transaction)|.*\b\w*transaction_(isolation|read_only))\b/i
-const SESSION_LOCK = /\b(pg_(try_)?advisory_lock(_shared)?|get_lock)\s*\(/i
+const SESSION_LOCK = /^(pg_(try_)?advisory_lock(_shared)?|get_lock)$/
+const SESSION_UNLOCK = /^(pg_advisory_unlock(_shared|_all)?|release_lock|release_all_locks)$/
 
 const ignore = () => {}
 
@@ -107,7 +110,7 @@ export class XaConnection implements Interceptor {
     isStream = false
   ): Promise<unknown> {
     if (transaction && kindOf(this.#read(sql)) !== 'other')
-      throw unsupported('send BEGIN, COMMIT and ROLLBACK alone, and on a connection instead of the pool', transaction)
+      throw refuse('send BEGIN, COMMIT and ROLLBACK alone, and on a connection instead of the pool', transaction)
     return this.run(sql, send, isStream)
   }
 
@@ -118,6 +121,11 @@ export class XaConnection implements Interceptor {
       return this.#link.send('SELECT 1')
     }
     return this.run(sql, send, true)
+  }
+
+  refuse(reason: string): Error {
+    this.#mustClose = true
+    return refuse(reason, this.#branches.transactions.current() ?? this.owner)
   }
 
   release(release: (mustClose: boolean) => void, isClosing = false): void {
@@ -156,16 +164,26 @@ export class XaConnection implements Interceptor {
     }
     if (isEnd) return this.#end(kind === 'commit').then(() => engine.resultOf(kind.toUpperCase()))
     if (transaction.isEnded && (await this.#isCleanUp(sql))) return send()
-    transaction.assertOpen()
+    this.#branches.assertInTime(transaction, sql.text)
     const branch = this.#branches.branchOf(transaction)
     const refusal = this.#refusalOf(sql, kind, branch)
-    if (refusal) throw unsupported(refusal, transaction)
+    if (refusal) throw refuse(refusal, transaction)
+    // These two achieve nothing on a plain pool either, so the application may go on.
+    if (!this.#open && sql.savepoints.length > 0)
+      throw unsupported('a savepoint needs a local transaction', transaction)
+    if (this.#open?.isReadOnly && sql.isWriting) throw unsupported('this local transaction is read-only', transaction)
     branch.adopt(this.#share())
     if (kind !== 'other') return this.#control(branch, sql, kind)
     this.#open?.tracked.noteStatement(sql)
     if (!sql.isPlainRead) transactions.extending(transaction.xid)
     const local = this.#open?.local
-    return branch.run({ user: this, local, sql, effects: await catalog.effectsOf(sql), send, isStream })
+    const effects = await catalog.effectsOf(sql)
+    if (locksSession(sql, effects))
+      throw refuse(
+        'a lock of the session would be released before the commit: lock a row, or use pg_advisory_xact_lock',
+        transaction
+      )
+    return branch.run({ user: this, local, sql, effects, send, isStream })
   }
 
   /** A `finally` block resets its settings after the reply, or after a failure. That is no work of the transaction. */
@@ -193,11 +211,7 @@ export class XaConnection implements Interceptor {
       return 'choose the isolation level with BEGIN or SET TRANSACTION, or when the pool opens a connection'
     if (kind === 'unsupported' || kind === 'prepare' || (open && kind === 'begin'))
       return 'send BEGIN, COMMIT and ROLLBACK alone and in their simple forms, and do not nest them'
-    if (!open && sql.savepoints.length > 0) return 'a savepoint needs a local transaction'
     if (!open && kind === 'other' && this.#settings.length > 0) return 'SET TRANSACTION must be followed by BEGIN'
-    if (open?.isReadOnly && sql.isWriting) return 'this local transaction is read-only'
-    if (sql.has(SESSION_LOCK))
-      return 'a lock of the session would be released before the commit: lock a row, or use pg_advisory_xact_lock'
   }
 
   async #control(branch: XaBranch, sql: Sql, kind: Kind): Promise<unknown> {
@@ -238,6 +252,12 @@ export class XaConnection implements Interceptor {
     this.#branches.noteOutside(sql.text)
     this.#isInPlainLocal = sql.leavesOpen ?? this.#isInPlainLocal
   }
+}
+
+/** A routine that releases its own lock does that before the commit on a plain pool too. */
+function locksSession(sql: Sql, withHidden: Effects): boolean {
+  const calls = (effects: Effects, names: RegExp) => [...effects.calls].some((name) => names.test(name))
+  return calls(sql.effects, SESSION_LOCK) || (calls(withHidden, SESSION_LOCK) && !calls(withHidden, SESSION_UNLOCK))
 }
 
 function kindOf({ statements, kinds }: Sql): Kind {

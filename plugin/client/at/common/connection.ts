@@ -93,13 +93,6 @@ class AtConnection implements Interceptor {
 
   /** Runs a statement for the transaction of the calling code. */
   run(sql: string, send: Send): Promise<unknown> {
-    return this.#run(sql, send).catch((error) => {
-      this.#hasRefused ||= isRefusal(error)
-      throw error
-    })
-  }
-
-  #run(sql: string, send: Send): Promise<unknown> {
     // A lock check is chosen only at the statement's turn, when the open local transaction may have ended.
     const transaction = this.#branches.current() ?? (this.owner?.xid ? this.owner : undefined)
     const kind = this.#kindOf(sql)
@@ -112,6 +105,8 @@ class AtConnection implements Interceptor {
         return this.#step(undefined, sql, send, kind)
       })
     }
+    // Noted at once, because the application may release the connection without awaiting its clean-up.
+    this.#hasRefused ||= transaction.isEnded && kind !== 'commit'
     if (kind !== 'commit' || !transaction.isEnded) return transaction.track(run)
     // Whoever gets an error for a COMMIT takes the local transaction for ended.
     return this.#enqueue(async () => {
@@ -151,6 +146,11 @@ class AtConnection implements Interceptor {
       : new SeataError(error.code, error.message, { ...error, xid: transaction.xid, cause: error.cause })
   }
 
+  refuse(reason: string): Error {
+    this.#hasRefused = true
+    return unsupported(reason, this.#branches.current())
+  }
+
   /** Calls `release` when all statements have ended. A connection with an unfinished branch must be closed, or its next user would continue that. */
   release(release: (mustClose: boolean) => void, isClosing = false): void {
     // Closing a connection is a way to end its statement.
@@ -165,7 +165,13 @@ class AtConnection implements Interceptor {
 
   #enqueue(work: Send): Promise<unknown> {
     this.#queued++
-    const result = this.#last.then(() => work()).finally(() => this.#queued--)
+    const result = this.#last
+      .then(() => work())
+      .catch((error) => {
+        this.#hasRefused ||= isRefusal(error)
+        throw error
+      })
+      .finally(() => this.#queued--)
     this.#last = result.catch(ignore)
     return result
   }

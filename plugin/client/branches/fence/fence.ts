@@ -251,7 +251,12 @@ export class Fence {
   }
 
   #run<T>(session: Session, handler: Handler<T>): Promise<T> {
-    return runHandler((client) => handler(client, session), session.client, this.database.dialect)
+    return runHandler(
+      (client) => handler(client, session),
+      session.client,
+      this.database.dialect,
+      session.closeAtRelease
+    )
   }
 
   async #lockToUndo(session: Session, branch: FencedBranch, hadRow: boolean): Promise<number | undefined> {

@@ -20,14 +20,21 @@ function refuse(): never {
   )
 }
 
-/** After a success, this waits for statements that the handler has not awaited. Later ones are refused: the connection is back in its pool. */
+/**
+ * After a success, this waits for statements that the handler has not awaited. Later ones are refused: the connection
+ * is back in its pool.
+ * @param closeAtRelease called if work that outlives the handler may still want to reset a setting
+ */
 export async function runHandler<T>(
   handler: (client: unknown) => T | PromiseLike<T>,
   client: unknown,
-  dialect: Dialect
+  dialect: Dialect,
+  closeAtRelease: () => void
 ): Promise<T> {
   const activity = new Activity()
+  const settings = new Set<string>()
   let hasEnded = false
+  let mayGoOn = true
 
   function send(target: object, method: string, args: unknown[]): unknown {
     // pg also takes a callback in its options, and a cursor, whose caller expects no promise.
@@ -60,7 +67,10 @@ export async function runHandler<T>(
     (method: string) =>
     (statement: Statement, ...rest: unknown[]) => {
       const sql = typeof statement === 'string' ? statement : (statement?.text ?? statement?.sql ?? '')
-      if (readSql(sql, dialect).kinds.some((kind) => kind !== 'other' && kind !== 'setting')) refuse()
+      const { kinds, effects } = readSql(sql, dialect)
+      if (kinds.some((kind) => kind !== 'other' && kind !== 'setting')) refuse()
+      for (const { name, value, isLocal } of effects.settings)
+        if (!isLocal) settings[value === '' ? 'delete' : 'add'](name)
       return send(client as object, method, [statement, ...rest])
     }
 
@@ -73,9 +83,11 @@ export async function runHandler<T>(
   const members = { query: checked('query'), release() {}, ...(dialect === 'mysql' && ofMysql) }
   try {
     const result = await handler(withMembers(client as object, members))
+    mayGoOn = activity.isBusy
     await activity.idle()
     return result
   } finally {
     hasEnded = true
+    if (mayGoOn && settings.size > 0) closeAtRelease()
   }
 }

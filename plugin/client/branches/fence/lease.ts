@@ -48,8 +48,9 @@ export class Lease {
       query: async (sql, values) => ((await this.#session) ?? pools.own).query(sql, values),
       change: async (sql, values) => ((await this.#session) ?? pools.own).change(sql, values)
     }
+    const close = () => void this.#session?.then((session) => session.closeAtRelease()).catch(() => {})
     try {
-      const result = await runHandler((guarded) => handler(guarded, queries), client, pools.own.dialect)
+      const result = await runHandler((guarded) => handler(guarded, queries), client, pools.own.dialect, close)
       await this.#stopRenewing()
       this.#handled.resolve()
       await (this.#committed ?? this.#setStatus(pools.own, to))

@@ -254,19 +254,23 @@ atTest('the round trips of a checkout', async (t, { url, dialect }) => {
 
 atTest('a connection whose clean-up came too late is not used again', async (t, { service, migrate, dialect }) => {
   await migrate('CREATE TABLE note (id INT PRIMARY KEY)')
-  const { pool, transactions, onConnection } = await service({ size: 1 })
+  const { pool, transactions } = await service({ size: 1 })
   const [name, value] =
     dialect === 'mysql' ? ['@tenant', '@tenant'] : ['app.tenant', "current_setting('app.tenant', true)"]
-  const call = (await transactions.open({}, await transactions.requests.begin('test', 600_000)))!
-  const work = async (one: any) => {
-    await one.query(`SET ${name} = 'a'`)
-    await call.complete()
-    await one.query(`SET ${name} = ''`)
+  const cleanUps: [string, (one: any) => Promise<unknown>][] = [
+    ['SEATA_TRANSACTION_ENDED', (one) => one.query(`SET ${name} = ''`)]
+  ]
+  if (dialect === 'mysql') cleanUps.push(['SEATA_STATEMENT_UNSUPPORTED', (one) => one.reset()])
+  for (const [code, cleanUp] of cleanUps) {
+    const call = (await transactions.open({}, await transactions.requests.begin('test', 600_000)))!
+    const work = async () => {
+      const one = await (pool.connect?.() ?? pool.getConnection())
+      await one.query(`SET ${name} = 'a'`)
+      await call.complete()
+      await Promise.all([cleanUp(one), one.release()])
+    }
+    await t.throwsAsync(call.run(work), { code })
+    const result = await pool.query(`SELECT ${value} AS tenant`)
+    t.deepEqual(result.rows ?? result[0], [{ tenant: null }])
   }
-  await t.throwsAsync(
-    call.run(() => onConnection(work)),
-    { code: 'SEATA_TRANSACTION_ENDED' }
-  )
-  const result = await pool.query(`SELECT ${value} AS tenant`)
-  t.deepEqual(result.rows ?? result[0], [{ tenant: null }])
 })

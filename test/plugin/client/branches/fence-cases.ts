@@ -303,3 +303,19 @@ databaseTest(
   },
   'postgres'
 )
+
+databaseTest('a setting whose reset would come after its handler reaches no other handler', async (t, database) => {
+  const fence = fenceOf(t, database, database.pool(1))
+  const isMysql = fence.database.dialect === 'mysql'
+  const [name, value] = isMysql ? ['@tenant', '@tenant'] : ['app.tenant', "current_setting('app.tenant', true)"]
+  const set = (client: unknown) => (client as Queryable).query(`SET ${name} = 'a'`)
+  let number = 0
+  const tenant = () => fence.prepare(branchOf(number++), (_, queries) => queries.query(`SELECT ${value}`))
+  for (const method of ['prepare', 'prepareExternal'] as const) {
+    await fence[method](branchOf(number++), (client) => void set(client))
+    t.deepEqual(await tenant(), [[null]])
+    const failing = (client: unknown) => set(client).then(() => Promise.reject(new Error('parallel work')))
+    await t.throwsAsync(fence[method](branchOf(number++), failing), { message: 'parallel work' })
+    t.deepEqual(await tenant(), [[null]])
+  }
+})

@@ -97,7 +97,7 @@ xaTest(
       t.is((await one.query(new QueryStream(SERIES)).toArray()).length, 1000)
       for await (const _ of one.query(new QueryStream(SERIES))) break
       await t.throwsAsync(one.query(new QueryStream('SELECT 1 / 0')).toArray(), { code: '22012' })
-      await t.throwsAsync(one.query(new QueryStream('SELECT pg_advisory_lock(1)')).toArray(), UNSUPPORTED)
+      await t.throwsAsync(one.query(new QueryStream('SAVEPOINT a')).toArray(), UNSUPPORTED)
       one.query(new QueryStream(SERIES)).destroy()
       await one.query(add(2))
     }
@@ -301,3 +301,20 @@ xaTest('parallel connections can set and reset the same tenant', async (t, { ser
   // The first run looks up the new names, which would count as a pause.
   for (const count of [1, 3]) await commit(() => Promise.all(Array.from({ length: count }, () => onConnection(work))))
 })
+
+xaTest(
+  'a connection whose reset was refused keeps no tenant',
+  async (t, { service }) => {
+    const { api, pool, begin, transactions } = await service({ size: 1 })
+    const [one, xid] = [await connect(pool), await begin()]
+    await one.query("SET @tenant = 'a'")
+    await t.throwsAsync(
+      api.join(xid, () => t.throwsAsync(one.reset(), UNSUPPORTED)),
+      { code: 'SEATA_ROLLBACK_ONLY' }
+    )
+    one.release()
+    t.is(await resultOf(pool, '@tenant'), null)
+    await transactions.requests.rollback(xid)
+  },
+  'MySQL'
+)

@@ -164,17 +164,24 @@ xaTest(
   'postgres'
 )
 
-xaTest('what would get past the branch is refused', async (t, { service, entries }) => {
+xaTest('what would get past the branch is refused', async (t, { service, entries, sql, dialect }) => {
   const { pool, commit, onConnection, local } = await service()
+  const isMysql = dialect === 'mysql'
+  const lock = isMysql ? "GET_LOCK('a', 0)" : 'pg_try_advisory_lock(1)'
+  await sql(`CREATE FUNCTION acquire() RETURNS boolean ${isMysql ? 'NO SQL' : ''} RETURN ${lock}`)
+  for (const refused of [
+    'BEGIN',
+    `${add(1)}; COMMIT`,
+    "SET transaction_isolation = 'serializable'",
+    `SELECT ${lock}`,
+    'SELECT acquire()',
+    ...(isMysql ? ['TRUNCATE stock'] : [])
+  ]) {
+    const catching = () => pool.query(add(2)).then(() => t.throwsAsync(pool.query(refused), UNSUPPORTED, refused))
+    await t.throwsAsync(commit(catching), { code: 'SEATA_ROLLED_BACK' }, refused)
+  }
   await commit(async () => {
-    for (const sql of [
-      'BEGIN',
-      `${add(1)}; COMMIT`,
-      'SAVEPOINT a',
-      "SET transaction_isolation = 'serializable'",
-      'SELECT pg_advisory_lock(1)'
-    ])
-      await t.throwsAsync(pool.query(sql), UNSUPPORTED, sql)
+    await t.throwsAsync(pool.query('SAVEPOINT a'), UNSUPPORTED)
     await t.throwsAsync((await onConnection(async (one) => one)).query(add(1)), UNSUPPORTED)
   })
   await t.throwsAsync(

@@ -74,3 +74,22 @@ xaTest(
   },
   'postgres'
 )
+
+xaTest(
+  'a write after a called route has answered is logged, even if its error is caught',
+  async (t, database) => {
+    const { app, db, lines } = await startService(t, database)
+    const late = Promise.withResolvers<PromiseSettledResult<unknown>[]>()
+    app.get('/', { config }, async (_, reply) => {
+      const one = await db.connect()
+      await reply.send()
+      late.resolve(await Promise.allSettled([db.query(add(1)), one.query('BEGIN'), db.query('SELECT 1')]))
+      one.release()
+    })
+    await app.ready()
+    await app.seata.transaction({}, () => app.inject({ url: '/', headers: app.seata.headers() }))
+    for (const result of await late.promise) t.like(result, { reason: { code: 'SEATA_TRANSACTION_ENDED' } })
+    t.is(lines.filter(({ text }) => text.includes('write before you answer')).length, 2)
+  },
+  'postgres'
+)
