@@ -110,7 +110,10 @@ function noteCalls(tokens: readonly Token[], effects: Effects): void {
 /** A name is a table if it begins an item of a list of tables. Each level of parentheses has its own list. */
 function noteTables(tokens: readonly Token[], dialect: Dialect, effects: Effects): void {
   const [targets, others]: [string[], string[]] = [[], []]
+  /** The tables of a SELECT, which not even a statement around it can change. */
+  const selected: string[] = []
   const isInList = [false]
+  const isInSelect: boolean[] = []
   let expected: string[] | undefined
   let access: Access = 'reads'
   let isUpsert = false
@@ -121,6 +124,9 @@ function noteTables(tokens: readonly Token[], dialect: Dialect, effects: Effects
       isInList[isInList.length - 1] = names === others
       expected = names
     }
+    if (token === '(') isInSelect[isInList.length + 1] = false
+    else if (before !== '.' && (token === 'select' || token === 'lock' || WRITES.has(token)))
+      isInSelect[isInList.length] = token === 'select'
     if (token === '(') isInList.push(expected !== undefined)
     else if (token === ')' && isInList.length > 1) isInList.pop()
     else if (token === ',') expected = isInList.at(-1) ? others : undefined
@@ -152,11 +158,13 @@ function noteTables(tokens: readonly Token[], dialect: Dialect, effects: Effects
     else {
       const name = nameIn(token)
       const isFunction = after === '(' && expected === others && access !== 'changes'
-      if (name && !isFunction) expected?.push(name)
+      const list = expected === others && isInSelect[isInList.length] ? selected : expected
+      if (name && !isFunction) list?.push(name)
       expected = undefined
     }
   }
   for (const name of targets) effects[isUpsert ? 'changes' : 'inserts'].add(name)
   for (const name of others) effects[access].add(name)
+  for (const name of selected) effects[access === 'reads' ? 'reads' : 'locks'].add(name)
   if (locksTables) for (const name of others) effects.locks.add(name)
 }

@@ -7,7 +7,7 @@ import { Catalog, MAX_ABSENT_NAMES } from '../../../../plugin/client/xa/catalog.
 
 const SPELLINGS: Record<Dialect, Record<string, string>> = {
   postgres: {
-    'SELECT x, y FROM s.a, "B" b JOIN (c JOIN d USING (x, y)) ON f(x, y), e ORDER BY x, y': 'reads a,b,c,d,e',
+    'SELECT x, y FROM s.a, "B" b JOIN (c JOIN d USING (x, y)) ON f(x, y), e ORDER BY x, y': 'reads c,d,a,b,e',
     "SELECT 'from x', t.from, extract(year FROM at) FROM a t WHERE x IS DISTINCT FROM y -- from z": 'reads a',
     'SELECT * FROM a WHERE x IN (SELECT y, z FROM b) FOR UPDATE OF a SKIP LOCKED': 'locks a,b',
     'INSERT INTO a (x, y) SELECT x, y FROM b': 'reads b; inserts a',

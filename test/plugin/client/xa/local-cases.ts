@@ -251,3 +251,13 @@ xaTest('a local transaction can give up a write that waits for another', async (
   await commit(() => local((one) => one.query(take(1)).then(() => t.throwsAsync(local(impatient), { is: BROKEN }))))
   t.deepEqual(await stock(), [9, 10])
 })
+
+xaTest(
+  'a local transaction can await a read of a table that only its subquery has used',
+  async (t, { service, stock }) => {
+    const { pool, commit, local } = await service()
+    const recount = 'UPDATE stock SET free = (SELECT COUNT(*) FROM entry) WHERE id = 1'
+    await commit(() => local((one) => one.query(recount).then(() => pool.query('SELECT * FROM entry'))))
+    t.deepEqual(await stock(), [0, 10])
+  }
+)
