@@ -58,13 +58,14 @@ export class EtcdCluster {
     let isTokenRenewed = false
     for (let attempt = 1; ; attempt++) {
       const member = this.#member ?? (await this.#connect(end))
-      const ms = Math.min(MEMBER_TIMEOUT_MS, end - performance.now())
+      const ms = end - performance.now()
       if (ms <= 0) throw new StorageError(`etcd ${member.address}: no time was left for the request`)
       try {
-        return await member.call(method, request, this.#metadata, ms)
+        const answer = this.#send(member, method, request)
+        return await (ms < MEMBER_TIMEOUT_MS ? withTimeout(answer, ms) : answer)
       } catch (error) {
+        if (error instanceof StorageError) throw error
         const failure = error as EtcdFailure
-        if (failure.isMemberFault) this.#drop(member)
         const mayRepeat = failure.isMemberFault && (repeatable || failure.isFromLearner) && attempt < MAX_ATTEMPTS
         if (failure.isTokenRefused && this.#address.login && !isTokenRenewed) {
           this.#drop(member)
@@ -72,6 +73,17 @@ export class EtcdCluster {
         } else if (!mayRepeat) throw storageError(failure)
       }
     }
+  }
+
+  /**
+   * The member gets its whole time, even if the caller has less. Otherwise a call that has waited for a slow reconnect
+   * would drop the new connection, and so would each call after it.
+   */
+  #send(member: EtcdMember, method: Method, request: Buffer): Promise<Buffer> {
+    return member.call(method, request, this.#metadata, MEMBER_TIMEOUT_MS).catch((failure: EtcdFailure) => {
+      if (failure.isMemberFault) this.#drop(member)
+      throw failure
+    })
   }
 
   /** Resolves when a member answers that knows a leader and accepts our login. */
