@@ -50,11 +50,8 @@ export interface Report {
   readonly transactions: { readonly alone: number; readonly attacked: number }
   /** 99th percentile of its transactions, ms. */
   readonly p99: { readonly alone: number; readonly attacked: number }
-  /**
-   * CPU time of the coordinator (µs) for each frame that it gets, while the client is alone and
-   * during the attack. Unlike the p99, it does not count waits for a busy machine.
-   */
-  readonly cpu: { readonly alone: number; readonly attacked: number }
+  /** The coordinator's CPU time for each damaged or valid frame during the attack (µs). */
+  readonly cpuPerFrame: number
   /** Bytes in use after a collection: after a tenth of the frames, and at the end. */
   readonly memory: { readonly early: number; readonly end: number }
 }
@@ -88,12 +85,10 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
   )
   const { port } = await server.ready()
   const client = new Behaving(t, port)
-  // The first period only warms the coordinator up.
-  const warming = await client.runFor(options.alone)
-  const atStart = await usageOf(server)
-  const alone = await client.runFor(options.alone)
+  client.start()
+  await sleep(options.alone)
+  const alone = await client.stop()
   const beforeAttack = await usageOf(server)
-  const endedBefore = client.ended
 
   const attackers = Array.from({ length: CONNECTIONS }, (_, i) => new Attacker(port, options.seed + i))
   const janitor = await registered(port)
@@ -106,7 +101,7 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
   const sum = (of: (attacker: Attacker) => number) => attackers.reduce((total, attacker) => total + of(attacker), 0)
   const answers = () => sum((attacker) => attacker.answers)
   const { enough = () => true, maxFrames = options.frames } = options
-  const isEnough = () => enough({ answers: answers(), attacked: client.ended - endedBefore })
+  const isEnough = () => enough({ answers: answers(), attacked: client.ended - alone.times.length })
   client.start()
   let sent = 0
   let last = performance.now()
@@ -136,13 +131,10 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
     answers: answers(),
     unreadable: sum((attacker) => attacker.unreadable),
     faults: server.stderr.split('a frame could not be handled').length - 1,
-    failures: [...warming.failures, ...alone.failures, ...attacked.failures],
+    failures: [...alone.failures, ...attacked.failures],
     transactions: { alone: alone.times.length, attacked: attacked.times.length },
     p99: { alone: percentile(alone.times), attacked: percentile(attacked.times) },
-    cpu: {
-      alone: (beforeAttack.cpu - atStart.cpu) / (alone.times.length * FRAMES_A_TRANSACTION),
-      attacked: (afterAttack.cpu - beforeAttack.cpu) / (sent + attacked.times.length * FRAMES_A_TRANSACTION)
-    },
+    cpuPerFrame: (afterAttack.cpu - beforeAttack.cpu) / (sent + attacked.times.length * FRAMES_A_TRANSACTION),
     memory: { early, end }
   }
 }
@@ -185,12 +177,6 @@ class Behaving {
 
   start(): void {
     this.#worker.postMessage('start')
-  }
-
-  async runFor(ms: number): Promise<Seen> {
-    this.start()
-    await sleep(ms)
-    return this.stop()
   }
 
   /** What it saw since it was started. */
