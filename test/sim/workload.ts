@@ -51,8 +51,10 @@ export interface WorkloadOptions {
   /** An injected bug. */
   readonly planted?: Planted | undefined
   readonly numbers?: CallNumbers | undefined
-  /** Most branches are XA's, and clients ask for outcomes, as XA's recovery does. */
+  /** Most branches are XA's. */
   readonly xa?: boolean
+  /** Status requests ask for the outcome, as XA's recovery does. Nodes before 0.7 do not tell it. */
+  readonly asksOutcomes?: boolean
   /** A request got no answer, although its connection stayed open. */
   unanswered(name: string, type: number, since: number): void
   trace(text: string): void
@@ -333,9 +335,9 @@ export class App {
 
   async status(xid: string): Promise<void> {
     const since = this.#machine.time.now
-    const { xa, judges } = this.#options
-    const answer = await this.#ask({ type: 15, xid, extraData: xa ? TELL_OUTCOME : '' })
-    if (answer?.resultCode === 1) judges.status(xid, answer.globalStatus, since, xa)
+    const { asksOutcomes, judges } = this.#options
+    const answer = await this.#ask({ type: 15, xid, extraData: asksOutcomes ? TELL_OUTCOME : '' })
+    if (answer?.resultCode === 1) judges.status(xid, answer.globalStatus, since, asksOutcomes)
   }
 
   async #query(xid: string): Promise<void> {

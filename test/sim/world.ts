@@ -214,6 +214,7 @@ class World implements Stage {
         longTransactions,
         operated,
         xa: this.#situation.xa,
+        asksOutcomes: this.#situation.xa && !options.released,
         planted,
         numbers,
         unanswered: (name, type, since) => {
