@@ -73,7 +73,7 @@ async function morningAfter(t: ExecutionContext, peerCount: number): Promise<voi
       .click()
     await page.locator('.totals', { hasText: /Transactions60.*Rolled back12 \(20 %\)/ }).waitFor()
     await list('Slowest').getByRole('link', { name: 'checkout' }).first().click()
-    t.regex(await page.locator('.cause').innerText(), /^account, phase one: /)
+    t.regex(await page.locator('.cause').innerText(), /(^|\. )account, phase one: /)
     t.regex(await page.locator('.service.longest').innerText(), /^account/)
     t.false(await page.locator('.waterfall').isVisible())
   }
