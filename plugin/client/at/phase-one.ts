@@ -239,7 +239,7 @@ export class PhaseOne implements Branches {
 
   async waitForRows(name: string, keys: readonly RowKey[]): Promise<void> {
     const { settings, schema } = this.#parts
-    await this.current()?.committing
+    await this.current()?.pendingOutcome()
     const transaction = this.current()
     transaction?.assertOpen()
     if (!Array.isArray(keys) || keys.length > settings.maxRows)

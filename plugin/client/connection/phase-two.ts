@@ -6,6 +6,7 @@ import type { Clock } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
 import { BranchStatus, ResultCode } from '../../../tc-core/wire/messages/codes.ts'
 import { BranchCommit, BranchRollback } from '../../../tc-core/wire/messages/index.ts'
+import type { Outcome } from '../common/errors.ts'
 import type { Settings } from '../common/options.ts'
 import { Running } from '../common/running.ts'
 import { endSpan, inSpan, startServerSpan, traceparentOf } from '../common/tracing.ts'
@@ -15,6 +16,7 @@ import type { PhaseTwoResult, Resource } from './resource.ts'
 type Call = MessageOf<typeof BranchCommit | typeof BranchRollback>
 
 const TRACED_BRANCHES = 10_000
+const REMEMBERED_OUTCOMES = 10_000
 
 const STATUSES = {
   commit: {
@@ -46,6 +48,7 @@ export class PhaseTwo {
   readonly #logLimits = new Map<string, RateLimited>()
   /** By branch id, oldest first. Calls carry no trace context, so that of the registration is kept. */
   readonly #traceparents = new RecentMap<bigint, string>(TRACED_BRANCHES)
+  readonly #outcomes = new RecentMap<string, Outcome>(REMEMBERED_OUTCOMES)
 
   constructor(resources: ReadonlyMap<string, Resource>, settings: Settings, clock: Clock) {
     this.#resources = resources
@@ -57,6 +60,7 @@ export class PhaseTwo {
     // The only other request, UndoLogDelete, expects no answer.
     if (message.type !== BranchCommit.code && message.type !== BranchRollback.code) return
     const call = message as Call
+    this.#outcomes.set(call.xid, call.type === BranchCommit.code ? 'committed' : 'rolledBack')
     const caller = { connection, id }
     const resource = this.#resources.get(call.resourceId)
     const key = `${call.type} ${call.branchId} ${call.xid}`
@@ -75,6 +79,11 @@ export class PhaseTwo {
       this.#running.set(key, caller)
       void this.#outside(() => this.#run(resource, call, key))
     }
+  }
+
+  /** The outcome for which the coordinator has recently called this process. */
+  calledFor(xid: string): Outcome {
+    return this.#outcomes.get(xid) ?? 'unknown'
   }
 
   /** Phase two of this branch belongs to that trace, if it comes to this process. */

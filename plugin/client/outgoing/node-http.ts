@@ -30,10 +30,11 @@ export function watchNodeHttp(calls: Calls): () => void {
     try {
       const origin = listedOrigin(request, transaction, calls.origins)
       if (origin === undefined) return
-      if (transaction.committing && !request.headersSent) {
+      const pending = !request.headersSent && transaction.pendingOutcome()
+      if (pending) {
         holdBack(
           request,
-          transaction.committing.then(() => calls.transactions.current()?.assertOpen())
+          pending.then(() => calls.transactions.current()?.assertOpen())
         )
         return
       }

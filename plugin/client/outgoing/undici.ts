@@ -58,10 +58,9 @@ export function createInterceptor(calls: Calls): Interceptor {
         throw new SeataError('SEATA_OPTION_INVALID', message, { xid: transaction.xid })
       }
       const isListed = calls.origins.has(origin)
-      if (isListed && transaction.committing) {
-        transaction.committing
-          .then(() => intercept(dispatch)(options, handler))
-          .catch((error) => reject(handler, error))
+      const pending = isListed && transaction.pendingOutcome()
+      if (pending) {
+        pending.then(() => intercept(dispatch)(options, handler)).catch((error) => reject(handler, error))
         return true
       }
       const headers = isListed && toObject(withXid(options.headers, transaction.xid))

@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
 import { ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
-import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
+import type { Handler, ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { inviteRetry, isPermanent, isTemporary } from './busy.ts'
 import { Checkpoint } from './checkpoint.ts'
 import { type AnswerOptions, readBody, type UpstreamAnswer } from './commit-if.ts'
@@ -34,7 +34,7 @@ export interface ExchangeOptions extends AnswerOptions {
   readonly outlivesCaller?: boolean
 }
 
-export class Exchange {
+export class Exchange implements Handler {
   readonly transaction: ManagedTransaction
   readonly #reply: FastifyReply
   readonly #transactions: Transactions
@@ -56,6 +56,8 @@ export class Exchange {
   #failure: { readonly cause: unknown } | undefined
   /** Set by the proxy, from its request until it has the answer. */
   awaitsUpstream = false
+  /** A handler that returns no promise does not tell its end. */
+  isRunning = true
 
   constructor(
     reply: FastifyReply,
@@ -65,6 +67,7 @@ export class Exchange {
   ) {
     this.transaction = transaction
     transaction.route = `${reply.request.method} ${reply.request.routeOptions.url}`
+    if (!transaction.isLauncher) transaction.handler = this
     this.#reply = reply
     this.#transactions = transactions
     this.#options = options
@@ -181,6 +184,10 @@ export class Exchange {
     return this.#wasSent || this.#isAbandoned
   }
 
+  get isSending(): boolean {
+    return !this.#reply.raw.writableEnded && !isCallerGone(this.#reply)
+  }
+
   /** Nobody will ever read the response. */
   get isUnwanted(): boolean {
     return !this.#options.outlivesCaller && isCallerGone(this.#reply)
@@ -209,6 +216,7 @@ export class Exchange {
     const reply = this.#reply
     return Promise.resolve(result).then(
       (payload) => {
+        this.#noteHandlerEnd()
         // Fastify sends no empty response to a caller that has gone.
         const isEmpty = payload === undefined && !this.isAnswered && !this.#awaitsReply
         if (isEmpty && this.#options.outlivesCaller && isCallerGone(reply)) reply.send()
@@ -217,6 +225,7 @@ export class Exchange {
         return this.#sent()
       },
       (error: unknown) => {
+        this.#noteHandlerEnd()
         if (!this.isAnswered) {
           this.fail(error)
           throw error
@@ -226,6 +235,12 @@ export class Exchange {
         return this.#sent()
       }
     )
+  }
+
+  #noteHandlerEnd(): void {
+    // A query that the handler has started after its answer may not have reached the pool yet.
+    if (this.#wasSent && this.transaction.handler) setImmediate(() => (this.isRunning = false))
+    else this.isRunning = false
   }
 
   /** Unlike the reply itself, this never resolves before the response has left. */

@@ -5,9 +5,45 @@ import { type Decision, Scope, type Shared } from './scope.ts'
 import type { ManagedTransaction, OpenBranch } from './transaction.ts'
 
 const UNDECIDED: Decision = { outcome: 'unknown' }
+/** A streamed response may itself await the late work, while the caller awaits the end of that response. */
+export const MAX_SENDING_MS = 12_000
 
 export class Participant extends Scope {
   readonly isLauncher = false
+  #hasAsked = false
+  #pending: Promise<void> | undefined
+
+  /**
+   * The caller commits what a handler has done before its answer, so the rest of that handler must run too. Work that
+   * outlives the handler is refused, because it may be another request's, which has only inherited this context.
+   */
+  override pendingOutcome(): Promise<unknown> | undefined {
+    if (this.#hasAsked || !this.isEnded || !this.handler?.isRunning || this.isRollbackOnly) return this.#pending
+    this.#hasAsked = true
+    return (this.#pending = this.complete()
+      .then(() => this.#learnOutcome())
+      // The work then finds that the transaction has ended.
+      .catch(() => {})
+      .finally(() => (this.#pending = undefined)))
+  }
+
+  async #learnOutcome(): Promise<void> {
+    const { requests, open, clock, calledFor } = this.shared
+    let mayWait = true
+    const stopTimer = clock.timer(MAX_SENDING_MS, () => (mayWait = !this.handler!.isSending))
+    open.set(this, this)
+    try {
+      const told = await requests.awaitOutcome(this.xid, () => mayWait)
+      // Seata's server forgets a transaction at its end.
+      const outcome = told === 'unknown' ? calledFor(this.xid) : told
+      // The work expects to see the earlier writes, even if another branch holds up their phase two.
+      if (outcome === 'committed') await this.settleBranches(outcome)
+      this.outcome = outcome
+    } finally {
+      stopTimer()
+      open.delete(this)
+    }
+  }
 
   async commit(): Promise<void> {
     const { xid } = this

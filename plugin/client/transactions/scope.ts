@@ -8,7 +8,7 @@ import { type Outcome, SeataError } from '../common/errors.ts'
 import type { Running } from '../common/running.ts'
 import { inSpan } from '../common/tracing.ts'
 import type { Requests } from './requests.ts'
-import type { ManagedTransaction, OpenBranch, Work } from './transaction.ts'
+import type { Handler, ManagedTransaction, OpenBranch, Work } from './transaction.ts'
 
 /** What the transactions of one client share. */
 export interface Shared {
@@ -17,6 +17,8 @@ export interface Shared {
   readonly requests: Requests
   readonly clock: Clock
   readonly log: Logger
+  /** What the phase-two calls to this process have shown. */
+  calledFor(xid: string): Outcome
 }
 
 export interface Decision {
@@ -34,6 +36,7 @@ export abstract class Scope implements ManagedTransaction {
   readonly span: Span | undefined
   outcome: Outcome | undefined
   route: string | undefined
+  handler: Handler | undefined
   protected readonly shared: Shared
   /** Set when the transaction can no longer commit. */
   #doom: { readonly cause: unknown } | undefined
@@ -71,7 +74,7 @@ export abstract class Scope implements ManagedTransaction {
     return this.#phase === 'ended'
   }
 
-  get committing(): Promise<unknown> | undefined {
+  pendingOutcome(): Promise<unknown> | undefined {
     return this.isLauncher && this.isEnded && !this.#doom && !this.outcome ? this.#decision : undefined
   }
 
@@ -212,11 +215,15 @@ export abstract class Scope implements ManagedTransaction {
     // Listeners may call this object, so they run only when the decision has been stored.
     if (doom) queueMicrotask(() => this.#abort(doom.cause))
     const decision = await deciding
-    if (branches) await Promise.all(branches.map((branch) => branch.settle(decision.outcome)))
+    if (branches) await this.settleBranches(decision.outcome)
     this.outcome = decision.outcome
     if (decision.outcome === 'rolledBack') this.#abort(decision.error)
     this.shared.open.delete(this)
     return decision
+  }
+
+  protected settleBranches(outcome: Outcome): Promise<unknown> {
+    return Promise.all(Array.from(this.#openBranches?.values() ?? [], (branch) => branch.settle(outcome)))
   }
 
   #prepare(branch: OpenBranch): Promise<void> {

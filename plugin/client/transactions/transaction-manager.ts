@@ -33,11 +33,18 @@ export class TransactionManager implements Transactions {
   #isClosing = false
   #isAbandoned = false
 
-  constructor(servers: Servers) {
+  constructor(servers: Servers, calledFor: Shared['calledFor']) {
     this.requests = new Requests(servers)
     const { runtime: clock, settings } = servers
     const { requests } = this
-    this.#shared = { storage: new AsyncLocalStorage(), open: new Running(), requests, clock, log: settings.log }
+    this.#shared = {
+      storage: new AsyncLocalStorage(),
+      open: new Running(),
+      requests,
+      clock,
+      log: settings.log,
+      calledFor
+    }
     // Closing the client must not wait for it.
     this.standingLockCheck = new LockCheck({ ...this.#shared, open: new Running() })
   }
@@ -65,8 +72,8 @@ export class TransactionManager implements Transactions {
 
   async checkingLocks<T>(work: () => T | PromiseLike<T>): Promise<T> {
     checkWork(work)
-    const committing = this.current()?.committing
-    if (committing) await committing
+    const pending = this.current()?.pendingOutcome()
+    if (pending) await pending
     if (this.current() ?? this.lockCheck()) return await work()
     const scope = new LockCheck(this.#shared)
     return this.#lockChecks.run(scope, async () => await work()).finally(() => scope.complete())
@@ -128,8 +135,8 @@ export class TransactionManager implements Transactions {
   async transaction<T>(options: TransactionOptions, work: Work<T, Transaction | undefined>): Promise<T> {
     checkTransactionOptions(options)
     checkWork(work)
-    const committing = this.current()?.committing
-    if (committing && !IGNORE_OUTER.includes(options.propagation)) await committing
+    const pending = !IGNORE_OUTER.includes(options.propagation) && this.current()?.pendingOutcome()
+    if (pending) await pending
     const outer = this.current()
     const scope = await this.#open(options, outer)
     const run = () => (scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined)))

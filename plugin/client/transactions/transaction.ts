@@ -39,12 +39,22 @@ export interface OpenBranch {
   settle(outcome: Outcome): Promise<void>
 }
 
+/** The handler of a route, which may go on after its answer has ended the transaction's work. */
+export interface Handler {
+  readonly isRunning: boolean
+  /** The response has not left completely. */
+  readonly isSending: boolean
+}
+
 /** The first call of `commit`, `complete` or `rollback` decides. A timeout or the signal of the options calls `rollback`. */
 export interface ManagedTransaction extends Transaction {
   /** It is being decided, or has been. A participant's share has ended when its work has, and all that is tracked. */
   readonly isEnded: boolean
-  /** Set while the commit is under way; never rejects. Leftover work waits for it, and then asks for the current transaction again. */
-  readonly committing: Promise<unknown> | undefined
+  /**
+   * For work that comes after the end. If this returns a promise, which never rejects, the work waits for it, and then
+   * asks for the current transaction again.
+   */
+  pendingOutcome(): Promise<unknown> | undefined
   /** It was made rollback-only, and may have branches. The launcher must learn that, even if it tolerates a failed call. */
   readonly forbidsCommit: boolean
   readonly isRollbackOnly: boolean
@@ -60,6 +70,7 @@ export interface ManagedTransaction extends Transaction {
   readonly awaitedLocals: Set<object>
   /** The method and URL pattern of the route in which the work runs, for warnings. */
   route: string | undefined
+  handler: Handler | undefined
   /** Throws SEATA_TRANSACTION_ENDED if `isEnded`. */
   assertOpen(): void
   /** Like a listener of `signal`, which is expensive to create. Returns a function that removes it. */

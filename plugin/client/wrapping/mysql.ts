@@ -41,6 +41,9 @@ export function mysqlMembers(given: object, pool: Pool, mode: Mode): Record<stri
   const known = new WeakMap<Connection, WrappedConnection>()
 
   function getConnection(callback: (error: unknown, connection?: WrappedConnection) => void): void {
+    // Late work takes its connection only after the outcome, because the caller may need one before it can decide.
+    const pending = mode.current()?.pendingOutcome()
+    if (pending) return void deliver(pending, () => getConnection(callback))
     const borrowed = mode
       .borrow?.()
       ?.then((one) => new BorrowedConnection(one.connection as Connection, pool, mode, one.interceptor))

@@ -50,7 +50,9 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
     return known.get(client)!
   }
 
-  const borrow = () =>
+  // Late work takes its connection only after the outcome, because the caller may need one before it can decide.
+  const borrow = (): Promise<Wrapped> | undefined =>
+    mode.current()?.pendingOutcome()?.then(take) ??
     mode.borrow?.()?.then(({ connection, interceptor }) => wrap(connection as Client, interceptor, true))
   const take = () => borrow() ?? ownUse(() => pool.connect()).then(wrapped)
 

@@ -10,6 +10,7 @@ import type { Sql } from '../databases/sql/sql.ts'
 import type { ManagedTransaction, OpenBranch } from '../transactions/transaction.ts'
 import { type Send, unsupported } from '../wrapping/mode.ts'
 import { type Begun, type Engine, isStronger, type Level, type Link } from './engine.ts'
+import { InitialSettings } from './initial-settings.ts'
 import { Savepoints } from './savepoints.ts'
 import type { SecondCalls } from './second-calls.ts'
 import { isAffected } from './session-state.ts'
@@ -51,6 +52,12 @@ export interface Statement {
   readonly send: Send
 }
 
+interface Open {
+  readonly begun: Begun
+  readonly savepoints: Savepoints
+  readonly initial: InitialSettings
+}
+
 /** Deferred constraints are checked only then, so it can take long. */
 const PREPARE_TIMEOUT_MS = 60_000
 
@@ -72,7 +79,7 @@ export class XaBranch implements OpenBranch {
   #letGo: (() => void) | undefined
   #link: Link | undefined
   #registered: Branch | undefined
-  #open: { readonly begun: Begun; readonly savepoints: Savepoints } | undefined
+  #open: Open | undefined
   /** Why it takes no more statements. */
   #failure: SeataError | undefined
   #interrupt: ((error: unknown) => void) | undefined
@@ -124,11 +131,32 @@ export class XaBranch implements OpenBranch {
   async run(statement: Statement): Promise<unknown> {
     const { user, local: sender, effects, isStream } = statement
     const { session } = this.#connection!
-    const mustWait = (hasPaused: boolean) => session.mustWait(user, effects, hasPaused)
+    const mustWait = (hasPaused: boolean) => session.mustWait(user, effects, hasPaused, this.#hiddenFrom(statement))
     const running = this.#inTurn({ sender, effects, isStream, mustWait }, () => this.#statement(statement))
     // The reader of a stream may wait for the decision, which waits for the stream. An empty turn limits that wait.
     const limitWait = () => void this.#inTurn({ sender }, async () => {}).catch((error) => this.lose(error))
     return isStream ? running.finally(this.transaction.onWait(limitWait)) : running
+  }
+
+  /** For code that has taken several connections in the branch, and still uses them afterwards. */
+  runAfterEnd(statement: Statement): Promise<unknown> {
+    const { user, effects, isStream, send } = statement
+    const mustWait = (hasPaused: boolean) => this.#connection!.session.mustWait(user, effects, hasPaused)
+    return this.#turns.run({ sender: undefined, isStream, mustWait }, () => {
+      this.#admit(statement)
+      return send()
+    })
+  }
+
+  /** The settings of other connections that the statement runs without. It must change or save none itself. */
+  #hiddenFrom({ user, sql, effects, isStream }: Statement): string[] {
+    if (isStream || effects.isUnknown || effects.settings.length + sql.savepoints.length > 0) return []
+    return this.#connection!.session.namesBeside(user).filter((name) => this.#open?.initial.appliesTo(user, name))
+  }
+
+  #admit({ user, sql, effects }: Statement): void {
+    const refusal = this.#connection!.session.admit(user, sql, effects)
+    if (refusal) throw this.#refuse(refusal)
   }
 
   async #inTurn(turn: Turn, work: Send): Promise<unknown> {
@@ -151,16 +179,25 @@ export class XaBranch implements OpenBranch {
     }
   }
 
-  async #statement({ user, local, sql, effects, send: sendAsItIs }: Statement): Promise<unknown> {
+  async #send(statement: Statement): Promise<unknown> {
+    const { user, effects, send } = statement
     const { engine, secondCalls } = this.#home
+    if (effects.settings.length > 0) await this.#open?.initial.note(user, effects)
+    this.#admit(statement)
+    this.#assertAlive()
+    secondCalls.noteStatement(this.transaction, this.#open !== undefined && effects.writes)
+    const hidden = this.#hiddenFrom(statement)
+    if (hidden.length === 0) return send()
+    // ROW_COUNT() would tell of our statement.
+    if (engine.dialect === 'mysql') this.#connection!.session.disturb(user)
+    return this.#open!.initial.during(hidden, send)
+  }
+
+  async #statement(statement: Statement): Promise<unknown> {
+    const { local, sql, effects } = statement
+    const { engine } = this.#home
     const { dialect } = engine
-    const send = async () => {
-      const refusal = this.#connection!.session.admit(user, sql, effects)
-      if (refusal) throw this.#refuse(refusal)
-      this.#assertAlive()
-      secondCalls.noteStatement(this.transaction, this.#open !== undefined && effects.writes)
-      return sendAsItIs()
-    }
+    const send = () => this.#send(statement)
     const isRead = sql.isPlainRead && !sql.has(/\binto\b/i) && (effects.onlyReads || effects.isUnknown)
     if (!this.#open && !local && isRead) return send()
     const { begun, savepoints } = (this.#open ??= await this.#begin(local?.level).catch(this.#fail))
@@ -181,7 +218,7 @@ export class XaBranch implements OpenBranch {
     }
   }
 
-  async #begin(level: Level | undefined): Promise<{ begun: Begun; savepoints: Savepoints }> {
+  async #begin(level: Level | undefined): Promise<Open> {
     const { engine } = this.#home
     const link = this.#link!
     this.#letGo = this.#connection!.use()
@@ -191,7 +228,11 @@ export class XaBranch implements OpenBranch {
       link.destroy()
       throw isDuplicateKey(error) ? this.#ended() : error
     })
-    return { begun, savepoints: new Savepoints(link, engine.dialect, this.#fail) }
+    return {
+      begun,
+      savepoints: new Savepoints(link, engine.dialect, this.#fail),
+      initial: new InitialSettings(link, engine.dialect, this.#fail)
+    }
   }
 
   /** The work cannot be committed as a whole, whatever the application does with the error. */
@@ -276,7 +317,10 @@ export class XaBranch implements OpenBranch {
   }
 
   #leaveConnection(): void {
-    if (this.#connection?.owner === this) this.#connection.owner = undefined
+    if (this.#connection?.owner === this) {
+      this.#connection.owner = undefined
+      this.#connection.formerOwner = this
+    }
     this.#letGo?.()
   }
 

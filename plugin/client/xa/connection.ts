@@ -34,6 +34,7 @@ const SESSION_LOCK = /^(pg_(try_)?advisory_lock(_shared)?|get_lock)$/
 const SESSION_UNLOCK = /^(pg_advisory_unlock(_shared|_all)?|release_lock|release_all_locks)$/
 
 const ignore = () => {}
+const isEnd = (kind: Kind): boolean => kind === 'commit' || kind === 'rollback'
 
 export class XaConnection implements Interceptor {
   readonly #branches: Branches
@@ -70,6 +71,10 @@ export class XaConnection implements Interceptor {
     return this.#shared?.owner as XaBranch | undefined
   }
 
+  get #formerBranch(): XaBranch | undefined {
+    return this.#shared?.formerOwner as XaBranch | undefined
+  }
+
   #read(text: string): Sql {
     return readSql(text, this.#branches.engine.dialect)
   }
@@ -92,7 +97,7 @@ export class XaConnection implements Interceptor {
     if (this.#open && this.#queued === 1 && kindOf(this.#read(sql)) === 'rollback') this.#open.local.isAbandoned = true
     this.#queued++
     const result = this.#last
-      .then(() => transaction?.committing)
+      .then(() => (transaction?.isEnded ? this.#awaitOutcome(transaction, this.#read(sql)) : undefined))
       .then(() => this.#step(this.#read(sql), send, isStream))
       .catch((error) => this.#noteFailure(error, this.#read(sql), transaction))
       .finally(() => {
@@ -101,6 +106,12 @@ export class XaConnection implements Interceptor {
       })
     this.#last = result.catch(ignore)
     return result
+  }
+
+  /** A clean-up does not wait for a caller's decision, because it would keep the connection from other requests. */
+  async #awaitOutcome(transaction: ManagedTransaction, sql: Sql): Promise<void> {
+    const needsOutcome = transaction.isLauncher || !(isEnd(kindOf(sql)) || (await this.#isCleanUp(sql)))
+    if (needsOutcome) await transaction.pendingOutcome()
   }
 
   async runOnce(
@@ -143,6 +154,7 @@ export class XaConnection implements Interceptor {
     this.#isReleased = true
     this.#shared.session.forget(this)
     branch?.wake()
+    this.#formerBranch?.wake()
     if (isClosing || this.#mustClose) this.#shared.mustClose = true
     this.#giveBack = () => {
       this.#isReleased = false
@@ -156,13 +168,8 @@ export class XaConnection implements Interceptor {
     const { engine, catalog, transactions } = this.#branches
     const transaction = transactions.current() ?? this.owner
     const kind = kindOf(sql)
-    const isEnd = kind === 'commit' || kind === 'rollback'
-    if (!transaction || (this.#isInPlainLocal && isEnd)) {
-      if (this.#isShared) throw unsupported('this connection belongs to a global transaction: take another one outside')
-      this.#notePlain(sql)
-      return send()
-    }
-    if (isEnd) return this.#end(kind === 'commit').then(() => engine.resultOf(kind.toUpperCase()))
+    if (!transaction || (this.#isInPlainLocal && isEnd(kind))) return this.#stepOutside(sql, send, isStream)
+    if (isEnd(kind)) return this.#end(kind === 'commit').then(() => engine.resultOf(kind.toUpperCase()))
     if (transaction.isEnded && (await this.#isCleanUp(sql))) return send()
     this.#branches.assertInTime(transaction, sql.text)
     const branch = this.#branches.branchOf(transaction)
@@ -184,6 +191,19 @@ export class XaConnection implements Interceptor {
         transaction
       )
     return branch.run({ user: this, local, sql, effects, send, isStream })
+  }
+
+  async #stepOutside(sql: Sql, sendAsItIs: Send, isStream: boolean): Promise<unknown> {
+    const send = () => {
+      this.#notePlain(sql)
+      return sendAsItIs()
+    }
+    if (!this.#isShared) return send()
+    const branch = this.#formerBranch
+    if (this.#branch || !branch)
+      throw unsupported('this connection belongs to a global transaction: take another one outside')
+    const effects = await this.#branches.catalog.effectsOf(sql)
+    return branch.runAfterEnd({ user: this, local: undefined, sql, effects, send, isStream })
   }
 
   /** A `finally` block resets its settings after the reply, or after a failure. That is no work of the transaction. */
@@ -251,6 +271,7 @@ export class XaConnection implements Interceptor {
   #notePlain(sql: Sql): void {
     this.#branches.noteOutside(sql.text)
     this.#isInPlainLocal = sql.leavesOpen ?? this.#isInPlainLocal
+    this.#shared?.session.reserveFor(this.#isInPlainLocal ? this : undefined)
   }
 }
 

@@ -54,9 +54,9 @@ export class XaMode implements Mode, Branches {
   /** The caller has been told of a success, and may have committed. So not even a caught refusal may be silent. */
   assertInTime(transaction: ManagedTransaction, sql: string): void {
     if (!transaction.isEnded) return
-    const { xid, route, isLauncher, isRollbackOnly } = transaction
+    const { xid, route, isLauncher, isRollbackOnly, outcome } = transaction
     const { isWriting, leavesOpen } = readSql(sql, this.engine.dialect)
-    if (!isLauncher && !isRollbackOnly && (isWriting || leavesOpen))
+    if (!isLauncher && !isRollbackOnly && outcome !== 'rolledBack' && (isWriting || leavesOpen))
       this.#parts.log.error(
         { xid, route },
         'a statement came after its call had answered, and the transaction can commit without it: write before you answer'
@@ -65,8 +65,8 @@ export class XaMode implements Mode, Branches {
   }
 
   async statement<T>(sql: string, run: (transaction?: ManagedTransaction) => Promise<T>): Promise<T> {
-    const committing = this.current()?.committing
-    if (committing) await committing
+    const pending = this.current()?.pendingOutcome()
+    if (pending) await pending
     const transaction = this.current()
     if (transaction) this.assertInTime(transaction, sql)
     return transaction ? transaction.track(() => run(transaction)) : run()

@@ -29,15 +29,23 @@ export class SessionState {
   /** The application has changed a setting of the session, or may have. */
   hasSettings = false
   readonly #users = new Map<object, User>()
+  #reservedFor: object | undefined
+
+  /** After the branch, a local transaction is a real one, so no other connection can get into it. */
+  reserveFor(user: object | undefined): void {
+    this.#reservedFor = user
+  }
 
   /**
    * Whether the statement must wait until another connection has reset its settings, or is released.
    * @param hasPaused that one may await the statement. They can then share a value, although neither may change it
+   * @param hidden the settings that can then be kept from the statement
    */
-  mustWait(sender: object, effects: Effects, hasPaused: boolean): boolean {
+  mustWait(sender: object, effects: Effects, hasPaused: boolean, hidden: readonly string[] = []): boolean {
+    if (this.#reservedFor) return this.#reservedFor !== sender
     const own = this.#users.get(sender)?.settings
     return this.#settingsBeside(sender).some(([name, value]) => {
-      if (own?.has(name)) return false
+      if (own?.has(name) || (hasPaused && hidden.includes(name))) return false
       const made = effects.settings.filter((one) => overwrites(one, name, undefined))
       return made.length === 0
         ? isAffected(effects, name)
@@ -73,12 +81,23 @@ export class SessionState {
     }
   }
 
+  /** The client has sent a statement of its own after the last one of this connection. */
+  disturb(sender: object): void {
+    this.#users.get(sender)!.isDisturbed = true
+  }
+
+  /** The settings that other connections have made. */
+  namesBeside(sender: object): string[] {
+    return this.#settingsBeside(sender).map(([name]) => name)
+  }
+
   #settingsBeside(sender: object): [string, string | undefined][] {
     return [...this.#users].flatMap(([one, { settings }]) => (one === sender ? [] : [...settings]))
   }
 
   forget(sender: object): void {
     this.#users.delete(sender)
+    if (this.#reservedFor === sender) this.#reservedFor = undefined
   }
 }
 

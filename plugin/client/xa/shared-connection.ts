@@ -10,6 +10,8 @@ export class SharedConnection {
   readonly session = new SessionState()
   /** The branch to which its statements belong. */
   owner: object | undefined
+  /** The branch that has left it. Users that are still there go on taking turns. */
+  formerOwner: object | undefined
   /** A user has asked for that, but others may still need it. */
   mustClose = false
   #users = 0

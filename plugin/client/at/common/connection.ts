@@ -73,9 +73,9 @@ class AtConnection implements Interceptor {
     return true
   }
 
-  /** The statement comes too late for its transaction, whose commit is under way. `run` lets it wait for the outcome. */
+  /** The statement comes too late for its transaction, whose outcome is not known yet. `run` lets it wait for the outcome. */
   get isBehindCommit(): boolean {
-    return !this.owner && this.#branches.current()?.committing !== undefined
+    return !this.owner && this.#branches.current()?.pendingOutcome() !== undefined
   }
 
   /** Throws unless a cursor or a stream may be sent now. Its end is not known, so it cannot get a local transaction of its own. */
@@ -100,7 +100,7 @@ class AtConnection implements Interceptor {
     if (!transaction || kind === 'rollback') return run()
     if (this.isBehindCommit) {
       return this.#enqueue(async () => {
-        await transaction.committing
+        await transaction.pendingOutcome()
         this.#branches.current()?.assertOpen()
         return this.#step(undefined, sql, send, kind)
       })
@@ -321,8 +321,8 @@ export function atMode(branches: Branches, dialect: Dialect, captureOf: (connect
 
     // Each attempt takes a connection, so none is held while the statement waits for a row.
     async statement(sql, run) {
-      const committing = branches.current()?.committing
-      if (committing) await committing
+      const pending = branches.current()?.pendingOutcome()
+      if (pending) await pending
       const transaction = transactionFor(sql)
       if (!transaction) return run()
       return transaction.track(() => branches.retry(transaction, 'nothing', () => run(transaction)))

@@ -12,8 +12,9 @@ import type { TestContext } from '../../../support/context.ts'
 import type { DatabaseServer } from '../../../support/databases.ts'
 import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 import { HOUR_MS } from '../routes/service.ts'
+import { connect, countsOf } from './pools.ts'
 import type { Program } from './program.ts'
-import { connect, DECLINED, firstValue, PROGRAM_PAUSE_MS, Run } from './run.ts'
+import { DECLINED, firstValue, PROGRAM_PAUSE_MS, Run } from './run.ts'
 import { SPELLINGS } from './spellings.ts'
 
 /** For programs that may be refused, so that a refusal comes soon. */
@@ -129,10 +130,6 @@ export async function openJudge(t: TestContext, server: DatabaseServer) {
     ]
     return { end, faults: faults.filter((fault) => fault !== false) }
   }
-}
-
-function countsOf({ pool, totalCount, idleCount }: any): { all: number; idle: number } {
-  return { all: totalCount ?? pool._allConnections.length, idle: idleCount ?? pool._freeConnections.length }
 }
 
 function causesOf(error: any): string {

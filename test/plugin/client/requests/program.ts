@@ -6,7 +6,7 @@ import { type Query, SPELLINGS } from './spellings.ts'
 export type Step =
   /** On the connection of the enclosing step, or else on the pool. `$last` is the value that was last read there. */
   | { readonly type: 'query'; readonly query: Query; readonly notes?: string | undefined }
-  | { readonly type: 'pause' | 'throw' | 'reply' }
+  | { readonly type: 'pause' | 'throw' | 'reply' | 'replyAndGoOn' }
   /** `apart` leaves the connection of the enclosing step. */
   | { readonly type: 'inTurn' | 'all' | 'caught' | 'apart'; readonly steps: readonly Step[] }
   /** In careless code, a clean-up that fails skips the release. */
@@ -133,6 +133,15 @@ export function generate(seed: number, dialect: Dialect): Program {
     return all(caught(local(insert, PAUSE, PAUSE, THROW)), inTurn(PAUSE, caught(insert)))
   }
 
+  /** An audit row that a connection awaits must not get that connection's time zone or schema. */
+  function besideSetting(): Step {
+    const [set, cleanUp, shows] = pick(sql.builtIn)
+    const see = () => query(shows, `setting ${++ids}`)
+    const work = apart(inTurn(anywhere(inTurn(audit(), see())), pick([PAUSE, caught(duplicate())])))
+    const steps = [query(set), work, see()]
+    return { type: 'held', steps: pick([steps, [{ type: 'local', begin: 'BEGIN', steps }]]), cleanUp }
+  }
+
   const single = () => anywhere(oneOf(audit, sum, look))
   const parallel = (make: () => Step) =>
     all(...Array.from({ length: 2 + below(2) }, () => (next() < 0.5 ? make() : inTurn(PAUSE, make()))))
@@ -142,6 +151,7 @@ export function generate(seed: number, dialect: Dialect): Program {
       ...kinds,
       () => parallel(pick([number, transfer, tenant])),
       () => parallel(() => oneOf(transfer, sum)),
+      besideSetting,
       () => pick([transfer, number])(apart(anywhere(audit())))
     )
   const daring = () =>
@@ -152,10 +162,24 @@ export function generate(seed: number, dialect: Dialect): Program {
       () => parallel(() => oneOf(...pick([[snapshot, number], [tenant, look], [transfer, sum], kinds])))
     )
 
+  function earlyReply(): Step {
+    const reply: Step = { type: pick(['reply', 'replyAndGoOn'] as const) }
+    const later = () => inTurn(pick([PAUSE, inTurn()]), oneOf(audit, look))
+    const job = () => held(PAUSE, pick([audit(), { type: 'local', begin: 'BEGIN', steps: [audit(), PAUSE, audit()] }]))
+    const around = oneOf(
+      () => reply,
+      () => pick([local, held])(audit(), reply),
+      () => pick([local, held])(audit(), reply, later()),
+      () => transfer(reply),
+      () => tenant(PAUSE, reply),
+      () => tenant(reply, later()),
+      () => all(job(), job(), reply)
+    )
+    return next() < 0.4 ? around : inTurn(around, pick([PAUSE, inTurn()]), promised())
+  }
+
   const steps = Array.from({ length: 1 + below(2) }, mustWork ? promised : daring)
-  const reply: Step = { type: 'reply' }
-  if (next() < 0.35)
-    steps.push(pick([local(audit(), reply), transfer(reply), tenant(PAUSE, reply), held(audit(), reply)]))
+  if (next() < 0.45) steps.push(earlyReply())
   // The request fails while its other work still runs.
   else if (!mustWork && next() < 0.2) steps.push(all(daring(), inTurn(pick([PAUSE, audit()]), THROW)))
   return { body: inTurn(...steps), joins: next() < 0.5, mustWork }

@@ -5,6 +5,7 @@ import type { Dialect } from '../../../../plugin/client/databases/database.ts'
 import { realSleep } from '../../../support/eventually.ts'
 import { requireIn } from '../at/orms/orms.ts'
 import { install } from '../libraries/install.ts'
+import { connect } from './pools.ts'
 import type { Step, Stream } from './program.ts'
 import { type Query, SPELLINGS } from './spellings.ts'
 
@@ -19,8 +20,6 @@ interface Place {
   readonly on: any
   last?: string
 }
-
-export const connect = (pool: any): Promise<any> => pool.connect?.() ?? pool.getConnection()
 
 /** The first value of the result, or an empty text. */
 export async function firstValue(on: any, query: Query): Promise<string> {
@@ -64,6 +63,8 @@ export class Run {
         throw new Error(DECLINED)
       case 'reply':
         return this.reply()
+      case 'replyAndGoOn':
+        return void this.reply()
       case 'inTurn':
         return this.execute(step.steps, place)
       case 'apart':

@@ -14,6 +14,8 @@ interface Spellings {
   readonly setSession: (tenant: string) => readonly Query[]
   readonly reset: readonly Query[]
   readonly tenant: readonly string[]
+  /** Settings of the database itself, which affect even statements that do not ask for them. */
+  readonly builtIn: readonly (readonly [set: Query, reset: string, shows: string])[]
   readonly lastId: readonly string[]
   readonly audit: (id: number) => readonly string[]
   readonly beginSnapshot: string
@@ -60,6 +62,7 @@ export const SPELLINGS: Readonly<Record<Dialect, Spellings>> = {
     schema: [
       ...SCHEMA,
       `CREATE TABLE note (id INT, tenant TEXT DEFAULT ${CURRENT})`,
+      'CREATE SCHEMA other CREATE TABLE audit (id INT, counter TEXT)',
       `CREATE VIEW me AS SELECT ${CURRENT}`,
       "CREATE FUNCTION next_number() RETURNS int LANGUAGE sql AS 'UPDATE counter SET n = n + 1 RETURNING n'",
       "CREATE PROCEDURE raise_counter() LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'UPDATE coun' || 'ter SET n = n + 1'; END $$",
@@ -95,6 +98,12 @@ export const SPELLINGS: Readonly<Record<Dialect, Spellings>> = {
     ],
     reset: ['RESET app.tenant', 'RESET ALL', "SELECT set_config('app.tenant', '', false)", "SELECT set_tenant('')"],
     tenant: [`SELECT ${CURRENT}`, 'SELECT * FROM me'],
+    builtIn: [
+      ["SET TIME ZONE 'Pacific/Chatham'", 'RESET TIME ZONE', 'SELECT to_timestamp(0)::text'],
+      ['SET search_path = other, public', 'RESET search_path', 'SELECT current_schema'],
+      [["SELECT set_config('search_path', $1, false)", 'other'], 'RESET ALL', 'SHOW search_path'],
+      ['SET ROLE pg_monitor', 'RESET ROLE', 'SELECT current_user']
+    ],
     lastId: ['SELECT lastval()', "SELECT currval('orders_id_seq')"],
     audit: (id) => [
       `INSERT INTO audit VALUES (${id})`,
@@ -133,6 +142,11 @@ export const SPELLINGS: Readonly<Record<Dialect, Spellings>> = {
     ],
     reset: ['SET @tenant = NULL', 'CALL set_tenant(NULL)', 'DO @tenant := NULL'],
     tenant: ['SELECT @tenant', 'SELECT me()'],
+    builtIn: [
+      [['SET time_zone = ?', '+12:45'], 'SET time_zone = DEFAULT', 'SELECT CONCAT(FROM_UNIXTIME(0))'],
+      ["SET SESSION sql_mode = 'ANSI'", 'SET sql_mode = DEFAULT', "SELECT 'a' || 'b'"],
+      ['SET @@foreign_key_checks = 0', 'SET foreign_key_checks = 1', 'SELECT @@foreign_key_checks']
+    ],
     lastId: ['SELECT LAST_INSERT_ID()', 'SELECT @@identity'],
     audit: (id) => [`INSERT INTO audit (id, counter) VALUES (${id}, UUID())`, `INSERT \`audit\` SET id = ${id}`],
     beginSnapshot: 'START TRANSACTION',

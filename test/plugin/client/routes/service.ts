@@ -25,6 +25,8 @@ export interface Service {
   listen(): Promise<string>
   /** Lets the newest transaction with a timeout of HOUR_MS reach it. */
   expire(): void
+  /** By duration, the callback of the client's newest timer. */
+  readonly timers: ReadonlyMap<number, () => void>
 }
 
 export const HOUR_MS = 3_600_000
@@ -48,8 +50,10 @@ export async function createService(
   })
   t.teardown(() => app.close())
   const deadlines: (() => void)[] = []
+  const timers = new Map<number, () => void>()
   const timer: Runtime['timer'] = (ms, then) => {
     if (ms > HOUR_MS / 2) deadlines.push(then)
+    timers.set(ms, then)
     return systemRuntime.timer(ms, then)
   }
   addClient(
@@ -70,6 +74,7 @@ export async function createService(
     app,
     xids,
     logged,
+    timers,
     work: async () => action({ index: xids.push(app.seata.current()?.xid ?? '') - 1 }),
     async fate(index = 0) {
       await eventually(() => fates.has(index), 'phase two')

@@ -2,8 +2,10 @@
 import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import client from '../../../../plugin/client/index.ts'
+import { eventually } from '../../../support/eventually.ts'
 import { recordingLog } from '../../../support/log.ts'
-import { add, type XaDatabase, xaTest } from './harness.ts'
+import { connect, countsOf } from '../requests/pools.ts'
+import { add, BROKEN, type XaDatabase, xaTest } from './harness.ts'
 
 const config = { transaction: { timeout: 600_000 } }
 
@@ -11,7 +13,7 @@ async function startService(t: ExecutionContext, { pool, port }: XaDatabase) {
   const [plain, app, logger] = [pool(), Fastify({ pluginTimeout: 0 }), recordingLog()]
   t.teardown(() => app.close())
   await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${port}`], trust: () => true, logger })
-  return { app, db: app.seata.xa(plain), lines: logger.lines }
+  return { app, plain, db: app.seata.xa(plain), lines: logger.lines }
 }
 
 xaTest(
@@ -75,20 +77,64 @@ xaTest(
   'postgres'
 )
 
+xaTest('a write after the answer waits for the caller, and holds no connection meanwhile', async (t, database) => {
+  const { app, db, plain, lines } = await startService(t, database)
+  const results: unknown[] = []
+  app.get('/:id', { config }, async ({ params: { id } }: any, reply) => {
+    await db.query(add(id))
+    await reply.send()
+    const one = await connect(db)
+    const writing = one.query(`INSERT INTO entry SELECT id + 1 FROM entry WHERE id = ${id}`)
+    results.push(
+      await writing.then(
+        () => 'written',
+        ({ code }: any) => code
+      )
+    )
+    one.release()
+  })
+  await app.ready()
+  const call = (url: string, end: () => unknown) =>
+    app.seata.transaction({}, async () => {
+      await app.inject({ url, headers: app.seata.headers() })
+      await eventually(() => countsOf(plain).all === countsOf(plain).idle, 'the return of the connection')
+      t.deepEqual([await database.entries(), countsOf(plain).idle], [[], countsOf(plain).all])
+      return end()
+    })
+  await t.throwsAsync(
+    call('/10', () => Promise.reject(BROKEN)),
+    { is: BROKEN }
+  )
+  await eventually(() => results.length === 1, 'the refusal')
+  await call('/20', () => {})
+  await eventually(() => results.length === 2, 'the write')
+  t.deepEqual(
+    [results, await database.entries()],
+    [
+      ['SEATA_TRANSACTION_ENDED', 'written'],
+      [20, 21]
+    ]
+  )
+  t.false(lines.some(({ text }) => text.includes('write before you answer')))
+})
+
 xaTest(
-  'a write after a called route has answered is logged, even if its error is caught',
+  'a write that outlives the handler of a called route is logged, even if its error is caught',
   async (t, database) => {
     const { app, db, lines } = await startService(t, database)
-    const late = Promise.withResolvers<PromiseSettledResult<unknown>[]>()
-    app.get('/', { config }, async (_, reply) => {
+    const start = Promise.withResolvers<void>()
+    let late!: Promise<PromiseSettledResult<unknown>[]>
+    app.get('/', { config }, async () => {
       const one = await db.connect()
-      await reply.send()
-      late.resolve(await Promise.allSettled([db.query(add(1)), one.query('BEGIN'), db.query('SELECT 1')]))
-      one.release()
+      late = start.promise
+        .then(() => Promise.allSettled([db.query(add(1)), one.query('BEGIN'), db.query('SELECT 1')]))
+        .finally(() => one.release())
+      return ''
     })
     await app.ready()
     await app.seata.transaction({}, () => app.inject({ url: '/', headers: app.seata.headers() }))
-    for (const result of await late.promise) t.like(result, { reason: { code: 'SEATA_TRANSACTION_ENDED' } })
+    start.resolve()
+    for (const result of await late) t.like(result, { reason: { code: 'SEATA_TRANSACTION_ENDED' } })
     t.is(lines.filter(({ text }) => text.includes('write before you answer')).length, 2)
   },
   'postgres'
