@@ -56,8 +56,10 @@ export class Exchange implements Handler {
   #failure: { readonly cause: unknown } | undefined
   /** Set by the proxy, from its request until it has the answer. */
   awaitsUpstream = false
-  /** A handler that returns no promise does not tell its end. */
   isRunning = true
+  onEnd: (() => void) | undefined
+  /** Otherwise only the end of the response shows that the handler has ended. */
+  #returnsPromise = false
 
   constructor(
     reply: FastifyReply,
@@ -148,6 +150,7 @@ export class Exchange implements Handler {
     )
     // The hooks onRequestAbort and onResponse miss some callers that hang up.
     onClose(reply, () => {
+      if (!this.#returnsPromise) this.#noteHandlerEnd()
       if (this.#options.outlivesCaller && !reply.raw.headersSent) return this.#hideHangUp()
       if (this.#phase !== 'decided') void transaction.rollback(this.#closedEarly())
     })
@@ -214,6 +217,7 @@ export class Exchange implements Handler {
   /** Fastify sends what an async handler returns, even while an earlier response waits for the commit. This keeps it from doing so. */
   settle(result: PromiseLike<unknown>): Promise<unknown> {
     const reply = this.#reply
+    this.#returnsPromise = true
     return Promise.resolve(result).then(
       (payload) => {
         this.#noteHandlerEnd()
@@ -238,9 +242,13 @@ export class Exchange implements Handler {
   }
 
   #noteHandlerEnd(): void {
+    const end = () => {
+      this.isRunning = false
+      this.onEnd?.()
+    }
     // A query that the handler has started after its answer may not have reached the pool yet.
-    if (this.#wasSent && this.transaction.handler) setImmediate(() => (this.isRunning = false))
-    else this.isRunning = false
+    if (this.#wasSent && this.transaction.handler) setImmediate(end)
+    else end()
   }
 
   /** Unlike the reply itself, this never resolves before the response has left. */

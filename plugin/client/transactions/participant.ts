@@ -15,7 +15,7 @@ export class Participant extends Scope {
 
   /**
    * The caller commits what a handler has done before its answer, so the rest of that handler must run too. Work that
-   * outlives the handler is refused, because it may be another request's, which has only inherited this context.
+   * comes only later starts no wait, because it may be another request's, which has merely inherited this context.
    */
   override pendingOutcome(): Promise<unknown> | undefined {
     if (this.#hasAsked || !this.isEnded || !this.handler?.isRunning || this.isRollbackOnly) return this.#pending
@@ -41,7 +41,10 @@ export class Participant extends Scope {
       this.outcome = outcome
     } finally {
       stopTimer()
-      open.delete(this)
+      // A client that is closing lets the work run.
+      const leave = () => open.delete(this)
+      if (this.handler!.isRunning) this.handler!.onEnd = leave
+      else setImmediate(leave)
     }
   }
 

@@ -176,7 +176,7 @@ export class TransactionManager implements Transactions {
   }
 
   async #begin({ name = 'default', timeout = DEFAULT_TIMEOUT_MS, signal }: TransactionOptions): Promise<Scope> {
-    if (this.#isClosing) throw clientClosed()
+    if (this.#isClosing && !this.#isLateWork()) throw clientClosed()
     if (signal?.aborted) throw abortedEarly(signal)
     checkSdk(this.#shared.log)
     const span = startSpan('seata.client.transaction')?.setAttribute('seata.transaction.name', name)
@@ -198,11 +198,20 @@ export class TransactionManager implements Transactions {
     }
   }
 
+  /** The calling code is the rest of a called route whose first part is committed, and `drain` waits for it. */
+  #isLateWork(): boolean {
+    const { storage, open } = this.#shared
+    const scope = storage.getStore()
+    return scope?.outcome === 'committed' && open.get(scope) !== undefined
+  }
+
   /** Refuses new transactions, and resolves when the running ones have ended. */
   async drain(): Promise<void> {
     this.#isClosing = true
-    await this.#beginning.ended()
-    await this.#shared.open.ended()
+    do {
+      await this.#beginning.ended()
+      await this.#shared.open.ended()
+    } while (this.#beginning.size > 0)
   }
 
   /** Rolls back what is not decided yet, and what is still beginning. */

@@ -44,6 +44,8 @@ export interface Handler {
   readonly isRunning: boolean
   /** The response has not left completely. */
   readonly isSending: boolean
+  /** Called when `isRunning` ends. */
+  onEnd: (() => void) | undefined
 }
 
 /** The first call of `commit`, `complete` or `rollback` decides. A timeout or the signal of the options calls `rollback`. */

@@ -189,7 +189,7 @@ export class XaBranch implements OpenBranch {
     const hidden = this.#hiddenFrom(statement)
     if (hidden.length === 0) return send()
     // ROW_COUNT() would tell of our statement.
-    if (engine.dialect === 'mysql') this.#connection!.session.disturb(user)
+    if (engine.dialect === 'mysql') this.#connection!.session.loseDiagnostics(user)
     return this.#open!.initial.during(hidden, send)
   }
 

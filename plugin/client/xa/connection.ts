@@ -18,6 +18,8 @@ export interface Branches {
   branchOf(transaction: ManagedTransaction): XaBranch
   /** The calling code sends this outside of any global transaction. */
   noteOutside(sql: string): void
+  /** A connection is kept until the decision, so further calls may need spare ones. Returns what ends that. */
+  holdFor(transaction: ManagedTransaction): () => void
   assertInTime(transaction: ManagedTransaction, sql: string): void
 }
 
@@ -111,7 +113,8 @@ export class XaConnection implements Interceptor {
   /** A clean-up does not wait for a caller's decision, because it would keep the connection from other requests. */
   async #awaitOutcome(transaction: ManagedTransaction, sql: Sql): Promise<void> {
     const needsOutcome = transaction.isLauncher || !(isEnd(kindOf(sql)) || (await this.#isCleanUp(sql)))
-    if (needsOutcome) await transaction.pendingOutcome()
+    const pending = needsOutcome && transaction.pendingOutcome()
+    if (pending) await pending.finally(this.#branches.holdFor(transaction))
   }
 
   async runOnce(
@@ -152,6 +155,8 @@ export class XaConnection implements Interceptor {
     if (!this.#shared) return release(this.#mustClose)
     // Until the pool has it back, a second release would give the open branch to another request.
     this.#isReleased = true
+    // The connection stays open for the others, whose statements must not end up in this local transaction.
+    if (this.#isInPlainLocal && this.#isShared) this.#link.send('ROLLBACK').catch(this.#link.destroy)
     this.#shared.session.forget(this)
     branch?.wake()
     this.#formerBranch?.wake()
@@ -195,6 +200,7 @@ export class XaConnection implements Interceptor {
 
   async #stepOutside(sql: Sql, sendAsItIs: Send, isStream: boolean): Promise<unknown> {
     const send = () => {
+      if (this.#isReleased) throw unsupported('the connection has been released')
       this.#notePlain(sql)
       return sendAsItIs()
     }
@@ -203,12 +209,14 @@ export class XaConnection implements Interceptor {
     if (this.#branch || !branch)
       throw unsupported('this connection belongs to a global transaction: take another one outside')
     const effects = await this.#branches.catalog.effectsOf(sql)
+    if (locksSession(sql, effects))
+      throw unsupported('the connections of a request share a session, and so its locks: take another connection')
     return branch.runAfterEnd({ user: this, local: undefined, sql, effects, send, isStream })
   }
 
   /** A `finally` block resets its settings after the reply, or after a failure. That is no work of the transaction. */
   async #isCleanUp(sql: Sql): Promise<boolean> {
-    if (!(await this.#branches.catalog.effectsOf(sql)).onlySets) return false
+    if (sql.effects.tables.length > 0 || !(await this.#branches.catalog.effectsOf(sql)).onlySets) return false
     await this.#branch?.ended()
     return !this.#open && !this.#isReleased && !this.#isShared
   }
@@ -271,7 +279,7 @@ export class XaConnection implements Interceptor {
   #notePlain(sql: Sql): void {
     this.#branches.noteOutside(sql.text)
     this.#isInPlainLocal = sql.leavesOpen ?? this.#isInPlainLocal
-    this.#shared?.session.reserveFor(this.#isInPlainLocal ? this : undefined)
+    this.#shared?.session.reserveFor(this.#isInPlainLocal || kindOf(sql) === 'setting' ? this : undefined)
   }
 }
 

@@ -51,6 +51,10 @@ export class XaMode implements Mode, Branches {
     if (onWrite && readSql(sql, this.engine.dialect).isWriting) onWrite()
   }
 
+  holdFor({ xid }: ManagedTransaction): () => void {
+    return this.#parts.databases.holders.add(xid, this.#resource.lockTimeout)
+  }
+
   /** The caller has been told of a success, and may have committed. So not even a caught refusal may be silent. */
   assertInTime(transaction: ManagedTransaction, sql: string): void {
     if (!transaction.isEnded) return

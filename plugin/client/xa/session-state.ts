@@ -7,6 +7,7 @@ import type { Sql } from '../databases/sql/sql.ts'
 class User {
   /** Another has sent a statement since its last INSERT. */
   isDisturbed = false
+  hasLostDiagnostics = false
   /** The tables that it has inserted into, with whether another has done so later. */
   readonly inserted = new Map<string, boolean>()
   /** The values of its settings. */
@@ -15,6 +16,8 @@ class User {
 
 const LAST_RESULT =
   /\b((last_insert_id|row_count|found_rows|lastval)\s*\(\s*\)|currval\s*\()|@@(\w+\.)?(identity|last_insert_id)\b/i
+const DIAGNOSTICS =
+  /\b(row_count|found_rows)\s*\(|^\s*(show|get)\b.*\b(warnings|errors|diagnostics)\b|@@(\w+\.)?(warning|error)_count\b/i
 /** These change no result. */
 const HARMLESS = /^(\w+_timeout|application_name|client_min_messages|work_mem|enable_\w+|jit|synchronous_commit)$/
 const SHARED = 'the connections of a request share a session, and'
@@ -39,13 +42,13 @@ export class SessionState {
   /**
    * Whether the statement must wait until another connection has reset its settings, or is released.
    * @param hasPaused that one may await the statement. They can then share a value, although neither may change it
-   * @param hidden the settings that can then be kept from the statement
+   * @param hidden the settings that can be kept from the statement
    */
   mustWait(sender: object, effects: Effects, hasPaused: boolean, hidden: readonly string[] = []): boolean {
     if (this.#reservedFor) return this.#reservedFor !== sender
     const own = this.#users.get(sender)?.settings
     return this.#settingsBeside(sender).some(([name, value]) => {
-      if (own?.has(name) || (hasPaused && hidden.includes(name))) return false
+      if (own?.has(name) || hidden.includes(name)) return false
       const made = effects.settings.filter((one) => overwrites(one, name, undefined))
       return made.length === 0
         ? isAffected(effects, name)
@@ -59,6 +62,9 @@ export class SessionState {
     this.#users.set(sender, user)
     if ((user.isDisturbed || [...user.inserted.values()].includes(true)) && sql.has(LAST_RESULT))
       return `${SHARED} another has used it meanwhile: take the id or count from the result of the statement`
+    if (user.hasLostDiagnostics && sql.has(DIAGNOSTICS))
+      return `${SHARED} the settings of another were put back meanwhile: take the count from the result of the statement`
+    user.hasLostDiagnostics = false
     const settings = effects.settings.filter(({ isLocal }) => !isLocal)
     for (const [name, value] of this.#settingsBeside(sender))
       if (settings.some((one) => overwrites(one, name, value)))
@@ -82,8 +88,8 @@ export class SessionState {
   }
 
   /** The client has sent a statement of its own after the last one of this connection. */
-  disturb(sender: object): void {
-    this.#users.get(sender)!.isDisturbed = true
+  loseDiagnostics(sender: object): void {
+    this.#users.get(sender)!.hasLostDiagnostics = true
   }
 
   /** The settings that other connections have made. */

@@ -3,7 +3,7 @@
 import { hasCode, SeataError } from '../../common/errors.ts'
 import type { Dialect } from '../../databases/database.ts'
 import type { LocalTransaction, LocalTransactions } from '../../databases/local-transactions.ts'
-import { type Kind, readSql } from '../../databases/sql/sql.ts'
+import { type Kind, readSql, type Sql } from '../../databases/sql/sql.ts'
 import { isLockCheck, type ManagedTransaction } from '../../transactions/transaction.ts'
 import { type Interceptor, isRefusal, type Mode, type Send, unsupported } from '../../wrapping/mode.ts'
 import { AssignedVersions } from './assigned-versions.ts'
@@ -98,6 +98,9 @@ class AtConnection implements Interceptor {
     const kind = this.#kindOf(sql)
     const run = () => this.#runStep(transaction, sql, send, kind)
     if (!transaction || kind === 'rollback') return run()
+    // A clean-up does not wait for a caller's decision, because it would keep the connection from other requests.
+    if (transaction.handler && transaction.isEnded && !this.owner && onlySets(readSql(sql, this.#dialect)))
+      return this.#runStep(undefined, sql, send, kind)
     if (this.isBehindCommit) {
       return this.#enqueue(async () => {
         await transaction.pendingOutcome()
@@ -328,4 +331,9 @@ export function atMode(branches: Branches, dialect: Dialect, captureOf: (connect
       return transaction.track(() => branches.retry(transaction, 'nothing', () => run(transaction)))
     }
   }
+}
+
+/** Any other function might write. */
+function onlySets({ effects }: Sql): boolean {
+  return effects.onlySets && [...effects.calls].every((name) => name === 'set_config')
 }

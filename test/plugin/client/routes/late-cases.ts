@@ -95,6 +95,32 @@ export const LATE_CASES: Record<string, (t: ExecutionContext, server: string) =>
     t.is(await late, ENDED)
   },
 
+  async 'work that outlives the response of a handler with callbacks is refused'(t, server) {
+    const { app, work, call, lateWork, late } = await setUp(t, server)
+    const start = Promise.withResolvers<void>()
+    app.get('/', TRANSACTIONAL, (_, reply) => {
+      void start.promise.then(lateWork)
+      void work().then(() => reply.send())
+    })
+    await call(() => setImmediate())
+    start.resolve()
+    t.is(await late, ENDED)
+  },
+
+  async 'an app that closes lets the rest of a handler run its transaction'(t, server) {
+    const { app, work, call, fate, timers } = await setUp(t, server)
+    app.get('/', TRANSACTIONAL, async (_, reply) => {
+      await work()
+      await reply.send()
+      await app.seata.transaction({}, work)
+    })
+    await call(async () => {
+      await eventually(() => timers.has(MAX_SENDING_MS), 'the wait for the outcome')
+      void app.close()
+    })
+    t.is(await fate(1), 'committed')
+  },
+
   async 'a streamed response that awaits late work does not keep its caller waiting for ever'(t, server) {
     const { app, call, lateWork, late, timers } = await setUp(t, server)
     async function* body() {

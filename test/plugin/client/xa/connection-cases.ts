@@ -318,3 +318,25 @@ xaTest(
   },
   'MySQL'
 )
+
+xaTest(
+  'beside the time zone of another connection, the last id is right, and lost warnings are refused',
+  async (t, { service, sql }) => {
+    await sql('CREATE TABLE orders (id SERIAL PRIMARY KEY)')
+    const { commit, onConnection } = await service()
+    const afterInsert = (look: (one: any) => Promise<unknown>) =>
+      commit(() =>
+        onConnection(async (first) => {
+          await first.query("SET time_zone = '+05:00'")
+          await onConnection((second) => second.query('INSERT INTO orders VALUES (DEFAULT)').then(() => look(second)))
+        })
+      )
+    await afterInsert(async (one) => t.is(await resultOf(one, 'LAST_INSERT_ID()'), 1))
+    for (const text of ['SHOW WARNINGS', 'SELECT ROW_COUNT()'])
+      await t.throwsAsync(
+        afterInsert((one) => one.query(text)),
+        UNSUPPORTED
+      )
+  },
+  'MySQL'
+)

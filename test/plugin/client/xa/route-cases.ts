@@ -9,8 +9,8 @@ import { add, BROKEN, type XaDatabase, xaTest } from './harness.ts'
 
 const config = { transaction: { timeout: 600_000 } }
 
-async function startService(t: ExecutionContext, { pool, port }: XaDatabase) {
-  const [plain, app, logger] = [pool(), Fastify({ pluginTimeout: 0 }), recordingLog()]
+async function startService(t: ExecutionContext, { pool, port }: XaDatabase, size?: number) {
+  const [plain, app, logger] = [pool(size), Fastify({ pluginTimeout: 0 }), recordingLog()]
   t.teardown(() => app.close())
   await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${port}`], trust: () => true, logger })
   return { app, plain, db: app.seata.xa(plain), lines: logger.lines }
@@ -138,4 +138,69 @@ xaTest(
     t.is(lines.filter(({ text }) => text.includes('write before you answer')).length, 2)
   },
   'postgres'
+)
+
+/** Calls a route that holds two connections, writes entry 1, answers, and goes on. */
+async function afterAnswer(t: ExecutionContext, database: XaDatabase, work: (a: any, b: any) => Promise<void>) {
+  const { app, db } = await startService(t, database)
+  const done = Promise.withResolvers<void>()
+  app.get('/', { config }, async (_, reply) => {
+    const [a, b] = [await connect(db), await connect(db)]
+    await a.query(add(1))
+    await reply.send()
+    await work(a, b)
+      .finally(() => b.release())
+      .then(done.resolve, done.reject)
+  })
+  await app.ready()
+  await app.seata.transaction({}, () => app.inject({ url: '/', headers: app.seata.headers() }))
+  await done.promise
+}
+
+xaTest('after the branch, no connection gets into the local transaction or lock of another', async (t, database) => {
+  const isMysql = database.dialect === 'mysql'
+  await afterAnswer(t, database, async (a, b) => {
+    const lock = isMysql ? "SELECT GET_LOCK('job', 0)" : 'SELECT pg_try_advisory_lock(1)'
+    await t.throwsAsync(a.query(lock), { message: /share a session/ })
+    for (const sql of ['BEGIN', add(2)]) await a.query(sql)
+    const waiting = b.query(add(3))
+    if (isMysql) a.destroy()
+    else a.release(true)
+    await waiting
+  })
+  t.deepEqual(await database.entries(), [1, 3])
+})
+
+xaTest(
+  'after the branch, SET TRANSACTION applies to its own connection',
+  async (t, database) => {
+    await afterAnswer(t, database, async (a, b) => {
+      await a.query('SET TRANSACTION READ ONLY')
+      const waiting = b.query(add(2))
+      await a.query('BEGIN')
+      await t.throwsAsync(a.query(add(3)), { message: /READ ONLY/ })
+      await a.query('COMMIT').finally(() => a.release())
+      await waiting
+    })
+    t.deepEqual(await database.entries(), [1, 2])
+  },
+  'MySQL'
+)
+
+xaTest(
+  'a second call gets a connection while a late statement of the first holds the last one',
+  async (t, database) => {
+    const { app, db } = await startService(t, database, 1)
+    app.get('/:id', { config }, async ({ params: { id } }: any, reply) => {
+      const one = await connect(db)
+      await reply.send()
+      await one.query(add(id)).finally(() => one.release())
+    })
+    await app.ready()
+    await app.seata.transaction({}, async () => {
+      for (const url of ['/1', '/2']) t.is((await app.inject({ url, headers: app.seata.headers() })).statusCode, 200)
+    })
+    await app.close()
+    t.deepEqual(await database.entries(), [1, 2])
+  }
 )
