@@ -1,12 +1,13 @@
 // The connections of the client: how many it opens, when it holds one, and what it does when their login breaks.
 
 import { mock } from 'node:test'
+import Fastify from 'fastify'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { Fence } from '../../../../plugin/client/branches/fence/fence.ts'
 import { Database } from '../../../../plugin/client/databases/database.ts'
 import { Databases } from '../../../../plugin/client/databases/databases.ts'
-import { migrate } from '../../../../plugin/client/index.ts'
+import client, { migrate } from '../../../../plugin/client/index.ts'
 import { BREAKS, brokenLogin, REFUSALS } from '../../../support/broken-login.ts'
 import { eventually, turns } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
@@ -273,4 +274,29 @@ atTest('a connection whose clean-up came too late is not used again', async (t, 
     const result = await pool.query(`SELECT ${value} AS tenant`)
     t.deepEqual(result.rows ?? result[0], [{ tenant: null }])
   }
+})
+
+atTest("after a called route's answer, a clean-up runs at once, and a write after the commit", async (t, database) => {
+  await database.migrate('CREATE TABLE note (id INT PRIMARY KEY)')
+  const [plain, app] = [database.pool(), Fastify({ pluginTimeout: 0 })]
+  t.teardown(() => app.close())
+  await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`], trust: () => true })
+  const pool = app.seata.at(plain)
+  let isClean = false
+  app.get('/', { config: { transaction: true } }, async (_, reply) => {
+    const one = await (pool.connect?.() ?? pool.getConnection())
+    await one.query('INSERT INTO note VALUES (1)')
+    await reply.send()
+    await one.query(database.dialect === 'mysql' ? 'SET @tenant = NULL' : 'RESET ALL').finally(() => one.release())
+    isClean = true
+    await pool.query('INSERT INTO note VALUES (2)')
+  })
+  await app.ready()
+  await app.seata.transaction({ timeout: 600_000 }, async () => {
+    await app.inject({ url: '/', headers: app.seata.headers() })
+    await eventually(() => isClean, 'the clean-up')
+    t.deepEqual(await database.sql('SELECT id FROM note'), [{ id: 1 }])
+  })
+  await app.close()
+  t.deepEqual(await database.sql('SELECT id FROM note ORDER BY id'), [{ id: 1 }, { id: 2 }])
 })
