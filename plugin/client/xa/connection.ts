@@ -49,6 +49,8 @@ export class XaConnection implements Interceptor {
   readonly #borrower: string | undefined
   #isReleased = false
   #mustClose = false
+  /** It has let go after this failure, so the connection may close under any further statement. */
+  #failedCleanUp: unknown
   #open: OpenLocal | undefined
   /** A local transaction has begun outside of global transactions. */
   #isInPlainLocal = false
@@ -82,6 +84,7 @@ export class XaConnection implements Interceptor {
   }
 
   passes(sql: string): boolean {
+    if (this.#failedCleanUp) return false
     if (this.#queued > 0 || this.#isReleased || this.#open || this.#isShared || this.#branches.transactions.current())
       return false
     this.#notePlain(this.#read(sql))
@@ -173,6 +176,7 @@ export class XaConnection implements Interceptor {
     const { engine, catalog, transactions } = this.#branches
     const transaction = transactions.current() ?? this.owner
     const kind = kindOf(sql)
+    if (this.#failedCleanUp && !(transaction && isEnd(kind))) throw this.#failedCleanUp
     if (!transaction || (this.#isInPlainLocal && isEnd(kind))) return this.#stepOutside(sql, send, isStream)
     if (isEnd(kind)) return this.#end(kind === 'commit').then(() => engine.resultOf(kind.toUpperCase()))
     if (transaction.isEnded && (await this.#isCleanUp(sql))) return send()
@@ -227,7 +231,10 @@ export class XaConnection implements Interceptor {
     this.#mustClose ||= isCleanUp || isRefusal(error)
     if (this.#shared) this.#shared.mustClose ||= this.#mustClose
     // Code whose clean-up fails often skips its release.
-    if (isCleanUp && this.#borrower === transaction.xid) this.#letGo!()
+    if (isCleanUp && this.#borrower === transaction.xid && !this.#isInPlainLocal) {
+      this.#failedCleanUp = error
+      this.#letGo!()
+    }
     throw error
   }
 

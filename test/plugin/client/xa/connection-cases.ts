@@ -340,3 +340,17 @@ xaTest(
   },
   'MySQL'
 )
+
+xaTest('after a failed clean-up, nothing is sent on a connection that may close at any time', async (t, database) => {
+  const { pool, transactions } = await database.service()
+  const cleanUp = database.dialect === 'mysql' ? 'SET @tenant = NULL' : 'RESET ALL'
+  const call = (await transactions.open({}, await transactions.requests.begin('test', 600_000)))!
+  await call.run(async () => {
+    const [first, second] = [await connect(pool), await connect(pool)]
+    t.teardown(() => second.release())
+    await call.complete()
+    await t.throwsAsync(first.query(cleanUp), { code: 'SEATA_TRANSACTION_ENDED' })
+    // The release of the second would close the connection, and mysql2 would then never answer this.
+    await t.throwsAsync(first.query(cleanUp), { code: 'SEATA_TRANSACTION_ENDED' })
+  })
+})
