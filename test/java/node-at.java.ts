@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { mock } from 'node:test'
 import test, { type ExecutionContext } from 'ava'
 import type { SeataError } from '../../plugin/client/index.ts'
 import { findTool } from '../interop/processes.ts'
@@ -15,6 +16,7 @@ import { startJavaServers } from './java-servers.ts'
 
 const BROKEN = new Error('broken')
 const LINES = `CREATE TABLE line (order_id INT, line_no INT, sku VARCHAR(20), amount INT, PRIMARY KEY (order_id, line_no, sku));
+  CREATE TABLE tag (id INT PRIMARY KEY, code INT UNIQUE);
   INSERT INTO line VALUES (7, 1, 'Ab', 0), (7, 2, 'Ab', 0)`
 const add = (line: number) =>
   `UPDATE line SET amount = amount + 1 WHERE order_id = 7 AND line_no = ${line} AND sku = 'Ab'`
@@ -186,6 +188,23 @@ async function hotRow(stage: Stage): Promise<void> {
   await stage.expect([12 + committedInJava, 0])
 }
 
+/** The lock is free again just after the client has asked for it. */
+async function noEmptyBranch({ t, node, database }: Stage): Promise<void> {
+  const { api, pool, resources } = node
+  const [asking, registering] = [mock.method(resources, 'isLockable'), mock.method(resources, 'register')]
+  for (const statements of [['BEGIN', 'INSERT INTO tag VALUES (1, 1)', 'COMMIT'], ['INSERT INTO tag VALUES (2, 2)']]) {
+    let conflicts = 0
+    asking.mock.mockImplementationOnce(async () => conflicts++ > 0)
+    registering.mock.resetCalls()
+    await api.transaction({}, async () => {
+      const connection = await (database.dialect === 'mysql' ? pool.getConnection() : pool.connect())
+      for (const sql of statements) await connection.query(sql)
+      connection.release()
+    })
+    t.deepEqual([conflicts, registering.mock.callCount()], [1, 1], String(statements))
+  }
+}
+
 async function eachIsDown(stage: Stage): Promise<void> {
   const { t } = stage
   const { transactions } = await stage.startClient('launcher')
@@ -292,4 +311,4 @@ const javas = (t: ExecutionContext) => startJavaServers(t, 'file').then(({ host,
 longAtTest('Node locks each kind of key as Java does, or refuses it', keysMeet)
 if (IS_LONG) atTest('Node and Java share a database on our coordinator', shares(ALL, ours))
 else atTest('Node and Java share a database on our coordinator', shares(ALL.slice(0, 2), ours), 'mysql')
-longAtTest("Node and Java share a database on Java's server", shares(ALL, javas))
+longAtTest("Node and Java share a database on Java's server", shares([noEmptyBranch, ...ALL], javas))

@@ -96,10 +96,12 @@ export class PhaseOne implements Branches {
     if (captured.changes.length === 0) return
     const lockKeys = this.#lockKeysOf(captured)
     const { checked, held } = await this.#constraintLocksOf(captured)
-    if (isLockCheck(transaction))
-      return this.#checkFinal(lockKeys, joinKeys(lockKeys, checked), 'a row that this change needs')
+    const what = 'a row that this change needs'
+    if (isLockCheck(transaction)) return this.#checkForWait(lockKeys, joinKeys(lockKeys, checked), what)
+    const needed = joinKeys(lockKeys, checked, held)
+    if (this.#parts.resources.rollsBackOldestFirst) return this.#checkForWait(lockKeys, needed, what, xid)
     // Only a registration fails fast if the holder is rolling back. If it succeeds, its branch has nothing to undo.
-    if (!(await this.#areFree(xid, joinKeys(lockKeys, checked, held)))) await this.register(transaction, captured, true)
+    if (!(await this.#areFree(xid, needed))) await this.register(transaction, captured, true)
   }
 
   async register(
@@ -144,13 +146,13 @@ export class PhaseOne implements Branches {
   /** Between an ALTER TABLE and its new triggers, a write may have met any row that earlier branches have changed. */
   async #checkWholeTable(table: Table): Promise<void> {
     const lockKeys = this.#lockKeysOf({ changes: await this.#parts.schema.loggedChanges(table.name), tables: [table] })
-    await this.#checkFinal(lockKeys, lockKeys, `a row of ${table.name}, which lacks current triggers`)
+    await this.#checkForWait(lockKeys, lockKeys, `a row of ${table.name}, which lacks current triggers`)
   }
 
   /** @param lockKeys name the queue in which the caller may wait */
-  #checkFinal(lockKeys: string, needed: string, what: string): Promise<void> {
-    return this.#check('', needed, what).catch((error) => {
-      this.#waits.note(error, { lockKeys, areFree: () => this.#areFree('', needed) })
+  #checkForWait(lockKeys: string, needed: string, what: string, xid = ''): Promise<void> {
+    return this.#check(xid, needed, what).catch((error) => {
+      this.#waits.note(error, { lockKeys, areFree: () => this.#areFree(xid, needed) })
       throw error
     })
   }
@@ -162,7 +164,7 @@ export class PhaseOne implements Branches {
     locks: ConstraintLocks
   ): Promise<Registered> {
     const checking = this.#check(branch.xid, locks.checked, 'a unique value or a parent row that this change needs')
-    if (this.#blocked.has(transaction)) await checking
+    if (this.#blocked.has(transaction) || this.#parts.resources.rollsBackOldestFirst) await checking
     const registering = this.#registerWith(branch, locks)
     const [checked] = await Promise.allSettled([checking, registering])
     if (checked.status === 'rejected') this.#blocked.add(transaction)

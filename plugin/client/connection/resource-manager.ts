@@ -8,6 +8,7 @@ import {
   GlobalLockQuery,
   type GlobalLockQueryResult
 } from '../../../tc-core/wire/messages/index.ts'
+import { V2_0_0 } from '../../../tc-core/wire/messages/version.ts'
 import { invalidOption, SeataError, type SeataErrorCode } from '../common/errors.ts'
 import type { Request, Result } from './connection.ts'
 import { PhaseTwo } from './phase-two.ts'
@@ -61,6 +62,10 @@ export class ResourceManager implements Resources {
     this.#repeated = { ...this.#once, isRepeatable: true, isNewWork: false }
     const isFinal = ({ exception }: Result) => !isOfStore(exception)
     this.#vital = { ...this.#repeated, patience: settings.commitTimeout, isFinal }
+  }
+
+  get rollsBackOldestFirst(): boolean {
+    return this.servers.hasVersion(V2_0_0)
   }
 
   get hasResources(): boolean {

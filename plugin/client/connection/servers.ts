@@ -106,6 +106,10 @@ export class Servers implements ServerOwner {
     for (const wake of [...this.#sleepers]) wake()
   }
 
+  hasVersion(version: number): boolean {
+    return this.#servers.some((server) => server.version === version)
+  }
+
   hasAnswering(): boolean {
     return this.#servers.some((server) => this.#answers(server))
   }
