@@ -1,6 +1,8 @@
 // A fake Redis-compatible Raft store: several nodes with one leader, the few commands that all such stores have, and their known faults on demand.
+import { once } from 'node:events'
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
+import { freePort } from '../../../support/ports.ts'
 
 /** A command as a node received it. */
 export interface Seen {
@@ -83,14 +85,10 @@ export class StandIn {
     return this.seen.filter((command) => command.name === name).length
   }
 
-  up(node: number): Promise<void> {
+  async up(node: number): Promise<void> {
     const it = this.nodes[node]!
-    return new Promise((resolve) => {
-      it.server.listen(it.port, '127.0.0.1', () => {
-        it.port = (it.server.address() as { port: number }).port
-        resolve()
-      })
-    })
+    it.port ||= await freePort()
+    await once(it.server.listen(it.port, '127.0.0.1'), 'listening')
   }
 
   down(node: number): Promise<void> {
