@@ -89,6 +89,11 @@ test.serial('scaling and replacing lose nothing, and those that are gone are for
   const peers = new Peers(t, url)
   await peers.start()
   const run = peers.load()
+  const heartbeats = () => runSql(url, "SELECT k FROM fastify_seata.fastify_seata_log WHERE k LIKE '%:live}%'")
+  const forgotten = async () => {
+    await peers.settled()
+    await eventually(async () => (await heartbeats()).length <= peers.all.length, 'the deletion of old heartbeats')
+  }
   for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
     const replaceOldest = () => peers.start().then(() => peers.end(signal, peers.all[0]!))
     for (const step of [
@@ -96,15 +101,17 @@ test.serial('scaling and replacing lose nothing, and those that are gone are for
       () => peers.end(signal, ...peers.all.slice(0, 4)),
       () => peers.growTo(3),
       ...Array(3).fill(replaceOldest),
+      // A key stays if all peers are killed between the removal of a member and the deletion of its key.
+      forgotten,
       () => peers.end(signal, ...peers.all).then(() => peers.start())
     ]) {
       await step()
       await run.load.more(SOME)
     }
-    await peers.settled()
+    await forgotten()
   }
   await conclude(t, peers, run)
-  t.is((await runSql(url, "SELECT k FROM fastify_seata.fastify_seata_log WHERE k LIKE '%:live}%'")).length, 1)
+  t.is((await heartbeats()).length, 1)
 })
 
 longTest(

@@ -59,6 +59,7 @@ export class StoreHeartbeat {
   #lookedAt = 0
   #isLooking = false
   #until = 0
+  #isStopped = false
   #timer: (() => void) | null = null
 
   constructor(options: { lane: Lane; clock: Clock; cluster: string; name: string; writer: bigint }) {
@@ -76,7 +77,7 @@ export class StoreHeartbeat {
   /** Increments the counter from now on, for at least `ms`. */
   beat(ms: number = KEEP_MS): void {
     this.#until = Math.max(this.#until, this.#clock.steady() + ms)
-    if (!this.#timer) this.#beat()
+    if (!this.#timer && !this.#isStopped) this.#beat()
   }
 
   #beat(): void {
@@ -94,7 +95,9 @@ export class StoreHeartbeat {
       .then(done, done)
   }
 
+  /** This is final, because a later beat would bring back the deleted key of a node that has left. */
   stop(): void {
+    this.#isStopped = true
     this.#timer?.()
   }
 

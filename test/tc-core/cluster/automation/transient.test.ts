@@ -3,6 +3,7 @@ import test from 'ava'
 import { Repair } from '../../../../tc-core/cluster/automation/repair.ts'
 import { ClusterState } from '../../../../tc-core/cluster/metadata/cluster-state.ts'
 import { join } from '../../../../tc-core/cluster/metadata/placement.ts'
+import { controlled } from '../../../support/storage.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
 const rules = { fragments: 1, lockParts: 1, replicas: 2 }
@@ -97,4 +98,30 @@ test('peers that come and go without transactions do not let the log of a fragme
     await cluster.settle(peer.stop(100))
   }
   t.is([...cluster.data.values.keys()].filter((key) => key.includes(':s:')).length, 1)
+})
+
+const heartbeatsIn = ({ data }: VirtualCluster) => [...data.values.keys()].filter((key) => key.includes(':live}'))
+
+test('a peer that loses a link just after it has left writes no further heartbeat', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1 })
+  const [other, leaving] = [await peerIn(cluster, 1), await peerIn(cluster, 2)]
+  await cluster.advance(6_000)
+  const stopping = leaving.stop(100)
+  while (heartbeatsIn(cluster).length > 1) await cluster.advance(1)
+  other.abort()
+  await cluster.settle(stopping)
+  t.deepEqual(heartbeatsIn(cluster), ['{test:live}:peer:1'])
+})
+
+test('the last peer deletes its heartbeat even if the store is too slow to confirm that it has left', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1 })
+  let isSlow = false
+  const storage = controlled(cluster.data, {
+    before: (kind, key) =>
+      isSlow && kind === 'setIfAbsent' && key.includes(':meta}') ? new Promise(() => {}) : undefined
+  })
+  const peer = await cluster.node(1, { name: 'peer:1', storage })
+  isSlow = true
+  await cluster.settle(peer.stop(100))
+  t.deepEqual(heartbeatsIn(cluster), [])
 })
