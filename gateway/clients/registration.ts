@@ -10,6 +10,7 @@ import type { Frame } from '../../tc-core/wire/frame.ts'
 import { MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { RegisterRM, RegisterTM, UnregisterRM } from '../../tc-core/wire/messages/index.ts'
 import { parseVersion } from '../../tc-core/wire/messages/version.ts'
+import { HAS_JAVA_SERVERS } from '../../tc-core/wire/own-client.ts'
 import { bytesOfList, splitResourceIds } from '../../tc-core/wire/resource-list.ts'
 import type { ClientSession } from './client-session.ts'
 
@@ -63,7 +64,7 @@ export function takeRegistration(
   session: ClientSession,
   message: AnyMessage,
   frame: Pick<Frame, 'messageType' | 'codec' | 'version'>,
-  registry: RmRegistry
+  registry: RmRegistry & { readonly hasJavaServers: boolean }
 ): AnyMessage {
   const type = message.type + 1
   if (message.type === RegisterTM.code) {
@@ -89,7 +90,7 @@ export function takeRegistration(
     registry.rmDrops(session, [earlierResourcesOf(session.clientId)])
   session.isRm = true
   registry.rmServes(session, list)
-  return accepted(type)
+  return accepted(type, session.hearsGoodbye && registry.hasJavaServers ? HAS_JAVA_SERVERS : '')
 }
 
 function identify(
@@ -114,6 +115,6 @@ function isSame(a: Client | null, b: Client): boolean {
   return a?.clientId === clientId && a.transactionServiceGroup === transactionServiceGroup && a.version === version
 }
 
-function accepted(type: number): AnyMessage {
-  return { type, resultCode: 1, identified: true, version: SERVER_VERSION } as AnyMessage
+function accepted(type: number, suffix = ''): AnyMessage {
+  return { type, resultCode: 1, identified: true, version: SERVER_VERSION + suffix } as AnyMessage
 }

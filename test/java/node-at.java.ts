@@ -12,7 +12,7 @@ import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { startClient } from '../support/node-client.ts'
 import { IS_LONG } from '../support/runs.ts'
 import { buildJavaClient, Dialogue } from './java-client.ts'
-import { startJavaServers } from './java-servers.ts'
+import { startGateway, startJavaServers } from './java-servers.ts'
 
 const BROKEN = new Error('broken')
 const LINES = `CREATE TABLE line (order_id INT, line_no INT, sku VARCHAR(20), amount INT, PRIMARY KEY (order_id, line_no, sku));
@@ -307,8 +307,11 @@ function shares(checks: typeof ALL, addressOf: (t: ExecutionContext, database: A
 
 const ours = async (_: unknown, { port }: AtDatabase) => `127.0.0.1:${port}`
 const javas = (t: ExecutionContext) => startJavaServers(t, 'file').then(({ host, port }) => `${host}:${port}`)
+const gateway = async (t: ExecutionContext) =>
+  `127.0.0.1:${await startGateway(t, (await startJavaServers(t, 'file')).url)}`
 
 longAtTest('Node locks each kind of key as Java does, or refuses it', keysMeet)
 if (IS_LONG) atTest('Node and Java share a database on our coordinator', shares(ALL, ours))
 else atTest('Node and Java share a database on our coordinator', shares(ALL.slice(0, 2), ours), 'mysql')
 longAtTest("Node and Java share a database on Java's server", shares([noEmptyBranch, ...ALL], javas))
+longAtTest("Node and Java share a database on Java's server behind a gateway", shares([noEmptyBranch, ...ALL], gateway))

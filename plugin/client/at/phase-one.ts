@@ -99,7 +99,7 @@ export class PhaseOne implements Branches {
     const what = 'a row that this change needs'
     if (isLockCheck(transaction)) return this.#checkForWait(lockKeys, joinKeys(lockKeys, checked), what)
     const needed = joinKeys(lockKeys, checked, held)
-    if (this.#parts.resources.rollsBackOldestFirst) return this.#checkForWait(lockKeys, needed, what, xid)
+    if (this.#parts.resources.mayRollBackOldestFirst) return this.#checkForWait(lockKeys, needed, what, xid)
     // Only a registration fails fast if the holder is rolling back. If it succeeds, its branch has nothing to undo.
     if (!(await this.#areFree(xid, needed))) await this.register(transaction, captured, true)
   }
@@ -164,7 +164,7 @@ export class PhaseOne implements Branches {
     locks: ConstraintLocks
   ): Promise<Registered> {
     const checking = this.#check(branch.xid, locks.checked, 'a unique value or a parent row that this change needs')
-    if (this.#blocked.has(transaction) || this.#parts.resources.rollsBackOldestFirst) await checking
+    if (this.#blocked.has(transaction) || this.#parts.resources.mayRollBackOldestFirst) await checking
     const registering = this.#registerWith(branch, locks)
     const [checked] = await Promise.allSettled([checking, registering])
     if (checked.status === 'rejected') this.#blocked.add(transaction)

@@ -64,8 +64,8 @@ export class ResourceManager implements Resources {
     this.#vital = { ...this.#repeated, patience: settings.commitTimeout, isFinal }
   }
 
-  get rollsBackOldestFirst(): boolean {
-    return this.servers.hasVersion(V2_0_0)
+  get mayRollBackOldestFirst(): boolean {
+    return this.servers.mayHaveVersion(V2_0_0)
   }
 
   get hasResources(): boolean {

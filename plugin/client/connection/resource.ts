@@ -41,7 +41,7 @@ export interface Resources {
    * A bug of Seata's server 2.0.0. A row belongs to the first branch that has locked it, so the rollback of an empty
    * branch would free the row before a later branch has restored it.
    */
-  readonly rollsBackOldestFirst: boolean
+  readonly mayRollBackOldestFirst: boolean
   /** Announces the resource to all servers, now and after each reconnect. Throws SEATA_OPTION_INVALID for a bad or repeated id, and after `seal`. */
   declare(resource: Resource): void
   /** Refuses further declarations. The Fastify plugin calls it when the app is ready. */

@@ -6,7 +6,7 @@ import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
 import { backoff } from '../../../tc-core/base/timing.ts'
 import type { RegisterTMResult } from '../../../tc-core/wire/messages/index.ts'
 import { parseVersion } from '../../../tc-core/wire/messages/version.ts'
-import { NO_CLIENTS } from '../../../tc-core/wire/own-client.ts'
+import { HAS_JAVA_SERVERS, NO_CLIENTS } from '../../../tc-core/wire/own-client.ts'
 import { SeataError } from '../common/errors.ts'
 import type { Settings } from '../common/options.ts'
 import { Connection, type ConnectionOwner } from './connection.ts'
@@ -41,6 +41,8 @@ export class Server {
   /** Why the client is not registered. */
   failure: Error | undefined
   version = 0
+  /** It is a gateway that may forward to Java servers of any version. */
+  hasJavaServers = false
   /** The name with an IP address for the host, as XIDs usually have it. */
   resolvedName = ''
   /** Other servers are preferred until then (ms). */
@@ -108,7 +110,7 @@ export class Server {
       // The answer has no field for a reason, so this project's coordinator puts it in place of the version.
       if (!identified && version.includes(NO_CLIENTS)) throw new Error(version)
       if (!identified) throw new SeataError('SEATA_REFUSED', `${this.name} refuses the ${role.name}: ${version}`)
-      if (this.#register === start && !this.connection) this.#ready(connection, parseVersion(version))
+      if (this.#register === start && !this.connection) this.#ready(connection, version)
     }
     const start = () => void register().catch((error: Error) => connection.close(error))
     this.#register = start
@@ -120,10 +122,11 @@ export class Server {
     this.#register?.()
   }
 
-  #ready(connection: Connection, version: number): void {
+  #ready(connection: Connection, version: string): void {
     const { runtime, settings, role } = this.#owner
     this.connection = connection
-    this.version = version
+    this.version = parseVersion(version)
+    this.hasJavaServers = version.endsWith(HAS_JAVA_SERVERS)
     this.failure = undefined
     this.#readyAt = runtime.steady()
     settings.log.info({ server: this.name, role: role.name }, 'registered at the coordinator')

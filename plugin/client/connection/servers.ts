@@ -106,8 +106,8 @@ export class Servers implements ServerOwner {
     for (const wake of [...this.#sleepers]) wake()
   }
 
-  hasVersion(version: number): boolean {
-    return this.#servers.some((server) => server.version === version)
+  mayHaveVersion(version: number): boolean {
+    return this.#servers.some((server) => server.version === version || server.hasJavaServers)
   }
 
   hasAnswering(): boolean {
