@@ -7,21 +7,11 @@ import type { ManagedTransaction, OpenBranch } from './transaction.ts'
 const UNDECIDED: Decision = { outcome: 'unknown' }
 /** A streamed response may itself await the late work, while the caller awaits the end of that response. */
 export const MAX_SENDING_MS = 12_000
-/**
- * How long late work may go on after its handler. Without a limit, a worker that the handler has started would run the
- * jobs of all later requests outside their transactions, and no error would show it.
- */
-export const MAX_BACKGROUND_MS = 10_000
 
 export class Participant extends Scope {
   readonly isLauncher = false
   #hasAsked = false
   #pending: Promise<void> | undefined
-  #refusesFrom = Infinity
-
-  override get effective(): Scope | undefined {
-    return super.effective ?? (this.shared.clock.steady() < this.#refusesFrom ? undefined : this)
-  }
 
   /**
    * The caller commits what a handler has done before its answer, so the rest of that handler must run too. Work that
@@ -52,10 +42,7 @@ export class Participant extends Scope {
     } finally {
       stopTimer()
       // A client that is closing lets the work run.
-      const leave = () => {
-        open.delete(this)
-        this.#refusesFrom = clock.steady() + MAX_BACKGROUND_MS
-      }
+      const leave = () => open.delete(this)
       if (this.handler!.isRunning) this.handler!.onEnd = leave
       else setImmediate(leave)
     }

@@ -1,10 +1,9 @@
 // Work that a called route starts after its answer. These cases run with our coordinator and with Seata's server.
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { Readable } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import type { ExecutionContext } from 'ava'
-import { MAX_BACKGROUND_MS, MAX_SENDING_MS } from '../../../../plugin/client/transactions/participant.ts'
-import { eventually, turns } from '../../../support/eventually.ts'
+import { MAX_SENDING_MS } from '../../../../plugin/client/transactions/participant.ts'
+import { eventually } from '../../../support/eventually.ts'
 import { createService, HOUR_MS, startCallee, TRANSACTIONAL, xidsIn } from './service.ts'
 
 const ENDED = 'SEATA_TRANSACTION_ENDED'
@@ -106,25 +105,6 @@ export const LATE_CASES: Record<string, (t: ExecutionContext, server: string) =>
     await call(() => setImmediate())
     start.resolve()
     t.is(await late, ENDED)
-  },
-
-  async 'a worker that late work leaves behind does not stay outside transactions for ever'(t, server) {
-    const { app, work, call, lateWork, skip } = await setUp(t, server)
-    const worker = Promise.withResolvers<() => Promise<string>>()
-    const job = () => app.seata.transaction({ propagation: 'supports' }, () => 'ran')
-    app.get('/', TRANSACTIONAL, async (_, reply) => {
-      await work()
-      await reply.send()
-      await lateWork()
-      skip(MAX_BACKGROUND_MS)
-      t.is(await job().catch(String), 'ran', 'the handler itself has no limit')
-      worker.resolve(AsyncLocalStorage.bind(job))
-    })
-    await call()
-    const runJob = await worker.promise
-    await turns()
-    skip(MAX_BACKGROUND_MS)
-    await t.throwsAsync(runJob, { code: ENDED })
   },
 
   async 'an app that closes lets the rest of a handler run its transaction'(t, server) {

@@ -25,8 +25,6 @@ export interface Service {
   listen(): Promise<string>
   /** Lets the newest transaction with a timeout of HOUR_MS reach it. */
   expire(): void
-  /** Moves the client's clock, but fires no timers. */
-  skip(ms: number): void
   /** By duration, the callback of the client's newest timer. */
   readonly timers: ReadonlyMap<number, () => void>
 }
@@ -58,12 +56,10 @@ export async function createService(
     timers.set(ms, then)
     return systemRuntime.timer(ms, then)
   }
-  let skipped = 0
-  const steady = () => systemRuntime.steady() + skipped
   addClient(
     app,
     { servers: [server], applicationId: `service-${services++}`, connectTimeout: PATIENCE_MS, ...options },
-    { runtime: { ...systemRuntime, timer, steady } }
+    { runtime: { ...systemRuntime, timer } }
   )
   await app.after()
   const xids: string[] = []
@@ -84,7 +80,6 @@ export async function createService(
       await eventually(() => fates.has(index), 'phase two')
       return fates.get(index)!
     },
-    skip: (ms) => void (skipped += ms),
     expire: () => deadlines.at(-1)!(),
     listen: () => app.listen({ host: '127.0.0.1', port: 0 })
   }
