@@ -7,7 +7,7 @@ lanes=() # The process groups that `background` has started.
 trap 'kill -- "${lanes[@]/#/-}" 2> /dev/null; rm -rf "$work"' EXIT
 touch "$work/times" "$work/counts" "$work/failures" "$work/all.log"
 export FORCE_COLOR=0 PATH=$PATH:$work/consul/bin:$work/kubernetes/bin
-STAGE_SECONDS=2400
+STAGE_SECONDS=3600
 
 checkout() {
   git clone --quiet "$root" "$work/checkout" && cd "$work/checkout" || exit 1
