@@ -79,7 +79,7 @@ export class ClientSession {
   isTm = false
   isRm = false
   /** See tc-core/wire/own-client.ts. */
-  hearsGoodbye = false
+  isOwnClient = false
   goodbye: 'none' | 'sent' | 'heard' = 'none'
   readonly resources = new ResourceList()
   /** Dialect and serializer of the registration. Calls to the client use the same. */
@@ -184,7 +184,7 @@ export class ClientSession {
   /** To be called when the client has shown who it is. */
   speaks(dialect: Dialect, isTm: boolean): void {
     this.dialect = dialect
-    this.workarounds = workaroundsFor(this.client!.version, dialect, isTm, this.hearsGoodbye)
+    this.workarounds = workaroundsFor(this.client!.version, dialect, isTm, this.isOwnClient)
   }
 
   warn(kind: string, text: string): void {

@@ -47,7 +47,7 @@ export class Drain {
   }
 
   #begin(session: ClientSession, now: number): Attempt | null {
-    if (session.hearsGoodbye && !isInProcess(session.stream)) session.sayGoodbye()
+    if (session.isOwnClient && !isInProcess(session.stream)) session.sayGoodbye()
     if (session.goodbye === 'sent' || session.queued.size > 0) return null
     const quiet = session.idle && now - session.receivedAt >= QUIET_MS
     if (!quiet && now < this.#options.forceAt) return null

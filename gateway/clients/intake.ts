@@ -197,7 +197,7 @@ export class Intake {
     const why = this.#target.refuseRegistration(session, message, again)
     if (why === LATER) return
     if (why !== null) return this.#error(session, header, dialect, message.type, 'SEATA_CLIENT_REFUSED', why)
-    session.hearsGoodbye ||= (message as ClientIdentity).extraData.includes(HEARS_GOODBYE)
+    session.isOwnClient ||= (message as ClientIdentity).extraData.includes(HEARS_GOODBYE)
     const result = takeRegistration(session, message, header, this.#target)
     this.#scratch.pos = 0
     writeBody(this.#scratch, result, dialect)

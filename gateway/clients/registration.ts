@@ -90,7 +90,7 @@ export function takeRegistration(
     registry.rmDrops(session, [earlierResourcesOf(session.clientId)])
   session.isRm = true
   registry.rmServes(session, list)
-  return accepted(type, session.hearsGoodbye && registry.hasJavaServers ? HAS_JAVA_SERVERS : '')
+  return accepted(type, session.isOwnClient && registry.hasJavaServers ? HAS_JAVA_SERVERS : '')
 }
 
 function identify(
