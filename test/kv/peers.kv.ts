@@ -110,8 +110,16 @@ test.serial('scaling and replacing lose nothing, and those that are gone are for
     }
     await forgotten()
   }
-  await conclude(t, peers, run)
   t.is((await heartbeats()).length, 1)
+  // All are killed while a dead peer is still a member.
+  await peers.growTo(3)
+  await peers.end('SIGKILL', peers.all[0]!)
+  await run.load.more(SOME)
+  await peers.end('SIGKILL', ...peers.all)
+  await peers.start()
+  await run.load.more(SOME)
+  await peers.settled()
+  await conclude(t, peers, run)
 })
 
 longTest(
