@@ -10,7 +10,7 @@ import type { Frame } from '../../tc-core/wire/frame.ts'
 import { MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { RegisterRM, RegisterTM, UnregisterRM } from '../../tc-core/wire/messages/index.ts'
 import { parseVersion } from '../../tc-core/wire/messages/version.ts'
-import { HAS_JAVA_SERVERS } from '../../tc-core/wire/own-client.ts'
+import { OLDEST_FIRST } from '../../tc-core/wire/own-client.ts'
 import { bytesOfList, splitResourceIds } from '../../tc-core/wire/resource-list.ts'
 import type { ClientSession } from './client-session.ts'
 
@@ -24,6 +24,7 @@ export const LATER = Symbol('later')
 
 /** Receives what an RM connection serves. */
 export interface RmRegistry {
+  readonly mayRollBackOldestFirst: boolean
   rmServes(session: ClientSession, resourceIds: readonly string[]): void
   rmDrops(session: ClientSession, resourceIds: readonly string[]): void
   /** The connection registered under another identity than `before`. */
@@ -64,7 +65,7 @@ export function takeRegistration(
   session: ClientSession,
   message: AnyMessage,
   frame: Pick<Frame, 'messageType' | 'codec' | 'version'>,
-  registry: RmRegistry & { readonly hasJavaServers: boolean }
+  registry: RmRegistry
 ): AnyMessage {
   const type = message.type + 1
   if (message.type === RegisterTM.code) {
@@ -90,7 +91,7 @@ export function takeRegistration(
     registry.rmDrops(session, [earlierResourcesOf(session.clientId)])
   session.isRm = true
   registry.rmServes(session, list)
-  return accepted(type, session.isOwnClient && registry.hasJavaServers ? HAS_JAVA_SERVERS : '')
+  return accepted(type, session.isOwnClient && registry.mayRollBackOldestFirst ? OLDEST_FIRST : '')
 }
 
 function identify(

@@ -24,6 +24,7 @@ import {
   GlobalRollback,
   GlobalStatus
 } from '../../tc-core/wire/messages/index.ts'
+import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import { prefixOf } from '../../tc-core/wire/xid.ts'
 import { endsTransaction } from '../clients/treatment.ts'
 import { type AnyResult, answerFor, isNotLeader, statusAfterTimeout, succeeded } from './java-answer.ts'
@@ -139,6 +140,11 @@ export class JavaUpstream {
   /** The newest version among the servers that were reached; 0 if none was. */
   get version(): number {
     return Math.max(...this.#servers.map(({ version }) => version))
+  }
+
+  /** Clients are told only once, so this includes servers that were not reached yet, or may be upgraded to 2.0.0. */
+  get mayRollBackOldestFirst(): boolean {
+    return this.#servers.some(({ version }) => version <= V2_0_0)
   }
 
   /** What is wrong, in words. */

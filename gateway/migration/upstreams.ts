@@ -324,6 +324,10 @@ export class Upstreams implements Upstream {
     return fragment === NOT_FOUND_YET ? 'any' : this.#at(fragment)?.name
   }
 
+  get mayRollBackOldestFirst(): boolean {
+    return this.java.some((upstream) => upstream.mayRollBackOldestFirst)
+  }
+
   serves(fragment: number): boolean {
     // The upstreams that could be reached have been asked, so only the others may know the transaction.
     if (fragment === NOT_FOUND_YET) return this.javaInUse.every((servers) => servers.serves)

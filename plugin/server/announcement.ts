@@ -94,9 +94,7 @@ function hasSuccessor({ config, deployment, backend }: GatewayContext): boolean 
 
 /** Java's clients look for servers only every 10 s, and fail their calls to one that has left sooner. */
 function hasSlowClients({ gateway }: GatewayContext): boolean {
-  return [...gateway.sessions].some(
-    ({ client, isOwnClient, stream }) => client && !isOwnClient && !isInProcess(stream)
-  )
+  return [...gateway.sessions].some(({ client, isOwnClient, stream }) => client && !isOwnClient && !isInProcess(stream))
 }
 
 async function linger(context: GatewayContext, most: number): Promise<void> {

@@ -169,6 +169,8 @@ export type XidsBy = 'gateway' | 'server' | 'unknown'
 
 /** What a gateway has to ask if some fragments are Java servers. */
 export interface JavaServerRouting {
+  /** A server may have this bug of Seata 2.0.0. */
+  readonly mayRollBackOldestFirst: boolean
   /** The fragment that serves a transaction of this client. Undefined if the XID names it, see wire/xid.ts. */
   fragmentOf(xid: string, client: Client): number | undefined
   /**

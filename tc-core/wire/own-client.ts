@@ -9,8 +9,5 @@ export const HEARS_GOODBYE = 'goodbye=ping\n'
 /** In the refusal of a registration that says nothing about the client, and may succeed later. */
 export const NO_CLIENTS = 'this server takes no clients now'
 
-/**
- * The end of the version that a gateway tells this client if it has Java servers. It cannot tell their versions: they
- * may be out of reach at that moment, and may be replaced while the client stays connected.
- */
-export const HAS_JAVA_SERVERS = '-java'
+/** A gateway appends this to its version if a Java server behind it may roll back the oldest branch first. */
+export const OLDEST_FIRST = '-oldest-first'

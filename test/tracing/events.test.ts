@@ -147,6 +147,7 @@ class Mixed extends Script {
   javaServers = {
     nameOf: () => undefined,
     fragmentOf: () => this.fragment,
+    mayRollBackOldestFirst: false,
     xidsBy: (fragment: number) => (['gateway', 'server', 'unknown'] as const)[fragment]!
   }
 }

@@ -8,7 +8,6 @@ import {
   GlobalLockQuery,
   type GlobalLockQueryResult
 } from '../../../tc-core/wire/messages/index.ts'
-import { V2_0_0 } from '../../../tc-core/wire/messages/version.ts'
 import { invalidOption, SeataError, type SeataErrorCode } from '../common/errors.ts'
 import type { Request, Result } from './connection.ts'
 import { PhaseTwo } from './phase-two.ts'
@@ -65,7 +64,7 @@ export class ResourceManager implements Resources {
   }
 
   get mayRollBackOldestFirst(): boolean {
-    return this.servers.mayHaveVersion(V2_0_0)
+    return this.servers.mayRollBackOldestFirst
   }
 
   get hasResources(): boolean {

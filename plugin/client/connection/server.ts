@@ -5,8 +5,8 @@ import type { Runtime } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
 import { backoff } from '../../../tc-core/base/timing.ts'
 import type { RegisterTMResult } from '../../../tc-core/wire/messages/index.ts'
-import { parseVersion } from '../../../tc-core/wire/messages/version.ts'
-import { HAS_JAVA_SERVERS, NO_CLIENTS } from '../../../tc-core/wire/own-client.ts'
+import { parseVersion, V2_0_0 } from '../../../tc-core/wire/messages/version.ts'
+import { NO_CLIENTS, OLDEST_FIRST } from '../../../tc-core/wire/own-client.ts'
 import { SeataError } from '../common/errors.ts'
 import type { Settings } from '../common/options.ts'
 import { Connection, type ConnectionOwner } from './connection.ts'
@@ -41,8 +41,7 @@ export class Server {
   /** Why the client is not registered. */
   failure: Error | undefined
   version = 0
-  /** It is a gateway that may forward to Java servers of any version. */
-  hasJavaServers = false
+  mayRollBackOldestFirst = false
   /** The name with an IP address for the host, as XIDs usually have it. */
   resolvedName = ''
   /** Other servers are preferred until then (ms). */
@@ -126,7 +125,7 @@ export class Server {
     const { runtime, settings, role } = this.#owner
     this.connection = connection
     this.version = parseVersion(version)
-    this.hasJavaServers = version.endsWith(HAS_JAVA_SERVERS)
+    this.mayRollBackOldestFirst = this.version === V2_0_0 || version.endsWith(OLDEST_FIRST)
     this.failure = undefined
     this.#readyAt = runtime.steady()
     settings.log.info({ server: this.name, role: role.name }, 'registered at the coordinator')

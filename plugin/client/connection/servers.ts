@@ -106,8 +106,9 @@ export class Servers implements ServerOwner {
     for (const wake of [...this.#sleepers]) wake()
   }
 
-  mayHaveVersion(version: number): boolean {
-    return this.#servers.some((server) => server.version === version || server.hasJavaServers)
+  /** While no server answers, a request waits for one whose version is not known yet. */
+  get mayRollBackOldestFirst(): boolean {
+    return !this.hasAnswering() || this.#servers.some((server) => server.mayRollBackOldestFirst)
   }
 
   hasAnswering(): boolean {

@@ -9,7 +9,11 @@ import { FakeServer } from '../../gateway/java/fake-server.ts'
  * Returns its URL.
  * @param sessions what its console lists; null if the console does not answer
  */
-export async function startJava(t: ExecutionContext, sessions: () => readonly object[] | null = () => []) {
+export async function startJava(
+  t: ExecutionContext,
+  sessions: () => readonly object[] | null = () => [],
+  version = '2.0.0'
+) {
   const listening = Promise.withResolvers<AddressInfo>()
   const runtime: Runtime = {
     ...systemRuntime,
@@ -28,7 +32,7 @@ export async function startJava(t: ExecutionContext, sessions: () => readonly ob
       return { listen, close: () => server.close() }
     }
   }
-  new FakeServer(runtime, '127.0.0.1')
+  new FakeServer(runtime, '127.0.0.1').version = version
   const console = createServer((_, response) => {
     const data = sessions()
     if (data) response.end(JSON.stringify({ code: '200', total: data.length, data }))
