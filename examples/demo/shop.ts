@@ -7,7 +7,10 @@ import { openStock, RowLocked } from './stock.ts'
 /** The two sales differ only in that `flash-sale` has a limit: see run.ts. */
 const ON_SALE = { clearance: 1, 'flash-sale': 2 }
 
-class Declined extends Error {}
+/** The console shows the `code` of an error as the reason of the rollback. */
+class Declined extends Error {
+  readonly code = randomInt(4) === 0 ? 'CARD_EXPIRED' : 'CARD_DECLINED'
+}
 
 const work = (ms: number) => sleep(ms * (0.5 + Math.random()))
 const anyProduct = () => randomInt(3, 10_000)

@@ -22,6 +22,7 @@ connectors:
     dimensions:
       - name: seata.application.id
       - name: seata.cause
+      - name: seata.outline
       - name: seata.resource.id
 
 exporters:

@@ -156,6 +156,10 @@ export class Pending implements LinkRequest {
     return this.spans?.traceparent ?? ''
   }
 
+  get isDirect(): boolean {
+    return this.trace === this.spans?.clientTraceparent
+  }
+
   hop(node: string): void {
     this.spans?.hop(node, this.fragment)
   }

@@ -6,7 +6,6 @@ import type { Dialect } from '../../tc-core/base/fields.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
 import { type BranchCall, type CallDone, type CallOutcome, MAX_MESSAGE_BYTES } from '../../tc-core/link/contract.ts'
 import { RmSearch } from '../../tc-core/link/rm-search.ts'
-import { shownMessage } from '../../tc-core/link/shown-resource.ts'
 import { MessageType, ResultCode } from '../../tc-core/wire/messages/codes.ts'
 import {
   BranchCommit,
@@ -18,6 +17,7 @@ import {
   UndoLogDelete,
   writeBody
 } from '../../tc-core/wire/messages/index.ts'
+import { shownMessage } from '../../tc-core/wire/shown-resource.ts'
 import type { ClientSession } from './client-session.ts'
 
 /**

@@ -1,6 +1,6 @@
 // What a move would do, and its description for people.
 import { type GroupState, QUIET_MS } from '../../tc-core/link/group-state.ts'
-import { shownResource } from '../../tc-core/link/shown-resource.ts'
+import { shownResource } from '../../tc-core/wire/shown-resource.ts'
 import type { OpenTransactions } from '../java/open-transactions.ts'
 import { type Member, type Use, unitOf } from './shared-resources.ts'
 

@@ -4,9 +4,9 @@ import { Reader } from '../../tc-core/base/bytes.ts'
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import { readFields, schema } from '../../tc-core/base/schema.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
-import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister, isBadBody } from '../../tc-core/wire/messages/index.ts'
+import { shownResource } from '../../tc-core/wire/shown-resource.ts'
 
 /** Transactions whose group is remembered until their branches come. */
 const REMEMBERED = 20_000

@@ -1,7 +1,7 @@
 // The clients that are connected to this gateway, and to the others, which are asked over HTTP.
 
 import type { Clock } from '../../tc-core/base/runtime.ts'
-import { shownResource, withoutListedLogins } from '../../tc-core/link/shown-resource.ts'
+import { shownResource, withoutListedLogins } from '../../tc-core/wire/shown-resource.ts'
 import type { ClientSession } from '../clients/client-session.ts'
 import type { RefusalLog } from '../http/refusal-log.ts'
 import { signedGet } from '../http/signed-post.ts'

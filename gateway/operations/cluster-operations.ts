@@ -13,7 +13,7 @@ import type {
 } from '../../tc-core/link/operator.ts'
 import { MAX_ITEMS, summaryIn } from '../../tc-core/link/operator-lists.ts'
 import { findTransaction } from '../../tc-core/link/own-requests.ts'
-import { shownResource } from '../../tc-core/link/shown-resource.ts'
+import { shownResource } from '../../tc-core/wire/shown-resource.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import type { RefusalLog } from '../http/refusal-log.ts'
 import { AdminQueries, type AdminQueriesOptions, QUERY_TIMEOUT_MS } from './admin-queries.ts'

@@ -1,8 +1,16 @@
 // Reads from the body of a request what its span shows. Only traced requests pay for it.
 import { Reader } from '../../tc-core/base/bytes.ts'
 import { str16 } from '../../tc-core/base/fields.ts'
-import { shownResource } from '../../tc-core/link/shown-resource.ts'
-import { BranchRegister, GlobalBegin, GlobalLockQuery, isBadBody } from '../../tc-core/wire/messages/index.ts'
+import { reasonIn } from '../../tc-core/link/rollback-causes.ts'
+import { Attribute } from '../../tc-core/telemetry/span-names.ts'
+import {
+  BranchRegister,
+  GlobalBegin,
+  GlobalLockQuery,
+  GlobalRollback,
+  isBadBody
+} from '../../tc-core/wire/messages/index.ts'
+import { shownResource } from '../../tc-core/wire/shown-resource.ts'
 import type { Pending } from '../clients/pending.ts'
 
 const reader = new Reader(Buffer.alloc(0))
@@ -19,11 +27,23 @@ export function branchTypeOf({ type, bytes, start, end }: Pending): number | und
   return at < end ? bytes[at] : undefined
 }
 
-/** The name in a begin, or the resource in a request for rows; otherwise empty. Call it before the request is sent: its bytes are used again. */
+/** By type of request: the attribute for its subject. */
+export const SUBJECTS: Readonly<Record<number, string | undefined>> = {
+  [GlobalBegin.code]: Attribute.Name,
+  [BranchRegister.code]: Attribute.Resource,
+  [GlobalLockQuery.code]: Attribute.Resource,
+  [GlobalRollback.code]: Attribute.CauseReason
+}
+
+/** Empty if it has none. Call it before the request is sent: its bytes are used again. */
 export function subjectOf({ type, bytes, start, end, dialect }: Pending): string {
-  if (type !== GlobalBegin.code && type !== BranchRegister.code && type !== GlobalLockQuery.code) return ''
+  if (!SUBJECTS[type]) return ''
   try {
     reader.reset(bytes, start + 2, end)
+    if (type === GlobalRollback.code) {
+      reader.skip(reader.u16())
+      return reasonIn(str16.read(reader, dialect))
+    }
     // The timeout, or the XID and the type of the branch.
     reader.skip(type === GlobalBegin.code ? 4 : reader.u16() + 1)
     const text = str16.read(reader, dialect)

@@ -3,14 +3,15 @@
 import type { SpanContext } from '@opentelemetry/api'
 import { formatTraceparent, isSampled } from '../../tc-core/base/traceparent.ts'
 import type { BeginWait, Refusal } from '../../tc-core/link/contract.ts'
-import { shownMessage } from '../../tc-core/link/shown-resource.ts'
 import type { Parent, Span } from '../../tc-core/telemetry/span.ts'
 import { Attribute, EventName, SpanKind, SpanName } from '../../tc-core/telemetry/span-names.ts'
 import { NOT_COMMITTED, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
 import { statusName } from '../../tc-core/wire/messages/codes.ts'
-import { GlobalBegin, GlobalLockQuery, GlobalReport, messages } from '../../tc-core/wire/messages/index.ts'
+import { GlobalLockQuery, GlobalReport, messages } from '../../tc-core/wire/messages/index.ts'
+import { shownMessage } from '../../tc-core/wire/shown-resource.ts'
 import type { RequestSteps } from '../clients/pending.ts'
 import { endsTransaction } from '../clients/treatment.ts'
+import { SUBJECTS } from './request-body.ts'
 
 /** What a trace needs to know of its request. */
 interface TracedRequest {
@@ -65,8 +66,7 @@ export class RequestTrace implements RequestSteps {
       .setAttribute(Attribute.Xid, xid)
       .setAttribute(Attribute.Application, client.applicationId)
     this.#context = this.#server.context
-    if (subject !== '')
-      this.#server.setAttribute(request.type === GlobalBegin.code ? Attribute.Name : Attribute.Resource, subject)
+    if (subject !== '') this.#server.setAttribute(SUBJECTS[request.type]!, subject)
     if (branchType !== undefined) this.#server.setAttribute(Attribute.BranchType, branchType)
     if (isJava) this.#server.setAttribute(Attribute.Upstream, 'java')
     if (parent.isLocal) this.#server.setAttribute(Attribute.Outline, true)

@@ -3,14 +3,17 @@
 import type { SpanContext } from '@opentelemetry/api'
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import { unixTurn } from '../../tc-core/base/runtime.ts'
+import { Attempts } from '../../tc-core/base/traced-attempts.ts'
 import { isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
 import type { BranchCall, CallDone, Upstream, XidsBy } from '../../tc-core/link/contract.ts'
-import { shownMessage, shownResource } from '../../tc-core/link/shown-resource.ts'
 import { SLOW_MS } from '../../tc-core/telemetry/sampling.ts'
 import { Attribute } from '../../tc-core/telemetry/span-names.ts'
 import { rootSpanIdOf } from '../../tc-core/telemetry/trace-context.ts'
-import { endRmCall, isRmDone, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
+import { MAX_NAME } from '../../tc-core/telemetry/trace-head.ts'
+import { endRmCall, isLastAttempt, isRmDone, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
 import type { Failure } from '../../tc-core/wire/failure.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/index.ts'
+import { shownMessage, shownResource } from '../../tc-core/wire/shown-resource.ts'
 import { isTraced, timeOf } from '../../tc-core/wire/xid.ts'
 import type { Pending } from '../clients/pending.ts'
 import { BeginTrace } from './begin-trace.ts'
@@ -28,6 +31,7 @@ export class GatewayTracing {
   readonly #origins = new RecentMap<string, string>(REMEMBERED)
   readonly #upstream: Pick<Upstream, 'javaServers'>
   readonly #servers: ServerTracing
+  readonly #attempts = new Attempts()
 
   constructor(tracing: Tracing, upstream: Pick<Upstream, 'javaServers'>) {
     this.tracing = tracing
@@ -70,6 +74,8 @@ export class GatewayTracing {
     // The request is dispatched again when it is known.
     if (xidsBy === 'unknown') return
     if (spans instanceof RequestTrace && !isBegin) return spans.routed(pending.fragment, traceTime())
+    // Java's TM asks every ten seconds, for as long as its transaction is stuck.
+    if (pending.type === GlobalStatus.code && (xid.length > MAX_NAME || !this.#attempts.next(xid))) return
     if (xidsBy === 'server') {
       if (!isBegin) pending.spans = this.#servers.requests(pending, xid)
       else if (!(spans instanceof BeginTrace)) pending.spans = this.#servers.begins(pending)
@@ -143,7 +149,9 @@ export class GatewayTracing {
     const { tracing } = this
     const start = parent ? traceTime() : unixTurn()
     return (outcome, text) => {
-      if (parent || this.#servers.outline(xid, unixTurn() - start, !isRmDone(outcome))) {
+      // A call with links has been chosen by its leader.
+      const isChosen = links || isLastAttempt(outcome) || this.#attempts.next(`${xid} ${branchId}`)
+      if (isChosen && (parent || this.#servers.outline(xid, unixTurn() - start, !isRmDone(outcome)))) {
         const shown = { xid, kind, branchId, clientId, resourceId: shownResource(resourceId) }
         const span = tracing.startRmCall(shown, parent ?? tracing.localContextOf(xid), start, links)
         endRmCall(span.setAttribute(Attribute.Node, node), outcome, shownMessage(text ?? ''))

@@ -16,7 +16,7 @@ const MAX_CALLBACK_PAUSE_MS = 30_000
 /** Every waiting callback is offered within this time. */
 const OFFERED_WITHIN_MS = 2_000
 /** A callback that is forgotten starts with short pauses again. */
-const REMEMBERED = 10_000
+export const REMEMBERED = 10_000
 
 interface Failures {
   readonly count: number

@@ -1,12 +1,13 @@
 // A service that speaks only HTTP, as a TCC resource of this gateway: phase two becomes a callback.
 import { isDeepStrictEqual } from 'node:util'
+import { RecentMap } from '../../tc-core/base/collections.ts'
 import { httpRequest, type Transport } from '../../tc-core/base/http-client.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
-import type { Branch, PhaseTwoResult, Resource } from '../client/connection/resource.ts'
+import type { Branch, Explain, PhaseTwoResult, Resource } from '../client/connection/resource.ts'
 import { type Callback, callbackOf, type Decision, signedHeaders } from './callback.ts'
-import { type Attempt, Pacing } from './pacing.ts'
+import { type Attempt, Pacing, REMEMBERED } from './pacing.ts'
 import type { Endpoint } from './participants-file.ts'
 
 export interface ParticipantOptions {
@@ -26,6 +27,8 @@ export class Participant implements Resource {
   readonly #name: string
   readonly #options: ParticipantOptions
   readonly #pacing: Pacing
+  /** By branch id: why its last callback failed. Most calls of the coordinator come in the pauses between callbacks. */
+  readonly #reasons = new RecentMap<string, string>(REMEMBERED)
   readonly #failureLog = new RateLimited()
   #endpoint: Endpoint | undefined
 
@@ -47,15 +50,24 @@ export class Participant implements Resource {
     this.#endpoint = endpoint
   }
 
-  commit(branch: Branch, traceparent = ''): Promise<PhaseTwoResult> {
-    return this.#finish('commit', branch, traceparent)
+  commit(branch: Branch, traceparent = '', explain?: Explain): Promise<PhaseTwoResult> {
+    return this.#finish('commit', branch, traceparent, explain)
   }
 
-  rollback(branch: Branch, traceparent = ''): Promise<PhaseTwoResult> {
-    return this.#finish('rollback', branch, traceparent)
+  rollback(branch: Branch, traceparent = '', explain?: Explain): Promise<PhaseTwoResult> {
+    return this.#finish('rollback', branch, traceparent, explain)
   }
 
-  async #finish(decision: Decision, branch: Branch, traceparent: string): Promise<PhaseTwoResult> {
+  async #finish(decision: Decision, branch: Branch, traceparent: string, explain?: Explain): Promise<PhaseTwoResult> {
+    const result = await this.#callBack(decision, branch, traceparent)
+    const id = String(branch.branchId)
+    if (result !== 'done')
+      explain?.(this.#reasons.get(id) ?? 'its callback waits, because the participant is down or busy')
+    if (result !== 'again') this.#reasons.delete(id)
+    return result
+  }
+
+  async #callBack(decision: Decision, branch: Branch, traceparent: string): Promise<PhaseTwoResult> {
     const about = { participant: this.#name, xid: branch.xid, branchId: String(branch.branchId), decision }
     const callback = callbackOf(decision, branch)
     if (!callback) return this.#needsOperator(about, 'the data of the branch is not JSON')
@@ -68,7 +80,9 @@ export class Participant implements Resource {
       if (status === 200 || status === 204) return 'done'
       if (status === 409) return this.#needsOperator(about, 'it answered 409')
       attempt = DOWN.includes(status) ? 'down' : 'failed'
-      return status === 202 ? 'again' : this.#again(about, `it answered ${status}`)
+      if (status !== 202) return this.#again(about, `it answered ${status}`)
+      this.#reasons.set(about.branchId, 'it answered 202, so it is still at work')
+      return 'again'
     } catch (error) {
       return this.#again(about, (error as Error).message)
     } finally {
@@ -84,7 +98,8 @@ export class Participant implements Resource {
     return (await httpRequest(url, { method: 'POST', headers, body: callback.body, ...limits }, transport)).status
   }
 
-  #again(about: object, reason: string): PhaseTwoResult {
+  #again(about: { branchId: string }, reason: string): PhaseTwoResult {
+    this.#reasons.set(about.branchId, reason)
     const { clock, logger } = this.#options
     this.#failureLog.pass(clock.steady(), (held) =>
       logger.warn({ ...about, reason, held }, 'a callback to a participant failed, and will be repeated')
@@ -92,7 +107,8 @@ export class Participant implements Resource {
     return 'again'
   }
 
-  #needsOperator(about: object, reason: string): PhaseTwoResult {
+  #needsOperator(about: { branchId: string }, reason: string): PhaseTwoResult {
+    this.#reasons.set(about.branchId, reason)
     this.#options.logger.error({ ...about, reason }, 'a participant cannot carry out a decision, and needs an operator')
     return 'needsOperator'
   }

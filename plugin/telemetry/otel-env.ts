@@ -72,9 +72,13 @@ export class OtelEnv {
     return this.#choice(own, PROTOCOLS) ?? this.#choice(general, PROTOCOLS) ?? PROTOCOLS[0]
   }
 
+  get sampler(): string | undefined {
+    return this.#choice('OTEL_TRACES_SAMPLER', Object.keys(SAMPLERS))
+  }
+
   /** Null if nothing is traced. */
   get sampling(): Sampling | null {
-    const name = this.#choice('OTEL_TRACES_SAMPLER', Object.keys(SAMPLERS)) ?? 'parentbased_always_on'
+    const name = this.sampler ?? 'parentbased_always_on'
     return SAMPLERS[name]!(name.endsWith('ratio') ? this.#ratio() : 1)
   }
 

@@ -8,6 +8,7 @@ import { KEEPS, type Keep, openTelemetry, startWithIds, Tracing } from '../../tc
 import type { Config } from '../config/config.ts'
 import type { Command } from '../config/options/options.ts'
 import { withTimeout } from '../system/shutdown.ts'
+import { appSampler } from './app-sampler.ts'
 import { type Env, OtelEnv } from './otel-env.ts'
 import { transactionIds } from './trace-ids.ts'
 
@@ -24,6 +25,11 @@ const DIAG_MS = 10_000
 const MAX_DIAG = 4_000
 /** How long a stop waits for the collector to accept the last spans (ms). */
 const SHUTDOWN_MS = 2_000
+/** The attributes of the process that are exported. Its arguments may hold secrets, and so may whatever the SDK adds later. */
+const HARMLESS = /^process\.(pid|owner|command|executable\.(name|path)|runtime\.\w+)$/
+
+/** The SDK of this process is a command's, whose sampler need not be asked. */
+let isOwnSdk = false
 
 /**
  * Starts the SDK of a command if the variables ask for one, and loads its packages only then. Resolves with a function that sends the last spans and
@@ -53,7 +59,10 @@ export async function startSdk(
   const { defaultResource, detectResources, envDetector, hostDetector, processDetector, resourceFromAttributes } = sdk
   const { exporterOf } = await import('./trace-exporter.ts')
   const exporter = await exporterOf(protocol, env, warn)
-  const detected = detectResources({ detectors: [hostDetector, processDetector, envDetector] })
+  const harmless = Object.entries(processDetector.detect().attributes ?? {}).filter(([key]) => HARMLESS.test(key))
+  const ofProcess = { detect: () => ({ attributes: Object.fromEntries(harmless) }) }
+  const detected = detectResources({ detectors: [hostDetector, ofProcess, envDetector] })
+  const maxLength = otel.number('OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT', Number.POSITIVE_INFINITY)
   const service = command === 'start' ? 'fastify-seata' : `fastify-seata-${command}`
   const own = { 'service.name': service, 'service.version': version, 'service.instance.id': name }
   const provider = new TracerProvider({
@@ -61,6 +70,7 @@ export async function startSdk(
     // Whether a transaction is traced is decided before its first span: see joinTracing.
     sampler: new AlwaysOnSampler(),
     idGenerator: transactionIds,
+    spanLimits: { attributeValueLengthLimit: otel.number('OTEL_SPAN_ATTRIBUTE_VALUE_LENGTH_LIMIT', maxLength) },
     spanProcessors: [
       new BatchSpanProcessor({
         exporter,
@@ -71,12 +81,13 @@ export async function startSdk(
       })
     ]
   })
-  trace.setGlobalTracerProvider(provider)
+  isOwnSdk = trace.setGlobalTracerProvider(provider)
   for (const warning of otel.warnings) logger.warn({}, warning)
   logger.info({ protocol, ratio: sampling.ratio }, 'transactions are traced')
   const end = async () => {
     // The process may start again, under another name.
     trace.disable()
+    isOwnSdk = false
     await provider.shutdown().catch((error: Error) => warn(error.message))
   }
   return () => withTimeout(SHUTDOWN_MS, 'sending the last spans', end(), logger)
@@ -95,20 +106,28 @@ export function joinTracing(
 ): Tracing {
   const names = config.countedNames ? new CountedNames(config.countedNames) : null
   const withoutSdk = () => new Tracing({ provider: null, buffer, names, perSecond: config.traceLimit })
-  const { sampling } = new OtelEnv(env)
+  const { sampling, sampler } = new OtelEnv(env)
   if (!sampling || !hasTracerProvider()) return withoutSdk()
   const { isSpanContextValid, ROOT_CONTEXT, trace } = openTelemetry()
-  // This span is only a test whether the SDK uses our ids. It is never ended, so it is never exported.
+  // These spans test whether the SDK works, and whether it uses our ids. They are never ended, so they are never exported.
+  const start = (context = ROOT_CONTEXT) => trace.getTracer('fastify-seata').startSpan('probe', {}, context)
+  if (!isSpanContextValid(start().spanContext())) return withoutSdk()
   const chosen = { traceId: '1'.repeat(32), spanId: '1'.repeat(16) }
-  const start = () => trace.getTracer('fastify-seata').startSpan('probe', { root: true }, ROOT_CONTEXT)
-  const probe = startWithIds(transactionIds, chosen, start).spanContext()
-  if (!isSpanContextValid(probe)) return withoutSdk()
+  // An SDK may treat the ids of a span differently if it does not sample it.
+  const sampled = trace.setSpanContext(ROOT_CONTEXT, {
+    ...chosen,
+    spanId: '2'.repeat(16),
+    traceFlags: 1,
+    isRemote: true
+  })
+  const probe = startWithIds(transactionIds, chosen, () => start(sampled)).spanContext()
   const keep = config.traceKeep.split(',').filter((what): what is Keep => KEEPS.includes(what as Keep))
   return new Tracing({
     provider: trace.getTracerProvider(),
     buffer,
     names,
     ...sampling,
+    appSampler: sampler || isOwnSdk ? null : appSampler(config.traceKeep !== KEEPS.join()),
     perSecond: config.traceLimit,
     keep,
     slowMs: config.traceSlow,

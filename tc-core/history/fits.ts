@@ -1,22 +1,23 @@
 // Which transactions of the history fit a filter. Most are ruled out without reading their JSON.
 import type { Cursor, TransactionDetail, TransactionFilter } from '../link/operator.ts'
-import { compareNewest } from '../link/operator-lists.ts'
+import { compareNewest, timelineIn } from '../link/operator-lists.ts'
+import { causeKeyOf } from '../link/rollback-causes.ts'
 import { namesXid } from '../wire/xid.ts'
 
+type Filter = TransactionFilter & { readonly withTimeouts?: boolean; readonly cause?: string }
+
 /** A part of a transaction's line that has to be there if the transaction fits. */
-export function needleOf({ xid, row, name, resource, application, group, status }: TransactionFilter): Buffer | null {
+export function needleOf({ xid, row, name, resource, application, group, status, cause }: Filter): Buffer | null {
   // Tables and keys are separate in the line. A key may contain colons, and its last part is in it in any case.
   const key = row?.slice(row.lastIndexOf(':') + 1)
   // The most specific one first.
-  const text = [xid, key, name, resource, application, group, status].find((one) => one !== undefined && one !== '')
+  const text = [xid, key, cause?.slice(cause.indexOf(':') + 1), name, resource, application, group, status].find(
+    (one) => one !== undefined && one !== ''
+  )
   return text === undefined ? null : Buffer.from(JSON.stringify(text).slice(1, -1))
 }
 
-export function fits(
-  filter: TransactionFilter & { readonly withTimeouts?: boolean },
-  after: Cursor | undefined,
-  detail: TransactionDetail
-): boolean {
+export function fits(filter: Filter, after: Cursor | undefined, detail: TransactionDetail): boolean {
   const { xid, application, group, name, stage, status, resource, row, from, to, olderThan } = filter
   const { begun, ended, branchList } = detail
   return (
@@ -33,7 +34,8 @@ export function fits(
     (group === undefined || detail.group.includes(group)) &&
     (name === undefined || detail.name.includes(name)) &&
     (resource === undefined || branchList.some((branch) => branch.resource.includes(resource))) &&
-    (row === undefined || concernsRow(detail, row))
+    (row === undefined || concernsRow(detail, row)) &&
+    (filter.cause === undefined || causeKeyOf(timelineIn(detail)) === filter.cause)
   )
 }
 

@@ -206,10 +206,11 @@ export class Recorder {
     after,
     timelines,
     withTimeouts,
+    cause,
     sampledSegments
   }: Omit<Extract<FragmentRequest, { ask: 'history' }>, 'ask'>): Promise<Found<ReturnType<typeof summaryIn>>> {
     const most = Math.max(1, Math.min(limit, MAX_ITEMS))
-    const wanted = { ...filter, withTimeouts }
+    const wanted = { ...filter, withTimeouts, cause }
     if (sampledSegments) return this.#sample(wanted, most, sampledSegments)
     if (timelines) return this.#search(wanted, most, after, timelineIn, TIMELINE_BYTES)
     return this.#search(wanted, most, after, summaryIn)

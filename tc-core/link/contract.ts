@@ -45,6 +45,8 @@ export interface LinkRequest {
   readonly trace?: string
   /** For GlobalBegin: the traceparent that the client sent; the transaction belongs to that trace. Empty or undefined: the client sent none. */
   readonly origin?: string
+  /** That span is the request's own, because it has made no hop. */
+  readonly isDirect?: boolean
   /** Called when the request is sent to this node or server: a hop in its trace. */
   hop?(node: string): void
   /** Called when a begin has waited within the gateway: a step in its trace. */

@@ -82,7 +82,7 @@ const cause = object(
     row: text('The row that was locked, as table:key'),
     holder: text('XID of the transaction that had the row'),
     by: text('The operator'),
-    reason: text('The reason that the operator gave')
+    reason: text('The reason that the operator or the application gave')
   }
 )
 export type Cause = TypeOf<typeof cause>
@@ -355,6 +355,8 @@ export type FragmentRequest =
       readonly withTimeouts?: boolean
       /** A sample of the whole period instead of its newest transactions, from so many segments. Since 0.6. */
       readonly sampledSegments?: number
+      /** Only transactions with this key, see `causeKeyOf`. Since 0.8. */
+      readonly cause?: string | undefined
     }
   | ({ readonly ask: 'counts' } & CountQuery)
   | { readonly ask: 'plan'; readonly action: Action }

@@ -28,6 +28,7 @@ export const Attribute = {
   Status: 'seata.status',
   Reason: 'seata.reason',
   Cause: 'seata.cause',
+  CauseReason: 'seata.cause.reason',
   CauseRow: 'seata.cause.row',
   CauseHolder: 'seata.cause.holder',
   Console: 'seata.console.url',

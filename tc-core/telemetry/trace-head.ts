@@ -21,6 +21,9 @@ export interface TraceHead {
   isHindered: boolean
   /** Something went wrong, even if the transaction has committed. */
   hasErrors: boolean
+  /** The reason of its rollback, and whether its last request for rows was refused. Missing before 0.8. */
+  reason?: string | undefined
+  isRefusedRow?: boolean | undefined
   /** Unix ms. `ended` is 0 until the end is known. */
   start: number
   last: number
@@ -64,6 +67,8 @@ export function newHead(xid: string, start: number): TraceHead {
     isRefused: false,
     isHindered: false,
     hasErrors: false,
+    reason: '',
+    isRefusedRow: false,
     start,
     last: start,
     ended: 0,
@@ -86,6 +91,8 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   const error = textOf(span, 'error.type')
   // Clients ask again for a locked row.
   head.hasErrors ||= error !== '' && !error.startsWith('LockKeyConflict')
+  head.reason ||= textOf(span, Attribute.CauseReason)
+  if (isRequest(name) && span.attribute(Attribute.Resource)) head.isRefusedRow = error.startsWith('LockKeyConflict')
   head.isRefused ||= error !== '' && name === BEGIN
   head.isHindered ||= error !== '' && isRmCall(name)
   const application = textOf(span, Attribute.Application)
@@ -132,6 +139,8 @@ export function mergeHeads(a: TraceHead, b: TraceHead): TraceHead {
     isRefused: a.isRefused || b.isRefused,
     isHindered: a.isHindered || b.isHindered,
     hasErrors: a.hasErrors || b.hasErrors,
+    reason: a.reason || b.reason,
+    isRefusedRow: a.isRefusedRow || b.isRefusedRow,
     start: Math.min(a.start, b.start),
     last: Math.max(a.last, b.last),
     ended: Math.max(a.ended, b.ended),

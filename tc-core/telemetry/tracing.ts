@@ -28,6 +28,13 @@ export interface RootIds {
   next: { readonly traceId: string; readonly spanId: string } | null
 }
 
+export interface AppSampler {
+  /** Whether the app wants one more trace. */
+  sample(): boolean
+  /** Whether the app accepts a trace that it has not chosen. */
+  mayKeep(): boolean
+}
+
 export interface TracingOptions {
   /** Where spans are exported, and where the console finds them. Without either, nothing is traced. */
   readonly provider: TracerProvider | null
@@ -36,6 +43,8 @@ export interface TracingOptions {
   readonly names?: CountedNames | null
   /** Sampling ratio for transactions without a client's traceparent, 0 to 1. */
   readonly ratio?: number
+  /** The sampler of an app's SDK, if the user has not set ours. It is asked about the same transactions as `ratio`. */
+  readonly appSampler?: AppSampler | null
   /** Whether a client's own sampling decision is followed (the default). If false, the ratio applies to all transactions. */
   readonly followsClients?: boolean
   /**
@@ -47,7 +56,7 @@ export interface TracingOptions {
   readonly keep?: readonly Keep[]
   /** Duration from begin to end above which a transaction is slow (ms). */
   readonly slowMs?: number
-  /** Null: the ids of spans cannot be chosen, so there is no span for the transaction itself. */
+  /** Null: the ids of spans cannot be chosen, so the span of a transaction is not the parent of the others. */
   readonly ids?: RootIds | null
   /** Of the web console, for a link from the span of a transaction to its page. */
   readonly consoleUrl?: string
@@ -128,6 +137,7 @@ export class Tracing {
   readonly consoleUrl: string
   readonly #tracer: Tracer | null
   readonly #ratio: number
+  readonly #appSampler: AppSampler | null
   readonly #perSecond: number
   readonly #begins = new Load()
   readonly #slowest = new Slowest()
@@ -151,6 +161,7 @@ export class Tracing {
     this.followsClients = options.followsClients ?? true
     this.#tracer = provider?.getTracer(LIBRARY) ?? null
     this.#ratio = ratio
+    this.#appSampler = options.appSampler ?? null
     this.#sampledLimit = new RateLimit(perSecond)
     this.#keptLimit = new RateLimit(perSecond)
     this.#sharedLimit = new SharedLimit(this.#perSecond, this.exports)
@@ -159,7 +170,7 @@ export class Tracing {
     this.#ids = ids
   }
 
-  /** Whether each transaction has a span of its own. */
+  /** Whether the span of a transaction can be the parent of others. */
   get hasRoots(): boolean {
     return this.#ids !== null || !this.exports
   }
@@ -167,6 +178,7 @@ export class Tracing {
   /** Whether to trace a new transaction whose client has not decided. */
   sample(now: number): boolean {
     if (this.#ratio < 1 && Math.random() >= this.#ratio) return false
+    if (this.#appSampler?.sample() === false) return false
     this.#begins.add(now)
     const load = Math.max(this.#begins.perSecond, this.exports ? 0 : this.requests.perSecond / USUAL_REQUESTS)
     const wanted = this.exports ? this.#perSecond : Math.min(this.#perSecond, consoleRate(load))
@@ -179,6 +191,7 @@ export class Tracing {
    * transactions. Called once for each transaction.
    */
   sampleByXid(xid: string, beganHere: boolean, now: number): boolean {
+    if (this.#appSampler?.sample() === false) return false
     const rank = rankOf(xid)
     return rank < this.#ratio && this.#sharedLimit.take(rank / this.#ratio, beganHere, now)
   }
@@ -196,6 +209,10 @@ export class Tracing {
     return this.#keptLimit.take(now)
   }
 
+  mayKeep(): boolean {
+    return this.#appSampler?.mayKeep() ?? true
+  }
+
   keeps(what: Keep): boolean {
     return this.#keep.has(what)
   }
@@ -207,7 +224,7 @@ export class Tracing {
   contextOf(xid: string, origin: string, kept = false): SpanContext | null {
     if (!kept && !isTraced(xid)) return null
     const client = origin === '' ? null : parseTraceparent(origin)
-    // If the transaction has no span, the client's span is the parent.
+    // If the transaction's span cannot be the parent, the client's is.
     const spanId = client && !this.hasRoots ? client.spanId : rootSpanIdOf(xid)
     return { traceId: client?.traceId ?? traceIdOf(xid), spanId, traceFlags: 1, isRemote: true }
   }
@@ -238,6 +255,7 @@ export class Tracing {
 
   startRmCall(call: RmCall, parent: Parent, startTime: number, links?: SpanContext[]): Span {
     const method = RM_CALL[call.kind]
+    const { applicationId } = parseClientId(call.clientId)
     return this.startSpan(call.xid, method, SpanKind.CLIENT, parent, startTime, links)
       .setAttribute('rpc.system.name', 'seata')
       .setAttribute('rpc.method', method)
@@ -245,16 +263,17 @@ export class Tracing {
       .setAttribute(Attribute.BranchId, String(call.branchId))
       .setAttribute(Attribute.Resource, call.resourceId)
       .setAttribute(Attribute.Client, call.clientId)
-      .setAttribute(Attribute.Application, parseClientId(call.clientId).applicationId)
+      .setAttribute(Attribute.Application, applicationId)
+      .setAttribute('peer.service', applicationId)
   }
 
-  /** Creates the transaction's own span when the transaction is over; the caller ends it. It is exported only if ids can be chosen. */
+  /** Creates the transaction's own span when the transaction is over; the caller ends it. */
   transactionSpan(xid: string, origin: string, startTime: number, isLocal = false): Span {
     const own = this.localContextOf(xid, origin)
     const client = parseTraceparent(origin)
     // A client's span that is not sampled is never exported, so it cannot be a parent.
     const parent = client && isSampled(client) ? client : null
-    const exported = this.#tracer && this.#ids && !isLocal ? this.#exportRoot(own, parent, startTime) : null
+    const exported = this.#tracer && !isLocal ? this.#exportRoot(own, parent, startTime) : null
     const span = new Span(xid, SpanName.Transaction, SpanKind.INTERNAL, own, startTime, exported, this.buffer)
     span.parentId = parent?.spanId ?? ''
     return span.setAttribute(Attribute.Xid, xid).setAttribute(Attribute.Number, xid.slice(xid.lastIndexOf(':') + 1))
@@ -262,9 +281,14 @@ export class Tracing {
 
   #exportRoot(own: SpanContext, parent: SpanContext | null, startTime: number): SdkSpan {
     const { trace, ROOT_CONTEXT } = openTelemetry()
+    // Beside the other spans, so that the trace still shows the outcome.
+    if (!this.#ids) {
+      const above = parent ?? { traceId: own.traceId, spanId: own.spanId, traceFlags: 1, isRemote: true }
+      return this.#tracer!.startSpan(SpanName.Transaction, { startTime }, trace.setSpanContext(ROOT_CONTEXT, above))
+    }
     const options = { kind: SpanKind.INTERNAL, startTime, root: parent === null }
     const context = parent ? trace.setSpanContext(ROOT_CONTEXT, parent) : ROOT_CONTEXT
-    const span = startWithIds(this.#ids!, own, () => this.#tracer!.startSpan(SpanName.Transaction, options, context))
+    const span = startWithIds(this.#ids, own, () => this.#tracer!.startSpan(SpanName.Transaction, options, context))
     if (parent || span.isRecording()) return span
     // The sampler of an app drops some spans without a parent, but has taken all below this one. With a parent, it decides as it did for them.
     return this.#exportRoot(
@@ -285,6 +309,15 @@ export const NOT_COMMITTED: Readonly<Record<number, string | undefined>> = {
 
 export function isRmDone(outcome: number | string): boolean {
   return outcome === BranchStatus.PhaseTwo_Committed || outcome === BranchStatus.PhaseTwo_Rollbacked
+}
+
+/** No retry follows this outcome of a call. */
+export function isLastAttempt(outcome: number | string): boolean {
+  return (
+    isRmDone(outcome) ||
+    outcome === BranchStatus.PhaseTwo_CommitFailed_Unretryable ||
+    outcome === BranchStatus.PhaseTwo_RollbackFailed_Unretryable
+  )
 }
 
 /** @param outcome the RM's branch status, or why there is none */

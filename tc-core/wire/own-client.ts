@@ -11,3 +11,8 @@ export const NO_CLIENTS = 'this server takes no clients now'
 
 /** A gateway appends this to its version if a Java server behind it may roll back the oldest branch first. */
 export const OLDEST_FIRST = '-oldest-first'
+
+/** The `extraData` of a rollback may begin with this. The rest says why the application rolls back. */
+export const REASON = 'reason='
+/** Characters of that reason. */
+export const MAX_REASON = 120

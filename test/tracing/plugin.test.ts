@@ -119,8 +119,8 @@ test.serial('an SDK that generates its own ids gets the whole trace too', async 
   t.like(root(own.xid)!.spanContext(), { traceId: traceIdOf(own.xid), spanId: rootSpanIdOf(own.xid) })
 })
 
-test.serial('so does an SDK that samples no span without a parent', async (t) => {
-  const { tm, root, over } = await start(t, 'frugal')
+test.serial('so does an SDK that samples no span without a parent, if the user has set our sampler', async (t) => {
+  const { tm, root, over } = await start(t, 'frugal', { OTEL_TRACES_SAMPLER: 'parentbased_always_on' })
   const { xid } = await tm.begin()
   await tm.commit(xid)
   await over(xid)

@@ -207,7 +207,8 @@ const transactions = dashboard(
 const CALLS = 'traces_span_metrics_calls_total'
 const BUCKETS = 'traces_span_metrics_duration_seconds_bucket'
 const ROOT = 'span_name="seata.transaction"'
-const OWN = `service_name="$service",${ROOT}`
+/** Outlines are traced because they have failed or were slow, so they would distort shares and durations. */
+const OWN = `service_name="$service",${ROOT},seata_outline!="true"`
 /** Gateways have a second span of each call, in another service. */
 const RM = 'service_name="$service",span_name=~"seata.RM/.*"'
 const HOPS = `${BUCKETS}{service_name=~"$service|$gateways",span_name=~"seata.(TC/.*|park|link|fragment.step|log.append|lock.homes)"}`

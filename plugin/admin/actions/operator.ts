@@ -5,8 +5,8 @@ import type { Operations } from '../../../gateway/operations/operations.ts'
 import { withTrace } from '../../../gateway/operations/with-traces.ts'
 import { type AuditRecord, failed } from '../../../tc-core/base/audit.ts'
 import type { Action, ActionPlan, Actor, LockFilter, TransactionDetail } from '../../../tc-core/link/operator.ts'
-import { shownResource } from '../../../tc-core/link/shown-resource.ts'
 import type { Tracing } from '../../../tc-core/telemetry/tracing.ts'
+import { shownResource } from '../../../tc-core/wire/shown-resource.ts'
 import type { RouteRecorders } from '../../backend/change.ts'
 
 export interface OperatorOptions extends RouteRecorders {

@@ -32,6 +32,9 @@ export interface Candidates {
   /** Rollbacks, and where the search for them has ended; null if it is complete. */
   readonly rolledBack: readonly Candidate[]
   readonly searchedTo: Cursor | null
+  /** The rollbacks of the whole period, whatever their cause, or a sample of them. */
+  readonly anyRollbacks: readonly Candidate[]
+  readonly areRollbacksDrawn: boolean
   readonly unavailable: readonly string[]
 }
 
@@ -43,18 +46,20 @@ export async function candidatesOf(
   gaps: Gaps
 ): Promise<Candidates> {
   const recorded = (record: Timeline): Candidate => ({ head: headOf(record, now), record })
-  const search = async (wanted: TransactionFilter, after?: Cursor) => {
-    const request = { filter: wanted, limit: LIMIT, ...(after && { after }) }
+  const search = async (wanted: TransactionFilter, after?: Cursor, cause?: string) => {
+    const request = { filter: wanted, limit: LIMIT, ...(after && { after }), ...(cause && { cause }) }
     const found = await gaps.of(
       sources.leaders.askAll({ ask: 'history', timelines: true, withTimeouts: true, ...request })
     )
     return page(found?.answers ?? [], LIMIT)
   }
   const after = filter.after === undefined ? undefined : parseCursor(filter.after)
+  const ofRollbacks = { ...searchOf(filter, counts, 'rolled-back'), status: 'Rollbacked' }
+  const wantsRollbacks = ['rolled-back', 'failed', undefined].includes(filter.outcome)
   const [live, newest, rollbacks, { traces, unavailable }] = await Promise.all([
     counts.from <= now ? liveOf(sources, filter, gaps) : [],
     search(searchOf(filter, counts)),
-    search({ ...searchOf(filter, counts, 'rolled-back'), status: 'Rollbacked' }, after),
+    search(ofRollbacks, after, filter.cause),
     sources.gather({ since: counts.from })
   ])
   // Spans do not show whether a transaction is still open. Without its begin and its own span, nothing says what it is.
@@ -92,11 +97,20 @@ export async function candidatesOf(
     unrecorded.filter(({ head }) => !head.isOutline),
     spread
   ).sort((a, b) => b.head.start - a.head.start)
+  const first = after || filter.cause ? await search(ofRollbacks) : rollbacks
+  const areRollbacksDrawn = wantsRollbacks && first.next !== null
+  const drawnRollbacks =
+    areRollbacksDrawn &&
+    (filter.outcome ? drawn : await sampleOf(sources, { ...filter, outcome: 'rolled-back' }, counts, gaps))
+  const anyRollbacks = (drawnRollbacks && drawnRollbacks.items.length > 0 ? drawnRollbacks : first).items.map(recorded)
+  const isRolledBack = ({ head }: Candidate) => stateOf(head) === 'rolled-back'
   return {
     all: fitting(open, examples(true), sampled, live.map(recorded), examples(false), spread, ended, rolledBack),
     typical: mergeSamples([{ items: typical }], LIMIT).items,
-    rolledBack: fitting(examples(true), unrecorded, rolledBack).filter(({ head }) => stateOf(head) === 'rolled-back'),
-    searchedTo: ['rolled-back', 'failed', undefined].includes(filter.outcome) ? rollbacks.next : null,
+    rolledBack: fitting(examples(true), unrecorded, rolledBack).filter(isRolledBack),
+    searchedTo: wantsRollbacks ? rollbacks.next : null,
+    anyRollbacks: fitting(examples(true), unrecorded, anyRollbacks).filter(isRolledBack),
+    areRollbacksDrawn,
     unavailable
   }
 }

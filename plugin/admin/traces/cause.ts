@@ -1,5 +1,6 @@
 // Names in one sentence why a transaction failed, or what took most of its time.
 
+import { firstLine, inline } from '../../../tc-core/base/texts.ts'
 import { SLOW_MS } from '../../../tc-core/telemetry/sampling.ts'
 import { Attribute, BEGIN, isRmCall, RM_CALL, SpanName } from '../../../tc-core/telemetry/span-names.ts'
 import { isFailure } from '../../../tc-core/telemetry/trace-head.ts'
@@ -12,22 +13,24 @@ import type { Cause } from './views.ts'
 
 /** Seata's protocol has the row and its holder only in the text of the refusal. */
 const REFUSAL = /Global lock on \[(.*)\] is holding by xid (\S+)/
+const MAX_ERROR = 160
 
 export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly Period[]): Cause {
   const root = nodes[0]!
   const { head } = trace
-  const { application, status } = head
+  const { application, status, reason } = head
   const { kind, service, resource, ms } = sharesOf(path)[0] ?? { kind: 'gateway', service: '', resource: '', ms: 0 }
   const failure = failureOf(trace, nodes)
   if (failure) return failure
-  const first = status.includes('Rollback') && whyRolledBack(nodes)
-  if (first && ms < SLOW_MS) return sentence(first, { application })
+  const first = status.includes('Rollback') && (reason ? 'reason' : whyRolledBack(nodes))
+  if (first && ms < SLOW_MS) return sentence(first, { application, ...(reason && { reason }) })
   const values = {
     application,
     service,
     part: msText(ms),
     total: msText(root.end - root.start),
-    ...(first && { first })
+    ...(first && { first }),
+    ...(reason && { reason })
   }
   const periods = path.filter(
     (period) => period.kind === kind && period.service === service && resourceOf(period) === resource
@@ -40,7 +43,7 @@ export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly
   } = periods.sort((a, b) => b.to - b.from - (a.to - a.from))[0] ?? {}
   switch (kind) {
     case 'rm': {
-      const error = periods.map((period) => errorOf(period.blamed)).find(Boolean) ?? ''
+      const error = periods.map((period) => whyFailed(period.blamed)).find(Boolean) ?? ''
       return sentence(error ? 'retried' : blamed.name === RM_CALL.commit ? 'commit' : 'rollback', {
         ...values,
         resource,
@@ -76,6 +79,9 @@ export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly
   }
 }
 
+/** The service's own words, if it has sent any. */
+const whyFailed = (call: SpanNode): string => inline(firstLine(call.message), MAX_ERROR) || errorOf(call)
+
 function whyRolledBack(nodes: readonly SpanNode[]): Code {
   const cause = textOf(nodes[0], Attribute.Cause)
   if (cause === 'branch-failed' || cause === 'refused-commit') return 'branchFailed'
@@ -98,7 +104,7 @@ function failureOf({ head, record }: Trace, nodes: readonly SpanNode[]): Cause |
     return sentence('stuck', {
       service: serviceOf(stuck),
       resource: textOf(stuck, Attribute.Resource),
-      error: errorOf(stuck)
+      error: whyFailed(stuck)
     })
   if (!isFailure(status)) return null
   const last = nodes.findLast(({ name }) => /\/(BranchRegister|GlobalLockQuery)$/.test(name))

@@ -9,6 +9,7 @@ import { countsOf, figuresOf } from './figures.ts'
 import { inSlices, type Trace } from './gather.ts'
 import { traceOf } from './recorded.ts'
 import { type Contact, contactsOf, mapOf } from './resource-map.ts'
+import { keyOf, rankCauses } from './rollback-causes.ts'
 import { Gaps, type Sources } from './sources.ts'
 import { treeOf } from './tree.ts'
 import type { Dashboard, Share, TraceFilter, TraceSummary } from './views.ts'
@@ -33,7 +34,7 @@ export async function dashboardOf(
   const counts = await countsOf(sources, filter, now, gaps)
   const figures = figuresOf(counts, now)
   const found = await candidatesOf(sources, filter, counts, now, gaps)
-  const { all, typical } = found
+  const { all, typical, anyRollbacks } = found
   const { skip = 0 } = filter
   const byDuration = all.toSorted((a, b) => durationOf(b.head) - durationOf(a.head))
   const newest = (state: TraceSummary['state']) =>
@@ -57,6 +58,7 @@ export async function dashboardOf(
     points: pointsOf(byDuration),
     slowest: shown(slowest).sort((a, b) => b.ms - a.ms),
     nextSkip: skip + PAGE < all.length ? skip + PAGE : null,
+    causes: rankCauses(anyRollbacks, found.areRollbacksDrawn || anyRollbacks.length < figures.total.rolledBack),
     rolledBack: shown(rolledBack),
     next: next && cursorText(next),
     stuck: shown(stuck),
@@ -68,14 +70,16 @@ export async function dashboardOf(
   }
 }
 
-function pageOfRollbacks({ rolledBack, searchedTo }: Candidates, { after }: TraceFilter) {
+function pageOfRollbacks({ rolledBack, searchedTo, anyRollbacks }: Candidates, { after, cause }: TraceFilter) {
   const start = after === undefined ? null : parseCursor(after)
+  const isWanted = (one: Candidate) =>
+    (!start || compareNewest(start, cursorOf(one)) < 0) && (!cause || keyOf(one) === cause)
   const rest = newestFirst(rolledBack).filter(
-    (one) =>
-      (!start || compareNewest(start, cursorOf(one)) < 0) &&
-      (!searchedTo || compareNewest(cursorOf(one), searchedTo) <= 0)
+    (one) => isWanted(one) && (!searchedTo || compareNewest(cursorOf(one), searchedTo) <= 0)
   )
-  return { rolledBack: rest.slice(0, PAGE), next: rest.length > PAGE ? cursorOf(rest[PAGE - 1]!) : searchedTo }
+  // The search may end before it reaches an older incident, of which the sample has examples.
+  const listed = cause && rest.length === 0 ? newestFirst(anyRollbacks).filter(isWanted) : rest
+  return { rolledBack: listed.slice(0, PAGE), next: rest.length > PAGE ? cursorOf(rest[PAGE - 1]!) : searchedTo }
 }
 
 function pointsOf(byDuration: readonly Candidate[]): TraceSummary[] {

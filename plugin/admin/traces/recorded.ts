@@ -1,6 +1,7 @@
 // Makes a trace from what a leader or the history knows of a transaction. Its events become spans, except where a
 // process still has the real span, which is more exact and has our own hops below it.
 import type { Begun } from '../../../gateway/tracing/server-counts.ts'
+import { FIRST_ATTEMPTS } from '../../../tc-core/base/traced-attempts.ts'
 import type { BranchDetail, Timeline, TransactionEvent } from '../../../tc-core/link/operator.ts'
 import type { Values } from '../../../tc-core/telemetry/span.ts'
 import { Attribute, EventName, REGISTER, RM_CALL, SpanKind, SpanName } from '../../../tc-core/telemetry/span-names.ts'
@@ -15,6 +16,7 @@ import { errorOf, textOf } from './tree.ts'
 const SAME_MS = 3
 
 const serviceOf = ({ client }: BranchDetail) => parseClientId(client).applicationId
+const reasonOf = ({ cause }: Timeline) => (cause?.kind !== 'operator' && cause?.reason) || ''
 const typeOf = ({ mode }: BranchDetail): number => Reflect.get(BranchType, mode) ?? BranchType.SAGA
 
 /** When the caller of a commit had its answer, which does not wait for AT branches; 0 if that is not known. */
@@ -37,6 +39,7 @@ export function headOf(record: Timeline, now: number): TraceHead {
     applications: branchList.map(serviceOf),
     status: stage === 'open' ? '' : status,
     isHindered: attempts > 0 || stage === 'failed' || stage === 'paused',
+    reason: reasonOf(record),
     last: ended ?? now,
     ended: ended ?? 0,
     answered: answeredAt(record)
@@ -66,6 +69,7 @@ function rootOf(record: Timeline, now: number): ProcessSpan {
     [Attribute.Application]: application,
     [Attribute.Status]: status,
     ...(cause && { [Attribute.Cause]: cause.kind }),
+    ...(reasonOf(record) && { [Attribute.CauseReason]: reasonOf(record) }),
     ...(cause?.row && { [Attribute.CauseRow]: cause.row, [Attribute.CauseHolder]: cause.holder ?? '' })
   }
   return {
@@ -97,7 +101,15 @@ function spansOf(record: Timeline, now: number): ProcessSpan[] {
       ...(branch && { [Attribute.BranchId]: branch.id, [Attribute.BranchType]: typeOf(branch) }),
       ...(error !== '' && { 'error.type': error })
     }
-    return spanOf(record, kind === 'register' ? REGISTER : call, at - took, kind === 'call' ? now : at, attributes, n)
+    const span = spanOf(
+      record,
+      kind === 'register' ? REGISTER : call,
+      at - took,
+      kind === 'call' ? now : at,
+      attributes,
+      n
+    )
+    return { ...span, message: kind === 'answer' ? (event.text ?? '') : '' }
   })
 }
 
@@ -112,7 +124,9 @@ function lacking(made: readonly ProcessSpan[], real: readonly ProcessSpan[]): Pr
   const known = Map.groupBy(real, keyOf)
   return [...Map.groupBy(made, keyOf)].flatMap(([key, same]) => {
     const others = known.get(key) ?? []
-    if (others.length >= same.length) return []
+    // Most retries have no span, and the record has only the last of those that failed alike.
+    const hasGaps = errorOf(same[0]) !== '' && others.length > FIRST_ATTEMPTS
+    if (others.length >= same.length && !hasGaps) return []
     return same.filter(({ end: at }) => !others.some(({ start, end }) => start - SAME_MS <= at && at <= end + SAME_MS))
   })
 }
@@ -130,6 +144,7 @@ export function traceOf(record: Timeline, sampled: Trace | undefined, now: numbe
   const made = [...root, ...lacking(spansOf(record, now), real)]
   if (sampled) {
     head.start = Math.min(head.start, sampled.head.start)
+    head.reason ||= record.server && sampled.head.reason
     head.dropped = sampled.head.dropped
     // Unlike the leader, a gateway knows when the answer left. Retries go on after it.
     if ((head.ended || head.answered) && record.attempts === 0) head.answered = sampled.head.answered || head.answered

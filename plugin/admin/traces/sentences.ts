@@ -26,6 +26,7 @@ export const SENTENCES = {
   locked: 'Rolled back because a row of {resource} was locked',
   timeout: 'Timed out: {application} did not decide within {total} ms',
   requested: '{application} asked for the rollback',
+  reason: '{application} rolled back: {reason}',
   branchFailed: 'Rolled back because a branch failed',
   operator: 'An operator asked for the rollback',
   rolledBack: 'The decision was to roll back',

@@ -142,6 +142,16 @@ const USE = object(
   'An application with one of its resources'
 )
 
+const ROLLBACK_CAUSE = object(
+  {
+    key: text('Value of the filter `cause`'),
+    kind: text('As in the cause of a transaction'),
+    subject: text("The application's reason, the locked table, or the resource of the branch; empty if there is none"),
+    count: whole('How many of the examined rollbacks have it')
+  },
+  'A cause'
+)
+
 export const DASHBOARD = object(
   {
     recording: flag('This gateway keeps spans'),
@@ -178,6 +188,14 @@ export const DASHBOARD = object(
     points: list(SUMMARY, 'Up to 1,000 transactions: slow ones, unusual ones and recent ones'),
     slowest: list(SUMMARY, 'The slowest first'),
     nextSkip: orNull(whole('Value of `skip` for the next page of `slowest`')),
+    causes: object(
+      {
+        items: list(ROLLBACK_CAUSE, 'The most frequent first, up to eight'),
+        examined: whole('Rollbacks that were examined'),
+        sampled: flag('They are only a sample of those in the period')
+      },
+      'Why transactions were rolled back'
+    ),
     rolledBack: list(SUMMARY, 'The newest first'),
     next: orNull(text('Value of `after` for the next page of `rolledBack`')),
     stuck: list(SUMMARY, 'The newest first'),
@@ -196,6 +214,7 @@ export const TRACE_FILTER = object({}, 'Which traces', {
   name: text('Part of the name of the transaction'),
   exact: flag('`name` is the whole name'),
   outcome: oneOf([...STATES, 'failed'], 'A state or an outcome'),
+  cause: text('A `key` of `causes`. It filters only `rolledBack`'),
   skip: whole('`nextSkip` of an earlier answer', { minimum: 0 }),
   after: text('`next` of an earlier answer'),
   minMs: number('Shortest duration'),

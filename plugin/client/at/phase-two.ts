@@ -4,7 +4,7 @@ import { fieldsOf } from '../../../tc-core/base/http-client.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, SeataError } from '../common/errors.ts'
-import type { Branch, PhaseTwoResult, Resource } from '../connection/resource.ts'
+import type { Branch, Explain, PhaseTwoResult, Resource } from '../connection/resource.ts'
 import { type Session, unflushed } from '../databases/database.ts'
 import { isMissingTable } from '../databases/own-tables.ts'
 import { AMBIGUOUS_COLUMN } from './common/assigned-versions.ts'
@@ -52,12 +52,15 @@ export class PhaseTwo implements Resource {
     return 'done'
   }
 
-  async rollback(branch: Branch): Promise<PhaseTwoResult> {
+  async rollback(branch: Branch, _traceparent?: string, explain?: Explain): Promise<PhaseTwoResult> {
     try {
-      return await this.#rollback(branch)
+      const result = await this.#rollback(branch)
+      if (result === 'again') explain?.('its undo log was written by a Java service or a later release')
+      return result
     } catch (error) {
       if (!hasCode(error, 'SEATA_CANNOT_UNDO')) throw error
       this.#log.error({ err: error, xid: branch.xid, branchId: String(branch.branchId) }, 'a rollback needs a person')
+      explain?.(error)
       return 'needsOperator'
     }
   }

@@ -4,7 +4,7 @@ import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.t
 import { hasCode, NeedsOperator } from '../common/errors.ts'
 import type { Nested } from '../common/options.ts'
 import { Running } from '../common/running.ts'
-import type { Branch, PhaseTwoResult, Resource, Resources } from '../connection/resource.ts'
+import type { Branch, Explain, PhaseTwoResult, Resource, Resources } from '../connection/resource.ts'
 import type { Queries, Statement } from '../databases/database.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import type { BranchContext, PrepareContext } from './definitions.ts'
@@ -114,12 +114,12 @@ export class TccAction implements Resource {
     }
   }
 
-  commit(branch: Branch): Promise<PhaseTwoResult> {
-    return this.#finish('commit', branch)
+  commit(branch: Branch, _traceparent?: string, explain?: Explain): Promise<PhaseTwoResult> {
+    return this.#finish('commit', branch, explain)
   }
 
-  rollback(branch: Branch): Promise<PhaseTwoResult> {
-    return this.#finish('rollback', branch)
+  rollback(branch: Branch, _traceparent?: string, explain?: Explain): Promise<PhaseTwoResult> {
+    return this.#finish('rollback', branch, explain)
   }
 
   async #register(transaction: ManagedTransaction, applicationData: string): Promise<Branch> {
@@ -129,7 +129,7 @@ export class TccAction implements Resource {
     } catch (error) {
       if (!hasCode(error, 'SEATA_NO_ANSWER')) throw error
       transaction.noteBranch()
-      transaction.setRollbackOnly(error)
+      transaction.setRollbackOnly(error, true)
       throw error
     }
   }
@@ -208,7 +208,7 @@ export class TccAction implements Resource {
     await attempt.strayWrite
     if (attempt.strayWrite) transaction.noteBranch()
     const isWithdrawn = !attempt.strayWrite && (await this.#withdraw(branch))
-    if (!isWithdrawn || attempt.hasNested) transaction.setRollbackOnly(error)
+    if (!isWithdrawn || attempt.hasNested) transaction.setRollbackOnly(error, true)
     if (isWithdrawn || transaction.isLauncher) return
     if (!(await this.#report(attempt, { failed: true }))) transaction.noteBranch()
   }
@@ -246,13 +246,19 @@ export class TccAction implements Resource {
     }
   }
 
-  async #finish(decision: 'commit' | 'rollback', branch: Branch): Promise<PhaseTwoResult> {
+  async #finish(decision: 'commit' | 'rollback', branch: Branch, explain?: Explain): Promise<PhaseTwoResult> {
     const { log } = this.#parts
     const about = { xid: branch.xid, branchId: String(branch.branchId), action: this.id }
     try {
       await this.ready()
       const result = await (decision === 'commit' ? this.#commit(branch) : this.#rollback(branch))
       if (result === 'done') await this.#parts.handlers.cleanUp?.(keyOf(branch))
+      else
+        explain?.(
+          result === 'again'
+            ? 'the branch is still running, or its phase one has not succeeded'
+            : 'the branch has ended the other way'
+        )
       if (result === 'again')
         this.#waitLog.pass(performance.now(), (held) =>
           log.warn({ ...about, held }, `the ${decision} of a branch waits, because its phase one has not succeeded`)
@@ -263,6 +269,7 @@ export class TccAction implements Resource {
     } catch (error) {
       if (!(error instanceof NeedsOperator)) throw error
       log.error({ ...about, err: error }, `the ${decision} of a branch needs an operator`)
+      explain?.(error)
       return 'needsOperator'
     }
   }

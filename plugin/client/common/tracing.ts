@@ -4,7 +4,6 @@ import {
   type Attributes,
   context,
   isSpanContextValid,
-  ROOT_CONTEXT,
   type Span,
   SpanKind,
   SpanStatusCode,
@@ -12,10 +11,12 @@ import {
 } from '@opentelemetry/api'
 import { warnIfSdkIsIgnored } from '../../../tc-core/base/app-sdk.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
-import { formatTraceparent, parseTraceparent } from '../../../tc-core/base/traceparent.ts'
+import { formatTraceparent } from '../../../tc-core/base/traceparent.ts'
+import { messages } from '../../../tc-core/wire/messages/index.ts'
+import { reasonOf } from './reasons.ts'
 
 /** Looked up each time, because the app may set up its SDK later. */
-const tracer = () => trace.getTracer('fastify-seata/client')
+export const tracer = () => trace.getTracer('fastify-seata/client')
 
 const ifValid = (span: Span | undefined) => (span && isSpanContextValid(span.spanContext()) ? span : undefined)
 
@@ -32,12 +33,24 @@ export function startSpan(name: string): Span | undefined {
   return ifValid(tracer().startSpan(name))
 }
 
-/** A span for a call of the coordinator. */
-export function startServerSpan(name: string, traceparent: string, attributes: Attributes): Span | undefined {
-  const parent = parseTraceparent(traceparent)
-  if (!parent) return undefined
-  const options = { kind: SpanKind.SERVER, attributes }
-  return ifValid(tracer().startSpan(name, options, trace.setSpanContext(ROOT_CONTEXT, parent)))
+/**
+ * Sends a request of the active span within a client span, which service graphs pair with the gateway's server span.
+ * Any other `traceparent` is only passed on.
+ */
+export function inClientSpan<T>(
+  type: number,
+  traceparent: string,
+  send: (traceparent: string) => Promise<T>
+): Promise<T> {
+  if (!traceparent.endsWith('-01') || traceparent !== traceparentOf(activeSpan())) return send(traceparent)
+  const attributes = { 'rpc.system.name': 'seata', 'rpc.method': `seata.TC/${messages.find(type)?.name}` }
+  const span = tracer().startSpan('seata.client.request', { kind: SpanKind.CLIENT, attributes })
+  const answer = send(traceparentOf(span))
+  answer.then(
+    () => span.end(),
+    (error: unknown) => endSpan(span, { 'error.type': reasonOf(error) }, true)
+  )
+  return answer
 }
 
 export function inSpan<T>(span: Span | undefined, callback: () => T): T {

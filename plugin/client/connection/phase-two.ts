@@ -4,12 +4,14 @@ import { RecentMap } from '../../../tc-core/base/collections.ts'
 import { RateLimited } from '../../../tc-core/base/logger.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
+import { parseTraceparent } from '../../../tc-core/base/traceparent.ts'
 import { BranchStatus, ResultCode } from '../../../tc-core/wire/messages/codes.ts'
 import { BranchCommit, BranchRollback } from '../../../tc-core/wire/messages/index.ts'
 import type { Outcome } from '../common/errors.ts'
 import type { Settings } from '../common/options.ts'
+import { messageOf } from '../common/reasons.ts'
 import { Running } from '../common/running.ts'
-import { endSpan, inSpan, startServerSpan, traceparentOf } from '../common/tracing.ts'
+import { type Attempt, BranchTrace } from './branch-trace.ts'
 import type { Connection } from './connection.ts'
 import type { PhaseTwoResult, Resource } from './resource.ts'
 
@@ -46,8 +48,8 @@ export class PhaseTwo {
   /** A socket inherits the context of whoever caused it to be opened. Handlers get that of the client's creation, which has no transaction. */
   readonly #outside = AsyncLocalStorage.snapshot()
   readonly #logLimits = new Map<string, RateLimited>()
-  /** By branch id, oldest first. Calls carry no trace context, so that of the registration is kept. */
-  readonly #traceparents = new RecentMap<bigint, string>(TRACED_BRANCHES)
+  /** By branch id. */
+  readonly #traces = new RecentMap<bigint, BranchTrace>(TRACED_BRANCHES)
   readonly #outcomes = new RecentMap<string, Outcome>(REMEMBERED_OUTCOMES)
 
   constructor(resources: ReadonlyMap<string, Resource>, settings: Settings, clock: Clock) {
@@ -67,14 +69,14 @@ export class PhaseTwo {
     const earlier = this.#running.get(key)
     if (earlier) {
       // The coordinator has given up the earlier call, so the result goes to this one.
-      answer(earlier, call, 'again')
+      answer(earlier, call, 'again', 'its handler is still running')
       Object.assign(earlier, caller)
     } else if (!resource?.branchTypes.includes(call.branchType)) {
       this.#log('error', about(call), 'phase two is postponed, because this process has no such resource')
-      answer(caller, call, 'again')
+      answer(caller, call, 'again', 'this process has no such resource')
     } else if (this.#running.size >= this.#settings.maxPhaseTwo) {
       this.#log('warn', about(call), 'phase two is postponed, because too many handlers are running (maxPhaseTwo)')
-      answer(caller, call, 'again')
+      answer(caller, call, 'again', 'too many handlers are running (maxPhaseTwo)')
     } else {
       this.#running.set(key, caller)
       void this.#outside(() => this.#run(resource, call, key))
@@ -88,28 +90,33 @@ export class PhaseTwo {
 
   /** Phase two of this branch belongs to that trace, if it comes to this process. */
   trace(branchId: bigint, traceparent: string): void {
-    this.#traceparents.set(branchId, traceparent)
+    const parent = parseTraceparent(traceparent)
+    if (parent) this.#traces.set(branchId, new BranchTrace(parent))
   }
 
   readonly unreadable = (err: unknown): void => this.#log('error', { err }, 'a call of the coordinator cannot be read')
 
   async #run(resource: Resource, call: Call, key: string): Promise<void> {
+    const handle = (traceparent: string) => this.#handle(resource, call, traceparent)
+    const trace = this.#traces.get(call.branchId)
+    const { result, why } = await (trace?.run(`seata.client.${directionOf(call)}`, attributesOf(call), handle) ??
+      handle(''))
+    if (trace && result !== 'again') this.#traces.delete(call.branchId)
+    answer(this.#running.get(key)!, call, result, result === 'done' ? '' : messageOf(why))
+    this.#running.delete(key)
+  }
+
+  async #handle(resource: Resource, call: Call, traceparent: string): Promise<Attempt> {
     const direction = directionOf(call)
-    const traceparent = this.#traceparents.get(call.branchId)
-    const span =
-      traceparent === undefined
-        ? undefined
-        : startServerSpan(`seata.client.${direction}`, traceparent, attributesOf(call))
     let result: PhaseTwoResult = 'again'
+    let why: unknown
     try {
-      result = await inSpan(span, () => resource[direction](call, traceparentOf(span) || (traceparent ?? '')))
+      result = await resource[direction](call, traceparent, (given) => (why = given))
     } catch (err) {
+      why = err
       this.#log('warn', { ...about(call), err }, `the ${direction} of a branch failed, and will be repeated`)
     }
-    if (span) endSpan(span, { 'seata.branch.status': STATUSES[direction][result] }, result !== 'done')
-    if (traceparent !== undefined && result !== 'again') this.#traceparents.delete(call.branchId)
-    answer(this.#running.get(key)!, call, result)
-    this.#running.delete(key)
+    return { result, status: STATUSES[direction][result], why }
   }
 
   /** Resolves as soon as no handler is running. */
@@ -129,11 +136,13 @@ function directionOf({ type }: Call): 'commit' | 'rollback' {
   return type === BranchCommit.code ? 'commit' : 'rollback'
 }
 
-function answer({ connection, id }: Caller, call: Call, result: PhaseTwoResult): void {
+function answer({ connection, id }: Caller, call: Call, result: PhaseTwoResult, msg: string): void {
   const { type, xid, branchId } = call
   const statuses = STATUSES[directionOf(call)]
   const branchStatus = statuses[result] ?? statuses.again
-  const message = { type: type + 1, resultCode: ResultCode.Success, xid, branchId, branchStatus }
+  // Only a failed result has a message. Coordinators decide by the status alone.
+  const resultCode = msg === '' ? ResultCode.Success : ResultCode.Failed
+  const message = { type: type + 1, resultCode, msg, xid, branchId, branchStatus }
   connection.answer(id, message)
 }
 

@@ -13,6 +13,9 @@ export interface Branch {
 /** `again`: the coordinator repeats the call. `needsOperator`: it stops, and the transaction waits for a person. */
 export type PhaseTwoResult = 'done' | 'again' | 'needsOperator'
 
+/** Takes the error or text that tells operators why the result is not `done`. */
+export type Explain = (why: unknown) => void
+
 /**
  * The handlers run outside any transaction. One that throws is logged and answered with `again`. A call that the coordinator repeats while the first
  * still runs in this process gets the result of the first.
@@ -23,8 +26,8 @@ export interface Resource {
   /** Calls for other types of branches are answered with `again`. */
   readonly branchTypes: readonly number[]
   /** @param traceparent for calls that the handler makes; empty if the branch is not traced */
-  commit(branch: Branch, traceparent: string): Promise<PhaseTwoResult>
-  rollback(branch: Branch, traceparent: string): Promise<PhaseTwoResult>
+  commit(branch: Branch, traceparent: string, explain?: Explain): Promise<PhaseTwoResult>
+  rollback(branch: Branch, traceparent: string, explain?: Explain): Promise<PhaseTwoResult>
 }
 
 export interface NewBranch {

@@ -4,10 +4,11 @@ import type { Runtime } from '../../../tc-core/base/runtime.ts'
 import type { MessageOf } from '../../../tc-core/base/schema.ts'
 import { backoff } from '../../../tc-core/base/timing.ts'
 import { exceptionName, ResultCode } from '../../../tc-core/wire/messages/codes.ts'
-import { GlobalBeginResult } from '../../../tc-core/wire/messages/index.ts'
+import { GlobalBeginResult, GlobalStatus } from '../../../tc-core/wire/messages/index.ts'
 import { prefixOf } from '../../../tc-core/wire/xid.ts'
 import { clientClosed, hasCode, SeataError } from '../common/errors.ts'
 import type { Settings } from '../common/options.ts'
+import { inClientSpan } from '../common/tracing.ts'
 import type { Request, Result } from './connection.ts'
 import type { Dial } from './dial.ts'
 import { type Role, Server, type ServerOwner } from './server.ts'
@@ -170,7 +171,17 @@ export class Servers implements ServerOwner {
    * Resolves with a final answer, which may be a failed result. Rejects with SEATA_NO_ANSWER if a request that is not repeatable may have been
    * executed, and with SEATA_UNAVAILABLE when the patience has run out.
    */
-  async request<Answer extends Result>(request: Request, policy: Policy<Answer>, traceparent: string): Promise<Answer> {
+  request<Answer extends Result>(request: Request, policy: Policy<Answer>, traceparent: string): Promise<Answer> {
+    // A client that waits for an outcome polls, which must not add a span each time.
+    if (traceparent === '' || request.type === GlobalStatus.code) return this.#request(request, policy, traceparent)
+    return inClientSpan(request.type, traceparent, (own) => this.#request(request, policy, own))
+  }
+
+  async #request<Answer extends Result>(
+    request: Request,
+    policy: Policy<Answer>,
+    traceparent: string
+  ): Promise<Answer> {
     const { xid } = request
     const { runtime, settings } = this
     if (policy.isNewWork && this.#requests >= settings.maxRequests) {

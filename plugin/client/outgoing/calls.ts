@@ -1,6 +1,7 @@
 // Which outgoing calls carry the XID, and what their results mean for the transaction.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { invalidOption, SeataError } from '../common/errors.ts'
+import { withReason } from '../common/reasons.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 
 export interface Call {
@@ -34,8 +35,10 @@ export class Calls {
     const release = transaction.hold()
     this.transactions.extending(xid)
     const mayFail = this.#tolerant.getStore() === transaction
-    const fail = (reason: string, cause?: unknown) =>
-      transaction.setRollbackOnly(new SeataError('SEATA_CALL_FAILED', `${origin} ${reason}`, { xid, cause }))
+    const fail = (reason: string, cause?: unknown) => {
+      const error = new SeataError('SEATA_CALL_FAILED', `${origin} ${reason}`, { xid, cause })
+      transaction.setRollbackOnly(withReason(error, `${error.code}: ${error.message}`))
+    }
     let hasEnded = false
     return {
       end(result) {

@@ -3,6 +3,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
+import { withReason } from '../common/reasons.ts'
 import { ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
 import type { Handler, ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { inviteRetry, isPermanent, isTemporary } from './busy.ts'
@@ -135,7 +136,7 @@ export class Exchange implements Handler {
       promise.then(fulfilled, rejected ?? ((err) => reply.log.warn({ err }, 'an awaited reply has failed')))
     }
     reply.callNotFound = () => {
-      this.fail(new Error('the route called the not-found handler'))
+      this.fail(withReason(new Error('the route called the not-found handler'), 'HTTP 404'))
       return callNotFound.call(reply)
     }
     reply.hijack = () => {
@@ -235,7 +236,7 @@ export class Exchange implements Handler {
           throw error
         }
         if (!this.#isAbandoned) reply.log.error({ err: error }, 'the handler failed after it had answered')
-        if (!this.transaction.isEnded) this.transaction.setRollbackOnly(error)
+        if (!this.transaction.isEnded) this.transaction.setRollbackOnly(error, true)
         return this.#sent()
       }
     )
@@ -308,7 +309,8 @@ export class Exchange implements Handler {
     const ask = async () => {
       const body = await readBody(payload, transaction, bufferLimit)
       const answer = { statusCode: status, headers, body } as UpstreamAnswer
-      if ((await commitIf!(answer, this.#reply.request)) !== true) this.fail(new Error('commitIf refused the answer'))
+      if ((await commitIf!(answer, this.#reply.request)) !== true)
+        this.fail(withReason(new Error('commitIf refused the answer')))
       return payload ? { body } : {}
     }
     try {
@@ -354,13 +356,16 @@ export class Exchange implements Handler {
   async #decide(status: number): Promise<HttpError | undefined> {
     const { transaction } = this
     if (this.awaitsUpstream)
-      transaction.setRollbackOnly(this.#failure?.cause ?? new Error('the route answered before its upstream'))
+      transaction.setRollbackOnly(
+        this.#failure?.cause ?? withReason(new Error('the route answered before its upstream')),
+        true
+      )
     if (!transaction.isLauncher && status >= 400 && status < 500) {
       // The launcher may still commit, so running branches and calls must end first. If one fails, the status becomes 500.
       await transaction.complete().catch(() => {})
       return undefined
     }
-    if (status >= 400) this.fail(new Error(`the route answered ${status}`))
+    if (status >= 400) this.fail(withReason(new Error(`the route answered ${status}`), `HTTP ${status}`))
     else if (this.isUnwanted) this.fail(this.#closedEarly())
     const failure = this.#failure
     if (failure) void transaction.rollback(failure.cause)
@@ -422,7 +427,9 @@ export class Exchange implements Handler {
   }
 
   #closedEarly(): Error {
-    return new Error(this.#reply.raw.headersSent ? 'the route answered with an error' : 'the caller hung up')
+    return withReason(
+      new Error(this.#reply.raw.headersSent ? 'the route answered with an error' : 'the caller hung up')
+    )
   }
 }
 

@@ -4,6 +4,7 @@ import { context, propagation, trace } from '@opentelemetry/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest, HookHandlerDoneFunction, RouteOptions } from 'fastify'
 import { hasCode, invalidOption, SeataError, type SeataErrorCode } from '../common/errors.ts'
 import { checkKeys } from '../common/options.ts'
+import { withReason } from '../common/reasons.ts'
 import type { ClientParts } from '../instance/client.ts'
 import type { ManagedTransaction, TransactionOptions } from '../transactions/transaction.ts'
 import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
@@ -149,7 +150,7 @@ function addHooks(
     }
     if (!transaction) return transactions.outside(done)
     if (reply.sent || (isCallerGone(reply) && !answerOptions.outlivesCaller))
-      return void transaction.rollback(new Error('the request ended early'))
+      return void transaction.rollback(withReason(new Error('the request ended early')))
     const exchange = new Exchange(reply, transaction, transactions, answerOptions)
     exchanges.set(request, exchange)
     if (isProxy || ('from' in reply && hasReplyFrom(scope)))

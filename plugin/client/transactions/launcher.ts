@@ -1,10 +1,13 @@
 // A transaction that this process has begun, and decides.
 import type { Span } from '@opentelemetry/api'
+import { inline } from '../../../tc-core/base/texts.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { statusName } from '../../../tc-core/wire/messages/codes.ts'
+import { MAX_REASON } from '../../../tc-core/wire/own-client.ts'
 import { hasCode, type Outcome, SeataError, type SeataErrorCode } from '../common/errors.ts'
 import { MAX_NUMBER } from '../common/options.ts'
-import { endSpan, traceparentOf } from '../common/tracing.ts'
+import { reasonOf } from '../common/reasons.ts'
+import { endSpan, inSpan, traceparentOf } from '../common/tracing.ts'
 import { type Decision, Scope, type Shared } from './scope.ts'
 import type { Verdict } from './transaction.ts'
 
@@ -59,7 +62,7 @@ export class Launcher extends Scope {
   protected async succeed(): Promise<Decision> {
     let verdict: Verdict
     try {
-      verdict = await this.shared.requests.commit(this.xid, traceparentOf(this.span), true)
+      verdict = await inSpan(this.span, () => this.shared.requests.commit(this.xid, traceparentOf(this.span), true))
     } catch (cause) {
       return this.#end(this.#unknown(cause))
     }
@@ -73,7 +76,9 @@ export class Launcher extends Scope {
   protected fail(cause: unknown): Promise<Decision> {
     const { requests, log, clock } = this.shared
     const { xid } = this
-    const send = () => requests.rollback(xid, traceparentOf(this.span))
+    const reason = inline(this.statedReason || reasonOf(cause), MAX_REASON)
+    if (reason) this.span?.setAttribute('seata.cause.reason', reason)
+    const send = () => inSpan(this.span, () => requests.rollback(xid, traceparentOf(this.span), reason))
     const isTimeout = hasCode(cause, 'SEATA_TIMEOUT') && cause.xid === xid
     const answer = isTimeout
       ? new Promise<void>((resolve) => clock.timer(COORDINATOR_LAG_MS, resolve)).then(send)
@@ -83,7 +88,7 @@ export class Launcher extends Scope {
       // No commit was sent, so without an answer the outcome is still certain.
       (err: unknown) => {
         if (this.timeLeft > 0) log.warn({ xid, err }, 'a rollback got no answer: the client keeps trying')
-        void this.#retryRollback(cause)
+        void this.#retryRollback(cause, reason)
         return this.#rollingBack(cause)
       }
     )
@@ -91,11 +96,14 @@ export class Launcher extends Scope {
   }
 
   /** The caller does not wait for this. Without it, a lost request would leave the rows locked until the timeout. */
-  async #retryRollback(cause: unknown): Promise<void> {
+  async #retryRollback(cause: unknown, reason: string): Promise<void> {
     const { requests, log } = this.shared
     const { xid } = this
     try {
-      await this.#resultOfRollback(await requests.retryRollback(xid, this.timeLeft, traceparentOf(this.span)), cause)
+      await this.#resultOfRollback(
+        await requests.retryRollback(xid, this.timeLeft, traceparentOf(this.span), reason),
+        cause
+      )
     } catch (err) {
       log.warn({ xid, err }, 'a rollback got no answer: the coordinator rolls the transaction back at its timeout')
     }

@@ -103,9 +103,9 @@ export class NestedParticipant extends Participant {
     return this.#hasSucceeded ? this.#outer.effective : this
   }
 
-  override setRollbackOnly(cause?: unknown): void {
-    super.setRollbackOnly(cause)
-    this.#outer.setRollbackOnly(cause)
+  override setRollbackOnly(cause?: unknown, isThrown = false): void {
+    super.setRollbackOnly(cause, isThrown)
+    this.#outer.setRollbackOnly(cause, isThrown)
   }
 
   override noteBranch(): void {
@@ -124,7 +124,7 @@ export class NestedParticipant extends Participant {
   }
 
   override abandon(cause: unknown): Promise<Decision> {
-    this.#outer.setRollbackOnly(cause)
+    this.#outer.setRollbackOnly(cause, true)
     return super.abandon(cause)
   }
 

@@ -55,6 +55,8 @@ export abstract class Scope implements ManagedTransaction {
   #openBranches: Map<object, OpenBranch> | undefined
   /** `setRollbackOnly` was called, as opposed to work that has only failed. */
   #isMarked = false
+  /** The first text that the app has given for the rollback. */
+  protected statedReason = ''
   #stopListening: (() => void) | undefined
 
   constructor(xid: string, shared: Shared, span: Span | undefined) {
@@ -129,8 +131,9 @@ export abstract class Scope implements ManagedTransaction {
     this.#stopListening = () => signal.removeEventListener('abort', abort)
   }
 
-  setRollbackOnly(cause?: unknown): void {
+  setRollbackOnly(cause?: unknown, isThrown = false): void {
     if (this.isLauncher && this.isEnded) return
+    if (typeof cause === 'string' && !isThrown) this.statedReason ||= cause
     this.#isMarked = true
     this.#doom ??= { cause }
   }

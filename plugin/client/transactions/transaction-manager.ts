@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { clientClosed, hasCode, invalidOption, SeataError } from '../common/errors.ts'
 import { checkKeys, checkPositive } from '../common/options.ts'
 import { Running } from '../common/running.ts'
-import { activeSpan, checkSdk, endSpan, startSpan, traceparentOf } from '../common/tracing.ts'
+import { activeSpan, checkSdk, endSpan, inSpan, startSpan, traceparentOf } from '../common/tracing.ts'
 import { checkXid } from '../common/xid.ts'
 import type { Servers } from '../connection/servers.ts'
 import { Launcher } from './launcher.ts'
@@ -181,7 +181,7 @@ export class TransactionManager implements Transactions {
     checkSdk(this.#shared.log)
     const span = startSpan('seata.client.transaction')?.setAttribute('seata.transaction.name', name)
     const sentAt = this.#shared.clock.steady()
-    const begin = this.requests.begin(name, timeout, traceparentOf(span))
+    const begin = inSpan(span, () => this.requests.begin(name, timeout, traceparentOf(span)))
     this.#beginning.set(begin, begin)
     try {
       const xid = await begin

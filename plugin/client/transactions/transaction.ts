@@ -21,7 +21,7 @@ export interface Transaction {
   readonly isLauncher: boolean
   /** Aborted when the transaction is rolled back, for example at its timeout. */
   readonly signal: AbortSignal
-  /** The transaction will not commit. The first cause is kept. */
+  /** The transaction will not commit. The first cause is kept. Operators see a string as the reason of the rollback. */
   setRollbackOnly(cause?: unknown): void
   /** Commits before the work has returned. Only the launcher may. */
   commit(): Promise<void>
@@ -73,6 +73,8 @@ export interface ManagedTransaction extends Transaction {
   /** The method and URL pattern of the route in which the work runs, for warnings. */
   route: string | undefined
   handler: Handler | undefined
+  /** @param isThrown the app has not passed the cause on purpose, so a string stays in this process */
+  setRollbackOnly(cause?: unknown, isThrown?: boolean): void
   /** Throws SEATA_TRANSACTION_ENDED if `isEnded`. */
   assertOpen(): void
   /** Like a listener of `signal`, which is expensive to create. Returns a function that removes it. */

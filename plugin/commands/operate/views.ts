@@ -8,14 +8,14 @@ import { duration, plain, short, table } from '../common/terminal.ts'
 const HEAD = ['XID', 'STATUS', 'AGE', 'APPLICATION', 'NAME', 'BRANCHES', 'PROBLEM']
 
 export function transactionTable(items: readonly TransactionSummary[], now: number): string[] {
-  const rows = items.map(({ xid, server, status, begun, application, name, branches, trouble }) => [
+  const rows = items.map(({ xid, server, status, begun, application, name, branches, trouble, cause }) => [
     plain(xid),
     status,
     duration(now - begun),
     short(application, 30),
     short(name, 40),
     String(branches),
-    short(trouble || (server ? `shown only, at ${server}` : ''), 120)
+    short(trouble || cause?.reason || (server ? `shown only, at ${server}` : ''), 120)
   ])
   return table(HEAD, rows)
 }

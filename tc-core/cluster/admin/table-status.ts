@@ -2,7 +2,7 @@
 
 import type { FragmentLoad } from '../../link/link-frames.ts'
 import type { Layout } from '../../link/lock-layout.ts'
-import { shownResource } from '../../link/shown-resource.ts'
+import { shownResource } from '../../wire/shown-resource.ts'
 import { hasDrained } from '../automation/move-ends.ts'
 import { rateOf } from '../automation/work.ts'
 import type { TableStatus } from './table-view.ts'

@@ -1,7 +1,9 @@
 // Everything that operators can see of one transaction.
+
+import { cut, MAX_DATA } from '../../base/texts.ts'
 import type { BranchDetail, TransactionDetail } from '../../link/operator.ts'
-import { shownResource } from '../../link/shown-resource.ts'
 import { branchStatusName, modeName } from '../../wire/messages/codes.ts'
+import { shownResource } from '../../wire/shown-resource.ts'
 import type { Branch, Direction, Session } from '../model/global-session.ts'
 import { shownKey } from '../model/lock-key.ts'
 import type { Note } from '../model/notes.ts'
@@ -9,7 +11,6 @@ import { possibleActions } from '../operator/possible.ts'
 import { rowsOf } from '../operator/rows.ts'
 import { allBranches, isDone, isFailure, lastFailure, outcomeOf, statusOf } from '../step/branches.ts'
 import { directionOf } from '../step/direction.ts'
-import { cut, MAX_DATA } from '../step/texts.ts'
 import { eventsOf } from './events.ts'
 import { type LeaderView, type Sliced, WorkBudget } from './leader-view.ts'
 import { type End, summaryOf } from './summary.ts'

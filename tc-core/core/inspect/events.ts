@@ -1,12 +1,12 @@
 // What happened to a transaction, in the order of time. Made from the leader's notes and the times at the branches.
 
+import { cut } from '../../base/texts.ts'
 import type { TransactionEvent } from '../../link/operator.ts'
 import { branchStatusName, GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { Branch, Call, Session } from '../model/global-session.ts'
 import type { Note } from '../model/notes.ts'
 import { outcomeOf } from '../step/branches.ts'
 import { DECISIONS, DONE } from '../step/direction.ts'
-import { cut } from '../step/texts.ts'
 import type { LeaderView } from './leader-view.ts'
 import type { End } from './summary.ts'
 

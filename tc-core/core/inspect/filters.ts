@@ -1,7 +1,7 @@
 // The filters of lists: which fields there are, and which transactions and locks fit.
 import { type LockFilter, STAGES, stageOf, type TransactionFilter } from '../../link/operator.ts'
-import { shownResource } from '../../link/shown-resource.ts'
 import { statusName } from '../../wire/messages/codes.ts'
+import { shownResource } from '../../wire/shown-resource.ts'
 import type { Branch, Session } from '../model/global-session.ts'
 import { loggedKey, type Row } from '../model/lock-key.ts'
 import type { Holding } from '../model/lock-owner.ts'

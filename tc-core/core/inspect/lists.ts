@@ -1,4 +1,6 @@
 // Lists of live transactions and locks. There may be a million, so only the items that are wanted are kept, and all others are counted.
+
+import { cut } from '../../base/texts.ts'
 import {
   type Cursor,
   type FragmentAnswers,
@@ -10,7 +12,7 @@ import {
   type TransactionSummary
 } from '../../link/operator.ts'
 import { compareNewest, MAX_ITEMS } from '../../link/operator-lists.ts'
-import { shownResource } from '../../link/shown-resource.ts'
+import { shownResource } from '../../wire/shown-resource.ts'
 import { fragmentOf, isNumber, namesXid, timeOf, XID_SLACK_MS } from '../../wire/xid.ts'
 import { Session } from '../model/global-session.ts'
 import { type Row, shownKey } from '../model/lock-key.ts'
@@ -19,7 +21,6 @@ import { hasRow } from '../operator/rows.ts'
 import { SeenSession } from '../packed/packed-sessions.ts'
 import { allBranches } from '../step/branches.ts'
 import { rowIn } from '../step/conflicts.ts'
-import { cut } from '../step/texts.ts'
 import { matcherOf, rowFinderOf } from './filters.ts'
 import { type LeaderView, type Sliced, WorkBudget } from './leader-view.ts'
 import { summaryOf } from './summary.ts'

@@ -1,11 +1,12 @@
 // A transaction as operators see it in lists.
+
+import { cut } from '../../base/texts.ts'
 import { type Cause, stageOf, type TransactionSummary } from '../../link/operator.ts'
 import { statusName } from '../../wire/messages/codes.ts'
 import type { Session } from '../model/global-session.ts'
 import { allBranches, branchCount } from '../step/branches.ts'
 import { causeOf } from '../step/causes.ts'
 import { logsNotes } from '../step/logged-notes.ts'
-import { cut } from '../step/texts.ts'
 import type { LeaderView } from './leader-view.ts'
 import { troubleOf } from './trouble.ts'
 

@@ -1,12 +1,13 @@
 // Says in one short sentence what keeps a transaction from its end.
+
+import { firstLine, inline } from '../../base/texts.ts'
 import { stageOf } from '../../link/operator.ts'
-import { shownResource } from '../../link/shown-resource.ts'
 import { anyClientOf, parseClientId } from '../../wire/client-id.ts'
 import { BranchStatus, BranchType, branchStatusName, GlobalStatus } from '../../wire/messages/codes.ts'
+import { shownResource } from '../../wire/shown-resource.ts'
 import type { Branch, Session } from '../model/global-session.ts'
 import type { Note } from '../model/notes.ts'
 import { failureOf } from '../step/branches.ts'
-import { firstLine, inline } from '../step/texts.ts'
 
 /** Characters of a resource, a row and a message in the sentence. */
 const NAME = 80

@@ -1,14 +1,14 @@
 // Describes what an action does: the status, the branches, and the rows that become free.
 
+import { cut } from '../../base/texts.ts'
 import { type ActionPlan, type Actor, type Remains, type RowName, stageOf } from '../../link/operator.ts'
-import { shownResource } from '../../link/shown-resource.ts'
 import { BranchStatus, BranchType, modeName, statusName } from '../../wire/messages/codes.ts'
+import { shownResource } from '../../wire/shown-resource.ts'
 import type { Branch, Direction, Session } from '../model/global-session.ts'
 import { parseLockKey, type Row, shownKey } from '../model/lock-key.ts'
 import { locksRows, needsNoCommit, needsNoRollback } from '../model/modes.ts'
 import type { Context } from '../step/context.ts'
 import { decisionOf } from '../step/direction.ts'
-import { cut } from '../step/texts.ts'
 import { isSaga } from '../transactions/saga.ts'
 import type { Refusal } from './possible.ts'
 import { rowsOf } from './rows.ts'

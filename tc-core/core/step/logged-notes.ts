@@ -1,5 +1,7 @@
 // Notes for people that are in the log: who acted on a transaction and why, why an unusual decision was made, and why phase two was given up. So each
 // later leader knows it, and the history too. Ordinary transactions have none, and cost nothing.
+
+import { cut } from '../../base/texts.ts'
 import type { ActionName, Actor, Cause } from '../../link/operator.ts'
 import { ATTEMPTS_PROTOCOL, NOTES_PROTOCOL } from '../../link/protocol.ts'
 import { type LoggedNote, SessionNoted } from '../model/effects.ts'
@@ -10,15 +12,16 @@ import { failureOf } from './branches.ts'
 import { causeOf } from './causes.ts'
 import type { Context } from './context.ts'
 import type { Settings } from './settings.ts'
-import { cut } from './texts.ts'
 
 /**
  * The kinds of notes. Their places in the list are their codes, which never change.
  * - `action` of an operator: `who`, `text` says what, `reason`. A rollback is the decision as well.
  * - `answer`, `no-answer`: why phase two was given up or paused. `text` is the RM's message, `times` how often that happened.
  * - `failed`: phase two was given up.
- * - `attempts`: phase two is still retried. It only carries the count.
- * - All others are the cause of the decision, see Cause. The holder of the row is `who`, the row `text`.
+ * - `attempts`: phase two is still retried. It only carries the count. With the text `requested`, it is that cause with
+ *   the application's `reason` instead: releases before 0.8 skip such a note, but would misread a new kind.
+ * - All others are the cause of the decision, see Cause. The holder of the row is `who`, the row `text`, and
+ *   `reason` is that of the application.
  *
  * `attempts` counts how often phase two was tried without success until then.
  */
@@ -103,7 +106,7 @@ export function logLastAnswer(f: Context, session: Session): void {
 /** Logs why the transaction was decided, unless its status tells: a timeout that was paused and resumed looks like a usual rollback. */
 export function logCause(f: Context, session: Session, cause = causeOf(session, 0, logsNotes(f.settings))): void {
   const told = causeOf({ status: session.status, previousStatus: 0, notes: null, logged: [] }, 0, true)
-  if (cause?.kind !== told?.kind) addCause(f, session, cause)
+  if (cause?.reason || cause?.kind !== told?.kind) addCause(f, session, cause)
 }
 
 /** The cause is always the first note. */
@@ -111,9 +114,11 @@ function addCause(f: Context, session: Session, cause: Cause | null): void {
   if (cause === null || session.logged.length > 0) return
   const { kind, branch, row = '', holder = '', by = '', reason = '' } = cause
   const at = session.notes?.decidedAt ?? 0
-  if (kind === 'requested' || kind === 'engine') return
-  if (kind === 'operator') add(f, session, 'action', { at, who: by, text: ROLLBACK, reason })
-  else add(f, session, kind, { at, branchId: BigInt(branch ?? 0), who: holder, text: row })
+  if (kind === 'requested' || kind === 'engine') {
+    if (reason && f.settings.protocol.inUse >= ATTEMPTS_PROTOCOL)
+      add(f, session, 'attempts', { at, text: kind, reason })
+  } else if (kind === 'operator') add(f, session, 'action', { at, who: by, text: ROLLBACK, reason })
+  else add(f, session, kind, { at, branchId: BigInt(branch ?? 0), who: holder, text: row, reason })
 }
 
 function log(f: Context, session: Session, kind: Kind, details: Details): void {
@@ -139,7 +144,7 @@ export function recall(session: Session): void {
   for (const logged of session.logged) {
     const { at, attempts, times, branchId, status, who, text, reason } = logged
     const noted = { at, times, branchId, status, text, row: '' }
-    const decided = (cause: Cause) => noteDecision({ now: at }, session, cause)
+    const decided = (cause: Cause) => noteDecision({ now: at }, session, reason ? { ...cause, reason } : cause)
     const kind = KINDS[logged.kind - 1]!
     notes.attempts = attempts
     switch (kind) {
@@ -153,6 +158,7 @@ export function recall(session: Session): void {
         notes.list.push({ ...noted, kind })
         break
       case 'attempts':
+        if (text === 'requested') decided({ kind: text })
         break
       case 'lock-conflict':
         decided({ kind, row: text, holder: who })

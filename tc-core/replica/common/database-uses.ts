@@ -1,5 +1,5 @@
 // Under which resource ids databases were used lately. Rows are locked by resource id, so a database with two of them is not protected.
-import { shownResource } from '../../link/shown-resource.ts'
+import { shownResource } from '../../wire/shown-resource.ts'
 
 export interface DatabaseUse {
   /** The id that the client for Node.js keeps in the database. */

@@ -2,11 +2,12 @@
 // not know about tracing: the spans are made from its inputs and outputs.
 
 import type { SpanContext } from '@opentelemetry/api'
+import { FIRST_ATTEMPTS, isTracedAttempt } from '../../base/traced-attempts.ts'
 import { formatTraceparent, parseTraceparent } from '../../base/traceparent.ts'
 import { type Effect, SessionEnded, StatusChanged } from '../../core/model/effects.ts'
 import type { Session } from '../../core/model/global-session.ts'
 import type { Input } from '../../core/model/inputs.ts'
-import { type HomeMessage, homeMessages, LockRows } from '../../core/model/lock-messages.ts'
+import { BranchNeededResult, type HomeMessage, homeMessages, LockRows } from '../../core/model/lock-messages.ts'
 import type { State } from '../../core/state/state.ts'
 import { branchCount } from '../../core/step/branches.ts'
 import { causeOf } from '../../core/step/causes.ts'
@@ -14,20 +15,19 @@ import { DECISIONS } from '../../core/step/direction.ts'
 import type { Ended, Outputs } from '../../core/step/outputs.ts'
 import { XID_TAKEN } from '../../core/transactions/tm.ts'
 import type { BeginWait, BranchCall, LinkRequest } from '../../link/contract.ts'
-import { shownMessage, shownResource } from '../../link/shown-resource.ts'
 import type { Parent, Span, Values } from '../../telemetry/span.ts'
 import { Attribute, EventName, SpanKind, SpanName } from '../../telemetry/span-names.ts'
 import { traceIdOf } from '../../telemetry/trace-context.ts'
-import { endRmCall, NOT_COMMITTED, type Tracing, traceTime } from '../../telemetry/tracing.ts'
+import { endRmCall, isLastAttempt, NOT_COMMITTED, type Tracing, traceTime } from '../../telemetry/tracing.ts'
 import { GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import { BranchRegister } from '../../wire/messages/index.ts'
+import { shownMessage, shownResource } from '../../wire/shown-resource.ts'
 import { isTraced, timeOf } from '../../wire/xid.ts'
 
 /** Maximum number of links between one span and others. Further requests of a batch are only counted. */
 const MAX_LINKS = 128
-/** If only the console wants spans: transactions of a fragment in phase two that are followed, and the calls of a branch that always get a span. */
+/** If only the console wants spans: transactions of a fragment in phase two that are followed. */
 const MAX_FOLLOWED = 256
-const FIRST_ATTEMPTS = 3
 const NO_STEPS: readonly StepTrace[] = []
 
 interface Cause {
@@ -53,7 +53,9 @@ export interface StoreCall {
 }
 
 interface OpenCall {
-  readonly span: Span
+  /** Null for most retries. They get a span only if they turn out to be the last attempt. */
+  readonly span: Span | null
+  readonly start: () => Span
   readonly context: SpanContext
   readonly xid: string
   /** When the core gives the call up, on the core's clock. */
@@ -123,12 +125,15 @@ export class LeaderTracing {
    * Another one uses up a share of the rate limit.
    */
   #sample({ xid, beginTime }: Session, now: number): boolean {
-    return this.#notes.has(xid) || beginTime < this.#since || this.#o.tracing.admitKept(now)
+    const { tracing } = this.#o
+    return this.#notes.has(xid) || ((beginTime < this.#since || tracing.admitKept(now)) && tracing.mayKeep())
   }
 
   /** The traceparent for a message to another fragment; empty when its transaction is not traced. */
   traceOf(message: HomeMessage): string {
     if (!('xid' in message) || !(isTraced(message.xid) || this.#notes.has(message.xid))) return ''
+    // A home keeps asking for as long as a transaction is stuck.
+    if (message.type === BranchNeededResult.code) return ''
     const session = this.#o.state.sessions.get(message.xid)
     const context = session && this.#o.tracing.contextOf(session.xid, session.origin, true)
     return context ? formatTraceparent(context) : ''
@@ -145,8 +150,7 @@ export class LeaderTracing {
 
   /** The time at which a step starts; 0 if its input is not traced. Reading the clock for all steps would cost more than all spans. */
   startOf(input: Input): number {
-    if (input.kind === 'request')
-      return (input.request as typeof input.request & { link: LinkRequest }).link.trace ? traceTime() : 0
+    if (input.kind === 'request') return linkOf(input).trace ? traceTime() : 0
     if (input.kind === 'home-message') return input.trace ? traceTime() : 0
     const isAnswer = input.kind === 'answered' || input.kind === 'failed'
     return isAnswer && this.#rmCalls.size > 0 && this.#rmCalls.has(input.call) ? traceTime() : 0
@@ -194,8 +198,9 @@ export class LeaderTracing {
       const call = this.#rmCalls.get(input.call)
       if (!call) return null
       this.#rmCalls.delete(input.call)
-      if (input.kind === 'answered') endRmCall(call.span, input.branchStatus, shownMessage(input.text ?? ''))
-      else endRmCall(call.span, input.reason)
+      const outcome = input.kind === 'answered' ? input.branchStatus : input.reason
+      if (!call.span && !isLastAttempt(outcome)) return null
+      endRmCall(call.span ?? call.start(), outcome, input.kind === 'answered' ? shownMessage(input.text ?? '') : '')
       return { xid: call.xid, parent: call.context }
     }
     if (input.kind === 'home-message') {
@@ -210,8 +215,16 @@ export class LeaderTracing {
   #step({ xid, parent }: Cause, input: Input, out: Outputs, start: number): StepTrace {
     const { tracing, state, term } = this.#o
     const home = input.kind === 'home-message'
+    // Service graphs pair the gateway's client span of a hop with a server span directly below it.
+    const isServer = input.kind === 'request' && !linkOf(input).isDirect
     const span = tracing
-      .startSpan(xid, home ? SpanName.Home : SpanName.Step, SpanKind.INTERNAL, parent, start)
+      .startSpan(
+        xid,
+        home ? SpanName.Home : SpanName.Step,
+        isServer ? SpanKind.SERVER : SpanKind.INTERNAL,
+        parent,
+        start
+      )
       .setAttribute(Attribute.Fragment, state.fragment)
       .setAttribute(Attribute.Term, term)
       .setAttribute(Attribute.Trigger, home ? homeMessages.find(input.message.type)!.name : input.kind)
@@ -372,12 +385,15 @@ export class LeaderTracing {
     const { calls } = this.#note(session, '', {})
     const attempt = (calls.get(call.branchId) ?? 0) + 1
     calls.set(call.branchId, attempt)
-    const span = tracing
-      .startRmCall({ ...call, resourceId: shownResource(call.resourceId) }, context, traceTime())
-      .setAttribute(Attribute.BranchType, call.branchType)
-      .setAttribute(Attribute.Attempt, attempt)
-    this.#rmCalls.set(call.id, { span, context, xid: call.xid, until: now + call.timeout })
-    return formatTraceparent(span.context)
+    const since = traceTime()
+    const start = () =>
+      tracing
+        .startRmCall({ ...call, resourceId: shownResource(call.resourceId) }, context, since)
+        .setAttribute(Attribute.BranchType, call.branchType)
+        .setAttribute(Attribute.Attempt, attempt)
+    const span = isTracedAttempt(attempt) ? start() : null
+    this.#rmCalls.set(call.id, { span, start, context, xid: call.xid, until: now + call.timeout })
+    return span ? formatTraceparent(span.context) : ''
   }
 
   /** Ends the spans of calls that the core no longer waits for. All calls have the same timeout, so the oldest come first. */
@@ -385,7 +401,7 @@ export class LeaderTracing {
     for (const [id, { span, until }] of this.#rmCalls) {
       if (until > now) return
       this.#rmCalls.delete(id)
-      endRmCall(span, 'timeout')
+      if (span) endRmCall(span, 'timeout')
     }
   }
 
@@ -400,7 +416,7 @@ export class LeaderTracing {
   stop(): void {
     for (const storeCall of [...this.#storeCalls]) this.endStoreCall(storeCall, 'leader-lost')
     const now = traceTime()
-    for (const span of [...this.#homes.values(), ...[...this.#rmCalls.values()].map((call) => call.span)]) {
+    for (const span of [...this.#homes.values(), ...[...this.#rmCalls.values()].flatMap((call) => call.span ?? [])]) {
       span.fail('leader-lost')
       span.end(now)
     }
@@ -410,6 +426,10 @@ export class LeaderTracing {
   }
 }
 
+function linkOf({ request }: Extract<Input, { kind: 'request' }>): LinkRequest {
+  return (request as typeof request & { link: LinkRequest }).link
+}
+
 function changesTraced(effects: readonly Effect[]): boolean {
   for (let i = 0; i < effects.length; i++) if (isTraced(effects[i]!.xid)) return true
   return false
@@ -417,8 +437,9 @@ function changesTraced(effects: readonly Effect[]): boolean {
 
 /** Why a transaction was rolled back. */
 function addCause(span: Span, session: Session, status: number): void {
-  const { kind = 'unknown', row, holder } = causeOf(session, status, true) ?? {}
+  const { kind = 'unknown', row, holder, reason } = causeOf(session, status, true) ?? {}
   span.setAttribute(Attribute.Cause, kind)
+  if (reason && kind !== 'operator') span.setAttribute(Attribute.CauseReason, reason)
   if (row) span.setAttribute(Attribute.CauseRow, row)
   if (holder) span.setAttribute(Attribute.CauseHolder, holder)
 }

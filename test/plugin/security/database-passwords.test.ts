@@ -1,8 +1,8 @@
 // seata-go names a database with its password. Nothing that people or other applications get may contain it.
 import test from 'ava'
 import { SharedResources } from '../../../gateway/migration/shared-resources.ts'
-import { shownMessage, shownResource, withoutListedLogins } from '../../../tc-core/link/shown-resource.ts'
 import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.ts'
+import { shownMessage, shownResource, withoutListedLogins } from '../../../tc-core/wire/shown-resource.ts'
 import { Harness } from '../../tc-core/core/harness.ts'
 
 const DATABASE = 'shop:Pw4711@tcp(db:3306)/shop'

@@ -39,8 +39,10 @@ export function causeOf({ cause, status, timeout }, marks = PLAIN) {
   }
   switch (cause.kind) {
     case 'requested':
+      if (cause.reason) return rich('cause.reason', values)
       return rich(isRollback(status) ? 'cause.rollback' : 'cause.commit', values)
     case 'lock-conflict':
+      if (cause.reason) return rich('cause.conflictSaid', values)
       return rich(cause.row && cause.holder ? 'cause.conflict' : 'cause.conflictUnknown', values)
     case 'branch-failed':
       return rich(cause.reason ? 'cause.branchSaid' : 'cause.branch', values)

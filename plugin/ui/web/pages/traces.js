@@ -4,6 +4,7 @@ import { causeText, exact, filtered, waterfallLink } from '../model/traces.js'
 import { Name, Notice, Time, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
 import { ResourceMap } from '../parts/resource-map.js'
+import { RollbackCauses } from '../parts/rollback-causes.js'
 import { Scatter } from '../parts/scatter.js'
 import { Table } from '../parts/table.js'
 import { TimeShares } from '../parts/time-shares.js'
@@ -151,7 +152,10 @@ function Panels({ of, query }) {
     </div>
     <div class="panels">
       <${Panel} title=${t('traces.slowest')} pages=${pages('skip', of.nextSkip)}><${List} of=${of.slowest} /><//>
-      <${Panel} title=${t('traceOutcome.rolled-back')} pages=${pages('after', of.next)}><${List} of=${of.rolledBack} /><//>
+      <${Panel} title=${t('traceOutcome.rolled-back')} pages=${pages('after', of.next)}>
+        <${RollbackCauses} of=${of.causes} query=${query} />
+        <${List} of=${of.rolledBack} />
+      <//>
     </div>
     <section class="by-name">
       <div class="title"><h2>${t('traces.names')}</h2><span class="quiet small-text">${t('traces.namesHint')}</span></div>

@@ -26,6 +26,7 @@ export const CAUSES_ZH = {
   locked: '{resource} 中有一行被锁定，事务因此回滚',
   timeout: '已超时：{application} 在 {total} 毫秒内没有提交或回滚',
   requested: '{application} 请求了回滚',
+  reason: '{application} 回滚了事务：{reason}',
   branchFailed: '因分支失败而回滚',
   operator: '运维人员要求回滚',
   rolledBack: '事务已决定回滚',

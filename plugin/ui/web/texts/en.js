@@ -228,6 +228,8 @@ export const en = {
   'trace.open': 'Open in tracing backend',
   'cause.commit': 'Committed by the application.',
   'cause.rollback': 'Rolled back by the application.',
+  'cause.reason': 'Rolled back by the application: {reason}',
+  'cause.conflictSaid': 'Rolled back by the application ({reason}): row {row} was locked by {holder}.',
   'cause.conflict': 'Rolled back by the application: row {row} was locked by {holder}.',
   'cause.conflictUnknown': 'Rolled back by the application: a row was locked by another transaction.',
   'cause.branch': 'Rolled back by the application: branch {branch} failed.',

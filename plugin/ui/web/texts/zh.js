@@ -225,6 +225,8 @@ export const zh = {
   'trace.open': '查看链路',
   'cause.commit': '应用提交了事务。',
   'cause.rollback': '应用回滚了事务。',
+  'cause.reason': '应用回滚了事务：{reason}',
+  'cause.conflictSaid': '应用回滚了事务（{reason}），因为行 {row} 被 {holder} 锁定。',
   'cause.conflict': '应用回滚了事务，因为行 {row} 被 {holder} 锁定。',
   'cause.conflictUnknown': '应用回滚了事务，因为某一行被其他事务锁定。',
   'cause.branch': '应用回滚了事务，因为分支 {branch} 执行失败。',

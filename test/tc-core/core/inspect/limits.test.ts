@@ -1,12 +1,12 @@
 // The limits of what operators get: items, rows and texts. The longest answer still fits into one frame between a node and a gateway.
 import test from 'ava'
+import { cut, inline, MAX_DATA, MAX_TEXT } from '../../../../tc-core/base/texts.ts'
 import { MAX_BRANCHES, MAX_MISSING, MAX_ROWS } from '../../../../tc-core/core/inspect/detail.ts'
 import type { LeaderView, Sliced } from '../../../../tc-core/core/inspect/leader-view.ts'
 import { MAX_OVERVIEW } from '../../../../tc-core/core/inspect/lists.ts'
 import { answerQuestion } from '../../../../tc-core/core/inspect/question.ts'
 import { parseLockKey, shownKey } from '../../../../tc-core/core/model/lock-key.ts'
 import { hasRow, rowsOf } from '../../../../tc-core/core/operator/rows.ts'
-import { cut, inline, MAX_DATA, MAX_TEXT } from '../../../../tc-core/core/step/texts.ts'
 import { MAX_LINK_FRAME_BYTES } from '../../../../tc-core/link/link-frames.ts'
 import type { FragmentAnswers } from '../../../../tc-core/link/operator.ts'
 import { compareNewest, MAX_ITEMS } from '../../../../tc-core/link/operator-lists.ts'

@@ -1,6 +1,6 @@
 // Passwords in the names of resources.
 import test from 'ava'
-import { shownResource } from '../../../tc-core/link/shown-resource.ts'
+import { shownResource } from '../../../tc-core/wire/shown-resource.ts'
 
 test('a password is hidden, and everything else stays', (t) => {
   for (const [id, shown] of [

@@ -1,0 +1,30 @@
+// Ranks the causes of the rollbacks of a period.
+import type { Timeline } from '../../../tc-core/link/operator.ts'
+import { causeKey, causeKeyOf } from '../../../tc-core/link/rollback-causes.ts'
+import type { TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
+import type { Dashboard } from './views.ts'
+
+const MAX_CAUSES = 8
+
+interface Rollback {
+  readonly head: TraceHead
+  readonly record?: Timeline
+}
+
+/** Java servers have no history, so their causes follow from the requests that the gateways have traced. */
+export function keyOf({ head, record }: Rollback): string {
+  if (record) return causeKeyOf(record)
+  if (head.status.startsWith('Timeout')) return causeKey('timeout')
+  if (head.isRefusedRow) return causeKey('lock-conflict')
+  return causeKey(head.reason || (head.answered > 0 && !head.isOutline) ? 'requested' : 'unknown', head.reason)
+}
+
+/** @param isSample the period has further rollbacks */
+export function rankCauses(rollbacks: readonly Rollback[], isSample: boolean): Dashboard['causes'] {
+  const items = Array.from(Map.groupBy(rollbacks, keyOf), ([key, { length }]) => {
+    const kind = key.split(':', 1)[0]!
+    return { key, kind, subject: key.slice(kind.length + 1), count: length }
+  })
+  items.sort((a, b) => b.count - a.count || (a.key < b.key ? -1 : 1))
+  return { items: items.slice(0, MAX_CAUSES), examined: rollbacks.length, sampled: isSample }
+}

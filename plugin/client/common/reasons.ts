@@ -1,0 +1,65 @@
+// What the client tells the coordinator about errors. An app may throw any value, so nothing here throws.
+import { inline } from '../../../tc-core/base/texts.ts'
+import { shownMessage } from '../../../tc-core/wire/shown-resource.ts'
+
+/** How far a chain of causes is followed. */
+const MAX_DEPTH = 4
+const MAX_MESSAGE = 500
+/** A code or the name of a class, as opposed to free text. */
+const IDENTIFIER = /^[\p{L}\w$][\p{L}\w$./-]{0,63}$/u
+/** These say nothing, or only that something else has failed. */
+const VAGUE: readonly string[] = ['Error', 'Object', 'SEATA_ROLLBACK_ONLY', 'SEATA_TRANSACTION_ENDED']
+
+type Thrown = Partial<AggregateError> & { code?: unknown; statusCode?: unknown }
+
+const reasons = new WeakMap<object, string>()
+
+/** For the client's own errors, whose texts hold no data of users. */
+export function withReason<T extends Error>(error: T, reason = error.message): T {
+  reasons.set(error, reason)
+  return error
+}
+
+/** An error and its causes, the outermost first. */
+function chainOf(error: unknown): Thrown[] {
+  const chain: Thrown[] = []
+  for (let next = error; typeof next === 'object' && next !== null && chain.length < MAX_DEPTH; ) {
+    chain.push(next)
+    next = (next as Thrown).cause ?? (next as Thrown).errors?.[0]
+  }
+  return chain
+}
+
+function namesOf(error: Thrown): string[] {
+  const own = reasons.get(error)
+  if (own) return [own]
+  const { code, statusCode } = error
+  // The `name` of any other object may be that of a person.
+  const name = error.stack === undefined ? undefined : error.name
+  const isName = (one: unknown): one is string => typeof one === 'string' && IDENTIFIER.test(one)
+  if (isName(code)) return [code]
+  const classes = [name, error.constructor?.name].filter(isName)
+  const status = Number.isInteger(statusCode) ? [`HTTP ${statusCode}`] : []
+  return [...classes, ...status, ...(Number.isInteger(code) ? [`code ${code}`] : [])]
+}
+
+/** The code or class of an error, but never its message, which may be personal. Empty if it has neither. */
+export function reasonOf(error: unknown): string {
+  try {
+    const names = chainOf(error).flatMap(namesOf)
+    return names.find((name) => !VAGUE.includes(name)) ?? names[0] ?? ''
+  } catch {
+    return ''
+  }
+}
+
+/** The messages of an error and its causes, as one short line without the passwords of URLs. */
+export function messageOf(error: unknown): string {
+  try {
+    const texts = [error, ...chainOf(error).map(({ message }) => message)].filter((text) => typeof text === 'string')
+    const joined = texts.reduce((all, text) => (all.includes(text) ? all : all ? `${all}: ${text}` : text), '')
+    return inline(shownMessage(joined.slice(0, 4 * MAX_MESSAGE)), MAX_MESSAGE) || reasonOf(error)
+  } catch {
+    return ''
+  }
+}
