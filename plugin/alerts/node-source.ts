@@ -12,7 +12,7 @@ import { type Facts, findProblems, unlessRoom } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
 import type { ReportedProblem } from './problems.ts'
 import type { Watched } from './process-source.ts'
-import { withLastingTrouble } from './store-state.ts'
+import { withStart } from './store-state.ts'
 
 /** A node that has just joined does not know yet what the others lead and hold. They report the cluster meanwhile (ms). */
 const START_MS = 5_000
@@ -58,7 +58,7 @@ export class NodeSource implements AlertSource {
     // Both take milliseconds if there are many fragments.
     const { health, status } = node
     const { name, trouble, fragments: replicas } = health
-    const stores = { where: `node ${name}`, stores: withLastingTrouble(health.stores, store) }
+    const stores = { where: `node ${name}`, stores: withStart(health.stores, store) }
     const nodes = [{ name, up: true, trouble, replicas, disks: resources.disks }]
     const heard = new Map([...node.notices.heard].map(([other, json]) => [other, read(json)]))
     const clocks = [...heard].map(([other, { at = 0 }]) => ({ name: other, aheadMs: at - unixNow() }))

@@ -3,7 +3,6 @@
 import type { FastifyInstance } from 'fastify'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
-import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
 import type { Backend } from '../backend/backend-port.ts'
 import type { Change } from '../backend/change.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
@@ -32,7 +31,6 @@ interface AlertsContext extends CertificateContext {
 
 interface NodeContext extends AlertsContext {
   readonly node: NodeSourceOptions['node']
-  readonly storeAnswers: StoreAnswers
   readonly databases: DatabaseUses
   /** A gateway in the same process reports what they share. */
   readonly hasGateway: boolean
@@ -46,12 +44,12 @@ interface GatewayContext extends AlertsContext {
 }
 
 export async function nodeAlerts(_scope: FastifyInstance, context: NodeContext): Promise<void> {
-  const { name, node, storeAnswers: answers, databases, config } = context
+  const { name, node, databases, config } = context
   const { NodeSource } = await import('./node-source.ts')
   // A node whose key is refused has read the store.
   const starting = () =>
     node.linkTrouble !== null || node.health.members.some((member) => member.name === name) ? null : node.health.trouble
-  const store = { answers, starting, since: performance.now() }
+  const store = { starting, since: performance.now() }
   const source = new NodeSource({
     node,
     transactions: watchTransactions(context, name),
@@ -81,7 +79,7 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
     return startAlerts(context, new GatewaySource({ name, nodes, others, facts }), consoleUrl)
   }
   const starting = () => (local.health.fragments.length === 0 ? (backend.troubles()[0] ?? null) : null)
-  const store = { answers: local.storeAnswers, starting, since: performance.now() }
+  const store = { starting, since: performance.now() }
   const watched = { store, resources, databases: local.databases, transactions: watchTransactions(context, 'local') }
   await startAlerts(context, processSource(local, watched, facts), consoleUrl)
 }

@@ -4,7 +4,7 @@ import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts
 import { type Facts, findProblems, unlessRoom } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
 import type { Resources } from './resources.ts'
-import { type StoreState, withLastingTrouble } from './store-state.ts'
+import { type StoreState, withStart } from './store-state.ts'
 import type { TroubledTransactions } from './transactions.ts'
 
 /** What every process with fragments watches. */
@@ -27,7 +27,7 @@ export function processSource(
       const { fragments: replicas, stores } = node.health
       const findings = findProblems({
         where: 'this process',
-        stores: withLastingTrouble(stores, store),
+        stores: withStart(stores, store),
         nodes: [{ name, up: true, replicas, disks: resources.disks }],
         fragments: replicas.map((one) => ({ fragment: one.fragment, leader: isLed(one) ? name : null })),
         ...facts(),

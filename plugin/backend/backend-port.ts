@@ -14,7 +14,6 @@ import type { GroupRecord } from '../../tc-core/link/group-state.ts'
 import type { MissingReplicas } from '../../tc-core/link/link-frames.ts'
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
-import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { Config } from '../config/config.ts'
 import type { HttpAddress } from '../http/http-address.ts'
@@ -67,7 +66,6 @@ export interface Backend {
   /** The node in this process; null if there is none. */
   readonly local: {
     readonly health: NodeHealth
-    readonly storeAnswers: StoreAnswers
     readonly databases: DatabaseUses
   } | null
   /** The nodes in other processes. */

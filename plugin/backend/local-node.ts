@@ -45,7 +45,6 @@ export function localBackend({ config, logger, metadata, tracing, audit }: Local
       get health() {
         return node.health
       },
-      storeAnswers: metrics.storeAnswers,
       databases: metrics.databases
     },
     nodes: () => [],

@@ -79,7 +79,7 @@ const OF_TRANSACTIONS = { resolveMs: 10_000, page: 'transactions' } as const
 const KINDS = {
   'store-outage': {
     ...CRITICAL,
-    openMs: 500,
+    openMs: 2_000,
     title: outageTitle,
     detail: ({ where, reason }) => (where ? `${where}: ${reason}` : `${reason}`),
     advice:
@@ -115,6 +115,15 @@ const KINDS = {
     detail: ({ nodes, reason }) => [reason, nodes && `check node ${nodes}`].filter(Boolean).join('; '),
     advice:
       'Requests for their transactions fail. Start the nodes that hold these fragments, or look into the logs of those that run.'
+  },
+  'store-slow': {
+    ...WARNING,
+    openMs: 5_000,
+    resolveMs: 5_000,
+    title: (subjects) => `${they(subjects, 'is', 'are')} slow`,
+    detail: ({ ms, where }) => `a call takes ${ms} ms${where && ` for ${where}`}`,
+    advice:
+      'Transactions take longer, because each step waits for the store. Check the load and the disks of the store, and the network to it. Restarting the coordinator does not help.'
   },
   'gateway-lost': {
     ...CRITICAL,

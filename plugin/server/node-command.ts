@@ -181,7 +181,6 @@ export async function openNode(
     health,
     led,
     hasGateway: wiring !== undefined,
-    storeAnswers: metrics.storeAnswers,
     databases: metrics.databases
   }
   registerFeatures(app, context, [healthRoutes, metricsRoutes, nodeApi, nodeAlerts, security.loginRoutes ?? []].flat())

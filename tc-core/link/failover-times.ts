@@ -22,6 +22,17 @@ export const COUNTER_LOOK_MS = 60
 /** After this time without a change, the node counts as silent. */
 export const COUNTER_STILL_MS = 3 * COUNTER_BEAT_MS
 
+// The store confirms nothing.
+
+/** A leader accepts no requests while one has waited this long for the store. */
+export const STALL_MS = 400
+/** After this further time, it no longer counts as a leader, so that a node with a better way to the store takes over. */
+export const TROUBLE_MS = 200
+/** A store that has not answered for this long is down. Shorter hiccups disturb nobody. */
+export const OUTAGE_MS = 2_000
+/** Up to here the store may be only slow, because a request waits for the append before its own. */
+export const LONG_STALL_MS = 2 * OUTAGE_MS
+
 // The election.
 
 /** How much longer each place in the order waits than the place before. */

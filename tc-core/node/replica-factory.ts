@@ -129,8 +129,8 @@ export class ReplicaFactory {
 
   /** What the calls of this process have shown of a store. */
   healthOf(store: StoreHealth): StoreHealth {
-    const trouble = store.trouble ?? this.#options.metrics?.writeTrouble(store.store) ?? null
-    return { ...store, trouble, ...this.repair.report }
+    const seen = this.#options.metrics?.seenOf(store.store)
+    return { ...store, ...seen, trouble: store.trouble ?? seen?.trouble ?? null, ...this.repair.report }
   }
 
   optionsFor({

@@ -8,6 +8,7 @@ import type { State } from '../core/state/state.ts'
 import { LeaderCounts } from '../history/counts/leader-counts.ts'
 import { FragmentHistory } from '../history/fragment-history.ts'
 import type { LinkRequest } from '../link/contract.ts'
+import { LONG_STALL_MS, STALL_MS } from '../link/failover-times.ts'
 import { isNearlyFull } from '../link/room.ts'
 import { reportLoss } from '../replication/anchor.ts'
 import { checkClaim, claim } from '../replication/claim.ts'
@@ -38,8 +39,6 @@ import {
   type Starting
 } from './replica-phase.ts'
 
-/** When an append takes longer than this (ms), the replica accepts no requests. */
-const STALL_MS = 400
 const RESTART_MS = 1000
 /** How long a stop waits for the history, which the next leader can complete (ms). */
 const SAVE_MS = 1_000
@@ -368,7 +367,13 @@ export class Replica {
   /** This replica leads, and the store confirms its appends. */
   get leading(): boolean {
     const leader = leaderOf(this.#phase)
-    return leader !== null && this.#trouble === null && this.#options.clock.now() - leader.waitingSince < STALL_MS
+    return leader !== null && this.#trouble === null && this.#waitedMs < leader.stallLimit.ms
+  }
+
+  /** How long the leader has been waiting for the store. */
+  get #waitedMs(): number {
+    const leader = leaderOf(this.#phase)
+    return leader ? this.#options.clock.now() - leader.waitingSince : 0
   }
 
   get serving(): boolean {
@@ -446,7 +451,7 @@ export class Replica {
   }
 
   get health(): FragmentHealth {
-    return healthOf(this.#phase, this.#options, this.#trouble, this.leading)
+    return healthOf(this.#phase, this.#options, this.#trouble, this.#waitedMs < LONG_STALL_MS)
   }
 
   #view(previous?: LogView): LogView {

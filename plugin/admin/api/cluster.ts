@@ -2,7 +2,7 @@
 
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import { signedGet } from '../../../gateway/http/signed-post.ts'
-import { memberTrouble, type StoreHealth } from '../../../tc-core/cluster/stores/store-health.ts'
+import { isSlow, memberTrouble, type StoreHealth } from '../../../tc-core/cluster/stores/store-health.ts'
 import type { ClusterNodeHealth } from '../../../tc-core/node/cluster-node.ts'
 import type { Backend } from '../../backend/backend-port.ts'
 import { VERSION } from '../../system/version.ts'
@@ -29,7 +29,13 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
     const { store, stores, fragments: replicas } = backend.local.health
     const trouble = troubles.find((one) => !common.upstreamTroubles?.includes(one)) ?? null
     const member = { name: 'local', address: '', up: true, version: VERSION, trouble, replicas }
-    return { ...common, store, stores, tables: [], members: [{ ...member, role: 'member' }] }
+    return {
+      ...common,
+      store,
+      stores: storesOf([{ name: 'this process', stores }]),
+      tables: [],
+      members: [{ ...member, role: 'member' }]
+    }
   }
   const nodes = backend.nodes()
   const answers = await Promise.all(nodes.map(({ http }) => askNode(http, key, logRefusal)))
@@ -54,7 +60,11 @@ export function storesOf(nodes: readonly Pick<ClusterNodeHealth, 'name' | 'store
     const { store, trouble } = view
     const other = working.find((one) => one.store === store)
     const lostBy = nodes.flatMap(({ name, stores }) => (stores?.[store]?.trouble ? name : []))
-    return trouble !== null && other ? { ...other, trouble, lostBy } : view
+    if (trouble !== null) return other ? { ...other, trouble, lostBy } : view
+    const slow = nodes.filter(({ stores }) => stores?.[store] && isSlow(stores[store]))
+    if (slow.length === 0) return view
+    const latencyMs = Math.max(...slow.map(({ stores }) => stores[store]!.latencyMs!))
+    return { ...view, latencyMs, slowFor: slow.map(({ name }) => name) }
   })
 }
 

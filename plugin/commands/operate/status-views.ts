@@ -68,9 +68,9 @@ function nodesText({ members, fragments }: Report['cluster']): string {
 
 /** Gateways and nodes before 0.3 know only the address. */
 function storeText({ store, stores = [] }: Report['cluster']): string[] {
-  const lines = stores.map(({ url, trouble, lostBy, members, spare, usedBytes, quotaBytes }) => {
+  const lines = stores.map(({ url, trouble, lostBy, slowFor, latencyMs, members, spare, usedBytes, quotaBytes }) => {
     const well = members.filter((member) => member.trouble === null).length
-    const health = well < members.length ? 'degraded' : 'healthy'
+    const health = slowFor ? `slow: ${latencyMs} ms` : well < members.length ? 'degraded' : 'healthy'
     const facts = [
       trouble === null ? health : lostBy ? `unavailable to ${plain(lostBy.join(', '))}` : 'down',
       members.length > 0 && `${well} of ${members.length} members are healthy`,

@@ -2,8 +2,8 @@
 // that.
 import { ELECTION_STEP_MS, UNHEARD_MS } from '../../link/failover-times.ts'
 
-/** From this time of a read on, a living leader may stall for so many reads, up to a limit. */
-const SLOW_STORE = { readMs: 50, reads: 8, maxMs: 3_000 }
+/** From this time of a call on, a living leader may stall for so many calls, up to a limit. */
+const SLOW_STORE = { callMs: 50, calls: 8, maxMs: 3_000 }
 
 export interface ElectionView {
   readonly now: number
@@ -18,8 +18,8 @@ export interface ElectionView {
   readonly leaderlessSince: number
   /** Until when the lead is reserved for another node (ms). */
   readonly reservedUntil: number
-  /** How long this node's own reads of the store take (ms). */
-  readonly readMs: number
+  /** How long this node's own calls of the store take (ms). To find out costs a write. */
+  storeMs(): number
   alive(name: string): boolean
   /** The node is alive and could lead, because its store answers. */
   ready(name: string): boolean
@@ -46,7 +46,7 @@ export function shouldLead(view: ElectionView): boolean {
 }
 
 /** On a store that is slow for this node too, it would do no better, and its claims would slow down its other leads. */
-function patienceOf({ me, lastLeader, alive, readMs }: ElectionView): number {
-  const isSlow = readMs >= SLOW_STORE.readMs && lastLeader !== me && alive(lastLeader)
-  return isSlow ? Math.min(SLOW_STORE.reads * readMs, SLOW_STORE.maxMs) : 0
+function patienceOf({ me, lastLeader, alive, storeMs }: ElectionView): number {
+  const ms = lastLeader !== me && alive(lastLeader) ? storeMs() : 0
+  return ms >= SLOW_STORE.callMs ? Math.min(SLOW_STORE.calls * ms, SLOW_STORE.maxMs) : 0
 }

@@ -1,11 +1,6 @@
 // What a node remembers of one of its replicas between two decisions.
-import { RESERVATION_MS } from '../../link/failover-times.ts'
+import { OUTAGE_MS, RESERVATION_MS, TROUBLE_MS } from '../../link/failover-times.ts'
 import type { Replica } from '../../replica/replica.ts'
-
-/** A leader that cannot serve for this long does not count as a leader (ms). */
-export const TROUBLE_MS = 200
-/** If a node has had no answer of the store for this long (ms), its idle leaders cannot serve either. A shorter hiccup disturbs nobody. */
-const OUTAGE_MS = 2_000
 
 export class ReplicaStatus {
   readonly replica: Replica

@@ -3,7 +3,7 @@
 import { errorText } from '../../base/errors.ts'
 import type { Clock } from '../../base/runtime.ts'
 import type { LinkRequest } from '../../link/contract.ts'
-import { CLAIM_MS, MEET_MS, PEER_SILENT_MS, RESERVATION_MS } from '../../link/failover-times.ts'
+import { CLAIM_MS, MEET_MS, PEER_SILENT_MS, RESERVATION_MS, TROUBLE_MS } from '../../link/failover-times.ts'
 import * as f from '../../link/link-frames.ts'
 import type { FragmentHealth } from '../../replica/common/fragment-health.ts'
 import type { Replica } from '../../replica/replica.ts'
@@ -14,7 +14,7 @@ import type { Reachability } from '../peers/reachability.ts'
 import type { Stores } from '../stores/stores.ts'
 import { type ElectionView, inDoubt, shouldLead } from './election.ts'
 import { Holders, type HoldersOptions } from './holders.ts'
-import { ReplicaStatus, TROUBLE_MS } from './replica-status.ts'
+import { ReplicaStatus } from './replica-status.ts'
 
 export interface ReplicasOptions extends Omit<HoldersOptions, 'own'> {
   readonly clock: Clock
@@ -261,7 +261,7 @@ export class Replicas {
       leaderlessSince: status.leaderlessSince,
       // Do not wait for a node that has died meanwhile.
       reservedUntil: peers.get(status.reservedFor)?.dead ? 0 : status.reservedUntil,
-      readMs: stores.readMs(store),
+      storeMs: () => stores.callMs(store, () => this.decide()),
       alive: (peer) => peers.get(peer)?.alive ?? false,
       ready: (peer) => peers.get(peer)?.isReady(store) ?? false,
       known: (peer) => peers.get(peer)?.introduced !== false || peers.get(peer)?.dead === true,

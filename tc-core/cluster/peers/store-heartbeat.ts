@@ -56,6 +56,9 @@ export class StoreHeartbeat {
   #beats = 0
   #beatAt = 0
   #busy = false
+  /** The last write that has ended. */
+  #written = { at: 0, ms: 0 }
+  #measured: (() => void) | null = null
   #lookedAt = 0
   #isLooking = false
   #until = 0
@@ -88,11 +91,23 @@ export class StoreHeartbeat {
     this.#beatAt = now
     this.#busy = true
     const done = () => {
+      const [at, measured] = [this.#clock.steady(), this.#measured]
       this.#busy = false
+      this.#written = { at, ms: at - now }
+      this.#measured = null
+      measured?.()
     }
     this.#lane
       .set(this.#key(this.#name), Buffer.from([this.#writer, ++this.#beats, ...this.rank].join(':')))
       .then(done, done)
+  }
+
+  /** How long a write takes now (ms). Without a recent one, it is infinite until a beat has ended and called `measured`. */
+  writeMs(measured: () => void): number {
+    if (this.#clock.steady() - this.#written.at < COUNTER_STILL_MS) return this.#written.ms
+    this.#measured = measured
+    this.beat(0)
+    return Number.POSITIVE_INFINITY
   }
 
   /** This is final, because a later beat would bring back the deleted key of a node that has left. */

@@ -43,6 +43,8 @@ export const STORE = object(
   'A store',
   {
     repaired: REPAIRED,
+    latencyMs: whole('How long its calls have taken in the last seconds; missing if there were too few'),
+    slowFor: list(text('Name of a node'), 'Only if it is slow: the nodes that have measured that'),
     lostBy: list(text('Name of a node'), 'Only if other nodes can use it: those that have the `trouble`')
   }
 )
@@ -55,6 +57,13 @@ const NEARLY_FULL = 0.8
 export function spaceTrouble({ usedBytes, quotaBytes }: StoreHealth): string | null {
   if (usedBytes === null || quotaBytes === null || usedBytes < quotaBytes * NEARLY_FULL) return null
   return `${mebibytes(usedBytes)} of ${mebibytes(quotaBytes)} are used`
+}
+
+/** From here on, the four or more writes of a transaction take a second (ms). */
+const SLOW_MS = 250
+
+export function isSlow({ trouble, latencyMs = 0 }: StoreHealth): boolean {
+  return trouble === null && latencyMs >= SLOW_MS
 }
 
 export function mebibytes(bytes: number): string {

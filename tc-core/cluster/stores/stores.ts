@@ -2,6 +2,7 @@
 
 import { SeataError } from '../../base/errors.ts'
 import { withDeadline } from '../../base/timing.ts'
+import { OUTAGE_MS } from '../../link/failover-times.ts'
 import type { StoresSeen } from '../../link/link-frames.ts'
 import { isSameOrigin } from '../../link/store-id.ts'
 import type { ReplicaOptions } from '../../replica/common/replica-options.ts'
@@ -23,8 +24,6 @@ import { Witness } from './witness.ts'
 /** How often stores are read (ms): those in use, and the others. */
 const LOOK_MS = 1_000
 const SEARCH_MS = 200
-/** A store that has not answered for this long is reported (ms). */
-const OUTAGE_MS = 2_000
 /** After this time it is not just electing a leader, and nobody waits for it any more (ms). */
 const DOWN_MS = 3_000
 
@@ -221,9 +220,9 @@ export class Stores {
     return Math.max(refused, further.store.given?.silence ?? 0)
   }
 
-  /** How long a read has taken lately (ms); 0 for further stores, where it is not measured. */
-  readMs(store: number): number {
-    return store === 0 ? this.#options.follower.log.readMs : 0
+  /** How long a read or write takes now (ms). See `writeMs` of StoreHeartbeat. */
+  callMs(store: number, measured: () => void): number {
+    return Math.max(this.heartbeats(store).writeMs(measured), store === 0 ? this.#options.follower.log.readMs : 0)
   }
 
   isDown(store: number): boolean {

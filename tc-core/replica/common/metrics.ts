@@ -24,6 +24,7 @@ import { OperateResult } from '../../wire/messages/operate.ts'
 import { DatabaseUses } from './database-uses.ts'
 import type { FragmentHealth } from './fragment-health.ts'
 import { StoreAnswers } from './store-answers.ts'
+import { StoreLatency } from './store-latency.ts'
 
 /** Maximum number of applications and groups with their own counters. Further ones are counted together. */
 const MAX_APPLICATIONS = 500
@@ -96,11 +97,9 @@ function keyOf({ applicationId, transactionServiceGroup }: Names): string {
 class StoreCalls {
   readonly durations = new Histograms('operation', SECONDS)
   readonly errors = new Counters()
-  readonly answers: StoreAnswers
-
-  constructor(answers = new StoreAnswers()) {
-    this.answers = answers
-  }
+  readonly answers = new StoreAnswers()
+  /** A slow disk delays only the appends. */
+  readonly latency = { appends: new StoreLatency(), others: new StoreLatency() }
 
   async time<T>(operation: string, call: () => Promise<T>): Promise<T> {
     const start = performance.now()
@@ -109,7 +108,9 @@ class StoreCalls {
     this.answers.called(start, isAppend)
     try {
       const result = await call()
-      this.answers.answered(performance.now())
+      const now = performance.now()
+      this.answers.answered(now)
+      this.latency[isAppend ? 'appends' : 'others'].add(now, now - start)
       return result
     } catch (error) {
       // Usually the earlier record was trimmed: that is an answer, and no error.
@@ -137,10 +138,8 @@ export class NodeMetrics {
   #rotatedAt = 0
   readonly loadControl = new LoadControlMetrics()
   readonly databases = new DatabaseUses()
-  /** Of the first store. */
-  readonly storeAnswers = new StoreAnswers()
   /** By the number of the store. */
-  readonly #stores = new Map([[0, new StoreCalls(this.storeAnswers)]])
+  readonly #stores = new Map([[0, new StoreCalls()]])
   #outages = 0
   #leftOut = 0
 
@@ -221,8 +220,13 @@ export class NodeMetrics {
     return new MeasuredStorage(storage, (operation, call) => calls.time(operation, call))
   }
 
-  writeTrouble(store: number): string | null {
-    return this.#stores.get(store)?.answers.writeTrouble(performance.now()) ?? null
+  /** What the calls of this process have shown of a store. */
+  seenOf(store: number): { trouble: string | null; latencyMs?: number } {
+    const now = performance.now()
+    const calls = this.#stores.get(store)
+    const times = Object.values(calls?.latency ?? {}).flatMap((latency) => latency.ms(now) ?? [])
+    const trouble = calls?.answers.trouble(now) ?? null
+    return times.length === 0 ? { trouble } : { trouble, latencyMs: Math.round(Math.max(...times)) }
   }
 
   families(node: string, fragments: () => readonly FragmentHealth[]): Family[] {

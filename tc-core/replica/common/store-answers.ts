@@ -1,5 +1,6 @@
 // For how long the store has not answered this process, judged by all its calls. Even an idle process calls the store every second or two.
 import { NO_WRITES } from '../../base/no-writes.ts'
+import { OUTAGE_MS } from '../../link/failover-times.ts'
 
 /** Appends that have failed for this long are an outage, and one that is not retried for as long was given up (ms). */
 const NO_WRITES_MS = 2_000
@@ -55,6 +56,11 @@ export class StoreAnswers {
     if (!this.#isAppending(now) || now - since < NO_WRITES_MS || this.#answeredAt - since < NO_WRITES_MS / 2)
       return null
     return failure.startsWith(NO_WRITES) ? failure : `${NO_WRITES}: ${failure || 'no answer'}`
+  }
+
+  /** Why the store has been of no use for some seconds; null if it works. */
+  trouble(now: number): string | null {
+    return this.writeTrouble(now) ?? (this.silence(now) >= OUTAGE_MS ? this.failure || 'no answer' : null)
   }
 
   silence(now: number): number {

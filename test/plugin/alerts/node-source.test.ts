@@ -3,7 +3,6 @@ import test from 'ava'
 import { NodeSource } from '../../../plugin/alerts/node-source.ts'
 import type { TroubledTransactions } from '../../../plugin/alerts/transactions.ts'
 import { DatabaseUses } from '../../../tc-core/replica/common/database-uses.ts'
-import { StoreAnswers } from '../../../tc-core/replica/common/store-answers.ts'
 
 const fragment = (fragment: number, more = {}) => ({ fragment, leader: 'n1', closed: false, ...more })
 const led = (fragment: number, transactions = 0) => ({ fragment, role: 'leader', transactions, maxTransactions: 100 })
@@ -28,7 +27,6 @@ function source({
   stores = [store(0)]
 } = {}) {
   const heard = new Map<string, string>()
-  const answers = new StoreAnswers()
   const missingReplicas: object[] = []
   const members = ['n1', 'n2', 'n3'].map((name) => ({ name, up: true }))
   const sent: string[] = []
@@ -41,7 +39,7 @@ function source({
   const transactions = { findings: [] } as unknown as TroubledTransactions
   const options = {
     node: node as never,
-    store: { answers, starting: () => null, since: 0 },
+    store: { starting: () => null, since: 0 },
     transactions,
     resources: { disks: [], load: { cpu: 0, memory: 0 } },
     databases: new DatabaseUses(),
@@ -50,18 +48,18 @@ function source({
   }
   const one = new NodeSource(options)
   const subjects = () => one.observe().findings.map(({ kind, subject }) => `${kind} ${subject}`)
-  return { one, heard, answers, missingReplicas, members, sent, subjects, transactions }
+  return { one, heard, stores, missingReplicas, members, sent, subjects, transactions }
 }
 
 const says = (more: object) => JSON.stringify({ sends: true, findings: [], told: [], ...more })
 
 test('it reports fragments without a leader and missing replicas, but only the store if that does not answer', (t) => {
-  const { subjects, missingReplicas, answers } = source({ fragments: [fragment(0), fragment(1, { leader: null })] })
+  const { subjects, missingReplicas, stores } = source({ fragments: [fragment(0), fragment(1, { leader: null })] })
   missingReplicas.push({ fragment: 0, has: 1, wants: 3 }, { fragment: 1, has: 0, wants: 3 })
   t.deepEqual(subjects(), ['missing-replicas fragment 0', 'no-leader fragment 1'])
-  answers.called(performance.now() - 3_000)
+  stores[0] = store(0, { trouble: 'no answer' })
   t.deepEqual(subjects(), ['store-outage store'])
-  answers.answered(performance.now())
+  stores[0] = store(0)
   t.is(subjects().length, 2)
 })
 

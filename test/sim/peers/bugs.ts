@@ -166,7 +166,7 @@ const PATCHES: Partial<Record<PeerBug, Patch>> = {
   'kept-early': patch(Appender.prototype, { keepWritten: () => {} }),
   'claim-looks': NEVER_LOOKS,
   'snapshot-returns': NEVER_LOOKS,
-  'slow-leader-stays': patch(Stores.prototype, { readMs: () => 0 }),
+  'slow-leader-stays': patch(Stores.prototype, { callMs: () => 0 }),
   'restore-stays': patch(Journal.prototype, { isExpired: () => false }),
   'report-returns': patch(RollCall.prototype, { reportOf: RollCall.prototype.storedReport }),
   'repair-alerts': patch(StoreRepair.prototype, { report: {} })

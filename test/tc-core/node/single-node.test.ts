@@ -153,16 +153,19 @@ test('when the store fails, nothing succeeds, health reports it and requests are
   await h.node.stop(1000)
 })
 
-test('a store that hangs is reported after a second, and requests are held back until it continues', async (t) => {
+test('a store that hangs is reported after some seconds, and requests are held back until it continues', async (t) => {
   const appends = gate()
   const storage = controlled(new MemoryData(), {
     before: (kind) => (kind === 'setIfAbsent' ? appends.pass() : undefined)
   })
-  const h = new NodeHarness({ storage })
+  const runtime = TestClock.automatic()
+  const h = new NodeHarness({ storage, runtime })
   await h.node.start()
   appends.close()
   const begun = h.begin()
-  await eventually(() => !h.node.serves(0))
+  await runtime.until(() => !h.node.serves(0))
+  t.is(h.node.health.fragments[0]!.trouble, null, 'the store may be only slow')
+  await runtime.sleep(4_000)
   t.regex(h.node.health.fragments[0]!.trouble!, /does not confirm/)
   t.is(await h.request({ type: 1, timeout: 1000, transactionName: 'x' }), 'unavailable')
   appends.open()

@@ -37,7 +37,8 @@ export function Stores({ stores }) {
 }
 
 /** @param {StoreHealth} store */
-function stateOf({ trouble, members, spare, lostBy }) {
+function stateOf({ trouble, members, spare, lostBy, slowFor, latencyMs = 0 }) {
+  if (slowFor) return html`<span class="badge warn">${t('store.slow', { ms: latencyMs })}</span>`
   if (lostBy) return html`<span class="badge warn">${t('store.lostBy', { nodes: lostBy.join(', ') })}</span>`
   if (trouble !== null) return html`<span class="badge bad">${t('store.down')}</span>`
   const isShort = spare !== null && members.some((member) => member.trouble !== null)

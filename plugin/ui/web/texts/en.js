@@ -352,6 +352,7 @@ export const en = {
   'store.number': 'Store {store}',
   'store.works': 'Healthy',
   'store.short': 'Degraded',
+  'store.slow': 'Slow: {ms} ms',
   'store.lostBy': 'Unavailable to {nodes}',
   'store.down': 'Down',
   'store.spare': 'Failure tolerance',

@@ -107,6 +107,7 @@ export const names = {
   'alert.no-nodes': 'Gateway cannot reach any node',
   'alert.store-at-risk': 'Store quorum at risk',
   'alert.store-member': 'Store member down',
+  'alert.store-slow': 'Store is slow',
   'alert.store-space': 'Store nearly full',
   'alert.node-failing': 'Node unhealthy',
   'alert.gateway-lost': 'Gateway or peer down',

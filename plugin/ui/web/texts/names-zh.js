@@ -108,6 +108,7 @@ export const names = {
   'alert.no-nodes': '网关连不上任何节点',
   'alert.store-at-risk': '再有一个故障，存储就会停止',
   'alert.store-member': '存储失去了一个成员',
+  'alert.store-slow': '存储响应缓慢',
   'alert.store-space': '存储空间即将用尽',
   'alert.node-failing': '节点无法工作',
   'alert.gateway-lost': '网关或对等进程失联',

@@ -39,6 +39,10 @@ export const PROBLEMS_ZH = {
   'store-unsafe': ['成员 {member}：{reason}', '事务和锁可能无声无息地丢失。请修改该设置，并写入配置文件。'],
   'store-at-risk': ['已失去成员 {members}。', '在失联的成员恢复或被替换之前，不要停止其他成员或节点。'],
   'store-member': ['已失去成员 {members}。', '请重新启动或替换该成员。'],
+  'store-slow': [
+    '每次调用耗时 {ms} 毫秒（{where}）。',
+    '每一步都要等待存储，因此事务变慢。请检查存储的负载、磁盘和网络。重启协调者无济于事。'
+  ],
   'store-space': [
     '成员 {member} 已使用 {used}，配额为 {quota}。',
     '请压缩并整理 etcd、调高配额、调低 historyBytes，或添加存储。'

@@ -343,6 +343,7 @@ export const zh = {
   'store.number': '存储 {store}',
   'store.works': '正常',
   'store.short': '缺少成员',
+  'store.slow': '缓慢：{ms} 毫秒',
   'store.lostBy': '{nodes} 无法使用',
   'store.down': '不可用',
   'store.spare': '还可容忍故障的成员数',

@@ -13,7 +13,7 @@ interface Case {
   readonly lastLeader?: string
   /** How long no node has led (ms). */
   readonly since?: number
-  readonly readMs?: number
+  readonly storeMs?: number
   readonly reserved?: number
   readonly others?: Readonly<Record<string, Known>>
 }
@@ -29,7 +29,7 @@ function decide(c: Case): boolean {
     lastLeader: c.lastLeader ?? 'c',
     leaderlessSince: now - (c.since ?? 0),
     reservedUntil: now + (c.reserved ?? 0),
-    readMs: c.readMs ?? 1,
+    storeMs: () => c.storeMs ?? 1,
     alive: (name) => of(name) === 'alive' || of(name) === 'cut off',
     ready: (name) => of(name) === 'alive',
     known: (name) => of(name) !== 'unheard',
@@ -42,9 +42,9 @@ const living = { a: 'alive', b: 'alive', c: 'gone' } as const
 
 const table: readonly [string, Case, boolean][] = [
   ['the first in order claims at once when the leader is gone', { others: living }, true],
-  ['on a slow store, a living leader may stall', { others: { c: 'cut off' }, readMs: 200, since: 1_599 }, false],
-  ['but for 3 s at most', { others: { c: 'cut off' }, readMs: 20_000, since: 3_000 }, true],
-  ['a slow store does not delay the claim when the leader is gone', { readMs: 200 }, true],
+  ['on a slow store, a living leader may stall', { others: { c: 'cut off' }, storeMs: 200, since: 1_599 }, false],
+  ['but for 3 s at most', { others: { c: 'cut off' }, storeMs: 20_000, since: 3_000 }, true],
+  ['a slow store does not delay the claim when the leader is gone', { storeMs: 200 }, true],
   ['the second waits a step while the first lives', { me: 'b', others: living, since: 149 }, false],
   ['the second claims after a step, for the first does not', { me: 'b', others: living, since: 150 }, true],
   ['the second claims at once when the first is gone', { me: 'b', others: { a: 'gone' } }, true],
