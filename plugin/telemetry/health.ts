@@ -44,6 +44,8 @@ export const HEALTH_DETAIL_ROUTE = {
 export async function healthRoutes(scope: FastifyInstance, { health }: { health: HealthSource }): Promise<void> {
   neverCache(scope)
   scope.get<{ Querystring: { probe?: string } }>(HEALTH_ROUTE.url, HEALTH_ROUTE, ({ query: { probe } }, reply) => {
+    // examples/load-balancer must tell us from Seata's server, whose answer is the same.
+    reply.header('x-coordinator', 'fastify-seata')
     const refusal = probe === 'ready' ? health.whyNoClients?.() : null
     const isEnough = probe === 'live' || (probe === 'ready' && !refusal && health.servesAnyway?.())
     const reasons = isEnough ? [] : [...new Set([health.troubles(), refusal ?? []].flat())]

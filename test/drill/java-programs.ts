@@ -1,6 +1,6 @@
 // Builds the programs in java/ for one version of Seata's client.
 import { execFile } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { promisify } from 'node:util'
 import { groupOf } from '../interop/java-client.ts'
@@ -10,6 +10,9 @@ import { temporaryDirectory } from '../support/directory.ts'
 
 const BUILD_MS = 600_000
 const CLASS_PATH = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath'
+const BALANCER = join(import.meta.dirname, '../../examples/load-balancer/ReadyLoadBalance.java')
+/** The argument of `java` that turns on the load balancer of the examples. */
+export const READY_BALANCER = '-Dclient.loadBalance.type=ReadyLoadBalance'
 export const SMALL_JVM = [
   '-Xmx300m',
   '-XX:TieredStopAtLevel=1',
@@ -23,12 +26,16 @@ export type JavaProgram = (registry: string, address: string) => string[]
 export async function buildProgram(
   t: TestContext,
   version: string,
-  main: 'Order' | 'Caller' | 'Shop'
+  main: 'Order' | 'Caller' | 'Choices' | 'Shop'
 ): Promise<JavaProgram> {
   const cwd = temporaryDirectory(t)
   const group = groupOf(version)
   cpSync(join(import.meta.dirname, 'java'), cwd, { recursive: true })
-  const sources = [...new Set(['Order', main])].map((name) => join(cwd, `${name}.java`))
+  cpSync(BALANCER, join(cwd, 'ReadyLoadBalance.java'))
+  const services = join(cwd, 'META-INF/services')
+  mkdirSync(services, { recursive: true })
+  writeFileSync(join(services, `${group}.discovery.loadbalance.LoadBalance`), 'fastifyseata.ReadyLoadBalance')
+  const sources = [...new Set(['Order', 'ReadyLoadBalance', main])].map((name) => join(cwd, `${name}.java`))
   for (const path of sources) writeFileSync(path, readFileSync(path, 'utf8').replaceAll('org.apache.seata', group))
   const args = [
     '-B',
@@ -40,7 +47,7 @@ export async function buildProgram(
   ]
   await download(new Processes(cwd).run('build', { command: findTool('mvn'), args, cwd }, BUILD_MS), MAVEN)
   const jars = readFileSync(join(cwd, 'jars'), 'utf8')
-  await promisify(execFile)('javac', ['-J-XX:TieredStopAtLevel=1', '-proc:none', '-cp', jars, ...sources])
+  await promisify(execFile)('javac', ['-J-XX:TieredStopAtLevel=1', '-proc:none', '-d', cwd, '-cp', jars, ...sources])
   return (registry, address) => {
     const settings = mkdtempSync(join(cwd, 'settings-'))
     const config = 'config { type = "file", file { name = "file.conf" } }'
