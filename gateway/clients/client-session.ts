@@ -44,6 +44,8 @@ export interface SessionOwner {
 const TURN_BYTES = 16 * 1024
 /** The same limit for the work that the input causes, in bytes. Compressed bodies count with their uncompressed size. */
 const TURN_WORK = 256 * 1024
+/** See `keepAlive` (ms). */
+const KEEP_ALIVE_MS = 7_000
 const NO_BYTES = Buffer.alloc(0)
 /** A client with this many requests in flight gets a quarter of each turn. */
 const MANY_IN_FLIGHT = 500
@@ -71,6 +73,8 @@ export class ClientSession {
   receivedAtExact = 0
   /** When a response header arrived without any of its body (ms); 0 if there is none. */
   headerOnlySince = 0
+  /** Since when `keepAlive` has seen nothing leave (ms); null if something has left since its last call. */
+  #silentSince: number | null = null
   #inFlight = 0
   #held = 0
 
@@ -296,6 +300,7 @@ export class ClientSession {
     const bytes = this.#out.writer.pos
     if (this.closed || bytes === 0) return
     this.#owner.traffic.bytesOut += bytes
+    this.#silentSince = null
     this.#out.flush()
     if (this.unread > MAX_UNSENT_BYTES_HARD) this.destroy()
     else this.#adjustReading()
@@ -351,6 +356,18 @@ export class ClientSession {
     this.goodbye = 'sent'
     const { codec, dialect } = this
     this.send({ version: dialect.version, messageType: MessageType.Ping, codec, compressor: 0, id: 0 }, NO_BYTES)
+  }
+
+  /**
+   * Java closes a connection on which it has read nothing for 15 s, but sends no ping as long as it sends requests. So
+   * if all of these wait, it gets a pong unasked. To be called at least once a second.
+   */
+  keepAlive(now: number): void {
+    this.#silentSince ??= now
+    const isEnding = this.#holdsAnswers || this.#ignoresInput
+    if (this.#inFlight === 0 || isEnding || now - this.#silentSince < KEEP_ALIVE_MS) return
+    const { codec, dialect } = this
+    this.send({ version: dialect.version, messageType: MessageType.Pong, codec, compressor: 0, id: -1 }, NO_BYTES)
   }
 
   /** Holds back answers, because the connection is about to end. */

@@ -19,11 +19,6 @@ export class Corrections {
     this.#owner = owner
   }
 
-  begin(pending: Pending): void {
-    // Its timeout is read when it is answered.
-    if (pending.session.workarounds.rollsBackLate) pending.keep()
-  }
-
   /** Throws if the body is unreadable. */
   request(pending: Pending, xid: string): void {
     const { registersOnce, wantsCommitted } = pending.session.workarounds

@@ -162,6 +162,7 @@ export class Listener implements SessionOwner {
     // After the process was suspended, timers run first, while the clients' bytes still wait in the sockets.
     if (late) return
     for (const session of this.#sessions) {
+      session.keepAlive(now)
       if (now - session.receivedAt >= IDLE_MS && !session.paused) this.#closeIdle(session)
       else if (session.headerOnlySince > 0 && now - session.headerOnlySince >= HEADER_ONLY_MS) {
         // If the body still arrives, the frame is complete. If another frame begins instead, the reader notices it.

@@ -43,6 +43,8 @@ export interface Envelope {
 
 /** The gateway as a pending request sees it. */
 export interface PendingOwner {
+  /** See GatewayOptions. */
+  readonly outageWait: number
   /** Derives the key from a request's number in this gateway. No other request of any gateway has the same key. */
   idempotencyKeyOf(number: number): bigint
   /** Whether the gateway knows this fragment. */
@@ -50,6 +52,8 @@ export interface PendingOwner {
   refused(pending: Pending, reason: Refusal): void
   /** A full fragment has refused the begin. Returns false if no other one is asked. */
   beginElsewhere(pending: Pending): boolean
+  /** Whether the failure comes from an outage, and the request waits for the end of that. */
+  outwaits(pending: Pending, failure: Failure): boolean
   /** The end of a request that no client waits for. */
   dropped(pending: Pending): void
   /** Returns the answer as the client must get it. */
@@ -72,6 +76,8 @@ export class Pending implements LinkRequest {
   readonly id: number
   readonly type: number
   fragment = -1
+  /** Set while it waits for the fragment that guards its rows, and not for its own. */
+  lockHome: number | undefined = undefined
   bytes: Buffer
   start: number
   end: number
@@ -144,6 +150,15 @@ export class Pending implements LinkRequest {
     return this.#owner.idempotencyKeyOf(this.number)
   }
 
+  /** The fragment that must serve before it is sent again. */
+  get awaited(): number {
+    return this.lockHome ?? this.fragment
+  }
+
+  get patience(): number {
+    return this.policy.patience ?? this.#owner.outageWait
+  }
+
   get isUnattended(): boolean {
     return this.policy === UNATTENDED
   }
@@ -184,10 +199,7 @@ export class Pending implements LinkRequest {
     if (this.hasMoved) return this.refuse('moved')
     const failure = failureIn(body, this.dialect, this.client.version)
     if (failure?.code === 'SEATA_TOO_MANY_TRANSACTIONS' && this.#owner.beginElsewhere(this)) return
-    if (failure?.code === 'SEATA_STORE_UNAVAILABLE' && this.policy.persists) {
-      this.isRetry = true
-      return this.refuse('unavailable')
-    }
+    if (failure && this.#owner.outwaits(this, failure)) return this.refuse('unavailable')
     if (this.isUnattended) return this.#owner.dropped(this)
     this.session.answered()
     this.spans?.end(failure && { type: failure.exception, message: failure.message }, body)

@@ -47,6 +47,8 @@ export function forwardStrayAnswer(
     exists: (fragment) => target.exists(fragment),
     refused: (pending, reason) => target.refused(pending, reason),
     beginElsewhere: () => false,
+    outageWait: target.outageWait,
+    outwaits: () => false,
     dropped: () => {},
     answered: () => {}
   }

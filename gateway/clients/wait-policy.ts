@@ -2,18 +2,18 @@
 import { DECISION_MS } from '../../tc-core/link/failover-times.ts'
 
 export interface WaitPolicy {
-  /** It may wait until this long after its arrival, or for PARK_MS without a leader if that ends later (ms). */
-  readonly patience: number
+  /** How long after its arrival it may wait (ms). Default: the option `outageWait`. */
+  readonly patience?: number
   /**
-   * Its client would not repeat it after a failure. So it also waits for the store, and during a long outage. If its
-   * client is sent away, it gets no answer, which makes the client repeat it at another gateway.
+   * It ends a transaction, so it also waits during a long outage, and never gives up its place. If its client is sent
+   * away, it gets no answer, which makes the client repeat it at another gateway.
    */
   readonly persists: boolean
   /** The part of the room for parked requests that it may use. */
   readonly room: number
 }
 
-export const ORDINARY: WaitPolicy = { patience: 0, persists: false, room: 1 }
+export const ORDINARY: WaitPolicy = { persists: false, room: 1 }
 /** A commit, a rollback, or the outcome of a saga. */
 export const DECISION: WaitPolicy = { patience: DECISION_MS, persists: true, room: 1 }
 /** A begin under load control. It may have waited long for its turn when its leader is lost. */

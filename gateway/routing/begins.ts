@@ -96,8 +96,8 @@ export class Begins {
    */
   pickOther(pending: Pending, context: BeginContext, all: readonly number[], now: number): number {
     this.#full.set(pending.fragment, now + FULL_MS)
-    // An earlier attempt may have been executed, and only the same fragment would notice. Without its body, the begin cannot be sent again.
-    if (pending.isRetry || !pending.kept || pending.session.closed) return NO_FRAGMENT
+    // An earlier attempt may have been executed, and only the same fragment would notice.
+    if (pending.isRetry || pending.session.closed) return NO_FRAGMENT
     pending.refusedBy = [...pending.refusedBy, pending.fragment]
     const others = (some: readonly number[]) => some.filter((fragment) => !pending.refusedBy.includes(fragment))
     const preferred = others(context.open)

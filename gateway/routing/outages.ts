@@ -1,15 +1,9 @@
 // Since when fragments are not served. After the first seconds of an outage, requests fail at once instead of waiting for its end.
 
 export class Outages {
-  readonly #timeoutMs: number
   /** A fragment that was never served may be starting, and requests wait for that. */
   readonly #served = new Set<number>()
   readonly #since = new Map<number, number>()
-
-  /** @param timeoutMs how long requests wait for the end of an outage (ms) */
-  constructor(timeoutMs: number) {
-    this.#timeoutMs = timeoutMs
-  }
 
   get some(): boolean {
     return this.#since.size > 0
@@ -31,8 +25,8 @@ export class Outages {
     this.#since.clear()
   }
 
-  isLong(fragment: number, now: number): boolean {
-    const since = this.#since.get(fragment)
-    return since !== undefined && now - since >= this.#timeoutMs
+  /** How long the current outage had lasted at this time (ms); 0 if it had not begun, or there is none. */
+  lengthAt(fragment: number, time: number): number {
+    return Math.max(0, time - (this.#since.get(fragment) ?? time))
   }
 }

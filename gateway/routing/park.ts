@@ -5,26 +5,35 @@ import type { Clock } from '../../tc-core/base/runtime.ts'
 import type { Upstream } from '../../tc-core/link/contract.ts'
 import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import type { Pending } from '../clients/pending.ts'
+import { DECISION } from '../clients/wait-policy.ts'
 import { Outages } from './outages.ts'
 import { deadlineOf } from './retry-policy.ts'
 
 const MAX_PARKED_BYTES = 64 * 1024 * 1024
+/** A decision is little more than an XID. A larger one must not push out many other requests. */
+const MAX_EVICTING_BYTES = 1024
 const SWEEP_MS = 20
 
 export interface ParkOptions {
   readonly max: number
+  /** See GatewayOptions. */
+  readonly outageWait: number
   readonly clock: Clock
   readonly upstream: Pick<Upstream, 'serves' | 'reachedAt'>
   /** The fragment of these requests is served. */
   resume(parked: readonly Pending[]): void
   /** Nobody has served the request in time. */
   expired(pending: Pending): void
+  /** A decision has taken the place of the request. */
+  evicted(pending: Pending): void
 }
 
 export class Park {
   readonly #options: ParkOptions
-  readonly #outages = new Outages(PARK_MS)
-  readonly #byFragment = new Map<number, Pending[]>()
+  readonly #outages = new Outages()
+  readonly #byFragment = new Map<number, Set<Pending>>()
+  /** The requests that give their place to a decision, oldest first. */
+  readonly #evictable = new Set<Pending>()
   /** The rollbacks that nobody waits for. Each is kept once, so that one client's retries leave room for others. */
   readonly #unattended = new Set<string>()
   #bytes = 0
@@ -49,21 +58,33 @@ export class Park {
    */
   add(pending: Pending): boolean {
     const bytes = pending.end - pending.start
-    const { room } = pending.policy
-    if (this.#size >= room * this.#options.max || 2 * bytes > room * MAX_PARKED_BYTES - this.#bytes) return false
+    if (pending.policy === DECISION && bytes <= MAX_EVICTING_BYTES) this.#makeRoomFor(pending)
+    if (!this.#hasRoomFor(pending)) return false
     if (pending.isUnattended) {
       const key = keyOf(pending)
       if (this.#unattended.has(key)) return false
       this.#unattended.add(key)
     }
-    pending.keep()
-    let waiting = this.#byFragment.get(pending.fragment)
-    if (!waiting) this.#byFragment.set(pending.fragment, (waiting = []))
-    waiting.push(pending)
+    let waiting = this.#byFragment.get(pending.awaited)
+    if (!waiting) this.#byFragment.set(pending.awaited, (waiting = new Set()))
+    waiting.add(pending)
+    if (!pending.policy.persists) this.#evictable.add(pending)
     this.#size++
     this.#bytes += bytes
     this.#keepSweeping()
     return true
+  }
+
+  #hasRoomFor({ start, end, policy: { room } }: Pending): boolean {
+    return this.#size < room * this.#options.max && 2 * (end - start) <= room * MAX_PARKED_BYTES - this.#bytes
+  }
+
+  #makeRoomFor(decision: Pending): void {
+    for (const oldest of this.#evictable) {
+      if (this.#hasRoomFor(decision)) return
+      this.#remove(oldest)
+      this.#options.evicted(oldest)
+    }
   }
 
   /** The fragment has answered a request, even if it never seems to be ready: it may be at the limit of its load. */
@@ -80,9 +101,9 @@ export class Park {
     if (!isServed) return
     const waiting = this.#byFragment.get(fragment)
     if (!waiting) return
-    this.#byFragment.delete(fragment)
-    this.#forget(waiting)
-    this.#options.resume(waiting)
+    const resumed = [...waiting]
+    for (const pending of resumed) this.#remove(pending)
+    this.#options.resume(resumed)
   }
 
   /** To be called with the number of all fragments. One that was removed is not out of service. */
@@ -101,24 +122,28 @@ export class Park {
     this.#stopSweeper = null
     for (const fragment of new Set([...this.#byFragment.keys(), ...this.#outages.fragments]))
       this.servingChanged(fragment)
-    const { clock, upstream, expired } = this.#options
-    const now = clock.steady()
-    const isStarting = now - (upstream.reachedAt ?? 0) <= PARK_MS
-    for (const pending of this.takeIf((pending) => this.#isTimeUp(pending, now, isStarting))) expired(pending)
+    const now = this.#options.clock.steady()
+    for (const pending of this.takeIf((pending) => this.isTimeUp(pending, now))) this.#options.expired(pending)
     this.#keepSweeping()
   }
 
   /**
-   * During a long outage, requests fail at once, unless a node is starting again. A retry always gets its full time: the lost leader may have
-   * executed it, so its client needs the real answer.
+   * A request that arrives during a long outage fails at once, unless a node is starting again. A retry always gets its
+   * full time: the lost leader may have executed it, so its client needs the real answer.
    */
-  #isTimeUp(pending: Pending, now: number, isStarting: boolean): boolean {
-    if (now > deadlineOf(pending)) return true
-    return !pending.isRetry && !isStarting && !pending.policy.persists && this.#outages.isLong(pending.fragment, now)
+  isTimeUp(pending: Pending, now: number): boolean {
+    if (now >= deadlineOf(pending)) return true
+    const { upstream, outageWait } = this.#options
+    const { awaited, arrivedAt } = pending
+    if (pending.isRetry || pending.policy.persists) return false
+    const before = this.#outages.lengthAt(awaited, arrivedAt)
+    const since = this.#outages.lengthAt(awaited, now) - before
+    return Math.max(before, since) >= outageWait && now - (upstream.reachedAt ?? 0) > PARK_MS
   }
 
+  /** Whether an election would have ended the outage by now. */
   hasLongOutage(fragment: number, now: number): boolean {
-    return this.#outages.isLong(fragment, now)
+    return this.#outages.lengthAt(fragment, now) >= Math.min(PARK_MS, this.#options.outageWait)
   }
 
   stop(): void {
@@ -129,23 +154,20 @@ export class Park {
   /** Removes and returns the requests that match. Those of one fragment are in the order of their arrival. */
   takeIf(fits: (pending: Pending) => boolean): Pending[] {
     const taken: Pending[] = []
-    for (const [fragment, waiting] of this.#byFragment) {
-      const left = waiting.filter((pending) => !fits(pending))
-      if (left.length === waiting.length) continue
+    for (const waiting of this.#byFragment.values())
       for (const pending of waiting) if (fits(pending)) taken.push(pending)
-      if (left.length > 0) this.#byFragment.set(fragment, left)
-      else this.#byFragment.delete(fragment)
-    }
-    this.#forget(taken)
+    for (const pending of taken) this.#remove(pending)
     return taken
   }
 
-  #forget(gone: readonly Pending[]): void {
-    this.#size -= gone.length
-    for (const pending of gone) {
-      this.#bytes -= pending.end - pending.start
-      if (pending.isUnattended) this.#unattended.delete(keyOf(pending))
-    }
+  #remove(pending: Pending): void {
+    const waiting = this.#byFragment.get(pending.awaited)!
+    waiting.delete(pending)
+    if (waiting.size === 0) this.#byFragment.delete(pending.awaited)
+    this.#evictable.delete(pending)
+    this.#size--
+    this.#bytes -= pending.end - pending.start
+    if (pending.isUnattended) this.#unattended.delete(keyOf(pending))
   }
 }
 

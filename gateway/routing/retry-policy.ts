@@ -11,7 +11,7 @@ const END_MS = 60_000
 
 /**
  * `route`: find its fragment again. `propose`: send the begin again with another XID. `wait`: until the fragment has a leader. `give-up`: it has waited
- * too long, or cannot be sent again.
+ * too long.
  */
 type NextStep = 'route' | 'propose' | 'wait' | 'give-up'
 
@@ -23,7 +23,6 @@ export function afterRefusal(pending: Pending, reason: Exclude<Refusal, 'uncerta
     return reason === 'moved' ? 'route' : 'propose'
   }
   if (reason === 'lost') {
-    if (!pending.kept) return 'give-up'
     pending.isRetry = true
     // The time that the lost leader spent does not count: it was waiting for RMs, and its successor goes on with that.
     if (endsTransaction(pending.type) && now - pending.arrivedAt < END_MS) pending.waitingSince += now - pending.sentAt
@@ -31,14 +30,14 @@ export function afterRefusal(pending: Pending, reason: Exclude<Refusal, 'uncerta
   return now >= deadlineOf(pending) ? 'give-up' : 'wait'
 }
 
-/** Until when a request waits for a leader and its store (ms). */
-export function deadlineOf({ arrivedAt, waitingSince, policy }: Pending): number {
-  return Math.max(waitingSince + PARK_MS, arrivedAt + policy.patience)
+/** Until when a request waits for a leader and its store (ms). One that has made progress outlasts another election. */
+export function deadlineOf({ arrivedAt, waitingSince, patience }: Pending): number {
+  return Math.max(waitingSince + Math.min(PARK_MS, patience), arrivedAt + patience)
 }
 
-/** For a request that is sent again: how much of its time at a leader is used up (ms). */
+/** How much of its time at a leader a request cannot use (ms). */
 export function waitedOf(pending: Pending): number {
   const { sentAt, arrivedAt, policy } = pending
-  if (policy === QUEUED_BEGIN) return Math.min(policy.patience, sentAt - arrivedAt)
+  if (policy === QUEUED_BEGIN) return Math.min(pending.patience, sentAt - arrivedAt)
   return Math.max(0, Math.min(PARK_MS, sentAt + PARK_MS - deadlineOf(pending)))
 }

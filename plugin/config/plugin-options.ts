@@ -18,12 +18,16 @@ export type PluginOptions = {
   upstream?: List
   /** URLs of service registries such as Nacos, separated by spaces. This server registers its address there, so that clients can find it. See registries (docs/guides/java/registries.md). Allowed: nacos://HOST:PORT and other URLs. */
   registry?: List
+  /** Gives service registries the IP address of the host name in `advertise`, instead of that name. The server looks the name up when it starts. A host name in the variable `SEATA_IP` turns this on. Default: `false`. */
+  resolveAdvertise?: Switch
   /** Makes the server refuse discovery requests for unknown names, which reveals misconfigured clients. A Java client with `registry.type = "raft"` asks for the addresses of the servers under the name in its `service.vgroupMapping` setting. By default, the server answers for any name. With this option, it answers only for `default` and the names that you list. Allowed: NAME,NAME,…. */
   discoveryGroups?: List
   /** A permanent address, such as a Kubernetes Service, that forwards to the HTTP ports of your servers. A Java client with `registry.type = "raft"` gets new server addresses from a server that it already knows. If all servers change their addresses, the client has nobody to ask. With this option, each server also tells clients the permanent address, so that they can always ask there. Allowed: HOST:PORT. */
   discoveryAddress?: string
   /** Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another server. The server waits only if those clients find their servers through a service registry or with `registry.type = "raft"`. Ctrl-C stops the server without this wait. Allowed: a whole number of seconds, 0 to 3600. Default: `13`. */
   shutdownWait?: Duration
+  /** Seconds for which a begin or a branch waits during an outage of the store or a failover. Once the outage has lasted this long, new ones fail at once. A shorter time frees the threads of your services sooner. Keep it below the request timeout of your clients, which is 15 s for a branch in Java. Allowed: a whole number of seconds, 1 to 25. Default: `13`. */
+  outageWait?: Duration
   /** URL template with which the web console links to a trace in your tracing system. Write `{trace}` where the trace id belongs. Allowed: a URL with {trace}. */
   traceUrl?: string
   /** Address at which clients and other coordinator processes can reach this process. A server that accepts clients publishes this address in service registries, and puts it into every XID. A node announces this address to gateways and other nodes. If you write `0` as the port, the process fills in the port that it listens on. Default: the listening address, or the machine's first non-loopback IP address if the process listens on all interfaces. Allowed: HOST:PORT of at most 44 characters. */
@@ -148,6 +152,6 @@ export type PluginOptions = {
   beginRate?: Integer
   /** Burst size for the rate limit `beginRate`: the number of transactions that may begin at once after a quiet period. With the value `0`, the burst size equals `beginRate`. Allowed: a whole number, 0 to 2147483647. Default: `0`. */
   beginBurst?: Integer
-  /** Maximum number of requests that the server queues during a failover or an outage of the store, until a node can process them. The server refuses further requests. Allowed: a whole number, 1 to 2147483647. Default: `50000`. */
+  /** Maximum number of requests that the server queues during a failover or an outage of the store, until a node can process them. The server refuses further requests, except that a commit or rollback takes the place of another kind of request. Allowed: a whole number, 1 to 2147483647. Default: `50000`. */
   maxParked?: Integer
 }

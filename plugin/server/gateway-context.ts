@@ -132,6 +132,7 @@ function gatewayOptionsOf(
     ...(deployment.kind === 'worker' && { mayLeave: () => worker.mayLeave() }),
     admission: security.admission,
     logger,
+    outageWait: config.outageWait * 1_000,
     undoLogSaveDays: config.undoLogSaveDays,
     undoLogDeletePeriod: config.undoLogDeletePeriod,
     ...(config.advertise !== '' && { advertise: config.advertise })

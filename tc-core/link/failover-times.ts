@@ -61,7 +61,12 @@ export const DIAL_MS = REDIAL_MAX_MS + LINK_UP_MS
 
 // Meanwhile, clients wait.
 
-/** How long a request may wait: parked at the gateway and open at the leader together. It is below the timeout of every client. */
+/** How long a change of leader may take. A leader also keeps a request for so long while its store does not answer. */
 export const PARK_MS = LINK_SILENT_MS + DIAL_MS
+/**
+ * The default of `outageWait`: how long a request may wait, at the gateway and at leaders together. From 1.6 on, Java's
+ * RM waits 15 s. seata-go waits 20 s, and all others 30 s.
+ */
+export const OUTAGE_WAIT_MS = 13_000
 /** The same for a commit or a rollback. Java waits 30 s for their answers, and so does our client. */
 export const DECISION_MS = 25_000

@@ -206,8 +206,6 @@ export class SingleNode implements Upstream {
   #request(request: LinkRequest): void {
     const replica = this.#fragments[request.fragment]?.replica
     if (!replica) return request.refuse('unavailable')
-    // If it is refused, it goes to another fragment.
-    if (request.proposed !== '' && replica.nearlyFull) request.keep()
     replica.request(request)
   }
 

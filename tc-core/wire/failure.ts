@@ -10,6 +10,8 @@ export interface Failure {
   readonly message: string
   /** Our error code, if it is one that the gateway acts on. */
   readonly code: AnswerCode | undefined
+  /** The fragment that guards some of the rows, if the request has failed because that one does not serve. */
+  readonly lockHome?: number
 }
 
 /** Seata's results have no field for our codes, and several errors share an exception: only the text tells them apart. Without its number, here. */
@@ -20,6 +22,8 @@ const CODE_OF_MESSAGE: ReadonlyMap<string, AnswerCode> = new Map(
 /** This text ends with a reason and a bracket. */
 const STORE_UNAVAILABLE = errorMessage('SEATA_STORE_UNAVAILABLE', '').slice(0, -1)
 
+const ABSENT_HOME = / fragment (\d+) (?:(guards them, and its store is down)|that holds some of the row locks does not)/
+
 /** Returns null if the request succeeded. */
 export function failureIn(result: Buffer, dialect: Dialect, version: number): Failure | null {
   if (result.length < 4 || result[2] !== ResultCode.Failed) return null
@@ -29,5 +33,13 @@ export function failureIn(result: Buffer, dialect: Dialect, version: number): Fa
   const message = msg.read(r, dialect)
   const exception = exceptionName(r.left > 0 ? r.u8() : 0, version)
   if (message.startsWith(STORE_UNAVAILABLE)) return { exception, message, code: 'SEATA_STORE_UNAVAILABLE' }
+  const [, home, isDown] = ABSENT_HOME.exec(message) ?? []
+  if (home)
+    return {
+      exception,
+      message,
+      code: isDown ? 'SEATA_LOCK_STORE_DOWN' : 'SEATA_LOCK_HOME_SILENT',
+      lockHome: Number(home)
+    }
   return { exception, message, code: CODE_OF_MESSAGE.get(message.replace(/\d+/, '')) }
 }

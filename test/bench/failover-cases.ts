@@ -1,7 +1,7 @@
 // The failures of bench:failover: each on a cluster of its own under load, with what clients noticed of it and what the judge says.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { PARK_MS } from '../../tc-core/link/failover-times.ts'
+import { OUTAGE_WAIT_MS } from '../../tc-core/link/failover-times.ts'
 import { Cluster, type NodeProcess } from '../e2e/cluster.ts'
 import { TcpProxy } from '../e2e/proxy.ts'
 import { EtcdServers } from '../kv/etcd.ts'
@@ -225,7 +225,7 @@ export const CASES: Readonly<Record<string, Case>> = {
       await Promise.all([etcd.kill(0), etcd.kill(1)])
       await eventually(async () => (await stage.health()) === 503, 'health is red', 30_000)
       const red = performance.now() - from
-      await sleep(2 * PARK_MS)
+      await sleep(2 * OUTAGE_WAIT_MS)
       const longest = load.longest(from)
       const said = new Map<string, number>()
       for (const failure of load.failures) said.set(failure, (said.get(failure) ?? 0) + 1)
@@ -240,7 +240,7 @@ export const CASES: Readonly<Record<string, Case>> = {
       await sleep(WATCH_MS)
       const answers = [...said].map(([text, n]) => `${n} × ${text.replace(/fragment \d+/, 'fragment N')}`).slice(0, 3)
       stage.print(
-        `no quorum: answers came within ${longest.toFixed(0)} ms (parking limit ${PARK_MS} ms; decisions wait longer): ${answers.join(' | ')}; health red after ${red.toFixed(0)} ms`
+        `no quorum: answers came within ${longest.toFixed(0)} ms (parking limit ${OUTAGE_WAIT_MS} ms; decisions wait longer): ${answers.join(' | ')}; health red after ${red.toFixed(0)} ms`
       )
       stage.print(
         `  the quorum is back after ${(elected - back).toFixed(0)} ms, health green ${(green - elected).toFixed(0)} ms later; then ${load.failures.length} failed`

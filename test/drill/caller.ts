@@ -43,7 +43,7 @@ export class Caller {
   constructor(name: string, host: Host, command: readonly string[]) {
     this.name = name
     const settings = [1_000 / CALLS_PER_SECOND, WORK_MS, TIMEOUT_MS].map(String)
-    // Ten callers share the cores with the servers, which would have their own machines.
+    // The callers share the cores with the servers, which would have their own machines.
     this.#program = host.start(['nice', '-n', '5', ...command, name.replace(/\W+/g, '-'), ...settings])
     createInterface(this.#program.child.stdout).on('line', (line) => {
       const [, number, field, value = ''] = /^call (\d+) (\w+) ?(.*)/.exec(line) ?? []

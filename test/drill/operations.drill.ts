@@ -5,7 +5,7 @@ import { jars } from '../bench/java-server/peer.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
 import { type Call, Caller, hasFailed, isCarriedOut, RECOVERY_MS } from './caller.ts'
 import { Network, WHY_SKIPPED } from './hosts.ts'
-import { buildProgram, SMALL_JVM } from './java-programs.ts'
+import { buildProgram, READY_BALANCER, SMALL_JVM } from './java-programs.ts'
 import { BALANCER, PEER, poll, REGISTRY, Server, Site } from './site.ts'
 
 const ARE_PEERS = process.env.SERVERS !== 'seata'
@@ -42,8 +42,10 @@ async function startCallers(t: ExecutionContext, site: Site): Promise<Caller[]> 
   const callers: Caller[] = []
   for (const version of ['1.5.2', '2.6.0']) {
     const program = await buildProgram(t, version, 'Caller')
+    const list = program('file', site.addresses(8091).join(';'))
     const ways = {
-      list: program('file', site.addresses(8091).join(';')),
+      list,
+      ...(ARE_PEERS && version === '2.6.0' && { 'list with ReadyLoadBalance': [READY_BALANCER, ...list] }),
       registry: program('redis', REGISTRY),
       ...(ARE_PEERS && version === '2.6.0' && { discovery: program('raft', site.addresses(7091).join()) }),
       HAProxy: program('file', BALANCER)
@@ -105,19 +107,26 @@ class Drill {
     const site = this.#site
     return this.#event(
       'database away',
-      (call) => !call.asked || isCarriedOut(call),
+      (call) => !hasFailed(call),
       async () => {
-        await site.database.stop('SIGTERM')
-        await Promise.all([realSleep(OUTAGE_MS), this.#reports(site.servers[0], /store does not answer/)])
-        for (const server of site.servers)
-          if (!(await server.isReady())) throw new Error(`not ready: ${await server.get('/health?probe=ready')}`)
-        await site.startDatabase()
+        const since = performance.now()
+        const restart = async () => {
+          await Promise.all([site.database.stop('SIGTERM'), realSleep(OUTAGE_MS)])
+          await site.startDatabase()
+          console.log(`the database was away for ${Math.round(performance.now() - since)} ms`)
+        }
+        const look = async () => {
+          await this.#reports(site.servers[0], /store does not answer/)
+          for (const server of site.servers)
+            if (!(await server.isReady())) throw new Error(`not ready: ${await server.get('/health?probe=ready')}`)
+        }
+        await Promise.all([restart(), look()])
       }
     )
   }
 
   async routine(name: string, happen: () => Promise<void>): Promise<void> {
-    await this.#event(name, (call, { name }) => !hasFailed(call) || /^Java.*(list|HAProxy)/.test(name), happen)
+    await this.#event(name, (call, { name }) => !hasFailed(call) || /^Java.*(list|HAProxy)$/.test(name), happen)
     await this.#reports(this.#site.servers[0], /No problems/)
   }
 

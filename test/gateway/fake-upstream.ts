@@ -5,6 +5,7 @@ import { Gateway } from '../../gateway/gateway.ts'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS, type Limits } from '../../tc-core/base/limits.ts'
 import type { LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
+import { OUTAGE_WAIT_MS } from '../../tc-core/link/failover-times.ts'
 import type { TableHomes } from '../../tc-core/link/table-homes.ts'
 import { writeBody } from '../../tc-core/wire/messages/index.ts'
 import { RawClient } from '../client/raw.ts'
@@ -45,7 +46,7 @@ export const begun = (xid: string) => bodyOf({ type: 2, resultCode: 1, xid })
 /** A gateway whose time passes only when the test says so. */
 export async function start(
   t: TestContext,
-  limits: Partial<Limits> = {},
+  { outageWait = OUTAGE_WAIT_MS, ...limits }: Partial<Limits & { outageWait: number }> = {},
   drain = 0,
   admission: Admission | null = null
 ) {
@@ -62,6 +63,7 @@ export async function start(
     limits: { ...DEFAULT_LIMITS, ...limits },
     upstream,
     admission,
+    outageWait,
     logger,
     undoLogSaveDays: 7,
     undoLogDeletePeriod: 1e9

@@ -78,7 +78,7 @@ test('a parked request gets an error when its time is up, and the connection sta
   t.is(answer.resultCode, 0)
   t.is(answer.transactionExceptionCode, 18)
   t.regex(answer.msg, /no leader serves fragment 0/)
-  t.true(ms >= 5_000 && ms <= 5_100, `${ms} ms`)
+  t.true(ms >= 13_000 && ms <= 13_100, `${ms} ms`)
   t.false(c.isClosed)
 })
 
@@ -205,12 +205,12 @@ test('an XID that the fragment already knows is replaced by another one', async 
   t.regex(answer.xid, /^10\.1\.1\.1:8091:\d+$/)
 })
 
-test('a begin that is lost with its leader gets an error, and a decision is sent again', async (t) => {
+test('a request that is lost with its leader is sent again', async (t) => {
   const { upstream, client, clock } = await start(t)
   const c = await client()
   upstream.on = (request) =>
     request.isRetry ? request.answer(bodyOf({ type: 8, resultCode: 1 })) : request.refuse('lost')
-  t.is((await c.request(begin, { id: 5 })).resultCode, 0)
+  t.like(await clock.run(c.request(begin, { id: 5 })), { resultCode: 1 })
   t.like(await clock.run(c.request({ type: 7, xid: 'x', extraData: '' }, { id: 6 })), { resultCode: 1 })
 })
 

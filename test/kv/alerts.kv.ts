@@ -1,7 +1,7 @@
 // A cluster on a real etcd that is frozen and killed: health, latency and alerts, also while nothing happens.
 
 import type { ExecutionContext } from 'ava'
-import { PARK_MS } from '../../tc-core/link/failover-times.ts'
+import { OUTAGE_WAIT_MS } from '../../tc-core/link/failover-times.ts'
 import type { SeataClient } from '../client/client.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Receiver } from '../plugin/alerts/receiver.ts'
@@ -92,7 +92,7 @@ longTest(
     for (const i of MEMBERS) await etcd.kill(i)
     const first = await begins(client, 1)
     // The outage goes on without requests.
-    await realSleep(Math.max(0, killed + PARK_MS + 3_000 - Date.now()))
+    await realSleep(Math.max(0, killed + OUTAGE_WAIT_MS + 3_000 - Date.now()))
     const during = await begins(client, 50)
     for (const i of MEMBERS) etcd.restart(i)
     await etcd.leader()
@@ -147,7 +147,7 @@ longTest('a single process stays up without its store, answers fast, and recover
     const failed = Date.now()
     await fail()
     const [first] = await begins(client, 1)
-    while (Date.now() < failed + PARK_MS + 2_000) await begins(client, 1)
+    while (Date.now() < failed + OUTAGE_WAIT_MS + 2_000) await begins(client, 1)
     const during = await begins(client, 50)
     t.log(`first begin: ${first!.ms.toFixed(0)} ms, later ones: ${median(during).toFixed(1)} ms`)
     t.true(during.every(({ ok }) => !ok))

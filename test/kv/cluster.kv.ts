@@ -1,7 +1,7 @@
 // A cluster on a real etcd. Its nodes and the members of etcd are killed and paused under load.
 
 import test, { type ExecutionContext } from 'ava'
-import { DECISION_MS, PARK_MS } from '../../tc-core/link/failover-times.ts'
+import { DECISION_MS, OUTAGE_WAIT_MS } from '../../tc-core/link/failover-times.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
@@ -66,7 +66,7 @@ longTest(
       const within = stopwatch(t)
       const commit = client.commit(xid)
       const others = await Promise.all([client.begin(), client.status(xid)])
-      within(PARK_MS + 100 + SLACK_MS)
+      within(OUTAGE_WAIT_MS + 100 + SLACK_MS)
       const answers = [...others, await commit]
       within(DECISION_MS + 100 + SLACK_MS)
       for (const { resultCode, msg } of answers) {

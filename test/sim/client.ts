@@ -20,8 +20,8 @@ interface Waiting {
 }
 
 const DIALECT: Dialect = { version: 1, shortMsg: false }
-/** Java clients wait for 30 s. The coordinator must answer much earlier, and a run is shorter. */
-const REQUEST_TIMEOUT_MS = 12_000
+/** The shortest timeout of a Java client: that of an RM. */
+const REQUEST_TIMEOUT_MS = 15_000
 /** Maximum time to connect and register at a gateway (ms). After that the client tries the next one. */
 const CONNECT_MS = 500
 const REDIAL_MS = 40

@@ -31,6 +31,8 @@ export interface Figures {
 
 export interface SteadyOptions {
   readonly nodes?: number
+  /** Each branch locks a row of its own in two tables. Default: branches are of TCC. */
+  readonly locks?: boolean
   /** Settings of the cluster. */
   readonly shared?: Partial<ClusterSettings>
   /** Default: the rules of production. */
@@ -56,9 +58,15 @@ export class Steady {
   readonly open = new Map<Message, number>()
   readonly #samples: Sample[] = []
   readonly #clients: Connection[]
+  readonly #locks: boolean
   #begun = 0
 
-  constructor(seed: number, fragments: number, { nodes = 3, shared = {}, automation }: SteadyOptions = {}) {
+  constructor(
+    seed: number,
+    fragments: number,
+    { nodes = 3, locks = false, shared = {}, automation }: SteadyOptions = {}
+  ) {
+    this.#locks = locks
     const chance = (purpose: number) => random(seed * 16 + purpose)
     const network = new Network(this.time, chance(1))
     this.kv = new Kv(network, chance(2), true, () => {})
@@ -129,7 +137,9 @@ export class Steady {
     const xid: string = begun.xid
     const fragment = fragmentOf(xid)
     const branch = { branchType: BranchType.TCC, resourceId: 'tcc', lockKey: '', applicationData: '' }
-    await this.#ask(client, { type: 11, xid, ...branch }, fragment)
+    const row = xid.split(':').at(-1)
+    const rows = this.#locks && { branchType: BranchType.AT, lockKey: `orders:${row};stock:${row}` }
+    await this.#ask(client, { type: 11, xid, ...branch, ...rows }, fragment)
     await this.#ask(client, { type: 7, xid, extraData: '' }, fragment)
   }
 

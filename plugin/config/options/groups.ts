@@ -41,9 +41,11 @@ const GROUPS: Readonly<Record<string, readonly (keyof Config)[]>> = {
   ],
   'Clients and Java servers': [
     'registry',
+    'resolveAdvertise',
     'discoveryGroups',
     'discoveryAddress',
     'shutdownWait',
+    'outageWait',
     'participants',
     'participantsGroup',
     'upstream'

@@ -5,6 +5,7 @@ import { DEFAULT_POLICY, DEFAULT_SNAPSHOTS } from '../../../tc-core/base/default
 import { DEFAULT_LIMITS, MAX_LOCK_PARTS } from '../../../tc-core/base/limits.ts'
 import { STORE_FORMS, storePattern } from '../../../tc-core/base/store-kinds.ts'
 import { DEFAULT_HISTORY } from '../../../tc-core/history/settings.ts'
+import { DECISION_MS, OUTAGE_WAIT_MS } from '../../../tc-core/link/failover-times.ts'
 import { DEFAULT_NAMES, MAX_NAMES } from '../../../tc-core/telemetry/counted-names.ts'
 import { MAX_XID_BYTES } from '../../../tc-core/wire/xid.ts'
 import { type Command, hasOption, type Option } from './option.ts'
@@ -134,6 +135,13 @@ const TABLE = [
     doc: 'URLs of service registries such as Nacos, separated by spaces. This server registers its address there, so that clients can find it. See [registries](guides/java/registries.md).',
     of: FRONT
   }),
+  {
+    key: 'resolveAdvertise',
+    type: 'boolean',
+    default: false,
+    doc: 'Gives service registries the IP address of the host name in `advertise`, instead of that name. The server looks the name up when it starts. A host name in the variable `SEATA_IP` turns this on.',
+    of: FRONT
+  },
   text({
     key: 'discoveryGroups',
     holds: 'names',
@@ -156,6 +164,15 @@ const TABLE = [
     0,
     3_600,
     'Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another server. The server waits only if those clients find their servers through a service registry or with `registry.type = "raft"`. Ctrl-C stops the server without this wait.',
+    FRONT,
+    'seconds'
+  ),
+  integer(
+    'outageWait',
+    OUTAGE_WAIT_MS / 1_000,
+    1,
+    DECISION_MS / 1_000,
+    'Seconds for which a begin or a branch waits during an outage of the store or a failover. Once the outage has lasted this long, new ones fail at once. A shorter time frees the threads of your services sooner. Keep it below the request timeout of your clients, which is 15 s for a branch in Java.',
     FRONT,
     'seconds'
   ),
@@ -657,7 +674,7 @@ const TABLE = [
   limit(
     'maxParked',
     FRONT,
-    'Maximum number of requests that the server queues during a failover or an outage of the store, until a node can process them. The server refuses further requests.'
+    'Maximum number of requests that the server queues during a failover or an outage of the store, until a node can process them. The server refuses further requests, except that a commit or rollback takes the place of another kind of request.'
   )
 ] as const satisfies readonly Option[]
 

@@ -57,7 +57,7 @@ export function register(
   if (known) return registerAgain(f, request, message, session!, known)
   const plan = planBranch(f, message, f.newBranchId())
   if (Array.isArray(plan)) return refuse(f, request, plan)
-  // Before it waits: afterwards the gateway may no longer have the body that it has to send again.
+  // Before it waits for a row, because the gateway has to send it again anyway.
   if (plan.here.length > 0 && isBehindOwnFence(f)) return f.reply(request, NOT_NOW, 'now')
   const conflict = checkConflict(f, message.xid, message.resourceId, plan.here)
   if (conflict) {

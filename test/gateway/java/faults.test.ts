@@ -44,7 +44,7 @@ test('a server that is away for long: requests fail clearly, and each change is 
   const answer = await client.ask({ type: 1, timeout: 60_000, transactionName: 'tx' })
   t.is(answer.resultCode, 0)
   t.regex(answer.msg, /no leader serves fragment java:file:\/\/10\.0\.1\.1:8091, try again later/)
-  t.true(world.time.now - from < 6_000)
+  t.true(world.time.now - from < 14_000)
   t.regex(gateway.upstreams.java[0]!.troubles.join(), /^java:file:\/\/10\.0\.1\.1:8091: 10\.0\.1\.1:8091: /)
   await world.advance(60_000)
   const warnings = () => world.log.lines.filter(({ text }) => text === 'a Java server cannot be reached')

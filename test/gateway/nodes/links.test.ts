@@ -4,6 +4,7 @@ import test from 'ava'
 import type { Links } from '../../../gateway/nodes/links.ts'
 import { OWN_DIALECT } from '../../../tc-core/base/fields.ts'
 import type { Limits } from '../../../tc-core/base/limits.ts'
+import { OUTAGE_WAIT_MS, PARK_MS } from '../../../tc-core/link/failover-times.ts'
 import * as f from '../../../tc-core/link/link-frames.ts'
 import { Attempt } from '../../../tc-core/link/link-frames.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/index.ts'
@@ -160,7 +161,7 @@ test('a node that no longer leads refuses: the request is kept and sent again, b
   t.is(new Set(n1.requests.map(({ idempotencyKey: identity }) => identity)).size, 1)
 })
 
-test('a request that is sent again says how long it has waited', async (t) => {
+test('a request that is sent again says how much of its time at a leader is used up', async (t) => {
   const { n1, n2, links, client } = await pair(t)
   const c = await client()
   await c.registerTM()
@@ -171,11 +172,11 @@ test('a request that is sent again says how long it has waited', async (t) => {
   const arrived = steady()
   n1.refuse(n1.requests[0]!, 1)
   n1.lead({})
-  await eventually(() => leaderOf(links, 0) === null && steady() - arrived > 200)
+  await eventually(() => leaderOf(links, 0) === null && steady() - arrived > OUTAGE_WAIT_MS - PARK_MS + 200)
   n2.on = n2.confirm
   n2.lead({ 0: 9, 1: 1 })
   t.is((await c.answer(5)).message!.resultCode, 1)
-  const most = steady() - at
+  const most = steady() - at - (OUTAGE_WAIT_MS - PARK_MS)
   const [first, second] = [n1.requests[0]!.waited, n2.requests[0]!.waited]
   t.true(first <= arrived - at + 1 && second >= first + 150 && second <= most + 1, `${first}, ${second} of ${most}`)
 })

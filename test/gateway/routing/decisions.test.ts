@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava'
 import { UNATTENDED } from '../../../gateway/clients/wait-policy.ts'
 import type { Limits } from '../../../tc-core/base/limits.ts'
-import { DECISION_MS, PARK_MS } from '../../../tc-core/link/failover-times.ts'
+import { DECISION_MS, OUTAGE_WAIT_MS, PARK_MS } from '../../../tc-core/link/failover-times.ts'
 import { failedResult } from '../../../tc-core/wire/failed-result.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import * as m from '../../../tc-core/wire/messages/index.ts'
@@ -36,7 +36,7 @@ async function outage(t: ExecutionContext, limits: Partial<Limits> = {}, version
   const parked = (count: number) => eventually(() => gateway.parked === count)
   serve(true)
   serve(false)
-  await pass(2 * PARK_MS)
+  await pass(OUTAGE_WAIT_MS + 100)
   return { upstream, gateway, c, executed, serve, pass, parked }
 }
 
@@ -87,7 +87,7 @@ test('rollbacks that nobody waits for take half of the room, for an hour', async
   t.regex((await c.request(commit, { id: 4 })).msg, /too many requests/)
   await pass(DECISION_MS + 100)
   t.is(gateway.parked, 2)
-  await pass(UNATTENDED.patience)
+  await pass(UNATTENDED.patience!)
   t.is(gateway.parked, 0)
 })
 

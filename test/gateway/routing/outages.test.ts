@@ -1,7 +1,7 @@
 // Requests of a fragment that is out of service: the first ones wait, later ones fail at once.
 
 import test from 'ava'
-import { PARK_MS } from '../../../tc-core/link/failover-times.ts'
+import { OUTAGE_WAIT_MS } from '../../../tc-core/link/failover-times.ts'
 import { transactionId } from '../../../tc-core/wire/xid.ts'
 import { eventually } from '../../support/eventually.ts'
 import { begin, begun, start } from '../fake-upstream.ts'
@@ -16,7 +16,7 @@ test('during an outage requests wait only as long as one request may wait; later
   const messages = [begin, { type: 15, xid: '10.1.1.1:8091:1', extraData: '' }]
   for (const [id, message] of messages.entries()) c.send(message, { id })
   await eventually(() => gateway.parked === 2)
-  await clock.advance(PARK_MS + 100)
+  await clock.advance(OUTAGE_WAIT_MS + 100)
   const slow = [(await c.answer(0)).message, (await c.answer(1)).message]
   const sent = clock.steady()
   for (const [i, message] of messages.entries()) {
@@ -42,7 +42,7 @@ test('requests wait again when a cluster starts after a long outage, with no fra
   gateway.servingChanged(0)
   upstream.serving = false
   gateway.servingChanged(0)
-  clock.skip(10 * PARK_MS)
+  clock.skip(10 * OUTAGE_WAIT_MS)
   t.regex((await clock.run(c.request(begin, { id: 1 }))).msg, /no leader serves fragment 0/)
   const setFragments = (all: number[]) => {
     upstream.openFragments = () => all
@@ -69,7 +69,7 @@ test('requests of a fragment that was never served wait: it may be starting', as
   const c = await client()
   upstream.serving = false
   gateway.servingChanged(0)
-  clock.skip(10 * PARK_MS)
+  clock.skip(10 * OUTAGE_WAIT_MS)
   c.send(begin, { id: 1 })
   await eventually(() => gateway.parked === 1)
   upstream.serving = true
@@ -85,7 +85,7 @@ test('a fragment that answers is not out of service, even if it refuses requests
   upstream.serves = () => false
   upstream.on = (request) => (isFull ? request.refuse('unavailable') : request.answer(begun('x')))
   gateway.servingChanged(0)
-  clock.skip(PARK_MS + 1)
+  clock.skip(OUTAGE_WAIT_MS + 1)
   isFull = false
   t.is((await c.request(begin, { id: 1 })).resultCode, 1)
   isFull = true
@@ -110,7 +110,7 @@ test('requests wait for the leader when a node is back after a long outage', asy
   t.is((await c.request(status, { id: 2 })).resultCode, 0)
   const sent = cluster.clock.steady()
   t.is((await c.request(status, { id: 3 })).resultCode, 0)
-  t.true(cluster.clock.steady() - sent < PARK_MS / 2, 'it has waited for a leader')
+  t.true(cluster.clock.steady() - sent < OUTAGE_WAIT_MS / 2, 'it has waited for a leader')
   await node.listen()
   await eventually(() => links.state.every(({ up }) => up))
   c.send(status, { id: 4 })

@@ -24,6 +24,7 @@ const ORDERS = {
   'a request outlasts a frozen link, and is answered before its client gives up': [
     ms.LINK_SILENT_MS,
     ms.PARK_MS,
+    ms.OUTAGE_WAIT_MS,
     CLIENT_TIMEOUT_MS
   ]
 }

@@ -191,7 +191,7 @@ test('without a leader, clients get an error in time; they roll back when there 
   for (const name of ['n1', 'n2']) cluster.kill(name)
   const sent = cluster.clock.steady()
   const answer = await client.register(xid, 'db', BranchType.AT, 't:2')
-  t.true(cluster.clock.steady() - sent < 6_000, 'before a client loses its patience')
+  t.true(cluster.clock.steady() - sent < 14_000, 'before a client loses its patience')
   t.is(answer.resultCode, 0)
   t.regex(answer.msg, /^TransactionException\[no leader serves fragment \d, try again later\]$/)
   for (const [name, port] of ports) await cluster.node(name, { port })

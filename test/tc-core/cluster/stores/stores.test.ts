@@ -1,9 +1,11 @@
 // A cluster with several stores: where logs lie, what a dead store stops and what it does not, and stores that must be refused.
+
 import test from 'ava'
 import { StoreCalls } from '../../../../tc-core/backup/store-calls.ts'
 import { bootstrap } from '../../../../tc-core/cluster/metadata/bootstrap.ts'
 import { ClusterLog } from '../../../../tc-core/cluster/metadata/cluster-log.ts'
 import { findStores } from '../../../../tc-core/cluster/stores/identity.ts'
+import { OUTAGE_WAIT_MS } from '../../../../tc-core/link/failover-times.ts'
 import { fragmentOf } from '../../../../tc-core/wire/xid.ts'
 import { StoredCluster } from './stored-cluster.ts'
 
@@ -24,7 +26,7 @@ test('the logs of a new cluster are spread over its stores, in whichever order a
 })
 
 for (const [store, letter] of [...'AB'].entries()) {
-  test(`while store ${store} is down, other fragments keep their leaders, all processes stay ready, and its rows fail at once`, async (t) => {
+  test(`while store ${store} is down, other fragments keep their leaders, all processes stay ready, and after a while its rows fail at once`, async (t) => {
     const cluster = new StoredCluster()
     const { nodes, links, client, committed } = await cluster.running(['ABCD', 'ABCD', 'ABCD'])
     const terms = () => nodes[0]!.health.fragments.flatMap(({ fragment, term }) => (fragment === store ? [] : term))
@@ -41,6 +43,7 @@ for (const [store, letter] of [...'AB'].entries()) {
     )
     t.deepEqual(links.troubles(), [`fragment ${store}: it has no leader`])
     t.true(links.isDegraded)
+    await cluster.advance(OUTAGE_WAIT_MS)
     const since = cluster.time.now
     const failures = new Set<string>()
     for (let i = 0; i < 24; i++) {
@@ -61,6 +64,22 @@ for (const [store, letter] of [...'AB'].entries()) {
     t.is(await committed(), 12)
   })
 }
+
+test('branches wait for a short outage of the store that guards their rows', async (t) => {
+  const cluster = new StoredCluster()
+  const { client } = await cluster.running(['AB', 'AB'])
+  let xid = await client.begin()
+  for (; fragmentOf(xid) % 2 !== 0; await cluster.advance(100)) xid = await client.begin()
+  // The first branch asks the silent home, and the second comes when its store is known to be down.
+  for (const delay of [0, 4_500]) {
+    cluster.down.add('B')
+    cluster.time.after(9_000, () => cluster.down.clear())
+    await cluster.advance(delay)
+    const lockKey = Array.from({ length: 16 }, (_, table) => `t${table}:${delay}`).join(';')
+    const branch = await client.ask({ type: 11, xid, branchType: 0, resourceId: 'db', lockKey, applicationData: '' })
+    t.deepEqual([branch.resultCode, cluster.down.size], [1, 0], branch.msg)
+  }
+})
 
 test('while the first store is down, a frozen leader of another store is replaced, and a stopping one transfers its lead', async (t) => {
   const cluster = new StoredCluster({ fragments: 6 })
