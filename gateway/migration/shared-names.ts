@@ -3,6 +3,7 @@
 import { parseAddress } from '../../tc-core/base/address.ts'
 import { KINDS } from '../discovery/registry/kinds.ts'
 import { type RegistryUrl, seataAddress, withoutSecrets } from '../discovery/registry/registry.ts'
+import { withResolved } from '../discovery/registry/resolve.ts'
 import { parseRegistryUrl } from '../discovery/registry/url.ts'
 
 /**
@@ -19,9 +20,7 @@ export async function objectionsOf(
     if (listed instanceof Error) return doubtOf(url, withoutSecrets(listed.message, url))
     // A registry that has just restarted is empty, and Consul silently leaves out what a token may not read.
     if (listed.length === 0) return doubtOf(url, 'it does not even list our gateways')
-    const own = gateways()
-      .flatMap((address) => parseAddress(address) ?? [])
-      .map(seataAddress)
+    const own = (await withResolved(gateways().flatMap((address) => parseAddress(address) ?? []))).map(seataAddress)
     const others = listed.filter((address) => !own.includes(address))
     return others.length === 0 ? [] : refusalOf(url, others)
   }

@@ -107,8 +107,10 @@ async function linger(context: GatewayContext, most: number): Promise<void> {
 }
 
 /** Null if there are none. Several workers have one address, which the first one registers. */
-async function registriesOf({ config, logger, worker }: GatewayContext) {
+async function registriesOf({ config, gateway, logger, worker }: GatewayContext) {
   if (config.registry === '' || worker.number > 1) return null
   const { Registries } = await import('../../gateway/discovery/registry/registries.ts')
-  return new Registries(urlsOf(config.registry), logger)
+  const registries = new Registries(urlsOf(config.registry), logger)
+  if (config.resolveAdvertise) await registries.resolve(gateway.advertised)
+  return registries
 }

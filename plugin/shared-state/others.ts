@@ -4,6 +4,7 @@ import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { listedInNacos } from '../../gateway/discovery/registry/nacos.ts'
 import type { RegistryUrl } from '../../gateway/discovery/registry/registry.ts'
+import { withResolved } from '../../gateway/discovery/registry/resolve.ts'
 import { parseRegistryUrl } from '../../gateway/discovery/registry/url.ts'
 import { type Address, formatAddress, ownAddresses, parseAddress } from '../../tc-core/base/address.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
@@ -90,7 +91,8 @@ export async function runningServer(config: Config, hosts: readonly string[]): P
   const list = (url: RegistryUrl) => withDeadline(systemRuntime, NACOS_MS, listedInNacos(url)).catch(() => [])
   const lists = await Promise.all(urls.filter(({ kind }) => kind === 'nacos').map(list))
   const atOurPort = (host: string) => ({ host, port: config.port })
-  const own = [parseAddress(config.advertise) ?? [], ownAddresses(config.host).map(atOurPort)].flat().map(formatAddress)
+  const advertised = await withResolved([parseAddress(config.advertise) ?? []].flat())
+  const own = [advertised, ownAddresses(config.host).map(atOurPort)].flat().map(formatAddress)
   const listed = lists.flatMap((some) => some ?? []).flatMap((one) => parseAddress(one) ?? [])
   const others = [...listed, ...hosts.map(atOurPort)].filter((one) => !own.includes(formatAddress(one)))
   const running = others[(await Promise.all(others.map(listens))).indexOf(true)]

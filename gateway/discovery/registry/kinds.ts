@@ -26,7 +26,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
     port: 8848,
     path: 'nacos',
     // Seata's shipped configuration files name this group. Clients without a group mostly look in DEFAULT_GROUP.
-    options: { namespace: '', group: 'SEATA_GROUP', application: 'seata-server', cluster },
+    options: { namespace: '', group: 'SEATA_GROUP', application: 'seata-server', cluster, fallbackPath: '' },
     login: 'user',
     load: async () => (await import('./nacos.ts')).openNacos,
     list: async (url) => (await import('./nacos.ts')).listedInNacos(url)

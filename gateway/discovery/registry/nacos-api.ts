@@ -17,6 +17,12 @@ export function nacosServers(url: RegistryUrl, timeoutMs?: number): HttpServers 
   return new HttpServers(url, login, timeoutMs)
 }
 
+/** Where Nacos may be. The second place is tried only if the first has neither API. */
+export function placesOf(url: RegistryUrl): RegistryUrl[] {
+  const { fallbackPath } = url.options
+  return fallbackPath ? [url, { ...url, path: fallbackPath.replace(/^\/+|\/+$/g, '') }] : [url]
+}
+
 /** The API v3 came with Nacos 3.0. The API v1 can be switched off since then (410), and is gone since 3.2 (404 or 501). */
 export function lacksApi({ status }: Answer): boolean {
   return status === 404 || status === 410 || status === 501

@@ -3,7 +3,7 @@
 // In a cluster one member is responsible for each address, and only that member tells the others. Requests of the API v1 are always forwarded to it,
 // so that API is preferred. Requests of the API v3 are not forwarded up to Nacos 3.2.1, so they are sent to every server.
 import { type Answer, accepted, type HttpServers, jsonOf, type Request } from './http.ts'
-import { lacksApi, nacosServers } from './nacos-api.ts'
+import { lacksApi, nacosServers, placesOf } from './nacos-api.ts'
 import { type Entry, NotListed, type Registry, type RegistryUrl } from './registry.ts'
 
 const PERIOD_MS = 5_000
@@ -27,26 +27,33 @@ class ApiMissing extends Error {}
 
 export function openNacos(url: RegistryUrl, entry: Entry): Registry {
   const { v1, v3 } = apisOf(url, entry)
-  const forwarded = [new Channel(nacosServers(url), v1, entry)]
-  const direct = url.servers.map((server) => new Channel(nacosServers({ ...url, servers: [server] }), v3, entry))
-  let channels = forwarded
+  const ways = placesOf(url).flatMap((place) => [
+    [new Channel(nacosServers(place), v1, entry)],
+    place.servers.map((server) => new Channel(nacosServers({ ...place, servers: [server] }), v3, entry))
+  ])
+  let channels = ways[0]!
 
-  /** Succeeds if one channel does. Changes to the other API if Nacos does not have this one, as after an upgrade. */
-  async function onAll(step: (channel: Channel) => Promise<void>, mayChange = true): Promise<void> {
+  /** Succeeds if one channel does. Changes to the next API or path if Nacos lacks this one, as after an upgrade. */
+  async function onAll(step: (channel: Channel) => Promise<void>, changesLeft = ways.length - 1): Promise<void> {
     const results = await Promise.allSettled(channels.map(step))
     const errors: Error[] = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []))
     if (errors.length < channels.length) return
-    if (!mayChange || !errors.some((error) => error instanceof ApiMissing))
+    if (changesLeft === 0 || !errors.some((error) => error instanceof ApiMissing))
       throw errors.find((error) => error instanceof NotListed) ?? new Error(errors.map((e) => e.message).join('; '))
-    channels = channels === forwarded ? direct : forwarded
-    await onAll(step, false)
+    const before = channels
+    channels = ways[(ways.indexOf(channels) + 1) % ways.length]!
+    await onAll(step, changesLeft - 1).catch((error: Error) => {
+      // Behind a proxy, a wrong path may fail in any way. It must not be kept.
+      if (!(error instanceof NotListed)) channels = before
+      throw error
+    })
   }
 
   return {
     period: PERIOD_MS,
     async keep() {
       await onAll((channel) => channel.keep())
-      if (channels === direct && direct.length === 1) await direct[0]!.requireForwarding()
+      if (channels.length === 1 && channels[0]!.api === v3) await channels[0]!.requireForwarding()
     },
     remove: () => onAll((channel) => channel.remove())
   }
@@ -56,9 +63,10 @@ export function openNacos(url: RegistryUrl, entry: Entry): Registry {
 export async function listedInNacos(url: RegistryUrl): Promise<string[]> {
   const nobody = { host: '', port: 0 }
   const { v1, v3 } = apisOf(url, { transaction: nobody, control: nobody })
-  const servers = nacosServers(url)
-  const answer = await servers.send(v1.list)
-  const instances = instancesIn(accepted(lacksApi(answer) ? await servers.send(v3.list) : answer))
+  let answer: Answer | undefined
+  for (const servers of placesOf(url).map((place) => nacosServers(place)))
+    for (const { list } of [v1, v3]) if (!answer || lacksApi(answer)) answer = await servers.send(list)
+  const instances = instancesIn(accepted(answer!))
   if (!instances) throw new Error('the answer has no list of instances')
   return instances.filter((one) => one.healthy && one.enabled !== false).map((one) => `${hostOf(one)}:${one.port}`)
 }
@@ -86,27 +94,27 @@ function apisOf({ options }: RegistryUrl, { transaction }: Entry): Readonly<Reco
 /** The gateway's instance as one API of some servers shows it. */
 class Channel {
   readonly #servers: HttpServers
-  readonly #api: Api
+  readonly api: Api
   readonly #entry: Entry
   #isWritten = false
   #mayList = true
 
   constructor(servers: HttpServers, api: Api, entry: Entry) {
     this.#servers = servers
-    this.#api = api
+    this.api = api
     this.#entry = entry
   }
 
   async keep(): Promise<void> {
     // A heartbeat would also keep alive what an earlier process at this address has registered, in whatever cluster.
-    if (this.#isWritten && (await this.#send(this.#api.beat))) return this.#requireListed()
-    await this.#send(this.#api.register)
+    if (this.#isWritten && (await this.#send(this.api.beat))) return this.#requireListed()
+    await this.#send(this.api.register)
     this.#isWritten = true
     await this.#requireListed()
   }
 
   async remove(): Promise<void> {
-    await this.#send(this.#api.remove)
+    await this.#send(this.api.remove)
   }
 
   /** Rejects if this server is a member of a cluster that does not forward requests. */
@@ -123,7 +131,7 @@ class Channel {
     const answer = await this.#servers.send(request)
     if (lacksApi(answer)) throw new ApiMissing(`HTTP ${answer.status}: there is no Nacos at this path`)
     const { code, message } = accepted(answer).text === 'ok' ? { code: 0, message: '' } : jsonOf(answer)
-    if (request === this.#api.beat && MISSING.includes(code)) return false
+    if (request === this.api.beat && MISSING.includes(code)) return false
     if (!SUCCESS.includes(code)) throw new Error(`code ${code}: ${message}`)
     return true
   }
@@ -131,7 +139,7 @@ class Channel {
   /** Looks for the gateway as clients do, unless the user may only write. */
   async #requireListed(): Promise<void> {
     if (!this.#mayList) return
-    const answer = await this.#servers.send(this.#api.list)
+    const answer = await this.#servers.send(this.api.list)
     if (answer.status === 403) this.#mayList = false
     const { host, port } = this.#entry.transaction
     const isOurs = (one: Instance) => hostOf(one) === host && one.port === port

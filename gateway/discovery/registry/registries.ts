@@ -1,10 +1,12 @@
 // Registers the gateway in service registries, as a Seata server registers itself, so that clients find it without a change.
 
-import { LOOPBACK_HOST, parseAddress } from '../../../tc-core/base/address.ts'
+import { isIP } from 'node:net'
+import { type Address, LOOPBACK_HOST, parseAddress } from '../../../tc-core/base/address.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { Registration, type RegistrationHealth } from './registration.ts'
+import { resolved } from './resolve.ts'
 import { parseRegistryUrl } from './url.ts'
 
 /** How long a stop waits for the registries (ms). An entry that was not removed by then expires. */
@@ -14,6 +16,8 @@ export class Registries {
   readonly #create: () => Registration[]
   #registrations: readonly Registration[]
   readonly #logger: Logger
+  /** By host name: the IP address that is registered in its place. */
+  readonly #addresses = new Map<string, string>()
   #isAnnounced = false
   #hasWithdrawn = false
   /** Set while the entries are being removed. */
@@ -27,6 +31,19 @@ export class Registries {
     this.#registrations = this.#create()
   }
 
+  /** From now on, the host name in this `host:port` is registered as the IP address that it has now. */
+  async resolve(advertised: string): Promise<void> {
+    const named = parseAddress(advertised)!
+    const { host } = await resolved(named)
+    this.#addresses.set(named.host, host)
+    if (!isIP(host)) this.#logger.warn({ host }, 'registers its host name, because that has no IP address here')
+  }
+
+  #registered(text: string): Address {
+    const { host, port } = parseAddress(text)!
+    return { host: this.#addresses.get(host) ?? host, port }
+  }
+
   /**
    * Keeps the gateway registered from now on. It does nothing while that holds already, or entries are being removed.
    * @param transaction `host:port` for Seata clients
@@ -35,7 +52,7 @@ export class Registries {
   announce(transaction: string, control: string): void {
     if (this.#isAnnounced || this.#removal || this.#hasWithdrawn) return
     this.#isAnnounced = true
-    const entry = { transaction: parseAddress(transaction)!, control: parseAddress(control)! }
+    const entry = { transaction: this.#registered(transaction), control: this.#registered(control) }
     if (this.#registrations.length > 0 && LOOPBACK_HOST.test(entry.transaction.host)) {
       this.#logger.warn(
         { address: transaction },

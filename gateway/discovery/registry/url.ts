@@ -4,6 +4,9 @@ import { parseServer, splitUrl, type UrlParts } from '../../../tc-core/base/url.
 import { KINDS, type Kind } from './kinds.ts'
 import type { RegistryUrl } from './registry.ts'
 
+/** A secret, and what tells no registrations apart. */
+const HIDDEN = ['token', 'fallbackPath']
+
 /** Returns the registries of a URL: usually one, or one for each server if they are separate. Throws an error that says what is wrong. */
 export function parseRegistryUrl(text: string): RegistryUrl[] {
   const name = /^([a-z\d]+):/i.exec(text)?.[1]?.toLowerCase() ?? ''
@@ -39,7 +42,9 @@ function shownOf(
   { kind, path, options }: Pick<RegistryUrl, 'kind' | 'path' | 'options'>,
   servers: readonly Address[]
 ): string {
-  const given = Object.entries(options).filter(([name, value]) => name !== 'token' && value !== standard.options[name])
+  const given = Object.entries(options).filter(
+    ([name, value]) => !HIDDEN.includes(name) && value !== standard.options[name]
+  )
   const query = given.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('&')
   const hosts = servers.map(formatAddress)
   return `${kind}://${hosts}${path === (standard.path ?? '') ? '' : `/${path}`}${query && `?${query}`}`

@@ -98,12 +98,17 @@ export function urlsOf(type: string, settings: Settings, block: 'registry' | 'co
     const before = hasLogin ? `${encodeURIComponent(name)}:${encodeURIComponent(password)}` : servers[0]!.user
     // ZooKeeper's root follows the last server. A slash after the address of Nacos does not replace its context path.
     const folder = servers.map((one) => one.folder).find((one) => one !== undefined && one !== '/')
-    const written = type === 'nacos' && folder ? nacosPath(folder, text(path)) : (text(path) ?? folder)
+    const alone = text(path) ?? folder
+    const written = type === 'nacos' && folder ? nacosPath(folder, text(path)) : alone
+    // Settings that were made for version 0.6 name the whole path of Nacos in one of the two keys.
+    const fallbackPath = alone && written && trimmed(alone) !== trimmed(written) ? trimmed(alone) || '/' : undefined
     const root = written ?? (isEureka && servers[0]!.scheme ? '/' : undefined)
     const after = root === undefined ? '' : `/${trimmed(root)}`
     const tls = servers.some((one) => one.scheme === 'https') ? 'true' : undefined
     const hosts = servers.map(({ host }) => host).join(',')
-    return queries.map((one) => `${scheme}://${before && `${before}@`}${hosts}${after}${searchOf({ ...one, tls })}`)
+    return queries.map(
+      (one) => `${scheme}://${before && `${before}@`}${hosts}${after}${searchOf({ ...one, fallbackPath, tls })}`
+    )
   })
 }
 

@@ -1,6 +1,6 @@
 // The table of Seata's settings: what each of them is here, or why it has no effect. The log and docs/reference/seata-settings.md follow from it.
 
-import { isIPv6 } from 'node:net'
+import { isIP, isIPv6 } from 'node:net'
 import { MAX_BRANCH_BYTES } from '../../../tc-core/base/limits.ts'
 import { MAX_ADVERTISE_LENGTH } from '../options/options.ts'
 import { amountOf } from '../options/units.ts'
@@ -69,13 +69,14 @@ export function configWarning(settings: Settings): Warning {
 const NOT_FOR_OTHERS = /^(localhost|127\.0\.0\.1|0\.0\.0\.0|[0:]+(:0*1)?)$/i
 
 /** With the port 0, which stands for the one that the gateway listens on. */
-function advertised(settings: Settings, { command }: Reader): Values {
+function advertised(settings: Settings, { command, has }: Reader): Values {
   const host = settings.peek('SEATA_IP')?.replace(/^\[(.*)\]$/, '$1') ?? ''
   const isHost = /^[\w.-]+$/.test(host) || isIPv6(host)
   const isUsable = isHost && !NOT_FOR_OTHERS.test(host) && `${host}:${CLIENTS}`.length <= MAX_ADVERTISE_LENGTH
   if (command === 'node' || !isUsable) return {}
   settings.markRead('SEATA_IP')
-  return { advertise: `${host}:0` }
+  const isResolved = !isIP(host) && !has('advertise') && !has('resolveAdvertise')
+  return { advertise: `${host}:0`, resolveAdvertise: isResolved ? 'true' : undefined }
 }
 
 function logLevel(settings: Settings): Values {
@@ -137,8 +138,8 @@ export const ROWS: readonly Row[] = [
   ...REGISTRY_ROWS,
   {
     keys: ['SEATA_IP'],
-    options: ['advertise'],
-    doc: 'sets the host that appears in XIDs and registries. As in Seata, `127.0.0.1` and `0.0.0.0` are ignored. A node also uses this variable to find its own entry in `server.raft.serverAddr`',
+    options: ['advertise', 'resolveAdvertise'],
+    doc: 'sets the host that appears in XIDs and registries. As in Seata, registries get the IP address of a host name, and `127.0.0.1` and `0.0.0.0` are ignored. A node also uses this variable to find its own entry in `server.raft.serverAddr`',
     values: advertised,
     unused: `set the option advertise to an address that others can reach, of at most ${MAX_ADVERTISE_LENGTH} characters with its port`
   },

@@ -12,7 +12,13 @@ test('a short URL has the defaults that clients have', (t) => {
       username: '',
       password: '',
       path: 'nacos',
-      options: { namespace: '', group: 'SEATA_GROUP', application: 'seata-server', cluster: 'default' }
+      options: {
+        namespace: '',
+        group: 'SEATA_GROUP',
+        application: 'seata-server',
+        cluster: 'default',
+        fallbackPath: ''
+      }
     }
   ])
 })
@@ -28,7 +34,7 @@ test('several servers, IPv6, a path, TLS and options', (t) => {
     ],
     tls: true,
     path: 'a/b',
-    options: { cluster: 'sh_1', group: 'A&B+C', namespace: '', application: 'seata-server' }
+    options: { cluster: 'sh_1', group: 'A&B+C', namespace: '', application: 'seata-server', fallbackPath: '' }
   })
   t.is(parseRegistryUrl('nacos://h/')[0]?.path, '', 'a server without a path')
 })
@@ -63,7 +69,7 @@ const WRONG: readonly (readonly [url: string, why: RegExp])[] = [
   ['nacos://h:0', /server that is not HOST:PORT/],
   ['nacos://h:65536', /server that is not HOST:PORT/],
   ['nacos://h,,g', /server that is not HOST:PORT/],
-  ['nacos://h?secret=x', /unknown option; it can have namespace, group, application, cluster or tls$/],
+  ['nacos://h?secret=x', /unknown option; it can have namespace, group, application, cluster, fallbackPath or tls$/],
   ['nacos://h?tls=yes', /true or false as tls/]
 ]
 

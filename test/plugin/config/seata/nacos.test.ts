@@ -2,11 +2,13 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
+import { listedInNacos, openNacos } from '../../../../gateway/discovery/registry/nacos.ts'
+import { parseRegistryUrl } from '../../../../gateway/discovery/registry/url.ts'
 import { loadArguments } from '../../../../plugin/commands/common/arguments.ts'
 import { readNacos } from '../../../../plugin/config/seata/nacos.ts'
 import { readSources } from '../../../../plugin/config/seata/sources.ts'
 import { FakeNacos } from '../../../gateway/discovery/registry/fake-nacos.ts'
-import { HttpRegistry } from '../../../gateway/discovery/registry/http-registry.ts'
+import { HttpRegistry, open } from '../../../gateway/discovery/registry/http-registry.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { silentServer } from '../../../support/ports.ts'
@@ -95,4 +97,20 @@ test('limit: the time that the start waits for Nacos', async (t) => {
   const env = { SEATA_CONFIG_TYPE: 'nacos', SEATA_CONFIG_NACOS_SERVER_ADDR: `127.0.0.1:${port}` }
   const { notes } = await readNacos(readSources('', env).settings!, 1)
   t.regex(notes[0]!.text, /no (end|answer) within 1 ms/)
+})
+
+test('a path in the address comes before the context path, or is the whole path', async (t) => {
+  for (const version of ['2.5.1', '3.2.2'] as const)
+    for (const path of ['/custom/nacos', '/custom']) {
+      const nacos = await FakeNacos.start(t, { version, path, password: 'pw' })
+      nacos.configs.set('/G/seata.properties', 'server.undo.logSaveDays=9')
+      const place = `server-addr: "${nacos.hosts}/custom", group: G, username: nacos, password: pw`
+      const { config } = await load(t, place, [`seata.registry: { type: nacos, nacos: { ${place} } }`])
+      t.is(config.undoLogSaveDays, 9)
+      const registry = open(String(config.registry), openNacos)
+      await registry.keep()
+      t.deepEqual(await listedInNacos(parseRegistryUrl(String(config.registry))[0]!), ['10.0.0.21:8091'])
+      await registry.remove()
+      t.deepEqual(nacos.clusters, [''])
+    }
 })

@@ -1,5 +1,6 @@
 // The command in the place of Seata's server: with its variables, its settings in Nacos, and its probe.
 import test from 'ava'
+import { objectionsOf } from '../../../../gateway/migration/shared-names.ts'
 import { FakeNacos } from '../../../gateway/discovery/registry/fake-nacos.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { ServerProcess } from '../../../support/processes.ts'
@@ -25,3 +26,20 @@ for (const workers of ['1', '2']) {
     t.is((await server.kill('SIGTERM')).code, 0)
   })
 }
+
+test('a name in SEATA_IP is registered as its IP address, and one in advertise as it is', async (t) => {
+  // Like a name, this is no IP address to Node.js. But every system resolves it without DNS.
+  const name = '127.1'
+  for (const [ip, more] of [
+    ['127.0.0.1', []],
+    [name, ['--advertise', `${name}:0`]]
+  ] as const) {
+    const nacos = await FakeNacos.start(t)
+    const url = `nacos://${nacos.hosts}`
+    const args = ['start', '--port', '0', '--http-port', '0', '--kv', 'memory:', '--registry', url, ...more]
+    const { port } = await new ServerProcess(t, args, { SEATA_IP: name }).ready()
+    await eventually(() => nacos.instances[0]!.size > 0, 'the registration')
+    t.like([...nacos.instances[0]!.values()][0], { ip, port })
+    t.deepEqual(await objectionsOf([url], () => [`${name}:${port}`]), [], 'a move takes the entry for a Java server')
+  }
+})
