@@ -4,11 +4,17 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { bundle } from './bundle.js'
+import { pruneDeclarations } from './declarations.js'
 
 function writeTypes() {
   const args = ['node_modules/typescript/bin/tsc', '-p', '.tsconfig.build.json', '--emitDeclarationOnly']
   const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' })
   if (status !== 0) process.exit(status ?? 1)
+  const { exports } = JSON.parse(readFileSync('package.json', 'utf8'))
+  pruneDeclarations(
+    'dist',
+    Object.values(exports).flatMap(({ types }) => types ?? [])
+  )
 }
 
 /** Returns the files that it has copied. */

@@ -16,27 +16,28 @@ export class Customers {
   done = 0
   failed = 0
   slowestMs = 0
-  #isFinished = false
-  readonly #running: Promise<void>[]
+  readonly doneByNode = new Map<string, number>()
+  readonly #nodeOf: (xid: string) => Promise<string | null | undefined>
 
-  constructor(gateways: readonly string[]) {
-    this.#running = gateways.map((gateway) => this.#keepOrdering(gateway))
+  /** They order until the process ends. */
+  constructor(gateways: readonly string[], nodeOf: (xid: string) => Promise<string | null | undefined>) {
+    this.#nodeOf = nodeOf
+    for (const gateway of gateways) void this.#keepOrdering(gateway)
   }
 
   async #keepOrdering(gateway: string): Promise<void> {
-    while (!this.#isFinished) {
+    for (; ; await sleep(PAUSE_MS)) {
       const start = performance.now()
-      await order(gateway).then(
-        () => this.done++,
-        () => this.failed++
-      )
+      const placed = await order(gateway).catch(() => null)
       this.slowestMs = Math.max(this.slowestMs, Math.round(performance.now() - start))
-      await sleep(PAUSE_MS)
+      if (placed) await this.#count(placed.xid)
+      else this.failed++
     }
   }
 
-  async finish(): Promise<void> {
-    this.#isFinished = true
-    await Promise.all(this.#running)
+  async #count(xid: string): Promise<void> {
+    const node = (await this.#nodeOf(xid).catch(() => null)) ?? 'unknown'
+    this.doneByNode.set(node, (this.doneByNode.get(node) ?? 0) + 1)
+    this.done++
   }
 }

@@ -20,7 +20,7 @@ export async function showFailover(
   const open = await begin(first)
   first.close()
   console.log(`starting to order, and leaving the transaction ${open} open`)
-  const load = new Customers(urls)
+  const load = new Customers(urls, (xid) => programs.until('a leader', () => leaderOf(xid, http)))
   const report = async () => {
     await programs.until('the restart', () => programs.all.every(({ pid }) => pid))
     const goal = load.done + COMMITS
@@ -41,15 +41,17 @@ export async function showFailover(
   else console.log('the store is yours, so its leader is not killed')
   const { xid, traceId } = await order(urls[0]!)
   await report()
-  await load.finish()
   const client = await connect(port)
   await commit(client, open)
   client.close()
+  const spread = [...load.doneByNode].sort().map(([node, count]) => `${count} on ${node}`)
   console.log(`the open transaction has survived, and is committed
+${load.done} orders committed (${spread.join(', ')}), and ${load.failed} failed
 see the trace of the first order after the last kill:
   http://${http}/ui/#/traces/${xid}
   npx node plugin/cli.ts tx trace ${xid} --at ${http}`)
   if (traceId) console.log(`  in your tracing backend, the trace ${traceId}`)
+  console.log(`orders go on; watch them at http://${http}/ui/`)
 }
 
 async function connect(port: number): Promise<SeataClient> {

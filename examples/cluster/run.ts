@@ -4,10 +4,11 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { Command } from 'commander'
 import { freePort } from '../../test/support/ports.ts'
+import { endWithNpm } from '../demo/end-with-npm.ts'
 import { LOGIN_TOKEN } from './customers.ts'
 import { showFailover } from './failover.ts'
 import { Programs } from './programs.ts'
-import { type Store, startEtcd, startRaft } from './stores.ts'
+import { type Store, starterOf } from './stores.ts'
 
 const COMMAND = resolve(import.meta.dirname, '../../plugin/cli.ts')
 const IMPORTS = ['../../test/docs/from-source.ts', ...(process.env.OTEL_EXPORTER_OTLP_ENDPOINT ? ['./tracing.js'] : [])]
@@ -35,7 +36,7 @@ async function startStore(): Promise<Store> {
   if (isOwnStore) return { url: options.kv }
   const members = []
   for (const usual of [2379, 2381, 2383]) members.push({ client: await portFor(usual), peer: await portFor(usual + 1) })
-  return (options.kv === 'raft' ? startRaft : startEtcd)(programs, members)
+  return starterOf(options.kv)(programs, members)
 }
 
 async function startNode(name: string, link: string, httpPort: number, store: Store): Promise<string> {
@@ -91,6 +92,11 @@ async function stop(code: number): Promise<void> {
 }
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => void stop(0))
+endWithNpm(() => programs.phase === 'stopping' || stop(0))
+// After a crash, such as a write to a closed pipe, nobody else would end them.
+process.on('exit', () => {
+  for (const program of programs.all) void program.stop('SIGKILL')
+})
 await main().catch((error: Error) => {
   if (programs.phase === 'stopping') return
   console.error(error.message)

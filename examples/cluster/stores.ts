@@ -1,5 +1,5 @@
 // The stores on which the example can run.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { command } from '../../test/kv/raftkv-servers.ts'
 import type { Program, Programs } from './programs.ts'
@@ -17,7 +17,19 @@ export interface Member {
 
 const at = (port: number) => `127.0.0.1:${port}`
 
-export async function startEtcd(programs: Programs, members: readonly Member[]): Promise<Store> {
+const isInstalled = (program: string, ...args: string[]) => spawnSync(program, args).status === 0
+
+/** Throws an error that says what to install. */
+export function starterOf(kind: string): typeof startEtcd {
+  if (kind === 'raft' && isInstalled('go', 'version')) return startRaft
+  const go = kind === 'raft' ? 'Go 1.21 or later (https://go.dev/dl), or ' : ''
+  if (!isInstalled('etcd', '--version'))
+    throw new Error(`The cluster needs a store. Install ${go}etcd (apt install etcd-server, or brew install etcd).`)
+  if (kind === 'raft') console.log('Go is not installed, so the store is etcd instead of the Redis-compatible one')
+  return startEtcd
+}
+
+async function startEtcd(programs: Programs, members: readonly Member[]): Promise<Store> {
   const started = members.map(({ client, peer }, i) => {
     const name = `etcd${i + 1}`
     const flags = {
@@ -47,13 +59,15 @@ export async function startEtcd(programs: Programs, members: readonly Member[]):
 }
 
 /** Builds and starts raftkv, which speaks the Redis protocol and replicates with hashicorp/raft. */
-export async function startRaft(programs: Programs, members: readonly Member[]): Promise<Store> {
+async function startRaft(programs: Programs, members: readonly Member[]): Promise<Store> {
   console.log('building raftkv, a Redis-compatible Raft store that is for trials only')
-  const raftkv = join(programs.folder, 'raftkv')
+  const raftkv = join(programs.folder, process.platform === 'win32' ? 'raftkv.exe' : 'raftkv')
   try {
     execFileSync('go', ['build', '-o', raftkv, '.'], { cwd: join(import.meta.dirname, '../../test/kv/raftkv') })
   } catch (error) {
-    throw new Error(`--kv raft needs Go 1.21 or later: ${(error as Error).message}`)
+    throw new Error(
+      `The build has failed. It needs Go 1.21 or later; --kv etcd needs no Go. ${(error as Error).message}`
+    )
   }
   const all = members.map(({ client, peer }) => `${client}:${peer}`).join(',')
   const started = members.map((_, i) => {

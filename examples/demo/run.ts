@@ -2,12 +2,14 @@
 import { parseArgs } from 'node:util'
 import Fastify from 'fastify'
 import coordinator from '../../plugin/index.ts'
+import { endWithNpm } from './end-with-npm.ts'
 import { openShop } from './shop.ts'
 
 const TRANSACTIONS_PER_SECOND = 8
 
 const { values } = parseArgs({ options: { 'http-port': { type: 'string', default: '0' } } })
 
+endWithNpm(() => process.exit())
 const app = Fastify()
 const routesAddress = `127.0.0.1:${values['http-port']}`
 await app.register(coordinator, { name: 'demo', port: 0, kv: 'memory:', routesAddress, loadControl: ['flash-sale=1'] })

@@ -75,16 +75,20 @@ export async function mount(
     context.shutdown.add('store', () => memory.guests--)
   }
   registerFeatures(server, context, await featuresOf(context), registerOptions)
-  const ownHost = server === app ? null : await listenOnOwnPort(context)
+  const ownHost = server === app ? null : await listenOnOwnPort(context, options.prefix)
   if (served.has('api')) warnIfOpen(context, isCommand ? config.host : ownHost)
   if (java) context.shutdown.add('drain', () => java.stop())
   return { tls: security.tls, open: () => backend.open().then(() => void java?.run()), start }
 }
 
 /** Resolves with the host. */
-async function listenOnOwnPort({ server, config, security, shutdown }: GatewayContext): Promise<string> {
+async function listenOnOwnPort(
+  { server, config, security, shutdown }: GatewayContext,
+  prefix?: string
+): Promise<string> {
   const { host, port } = parseAddress(config.routesAddress)!
-  const { listen } = await import('./http.ts')
+  const { leadToConsole, listen } = await import('./http.ts')
+  leadToConsole(server, config, prefix)
   shutdown.add('drain', () => server.close())
   await listen(server, host, port, security.tls).catch(async (error: unknown) => {
     await shutdown.run()

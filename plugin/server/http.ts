@@ -61,10 +61,10 @@ export function createServer(logging: Pick<FastifyServerOptions, 'logger' | 'log
 }
 
 /** Probes and bookmarks of Seata's console ask for `/`. Only commands have this route: in an app, the path belongs to the app. */
-export function leadToConsole(app: FastifyInstance, { routes }: { routes: string }): void {
+export function leadToConsole(app: FastifyInstance, { routes }: { routes: string }, prefix = ''): void {
   if (!routeGroupsOf(routes).has('console')) return
   // Relative, because a proxy may serve this under another path.
-  app.get('/', (_request, reply) => reply.redirect('ui/'))
+  app.get('/', (_request, reply) => reply.redirect(`${prefix}/ui/`.replace(/\/+/g, '/').replace(/^\//, '')))
 }
 
 /**

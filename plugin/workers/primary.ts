@@ -94,7 +94,7 @@ export class Primary {
       ended: Promise.withResolvers()
     }
     this.#workers.set(number, running)
-    worker.on('message', (message: FromWorker) => this.#receive(number, running, message))
+    worker.on('message', (message: FromWorker) => this.#receive(number, running, Object(message)))
     const ended = (reason: string) => {
       if (this.#workers.get(number) !== running) return
       running.idle.resolve()
@@ -130,6 +130,7 @@ export class Primary {
     }
   }
 
+  /** Others use the same channel, such as Node.js itself with `--watch`. */
   #receive(number: number, running: Running, message: FromWorker): void {
     if ('hears' in message) send(running.process, { start: this.#assign(number) })
     else if ('listening' in message)
@@ -142,7 +143,7 @@ export class Primary {
     else if ('quiet' in message) {
       running.idle.resolve()
       running.quiet.resolve()
-    } else this.#onFailed(number, running, new WorkerFailed(message.failed))
+    } else if ('failed' in message) this.#onFailed(number, running, new WorkerFailed(message.failed))
   }
 
   /** A worker that replaces another must not take an emptied store for a new one. */

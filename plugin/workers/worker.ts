@@ -35,7 +35,9 @@ export async function runWorker(): Promise<void> {
   // The primary is gone. If its start has failed, it has printed why, and a stack trace would hide that.
   cluster.worker?.on('error', () => process.exit(1))
   let worker: Worker | undefined
-  process.on('message', (message: ToWorker) => {
+  process.on('message', (sent) => {
+    // Others may send anything on this channel.
+    const message: ToWorker = Object(sent)
     if ('start' in message) void (worker = new Worker(message.start)).run()
     else worker?.receive(message)
   })
@@ -80,7 +82,7 @@ class Worker {
     else if ('store' in message) this.#store.resolve()
     else if ('stop' in message) void this.#stop(message.waitMs)
     else if ('leave' in message) this.#context.areAllIdle = true
-    else void this.#end()
+    else if ('end' in message) void this.#end()
   }
 
   async run(): Promise<void> {

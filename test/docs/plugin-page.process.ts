@@ -17,7 +17,7 @@ const KEY = 'the key of the cluster'
 const page = read('docs/guides/node/plugin.md')
 const [coordinator] = blocksOf('docs/guides/node/plugin.md', 'ts')
 const [ofNodes, ofJava] = ['nodes', 'upstream'].map((option) =>
-  coordinator!.replace("kv: 'sqlite:./data'", new RegExp(`\\| \`(${option}: .*)\` \\|`).exec(page)![1]!)
+  coordinator!.replace("kv: 'sqlite:./seata-data'", new RegExp(`\\| \`(${option}: .*)\` \\|`).exec(page)![1]!)
 )
 
 async function run(t: ExecutionContext, code: string) {
@@ -39,7 +39,7 @@ async function run(t: ExecutionContext, code: string) {
   const client = await connect(t, { port: Number(port) })
   await client.registerTM()
   t.is((await client.commit((await client.begin()).xid)).globalStatus, GlobalStatus.Committed)
-  t.regex(await textAt(`${routes}/ui/`), /<!doctype html>/i)
+  t.regex(await textAt(routes!), /<!doctype html>/i)
   for (const path of ['/health', '/metrics', '/ui/', '/api/v1/transactions']) t.is(await textAt(app + path), 'backend')
   t.is(await textAt(`${app}/api/v1/auth/login`, 'POST'), 'backend')
 }

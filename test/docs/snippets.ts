@@ -48,7 +48,7 @@ export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^npm install --global/, 'test/upgrade/package.upgrade.ts'],
   [/^npm install \.\/fastify-seata-/, 'test/upgrade/package.upgrade.ts'],
   [/^cd examples\/first-transaction/, 'test/interop/example.ts'],
-  [/^npx node examples\/cluster\//, 'test/kv/example-cluster.kv.ts'],
+  [/^npm run demo:cluster$/, 'test/kv/example-cluster.kv.ts'],
   [/^npx node examples\/automation\//, 'test/kv/automation-example.kv.ts'],
   [/^npx node examples\/shop\//, 'test/java/shop.java.ts'],
   [/^npx node transfers.ts/, 'test/traces/jaeger.traces.ts'],

@@ -1,7 +1,7 @@
 // examples/cluster works as its README says, on each kind of store.
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
@@ -31,6 +31,13 @@ for (const kind of ['etcd', 'raft', 'a URL']) {
     await eventually(() => out.includes('ready; Ctrl-C') || run.exitCode !== null, 'the failovers', 10 * PATIENCE_MS)
     t.regex(out, own ? /its leader is not killed/ : new RegExp(`killing (${kind}\\d).*\\1 is started again`, 's'))
     t.regex(out, /killing (n\d).*\1 is started again.*has survived/s)
+    const [done, ...spread] = /(\d+) orders committed \((\d+) on n1, (\d+) on n2, (\d+) on n3(?:, (\d+) on unknown)?\)/
+      .exec(out)!
+      .slice(1)
+    t.is(
+      spread.reduce((sum, count) => sum + Number(count ?? 0), 0),
+      Number(done)
+    )
 
     const trace = (await runCommand(/tx trace .*/.exec(out)![0].split(' '))).join('\n')
     for (const hop of [/TC\/GlobalBegin/, /BranchCommit stock/, / n\d /, /log\.append/]) t.regex(trace, hop)
@@ -46,9 +53,20 @@ for (const kind of ['etcd', 'raft', 'a URL']) {
 
     const folder = /^data and logs in (.*)$/m.exec(out)![1]!
     t.true(existsSync(folder))
+    const logged = () => statSync(join(folder, 'orders.log')).size
+    const before = logged()
+    await eventually(() => logged() > before, 'further orders')
     run.kill('SIGINT')
     t.deepEqual(await exited, [0, null])
     t.false(existsSync(folder))
     for (const [, pid] of out.matchAll(/pid (\d+)/g)) t.throws(() => process.kill(Number(pid), 0), { code: 'ESRCH' })
   })
 }
+
+test('without Go and etcd, the example says what to install', (t) => {
+  const { status, stderr } = spawnSync(process.execPath, [EXAMPLE, '--kv', 'raft', '--free-ports'], {
+    env: { PATH: '' }
+  })
+  t.is(status, 1)
+  t.regex(String(stderr), /Install Go .* or etcd/)
+})

@@ -1,6 +1,7 @@
 // Builds the client as a package of its own: the files that its entry imports, and only their dependencies.
-import { copyFileSync, existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pruneDeclarations } from '../../.ci/declarations.js'
 import { compile } from '../upgrade/packages.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -22,25 +23,13 @@ export function buildClientPackage(folder: string): void {
   rmSync(config)
 
   const manifest = manifestOf(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')))
-  const types = typesFrom(join(folder, `${ENTRY}.d.ts`))
+  const types = pruneDeclarations(join(folder, 'dist'), [join(folder, `${ENTRY}.d.ts`)])
   // The types must also compile in a project without the optional packages.
   const optional = new RegExp(`^.*(from |import\\()['"](${OPTIONAL.join('|')})[/'"]`, 'gm')
-  for (const file of globSync(join(folder, 'dist/**/*.d.ts'))) {
-    if (types.has(file)) writeFileSync(file, readFileSync(file, 'utf8').replace(optional, '// @ts-ignore\n$&'))
-    else rmSync(file)
-  }
+  for (const file of types) writeFileSync(file, readFileSync(file, 'utf8').replace(optional, '// @ts-ignore\n$&'))
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
   copyFileSync(join(ROOT, 'plugin/client/README.md'), join(folder, 'README.md'))
   copyFileSync(join(ROOT, 'LICENSE'), join(folder, 'LICENSE'))
-}
-
-/** The declarations that users can reach. */
-function typesFrom(file: string, found = new Set<string>()): Set<string> {
-  if (found.has(file) || !existsSync(file)) return found
-  found.add(file)
-  for (const [, path] of readFileSync(file, 'utf8').matchAll(/['"](\.[^'"]*)\.[jt]s['"]/g))
-    typesFrom(join(dirname(file), `${path}.d.ts`), found)
-  return found
 }
 
 function manifestOf({ version, license, repository, engines, dependencies }: any) {

@@ -16,6 +16,9 @@ const TESTS = join(import.meta.dirname, '..')
  * the first batches have ended.
  */
 export const BATCHES = 4
+/** In place of a line for each skipped test. */
+const LEFT_OUT =
+  '  Long tests run only with LONG_TESTS=1, measurements only with MEASURE=1, and a few tests only on Linux.'
 
 /** The test files of a batch. A file's batch follows from its name alone, so adding a file moves no other. */
 export function filesOf(batch: number): string[] {
@@ -45,7 +48,9 @@ export async function declareBatch(batch: number): Promise<void> {
   hooks.deregister()
   flushCompileCache()
   exitAfterFailure()
+  if (batch === 0) console.log(LEFT_OUT)
   for (const { file, modifiers, args } of loaded) {
+    if (modifiers.includes('skip')) continue
     if (modifiers.some((name) => name.endsWith('Each')))
       throw new Error(
         `${file}: a hook for each test would apply to the whole batch; use t.teardown, or name the file *.isolated.test.ts`

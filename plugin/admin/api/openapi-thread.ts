@@ -1,7 +1,8 @@
 // Makes the OpenAPI document, in a thread that ends with it: loading @fastify/swagger would hold up all transactions for a tenth of a second.
-import { parentPort, workerData } from 'node:worker_threads'
+import { workerData } from 'node:worker_threads'
 import swagger from '@fastify/swagger'
 import Fastify from 'fastify'
+import { answerParent } from '../../../tc-core/base/thread-answer.ts'
 import { VERSION } from '../../system/version.ts'
 import type { Route } from './openapi.ts'
 
@@ -15,4 +16,4 @@ const info = { title: 'fastify-seata', version: VERSION, description: ABOUT }
 await app.register(swagger, { openapi: { openapi: '3.1.0', info }, hideUntagged: true })
 for (const route of workerData as readonly Route[]) app.route({ ...route, handler: async () => {} })
 await app.ready()
-parentPort!.postMessage(JSON.stringify(app.swagger()))
+answerParent(JSON.stringify(app.swagger()))

@@ -1,8 +1,8 @@
 // GET /api/v1/openapi.json: describes the HTTP routes of this process, from their schemas.
 
-import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import type { FastifyInstance, FastifySchema, RouteOptions } from 'fastify'
+import { onAnswer } from '../../../tc-core/base/thread-answer.ts'
 import { type Need, needs } from '../../http/route-options.ts'
 
 export interface Route {
@@ -42,6 +42,5 @@ async function describe(routes: readonly Route[]): Promise<string> {
   // Node's options, such as --import, are meant for the program.
   const options = { workerData: routes, execArgv: [] }
   const worker = new Worker(new URL(`./openapi-thread.${extension}`, import.meta.url), options)
-  const [document] = (await once(worker, 'message')) as [string]
-  return document
+  return new Promise((resolve, reject) => onAnswer(worker.once('error', reject), resolve))
 }

@@ -5,6 +5,7 @@ import { resolve } from 'node:path'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { clearList } from '../../base/collections.ts'
 import { SeataError } from '../../base/errors.ts'
+import { onAnswer } from '../../base/thread-answer.ts'
 import { flushDirectories, makePrivateDirectory, makePrivateFile } from '../common/directory.ts'
 import {
   checkSize,
@@ -151,7 +152,7 @@ class SqliteThread {
     const worker = new Worker(new URL(`./thread.${extension}`, import.meta.url), options)
     this.#unused = null
     return new Promise((resolve, reject) => {
-      worker.once('message', (error: string | null) => {
+      onAnswer(worker, (error: string | null) => {
         if (error !== null) return reject(new Error(error))
         this.#queue = new CallerSide(shared)
         this.#messages = port1

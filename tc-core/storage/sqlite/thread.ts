@@ -1,7 +1,8 @@
 // The database thread. All operations that are waiting when it wakes up form one transaction, and are answered when that transaction is on disk.
 import module from 'node:module'
 import type { DatabaseSync } from 'node:sqlite'
-import { type MessagePort, parentPort, receiveMessageOnPort, Worker, workerData } from 'node:worker_threads'
+import { receiveMessageOnPort, Worker, workerData } from 'node:worker_threads'
+import { answerParent } from '../../base/thread-answer.ts'
 import { OpenFiles } from '../common/directory.ts'
 import { CommitFlush } from './flush.ts'
 import {
@@ -24,7 +25,6 @@ const STOP_MS = 5_000
 const FLUSHES_PER_CHECKPOINT = 4
 
 const { path, checkpointPages, shared, messages } = workerData as SqliteThreadData
-const port = parentPort as unknown as MessagePort
 const queue = new ThreadSide(shared)
 
 /** Executes the operations in the queue until the process asks to close. */
@@ -247,11 +247,10 @@ function pagesOfMessage(message: ThreadMessage): number {
 
 try {
   const db = openDatabase(path)
-  port.postMessage(null)
+  answerParent(null)
   // Node.js would do so only at an orderly exit.
   module.flushCompileCache()
   serve(db)
 } catch (error) {
-  port.postMessage((error as Error).message)
-  port.close()
+  answerParent((error as Error).message)
 }

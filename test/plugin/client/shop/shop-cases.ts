@@ -81,9 +81,9 @@ export async function busyHour(
   )
 
   async function migrate(): Promise<void> {
-    for (const line of commands.filter((line) => line.startsWith('npx ')))
+    for (const line of commands.filter((line) => line.includes(' migrate ')))
       t.true(
-        (await runCommand(line.split(' ').slice(2))).includes(
+        (await runCommand(line.split(' ').slice(1))).includes(
           mode === 'xa' ? blocksOf(PAGE, 'text')[0]!.trim() : '1 of 1 tables are ready'
         )
       )
