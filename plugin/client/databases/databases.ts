@@ -20,6 +20,8 @@ export interface Pools {
   readonly spare: Database
   /** For work outside of transactions while XA branches fill `app`. A branch may await that work, as in a call back. */
   readonly overflow: Database
+  /** For reads beside a local transaction while `app` is full. Users of the other pools may wait for the reader's rows. */
+  readonly readers: Database
 }
 
 const MAX_OWN_CONNECTIONS = 32
@@ -50,7 +52,8 @@ export class Databases {
         reserve: app.copy(1),
         // The step of each request may have one, and want another for a query of its own.
         spare: app.copy(app.size + 1, true),
-        overflow: app.copy(ownSize(app.size), true)
+        overflow: app.copy(ownSize(app.size), true),
+        readers: app.copy(ownSize(app.size), true)
       })
     return this.#byPool.get(original)!
   }

@@ -2,8 +2,16 @@
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 
-/** Sends a statement of the user as it is. Only a connection of mysql2 takes a function that edits its text. */
-export type Send = (edit?: (sql: string) => string) => Promise<unknown>
+/** Sends a statement of the user. */
+export interface Send {
+  /**
+   * @param edit changes its text. Only a connection of mysql2 takes that
+   * @param on another connection of the driver
+   */
+  (edit?: (sql: string) => string, on?: object): Promise<unknown>
+  /** Its parameters. */
+  readonly values?: unknown
+}
 
 /** Gets the statements of one connection before the driver does. */
 export interface Interceptor {

@@ -4,19 +4,13 @@ import type { Callback, ConnectionConfig, Pool } from '../databases/mysql-driver
 import { ownUse, PLAIN_POOL } from '../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
 import type { Interceptor, Mode, Send } from './mode.ts'
-import {
-  type Arguments,
-  type Command,
-  callbackOf,
-  callPlainly,
-  type Start,
-  Statement,
-  withCallback
-} from './mysql-statement.ts'
+import { type Arguments, type Command, callbackOf, callPlainly, Statement, withCallback } from './mysql-statement.ts'
 import type { PausableConnection } from './row-flow.ts'
 
 type Method = 'query' | 'execute'
 type Sender = Record<Method, (...args: Arguments) => Command>
+
+type Call = (on: Connection, ...args: Arguments) => Command
 
 interface Connection extends Sender, PausableConnection {
   readonly config: ConnectionConfig & { readonly gracefulEnd?: boolean }
@@ -67,14 +61,8 @@ export function mysqlMembers(given: object, pool: Pool, mode: Mode): Record<stri
       )
       const { connection } = wrapped
       try {
-        const start: Start = (callback) => connection[method](...withCallback(args, callback))
-        const sql = sqlOf(connection, method, args)
-        return await wrapped.interceptor.runOnce(
-          transaction,
-          sql,
-          () => statement.send(connection, start),
-          statement.isStream
-        )
+        const send = sendOf(statement, connection, args, (on, ...args) => on[method](...args))
+        return await wrapped.interceptor.runOnce(transaction, sqlOf(connection, method, args), send, statement.isStream)
       } catch (error) {
         if (READ_ONLY.includes((error as { errno: number }).errno)) connection.destroy()
         throw error
@@ -116,7 +104,7 @@ class WrappedConnection {
     this.#mode = mode
     this.interceptor = borrowed ?? mode.intercept(connection)
     const send = (method: Method, ...args: Arguments) =>
-      this.#send(sqlOf(connection, method, args), args, (...args) => connection[method](...args))
+      this.#send(sqlOf(connection, method, args), args, (on, ...args) => on[method](...args))
     const members = {
       query: (...args: Arguments) => send('query', ...args),
       execute: (...args: Arguments) => send('execute', ...args),
@@ -148,12 +136,11 @@ class WrappedConnection {
     })
   }
 
-  #send(sql: string, args: Arguments, call: (...args: Arguments) => Command): Command {
-    if (this.interceptor.passes(sql)) return callPlainly(call, args)
+  #send(sql: string, args: Arguments, call: Call): Command {
+    if (this.interceptor.passes(sql)) return callPlainly((...args) => call(this.connection, ...args), args)
     const transaction = this.#mode.current() ?? this.interceptor.owner
     const statement = new Statement(commandOf(this.#pool, args), callbackOf(args), transaction)
-    const send: Send = (edit) =>
-      statement.send(this.connection, (callback) => call(...edited(withCallback(args, callback), edit)))
+    const send = sendOf(statement, this.connection, args, call)
     return statement.report(this.interceptor.run(sql, send, statement.isStream))
   }
 
@@ -162,8 +149,8 @@ class WrappedConnection {
       const prepared = result as Prepared | undefined
       if (!prepared) return callback?.(error)
       const execute = (values: unknown, callback: unknown) =>
-        this.#send(prepared.query, [prepared.query, values, callback], (sql, ...rest) =>
-          sql === prepared.query ? prepared.execute(...rest) : this.connection.execute(sql, ...rest)
+        this.#send(prepared.query, [prepared.query, values, callback], (on, sql, ...rest) =>
+          on === this.connection && sql === prepared.query ? prepared.execute(...rest) : on.execute(sql, ...rest)
         )
       callback?.(error, withMembers(prepared, { execute }))
     })
@@ -187,6 +174,18 @@ class BorrowedConnection extends WrappedConnection {
   }
 }
 
+function sendOf(statement: Statement, connection: Connection, args: Arguments, call: Call): Send {
+  const send: Send = (edit, other) => {
+    const on = (other as Connection | undefined) ?? connection
+    return statement.send(on, (callback) => call(on, ...edited(withCallback(args, callback), edit)))
+  }
+  return Object.assign(send, { values: valuesOf(args) })
+}
+
+function valuesOf([sql, given]: Arguments): unknown {
+  return given === undefined || typeof given === 'function' ? (sql as Command)?.values : given
+}
+
 function edited([sql, ...rest]: Arguments, edit: Parameters<Send>[0]): Arguments {
   if (!edit) return [sql, ...rest]
   return [typeof sql === 'string' ? edit(sql) : { ...sql, sql: edit(sql.sql!) }, ...rest]
@@ -195,7 +194,7 @@ function edited([sql, ...rest]: Arguments, edit: Parameters<Send>[0]): Arguments
 /** The text in which statements and tables are looked for. The values of a query can add names to it. */
 function sqlOf(connection: Connection, method: Method, [sql, given]: Arguments): string {
   const text = String(typeof sql === 'string' ? sql : sql?.sql)
-  const values = given === undefined || typeof given === 'function' ? (sql as Command)?.values : given
+  const values = valuesOf([sql, given])
   if (method === 'execute' || values === undefined || values === null) return text
   const addsNames = /\?\?|::/.test(text) || hasRawSql(values) || connection.config.queryFormat
   return addsNames ? connection.format(text, values, (sql as { namedPlaceholders?: boolean }).namedPlaceholders) : text

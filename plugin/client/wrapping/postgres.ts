@@ -2,7 +2,7 @@
 import type { EventEmitter } from 'node:events'
 import { ownUse } from '../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
-import { type Interceptor, type Mode, unsupported } from './mode.ts'
+import { type Interceptor, type Mode, type Send, unsupported } from './mode.ts'
 
 interface Config {
   readonly text?: string
@@ -135,9 +135,13 @@ function queryOf([config, values, last]: Arguments) {
     typeof config === 'string' ? { text: config } : { ...config, text: config?.text }
   const callback = [last, values, own].find((one) => typeof one === 'function')
   const isStream = typeof (config as Config)?.submit === 'function'
-  const send = (client: Client) => () =>
-    client.query(own ? rest : config, typeof values === 'function' ? undefined : values)
-  const sql = sqlOf(String(rest.text ?? rest.cursor?.text ?? ''), Array.isArray(values) ? values : rest.values)
+  const parameters = Array.isArray(values) ? values : rest.values
+  const send = (client: Client): Send => {
+    const sendOn: Send = (_edit, on = client) =>
+      (on as Client).query(own ? rest : config, typeof values === 'function' ? undefined : values)
+    return Object.assign(sendOn, { values: parameters })
+  }
+  const sql = sqlOf(String(rest.text ?? rest.cursor?.text ?? ''), parameters)
   return { sql, callback, send, isStream }
 }
 

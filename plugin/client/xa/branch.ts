@@ -3,12 +3,14 @@ import type { Clock } from '../../../tc-core/base/runtime.ts'
 import { type Outcome, SeataError } from '../common/errors.ts'
 import type { Branch } from '../connection/resource.ts'
 import { answeredWithin, WAIT_TIMEOUT_MS } from '../databases/database.ts'
+import type { Pools } from '../databases/databases.ts'
 import { explainConflict } from '../databases/lock-waits.ts'
 import { isDuplicateKey } from '../databases/own-tables.ts'
 import type { Effects } from '../databases/sql/effects.ts'
 import type { Sql } from '../databases/sql/sql.ts'
 import type { ManagedTransaction, OpenBranch } from '../transactions/transaction.ts'
 import { type Send, unsupported } from '../wrapping/mode.ts'
+import { isSelfContained, NEEDS_BRANCH, readAside } from './aside.ts'
 import { type Begun, type Engine, isStronger, type Level, type Link } from './engine.ts'
 import { InitialSettings } from './initial-settings.ts'
 import { Savepoints } from './savepoints.ts'
@@ -20,6 +22,7 @@ import { type Turn, Turns } from './turns.ts'
 /** What a branch needs from its resource. */
 export interface Home {
   readonly engine: Engine
+  readonly pools: Pools
   readonly clock: Clock
   readonly lockTimeout: number
   readonly secondCalls: SecondCalls
@@ -119,7 +122,7 @@ export class XaBranch implements OpenBranch {
       this.lose(error)
       if (isCommit) throw error
     } finally {
-      this.#turns.end(local)
+      this.#turns.end(local, isCommit)
     }
   }
 
@@ -132,10 +135,37 @@ export class XaBranch implements OpenBranch {
     const { user, local: sender, effects, isStream } = statement
     const { session } = this.#connection!
     const mustWait = (hasPaused: boolean) => session.mustWait(user, effects, hasPaused, this.#hiddenFrom(statement))
-    const running = this.#inTurn({ sender, effects, isStream, mustWait }, () => this.#statement(statement))
+    const turn = { sender, effects, isStream, mustWait }
+    const work = (goesAside: boolean) => (goesAside ? this.#readAside(statement) : this.#statement(statement))
+    this.#noteLevel(sender)
+    const running = this.#inTurn({ ...turn, mayGoAside: () => this.#mayGoAside(statement) }, work).then((result) =>
+      result === NEEDS_BRANCH ? this.#inTurn(turn, work) : result
+    )
     // The reader of a stream may wait for the decision, which waits for the stream. An empty turn limits that wait.
     const limitWait = () => void this.#inTurn({ sender }, async () => {}).catch((error) => this.lose(error))
     return isStream ? running.finally(this.transaction.onWait(limitWait)) : running
+  }
+
+  #mayGoAside(statement: Statement): boolean {
+    const { local, sql, effects, isStream } = statement
+    this.#noteLevel(local)
+    if (!this.#open || isStream || local?.hasSnapshot || !isSelfContained(sql, effects)) return false
+    return !this.#connection!.session.isNeededBy(effects, this.#hiddenFrom(statement))
+  }
+
+  #readAside({ user, send }: Statement): Promise<unknown> {
+    this.#connection!.session.loseDiagnostics(user)
+    this.#home.secondCalls.noteStatement(this.transaction, false)
+    return readAside(this.#home, this.transaction, send)
+  }
+
+  /** The default level is known once the branch has begun. */
+  #noteLevel(local: Local | undefined): void {
+    if (!local || !this.#open) return
+    const { defaultLevel } = this.#open.begun
+    // MySQL's default protects no plain read on a plain database either.
+    if (this.#home.engine.dialect === 'postgres' || defaultLevel === 'SERIALIZABLE') local.level ??= defaultLevel
+    local.hasSnapshot = isStronger(local.level ?? defaultLevel, 'READ COMMITTED')
   }
 
   /** For code that has taken several connections in the branch, and still uses them afterwards. */
@@ -159,14 +189,14 @@ export class XaBranch implements OpenBranch {
     if (refusal) throw this.#refuse(refusal)
   }
 
-  async #inTurn(turn: Turn, work: Send): Promise<unknown> {
+  async #inTurn(turn: Turn, work: (goesAside: boolean) => Promise<unknown>): Promise<unknown> {
     this.#assertAlive()
-    const run = async () => {
+    const run = async (goesAside: boolean) => {
       this.#link = await this.#connection!.link
       this.#assertAlive()
       return new Promise((resolve, reject) => {
         this.#interrupt = reject
-        work()
+        work(goesAside)
           .finally(() => (this.#interrupt = undefined))
           .then(resolve, reject)
       })
@@ -196,14 +226,11 @@ export class XaBranch implements OpenBranch {
   async #statement(statement: Statement): Promise<unknown> {
     const { local, sql, effects } = statement
     const { engine } = this.#home
-    const { dialect } = engine
     const send = () => this.#send(statement)
     const isRead = sql.isPlainRead && !sql.has(/\binto\b/i) && (effects.onlyReads || effects.isUnknown)
     if (!this.#open && !local && isRead) return send()
     const { begun, savepoints } = (this.#open ??= await this.#begin(local?.level).catch(this.#fail))
-    // MySQL's default protects no plain read on a plain database either.
-    if (local && (dialect === 'postgres' || begun.defaultLevel === 'SERIALIZABLE')) local.level ??= begun.defaultLevel
-    if (local) local.hasSnapshot = isStronger(local.level ?? begun.defaultLevel, 'READ COMMITTED')
+    this.#noteLevel(local)
     if ([...savepoints.lasting].some((name) => isAffected(effects, name)))
       throw this.#refuse(
         'a setting of an earlier local transaction cannot be undone: give set_config its name and scope as constants or parameters'

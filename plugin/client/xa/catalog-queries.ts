@@ -18,6 +18,8 @@ const POSTGRES = `WITH trees (occasion, name, tree) AS (
     FROM trees, regexp_matches(tree, ':(relid|funcid|opfuncid) ([0-9]+)', 'g') AS found
   )
   SELECT 'exists', relname::text, '' FROM pg_class WHERE relkind IN ('r', 'p', 'v', 'm', 'f')
+  UNION SELECT 'key', relname, attname::text FROM pg_constraint JOIN pg_class c ON c.oid = conrelid
+    JOIN pg_attribute ON attrelid = conrelid AND attnum = ANY (conkey) WHERE contype = 'p' AND c.oid >= ${FIRST_OID}
   UNION SELECT occasion, name, format('TABLE %I', relname) FROM used JOIN pg_class c ON c.oid = id AND kind = 'relid'
   UNION SELECT occasion, name, format('%I()', proname) FROM used JOIN pg_proc p ON p.oid = id AND kind <> 'relid'
   UNION SELECT 'insert', relname, NULL FROM pg_rewrite JOIN pg_class c ON c.oid = ev_class WHERE ev_type <> '1'
@@ -40,6 +42,7 @@ const fromMysql = (occasion: string, name: string, sql: string, table: string, s
 
 const MYSQL = [
   fromMysql("'exists'", 'table_name', "''", 'tables', 'table_schema'),
+  fromMysql("'key'", 'table_name', 'column_name', 'key_column_usage', 'table_schema', "constraint_name = 'PRIMARY'"),
   fromMysql("'alias'", 'table_name', "NULLIF(view_definition, '')", 'views', 'table_schema'),
   fromMysql("'call'", 'routine_name', 'routine_definition', 'routines', 'routine_schema'),
   fromMysql(

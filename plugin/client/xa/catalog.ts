@@ -3,13 +3,15 @@ import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import type { Dialect } from '../databases/database.ts'
 import { ACCESSES, type Access, Effects, effectsOfBody } from '../databases/sql/effects.ts'
+import type { Row } from '../databases/sql/row.ts'
 import { HARMLESS, type Sql } from '../databases/sql/sql.ts'
 
 /**
  * When the SQL of a definition runs: at a `call` of the name, or when the table of that name is used. What is done to
  * an `alias`, such as a view, is done to the tables that its SQL reads. A name that only `exists` has no SQL.
+ * In place of SQL, a `key` has a column of the table's primary key.
  */
-type Occasion = 'exists' | 'call' | 'alias' | 'use' | 'insert' | 'change' | 'delete'
+type Occasion = 'exists' | 'key' | 'call' | 'alias' | 'use' | 'insert' | 'change' | 'delete'
 /** The SQL is null if it cannot be read. */
 export type Definition = readonly [occasion: Occasion, name: string, sql: string | null]
 
@@ -40,23 +42,28 @@ export class Catalog {
       .finally(() => (this.#loading = undefined)))
   }
 
-  /** Never rejects. A name that is new may come from a migration, so the definitions are then read again. */
-  async effectsOf({ effects }: Sql): Promise<Effects> {
+  /**
+   * Never rejects. A name that is new may come from a migration, so the definitions are then read again.
+   * @param values the statement's parameters
+   */
+  async effectsOf(sql: Sql, values?: unknown): Promise<Effects> {
+    const { effects } = sql
     const isNew = (name: string) => !this.#byName.has(name) && !this.#absent.has(name) && !HARMLESS.has(name)
     const names = [...effects.tables, ...effects.calls].filter(isNew)
-    if (names.length === 0) return this.#expand(effects)
+    if (names.length === 0) return this.#expand(sql, values)
     const lookUp = async () => {
       await this.load()
       if (this.#absent.size > MAX_ABSENT_NAMES) this.#absent.clear()
       for (const name of names.filter(isNew)) this.#absent.add(name)
-      return this.#expand(effects)
+      return this.#expand(sql, values)
     }
-    const inDoubt = () => this.#expand(effects).add(UNKNOWN)
+    const inDoubt = () => this.#expand(sql, values).add(UNKNOWN)
     return withDeadline(systemRuntime, LOOKUP_TIMEOUT_MS, lookUp().catch(inDoubt), inDoubt)
   }
 
-  #expand(shown: Effects): Effects {
-    const all = new Effects().add(shown)
+  #expand(sql: Sql, values: unknown): Effects {
+    const all = new Effects().add(sql.effects)
+    const hiddenTables: string[] = []
     const followed = new Set<string>()
     const follow = (occasion: Occasion, names: Iterable<string>, reading: Access = 'reads') => {
       for (const name of names) {
@@ -64,7 +71,10 @@ export class Catalog {
         const found = this.#byName.get(name)?.filter((one) => one[0] === occasion) ?? []
         if (found.length === 0 || followed.has(key)) continue
         followed.add(key)
-        for (const definition of found) all.add(this.#read(definition), reading)
+        for (const hidden of found.map((definition) => this.#read(definition))) {
+          all.add(hidden, reading)
+          hiddenTables.push(...hidden.tables)
+        }
       }
     }
     for (let count = -1; count < followed.size; ) {
@@ -76,7 +86,19 @@ export class Catalog {
       follow('change', all.changes)
       if (all.mayDelete) follow('delete', all.changes)
     }
+    const [table, second] = sql.effects.tables
+    if (table && !second && sql.effects.inserts.size === 0 && !hiddenTables.includes(table))
+      all.findRow = this.#rowFinder(sql, table, values)
     return all
+  }
+
+  #rowFinder(sql: Sql, table: string, values: unknown): Effects['findRow'] {
+    const [key, second] = this.#byName.get(table)?.filter(([occasion]) => occasion === 'key') ?? []
+    if (!key || second) return undefined
+    // The application may reuse its array for the next statement.
+    const kept = Array.isArray(values) ? [...values] : []
+    let found: [Row | undefined] | undefined
+    return () => (found ??= [sql.rowOf(table, key[2]!.toLowerCase(), kept)])[0]
   }
 
   #read(definition: Definition): Effects {

@@ -193,7 +193,7 @@ export class XaConnection implements Interceptor {
     this.#open?.tracked.noteStatement(sql)
     if (!sql.isPlainRead) transactions.extending(transaction.xid)
     const local = this.#open?.local
-    const effects = await catalog.effectsOf(sql)
+    const effects = await catalog.effectsOf(sql, send.values)
     if (locksSession(sql, effects))
       throw refuse(
         'a lock of the session would be released before the commit: lock a row, or use pg_advisory_xact_lock',
@@ -278,6 +278,7 @@ export class XaConnection implements Interceptor {
   #share(): SharedConnection {
     if (!this.#shared) {
       this.#shared = new SharedConnection((use) => use(this.#link).then(() => this.#giveBack!()))
+      this.#shared.session.isInherited = true
       this.#letGo = this.#shared.use()
     }
     return this.#shared

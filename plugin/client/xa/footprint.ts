@@ -1,7 +1,7 @@
 // What an open local transaction has done, and which statements a plain database would keep apart from that.
-// Rows are not known here, so whole tables count.
 import { Effects } from '../databases/sql/effects.ts'
 import { isAffected } from './session-state.ts'
+import { UsedRows } from './used-rows.ts'
 
 /** A local transaction. */
 export interface Sender {
@@ -19,6 +19,9 @@ const meets = (names: Iterable<string>, ...sets: ReadonlySet<string>[]): boolean
 export class Footprint {
   readonly #sender: Sender
   readonly #done = new Effects()
+  readonly #written = new UsedRows()
+  /** With or without a lock. */
+  readonly #read = new UsedRows()
   /** What others have done since the snapshot. */
   readonly #since = new Effects()
 
@@ -28,6 +31,14 @@ export class Footprint {
 
   noteOwn(effects: Effects): void {
     this.#done.add(effects)
+    this.#written.note([...effects.inserts, ...effects.changes], effects)
+    this.#read.note([...effects.reads, ...effects.locks], effects)
+  }
+
+  /** Takes over the writes of a local transaction that has committed. */
+  absorb(other: Footprint): void {
+    this.#done.isUnknown ||= other.#done.isUnknown
+    this.#written.add(other.#written)
   }
 
   noteOther(effects: Effects): void {
@@ -36,14 +47,31 @@ export class Footprint {
 
   /** Whether a statement of another connection might see uncommitted work or a setting, or get past a lock. */
   excludes(other: Effects): boolean {
-    const { reads, locks, inserts, changes, settings, isUnknown, tables } = this.#done
-    if (settings.some(({ name, isLocal }) => isLocal && (other.onlySets || isAffected(other, name)))) return true
-    const used = [...other.reads, ...other.locks, ...other.changes]
+    const { locks, changes, isUnknown, tables } = this.#done
+    if (this.hasSettingFor(other)) return true
     if (other.isUnknown) return isUnknown || tables.length > 0
-    if (isUnknown ? used.length > 0 || other.readsSettings : meets(used, inserts, changes)) return true
+    if (this.hasWrittenFor(other)) return true
     // Code that holds a lock may rely on all that it reads.
-    const guarded = this.#sender.protectsReads || locks.size + changes.size > 0 ? [locks, reads] : []
-    return meets([...other.locks, ...other.inserts, ...other.changes], ...guarded)
+    const isGuarded = this.#sender.protectsReads || locks.size + changes.size > 0
+    return isGuarded && this.#read.meets([...other.locks, ...other.inserts, ...other.changes], other)
+  }
+
+  /** Whether a setting that ends with this local transaction may affect the statement. */
+  hasSettingFor(other: Effects): boolean {
+    const { settings, isUnknown } = this.#done
+    if (isUnknown && other.readsSettings) return true
+    return settings.some(({ name, isLocal }) => isLocal && (other.onlySets || isAffected(other, name)))
+  }
+
+  /** Whether the statement may read, lock or change a row that was written here. */
+  hasWrittenFor(other: Effects): boolean {
+    const used = [...other.reads, ...other.locks, ...other.changes]
+    return this.#done.isUnknown ? used.length > 0 : this.#written.meets(used, other)
+  }
+
+  /** Whether the statement would be excluded, if it did not name another row by its key. */
+  excludesTableOf(other: Effects): boolean {
+    return other.findRow !== undefined && this.excludes(new Effects().add(other))
   }
 
   /** Whether the statement writes a table that this local transaction may have used. */

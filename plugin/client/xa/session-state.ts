@@ -20,6 +20,7 @@ const DIAGNOSTICS =
   /\b(row_count|found_rows)\s*\(|^\s*(show|get)\b.*\b(warnings|errors|diagnostics)\b|@@(\w+\.)?(warning|error)_count\b/i
 /** These change no result. */
 const HARMLESS = /^(\w+_timeout|application_name|client_min_messages|work_mem|enable_\w+|jit|synchronous_commit)$/
+const FOR_WRITES = /^(foreign_key|unique)_checks$/
 const SHARED = 'the connections of a request share a session, and'
 
 /** Whether the setting may change what the statement does. */
@@ -31,6 +32,10 @@ export function isAffected(effects: Effects, setting: string): boolean {
 export class SessionState {
   /** The application has changed a setting of the session, or may have. */
   hasSettings = false
+  /** The application has used the connection before the transaction, so its settings are not known. */
+  isInherited = false
+  /** The settings that are not reset yet. They stay in the session when their connection is released. */
+  readonly #changed = new Set<string>()
   readonly #users = new Map<object, User>()
   #reservedFor: object | undefined
 
@@ -56,14 +61,22 @@ export class SessionState {
     })
   }
 
+  /**
+   * Whether a read might give another result in a fresh session.
+   * @param hidden the settings that it runs without anyway
+   */
+  isNeededBy(read: Effects, hidden: readonly string[]): boolean {
+    const matters = (name: string) => !hidden.includes(name) && !FOR_WRITES.test(name) && isAffected(read, name)
+    return this.isInherited || [...this.#changed].some(matters)
+  }
+
   /** To be called just before the statement is sent. Returns why it must not be. */
   admit(sender: object, sql: Sql, effects: Effects): string | undefined {
-    const user = this.#users.get(sender) ?? new User()
-    this.#users.set(sender, user)
+    const user = this.#userOf(sender)
     if ((user.isDisturbed || [...user.inserted.values()].includes(true)) && sql.has(LAST_RESULT))
       return `${SHARED} another has used it meanwhile: take the id or count from the result of the statement`
     if (user.hasLostDiagnostics && sql.has(DIAGNOSTICS))
-      return `${SHARED} the settings of another were put back meanwhile: take the count from the result of the statement`
+      return `${SHARED} it no longer tells of this one's last statement: take the count from the result of the statement`
     user.hasLostDiagnostics = false
     const settings = effects.settings.filter(({ isLocal }) => !isLocal)
     for (const [name, value] of this.#settingsBeside(sender))
@@ -74,8 +87,22 @@ export class SessionState {
       if (name === 'all') user.settings.clear()
       else if (value === '') user.settings.delete(name)
       else user.settings.set(name, value)
+      this.#noteChange(name, value)
     }
     this.#noteInserts(user, sql)
+  }
+
+  #userOf(sender: object): User {
+    if (!this.#users.has(sender)) this.#users.set(sender, new User())
+    return this.#users.get(sender)!
+  }
+
+  #noteChange(name: string, value: string | undefined): void {
+    if (value !== '') return void this.#changed.add(name)
+    // RESET ALL leaves the role as it is.
+    const reset =
+      name === 'all' ? [...this.#changed].filter((one) => !/^(role|session_authorization)$/.test(one)) : [name]
+    for (const one of reset) this.#changed.delete(one)
   }
 
   #noteInserts(user: User, sql: Sql): void {
@@ -87,9 +114,9 @@ export class SessionState {
     }
   }
 
-  /** The client has sent a statement of its own after the last one of this connection. */
+  /** The last statement of this connection is not the last one of the session. */
   loseDiagnostics(sender: object): void {
-    this.#users.get(sender)!.hasLostDiagnostics = true
+    this.#userOf(sender).hasLostDiagnostics = true
   }
 
   /** The settings that other connections have made. */

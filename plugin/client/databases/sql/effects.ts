@@ -1,4 +1,5 @@
 // What an SQL text does to tables and to the session. In doubt, it lists too much.
+import type { Row } from './row.ts'
 import { type Setting, settingsIn } from './settings.ts'
 import { type Dialect, literalIn, nameIn, scan, type Token, tokensOf, words } from './tokens.ts'
 
@@ -20,6 +21,8 @@ export class Effects {
   readsSettings = false
   /** It may do anything, as DDL or dynamic SQL may. */
   isUnknown = false
+  /** Finds the only row that one statement uses in that row's table. Few requests need it, and `add` leaves it out. */
+  findRow: (() => Row | undefined) | undefined
 
   get tables(): string[] {
     return ACCESSES.flatMap((access) => [...this[access]])

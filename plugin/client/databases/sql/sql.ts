@@ -1,6 +1,7 @@
 // Reads an SQL text once, into a record that answers all questions about it. It goes by keywords, and has no grammar.
 import { RecentMap } from '../../../../tc-core/base/collections.ts'
 import { type Effects, effectsOf } from './effects.ts'
+import { type Row, rowIn } from './row.ts'
 import { type Dialect, nameIn, type Scanned, scan, tokensOf } from './tokens.ts'
 
 /** `unsupported` controls transactions in a way that would get past the wrapper. A `setting` is for the next transaction, so it needs none of its own. */
@@ -81,6 +82,12 @@ export class Sql {
   /** As far as the text shows them. */
   get effects(): Effects {
     return (this.#effects ??= effectsOf(tokensOf(this.#code), this.dialect))
+  }
+
+  /** See `rowIn`. Long texts are not examined, which also limits the depth of their conditions. */
+  rowOf(table: string, column: string, values: unknown): Row | undefined {
+    const [tokens, second] = this.text.length > MAX_KEPT_LENGTH ? [] : tokensOf(this.#code)
+    return tokens && !second ? rowIn(tokens, table, column, values) : undefined
   }
 
   get savepoints(): SavepointUse[] {

@@ -1,9 +1,11 @@
 // What the client takes a statement to do.
 import test from 'ava'
 import type { Dialect } from '../../../../plugin/client/databases/database.ts'
-import { ACCESSES } from '../../../../plugin/client/databases/sql/effects.ts'
+import { ACCESSES, type Effects } from '../../../../plugin/client/databases/sql/effects.ts'
 import { readSql } from '../../../../plugin/client/databases/sql/sql.ts'
+import { isSelfContained } from '../../../../plugin/client/xa/aside.ts'
 import { Catalog, MAX_ABSENT_NAMES } from '../../../../plugin/client/xa/catalog.ts'
+import { effectsOf, look } from './schema.ts'
 
 const SPELLINGS: Record<Dialect, Record<string, string>> = {
   postgres: {
@@ -37,17 +39,100 @@ const SPELLINGS: Record<Dialect, Record<string, string>> = {
   }
 }
 
+function summaryOf(effects: Effects): string {
+  return [
+    ...ACCESSES.flatMap((access) => (effects[access].size > 0 ? `${access} ${[...effects[access]]}` : [])),
+    ...effects.settings.map(({ name, value, isLocal }) => `${isLocal ? 'local ' : ''}${name}=${value}`),
+    ...(effects.isUnknown ? ['unknown'] : [])
+  ].join('; ')
+}
+
 test('the tables and settings of a statement are found in many spellings', (t) => {
   for (const dialect of ['postgres', 'mysql'] as const)
-    for (const [sql, expected] of Object.entries(SPELLINGS[dialect])) {
-      const { effects } = readSql(sql, dialect)
-      const found = [
-        ...ACCESSES.flatMap((access) => (effects[access].size > 0 ? `${access} ${[...effects[access]]}` : [])),
-        ...effects.settings.map(({ name, value, isLocal }) => `${isLocal ? 'local ' : ''}${name}=${value}`),
-        ...(effects.isUnknown ? ['unknown'] : [])
-      ]
-      t.is(found.join('; '), expected, sql)
-    }
+    for (const [sql, expected] of Object.entries(SPELLINGS[dialect]))
+      t.is(summaryOf(readSql(sql, dialect).effects), expected, sql)
+})
+
+const HIDDEN = {
+  'TABLE shelf': 'reads shelf,stock',
+  'SELECT * FROM shelf FOR UPDATE': 'locks shelf,stock',
+  'UPDATE shelf SET free = 0': 'changes shelf,stock',
+  'DELETE FROM orders': 'changes orders,lines',
+  'TRUNCATE orders': 'changes orders,lines',
+  'UPDATE orders SET paid = true': 'changes orders',
+  'INSERT INTO ticket VALUES (1)': 'inserts ticket; changes counter',
+  'TABLE ticket': 'reads ticket',
+  'INSERT INTO tree VALUES (1)': 'inserts tree',
+  'INSERT INTO logged VALUES (1)': 'inserts logged; unknown',
+  'SELECT secret()': '@?=undefined; unknown'
+}
+
+test('views, triggers, routines and cascades add their effects', async (t) => {
+  for (const [sql, expected] of Object.entries(HIDDEN)) t.is(summaryOf(await effectsOf(sql)), expected, sql)
+})
+
+type Query = [sql: string, ...values: unknown[]]
+const keyOf = async ([sql, ...values]: Query) =>
+  (await effectsOf(sql, values, sql.includes('?') ? 'mysql' : 'postgres')).findRow?.()?.key
+
+const KEYED: Query[] = [
+  [look("'7'")],
+  [`${look(7)} FOR UPDATE`],
+  ['select * from "stock" where "id" = $1 limit $2', 7, 1],
+  ['SELECT s.id, s.free FROM public.stock AS s WHERE ((s.free > 0) AND (s.id IN ($1))) ORDER BY id', 7n],
+  ['UPDATE `stock` SET `free` = ?, at = ? WHERE `id` = ?', 1, new Date(0), 7],
+  ['DELETE FROM orders WHERE id = 7 RETURNING *']
+]
+const NOT_KEYED: Query[] = [
+  ...['7 + 1', '7.5', '07', "'2024-1-1'", 'free', 'ANY ($1)', '7 IS FALSE'].map((value): Query => [look(value), 7]),
+  ...[
+    'id = 7 AND free = 1 OR free = 0',
+    'NOT id = 7',
+    'NOT (free = 1 AND id = 7 AND true)',
+    '(id = 7) = (free = 1)',
+    'id IN (7, 8)',
+    'id >= 7',
+    'free = 7',
+    'free BETWEEN 1 AND id = 7',
+    'CASE WHEN true AND id = 7 AND true THEN false ELSE true END',
+    'id = 7 AND free > (SELECT min(free) FROM stock)',
+    'id = 7; SELECT * FROM stock',
+    `id = 7${' AND true'.repeat(500)}`
+  ].map((condition): Query => [`SELECT * FROM stock WHERE ${condition}`]),
+  ['SELECT * FROM stock a, stock b WHERE a.id = 7'],
+  ['SELECT * FROM stock a JOIN stock b ON true WHERE a.id = 7'],
+  ['SELECT count(*) FILTER (WHERE id = 7 AND true), sum(free) FROM stock'],
+  ['SELECT * FROM shelf WHERE id = 7'],
+  ['SELECT * FROM pair WHERE id = 7'],
+  ['UPDATE stock SET id = 8 WHERE id = 7'],
+  ['UPDATE stock a SET free = 0 FROM stock b WHERE b.id = 7'],
+  ['UPDATE tree SET size = 1 WHERE id = 7'],
+  ['UPDATE stock SET ? WHERE id = ?', { id: 8 }, 7],
+  ["UPDATE stock SET note = '?' WHERE id = ?", 7, 8],
+  [`${look('?')} AND free = 1 || true`, 7],
+  [look('?'), '7abc']
+]
+
+test('a statement has a row only if its text confines it to one primary key', async (t) => {
+  for (const query of KEYED) t.is(await keyOf(query), '7', query[0])
+  for (const query of NOT_KEYED) t.is(await keyOf(query), undefined, query[0])
+})
+
+test('only a plain query can go to a second connection', async (t) => {
+  const can = async (sql: string) => isSelfContained(readSql(sql, 'postgres'), await effectsOf(sql))
+  for (const sql of ['TABLE shelf', 'WITH a AS (SELECT to_char(at, $1) FROM stock) TABLE a'])
+    t.true(await can(sql), sql)
+  for (const sql of [
+    `${look(1)} FOR SHARE`,
+    look('lastval()'),
+    look('raise()'),
+    look('secret()'),
+    'SELECT * INTO copy FROM stock',
+    'DECLARE c CURSOR FOR TABLE stock',
+    'TABLE stock; SAVEPOINT a',
+    'SELECT pg_backend_pid()'
+  ])
+    t.false(await can(sql), sql)
 })
 
 test('a new name is looked up once, and may do anything while the database does not tell', async (t) => {

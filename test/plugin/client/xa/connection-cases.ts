@@ -279,14 +279,15 @@ xaTest(
   async (t, { service, sql }) => {
     await sql(`CREATE POLICY own ON entry USING (id::text = current_setting('app.tenant'));
       CREATE TABLE whole (id int) PARTITION BY LIST (id); CREATE TABLE part PARTITION OF whole DEFAULT;
-      CREATE TABLE child (id int REFERENCES stock ON DELETE CASCADE)`)
+      CREATE TABLE child (id int REFERENCES stock ON DELETE CASCADE); INSERT INTO child VALUES (1)`)
     const { pool, commit, local } = await service({ lockTimeout: 200 })
-    const beside = (own: string, table: string) =>
-      commit(() => local((one) => one.query(own).then(() => pool.query(`SELECT * FROM ${table}`))))
+    const beside = (own: string, table: string, rows = 0) =>
+      commit(() =>
+        local((one) => one.query(own).then(async () => t.is((await pool.query(`TABLE ${table}`)).rowCount, rows)))
+      )
     await t.throwsAsync(beside("SET LOCAL app.tenant = '1'", 'entry'), UNSUPPORTED)
-    await t.throwsAsync(beside('INSERT INTO whole VALUES (1)', 'part'), UNSUPPORTED)
-    await t.throwsAsync(beside('DELETE FROM stock', 'child'), UNSUPPORTED)
-    await beside(take(1), 'child')
+    await beside('INSERT INTO whole VALUES (1)', 'part')
+    await beside('DELETE FROM stock', 'child', 1)
   },
   'postgres'
 )

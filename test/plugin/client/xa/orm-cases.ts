@@ -73,3 +73,28 @@ for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle', 'Knex', 'Sequelize'
     only
   )
 }
+
+for (const name of ['Knex', 'Sequelize', ...(IS_LONG ? ['TypeORM', 'Prisma'] : [])])
+  xaTest(
+    `${name}: a transaction can look up rows of its own table through the pool`,
+    async (t, database) => {
+      const { app, orm } = await startShop(t, database, name, PATIENCE_MS)
+      const { db, insert, has, remove, transaction } = orm
+      app.get('/:n', { config }, async ({ params }: any) => {
+        const ids = [1, 2].map((id) => params.n * 10 + id)
+        const found: boolean[] = []
+        // The second transaction must find what the first has written.
+        for (const write of [insert, remove!])
+          await transaction(async (one) => {
+            for (const id of ids) {
+              found.push(Boolean(await has!(db, id)))
+              await write(one, id)
+            }
+          })
+        return found
+      })
+      for (const answer of await Promise.all([0, 1, 2].map((n) => app.inject(`/${n}`))))
+        t.deepEqual(answer.json(), [false, false, true, true])
+    },
+    name === 'Prisma' ? 'postgres' : undefined
+  )

@@ -1,8 +1,99 @@
 // The order of a request's statements on its one connection.
 import test from 'ava'
 import { readSql } from '../../../../plugin/client/databases/sql/sql.ts'
-import { Turns } from '../../../../plugin/client/xa/turns.ts'
+import type { Sender } from '../../../../plugin/client/xa/footprint.ts'
+import { LONG_PAUSE_MS, PAUSE_MS, Turns } from '../../../../plugin/client/xa/turns.ts'
 import { TestClock } from '../../../support/clock.ts'
+import { turns as rest } from '../../../support/eventually.ts'
+import { effectsOf, look, take } from './schema.ts'
+
+const [ALL, AUDIT, DYNAMIC] = ['TABLE stock', 'INSERT INTO audit VALUES (1)', 'INSERT INTO logged VALUES (1)']
+const FAILING = 'SELECT 1 / 0'
+const TIMEOUT_MS = 10_000
+const WAITS = {
+  'at once': 0,
+  'after a pause': PAUSE_MS,
+  'after a long pause': LONG_PAUSE_MS,
+  'at the timeout': TIMEOUT_MS
+}
+
+/**
+ * Sends each statement when the one before has ended, and tells what has become of the last.
+ * @param script `a:` and `b:` send in a local transaction, which begins with its first line
+ */
+async function play(script: readonly string[]): Promise<string> {
+  const clock = new TestClock()
+  const turns = new Turns('postgres', clock, TIMEOUT_MS, Error)
+  const senders = new Map<string, Sender>()
+  async function follow(running: Promise<unknown>): Promise<string> {
+    let result: string | undefined
+    running.then(String, ({ message }) => message).then((text) => (result = text))
+    for (const [when, ms] of Object.entries(WAITS)) {
+      clock.pass(ms)
+      await rest(2)
+      if (result) return `${result} ${when}`
+    }
+    return 'hangs'
+  }
+  let last = ''
+  for (const line of script) {
+    const [, name = '', sql = ''] = /^(?:(\w): )?(.*)/.exec(line)!
+    if (name && !senders.has(name)) {
+      senders.set(name, { protectsReads: false, hasSnapshot: false })
+      await follow(turns.begin(senders.get(name)!))
+    }
+    const [sender, effects] = [senders.get(name), await effectsOf(sql)]
+    const send = async (goesAside: boolean) =>
+      sql === FAILING ? Promise.reject({ severity: 'ERROR', message: 'fails' }) : goesAside ? 'goes aside' : 'runs'
+    if (sql === 'COMMIT' || sql === 'ROLLBACK') turns.end(sender!, sql === 'COMMIT')
+    else last = await follow(turns.run({ sender, effects, mayGoAside: () => effects.onlyReads }, send))
+  }
+  return last
+}
+
+const SCRIPTS: Record<string, string[][]> = {
+  'runs at once': [
+    [take(1), ALL],
+    [`a: ${take(1)}`, `a: ${ALL}`],
+    [`a: ${take(1)}`, 'a: COMMIT', ALL],
+    [`a: ${take(1)}`, AUDIT, AUDIT]
+  ],
+  'runs after a pause': [
+    [`a: ${take(1)}`, AUDIT],
+    [take(2), `a: ${take(1)}`, look(2)],
+    ['a: SAVEPOINT s', `a: ${FAILING}`, 'a: ROLLBACK TO s', AUDIT]
+  ],
+  'runs after a long pause': [
+    [`a: ${take(1)}`, take(2)],
+    [`a: ${AUDIT}`, `b: ${AUDIT}`]
+  ],
+  'runs at the timeout': [[`a: ${take(1)}`, `b: ${take(2)}`]],
+  'goes aside after a pause': [
+    [`a: ${take(1)}`, ALL],
+    [AUDIT, take(2), `a: ${take(1)}`, look(1)],
+    [`a: ${DYNAMIC}`, ALL],
+    [`a: ${FAILING}`, ALL],
+    [`a: ${take(1)}`, 'a: ROLLBACK', `b: ${take(1)}`, ALL]
+  ],
+  'goes aside at once': [[`a: ${take(1)}`, `b: ${ALL}`]],
+  'may also read earlier writes': [
+    [take(2), `a: ${take(1)}`, ALL],
+    [`a: ${take(1)}`, 'a: COMMIT', `b: ${take(1)}`, look(1)],
+    [`a: ${DYNAMIC}`, 'a: COMMIT', `b: ${take(1)}`, ALL],
+    [`a: ${AUDIT}`, `b: ${AUDIT}`, 'b: TABLE audit']
+  ],
+  'may write or lock the same rows': [[`a: ${take(1)}`, take(1)]],
+  'A local setting may affect': [
+    ["a: SET LOCAL app.tenant = '1'", 'TABLE private'],
+    ['a: DELETE FROM private', "b: SELECT set_config('app.tenant', '1', true)", 'b: TABLE private']
+  ],
+  'is not rolled back yet': [[`a: ${FAILING}`, AUDIT]]
+}
+
+test('a statement beside a local transaction runs, goes aside, or is refused with the reason', async (t) => {
+  for (const [expected, scripts] of Object.entries(SCRIPTS))
+    for (const script of scripts) t.regex(await play(script), new RegExp(expected), script.join('; '))
+})
 
 test('a local transaction that begins late does not hold up the one whose table it needs', async (t) => {
   const turns = new Turns('postgres', TestClock.automatic(), 10_000, Error)
@@ -14,6 +105,6 @@ test('a local transaction that begins late does not hold up the one whose table 
   await turns.begin(holder)
   await lock(holder)
   await turns.begin(idle)
-  await Promise.all([turns.begin(late).then(() => lock(late)), lock(holder).then(() => turns.end(holder))])
+  await Promise.all([turns.begin(late).then(() => lock(late)), lock(holder).then(() => turns.end(holder, true))])
   t.is(order.indexOf(late), 2)
 })

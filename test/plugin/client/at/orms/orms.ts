@@ -15,6 +15,9 @@ export interface Orm {
   readonly db: any
   /** Returns the query without awaiting it. @param db the ORM, or one of its transactions */
   insert(db: any, id: number): PromiseLike<unknown>
+  /** Both name the row by its key. */
+  has?(db: any, id: number): PromiseLike<unknown>
+  remove?(db: any, id: number): PromiseLike<unknown>
   transaction(work: (db: any) => Promise<unknown>): Promise<unknown>
   /** Begins a transaction that the caller ends. */
   begin?(): Promise<{ db: any; commit(): Promise<unknown>; rollback(): Promise<unknown> }>
@@ -83,6 +86,8 @@ export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unkn
     return {
       db,
       insert: (db, id) => db('entry').insert({ id }),
+      has: (db, id) => db('entry').where({ id }).first(),
+      remove: (db, id) => db('entry').where({ id }).delete(),
       begin: () => db.transaction().then(byHand),
       transaction: (work) => db.transaction(work, { isolationLevel: 'read committed' })
     }
@@ -97,6 +102,8 @@ export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unkn
       db: source.manager,
       // `save` reads first, and has a transaction of its own.
       insert: (db, id) => db[id % 2 ? 'save' : 'insert']('entry', { id }),
+      has: (db, id) => db.findOneBy('entry', { id }),
+      remove: (db, id) => db.delete('entry', id),
       async begin() {
         const runner = source.createQueryRunner()
         await runner.startTransaction()
@@ -162,6 +169,8 @@ export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unkn
     return {
       db: undefined,
       insert: (transaction, id) => entry.create({ id }, { transaction }),
+      has: (transaction, id) => entry.findByPk(id, { transaction }),
+      remove: (transaction, id) => entry.destroy({ where: { id }, transaction }),
       begin: () => sequelize.transaction().then(byHand),
       transaction: (work) => sequelize.transaction(work)
     }
@@ -179,6 +188,8 @@ export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unkn
     return {
       db,
       insert: (db, id) => db.entry.create({ data: { id } }),
+      has: (db, id) => db.entry.findUnique({ where: { id } }),
+      remove: (db, id) => db.entry.delete({ where: { id } }),
       transaction: (work) => db.$transaction(work, patience),
       batch: (queries) => db.$transaction(queries, patience)
     }
