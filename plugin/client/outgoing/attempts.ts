@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { hasSubscribers, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { Running } from '../common/running.ts'
 import { type Call, IS_ROLLBACK_ONLY } from './calls.ts'
-import { ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS } from './headers.ts'
+import { HAS_BRANCHES_HEADER, ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS } from './headers.ts'
 
 /** Names the call on its way through the dispatcher, and is removed before the request is sent. */
 export const CALL_HEADER = 'seata-call'
@@ -11,8 +11,14 @@ export const CALL_HEADER = 'seata-call'
 export const FORWARD_HEADER = 'Seata-Forward'
 const ID_HEADERS: readonly string[] = [CALL_HEADER, FORWARD_HEADER.toLowerCase()]
 /** A service answers with these before it does any work. */
-const LOGIN_STATUSES: readonly number[] = [401, 407]
+const EARLY_STATUSES: readonly number[] = [401, 407, 429]
 const CREATE = 'undici:request:create'
+
+/**
+ * A 4xx would roll the transaction of a `forward` back, so a retry must not turn that attempt into a commit.
+ * A forwarded `read` is taken to do no work, unless its answer says otherwise.
+ */
+export type CallKind = 'call' | 'forward' | 'read'
 
 interface Request {
   readonly origin: string | URL
@@ -34,17 +40,16 @@ export class Attempts {
   readonly id = randomUUID()
   readonly #call: Call
   readonly #origins: ReadonlySet<string> | 'any'
-  readonly #isForwarded: boolean
+  readonly #kind: CallKind
+  /** The answer to a forwarded request has said so. */
+  #hasBranches = false
   /** The last request was sent, and neither redirected nor refused. */
   #mayHaveWorked = false
   #isRedirected = false
 
-  /**
-   * @param origins get the XID after a redirect
-   * @param isForwarded a 4xx would roll the transaction back, so a retry must not turn that attempt into a commit
-   */
-  constructor(call: Call, origins: ReadonlySet<string> | 'any', isForwarded = false) {
-    this.#isForwarded = isForwarded
+  /** @param origins get the XID after a redirect */
+  constructor(call: Call, origins: ReadonlySet<string> | 'any', kind: CallKind = 'call') {
+    this.#kind = kind
     this.#call = call
     this.#origins = origins
     running.set(this.id, this)
@@ -58,27 +63,37 @@ export class Attempts {
   }
 
   sent(): void {
-    if (this.#mayHaveWorked)
-      this.#call.forbidCommit('got a request again from a dispatcher that retries, and may have done its work twice')
+    if (this.#hasBranches || (this.#mayHaveWorked && this.#kind !== 'read'))
+      this.#call.forbidCommit(
+        'got a request again from a dispatcher that retries, and may have done its work twice: repeat the whole transaction instead'
+      )
     this.#mayHaveWorked = true
   }
 
   answered({ statusCode, headers }: Message['response']): void {
     this.checkHeaders(headers)
     const isRedirect = statusCode >= 300 && statusCode < 400
-    const isRefusal = this.#isForwarded ? LOGIN_STATUSES.includes(statusCode) : statusCode >= 400 && statusCode < 500
+    const isRefusal =
+      this.#kind === 'call' ? statusCode >= 400 && statusCode < 500 : EARLY_STATUSES.includes(statusCode)
     if (isRedirect || isRefusal) this.#mayHaveWorked = false
     if (isRedirect) this.#isRedirected = true
   }
 
   checkHeaders(headers: Message['response']['headers']): void {
     const names = Array.isArray(headers) ? pairsOf(headers).map(([name]) => name) : Object.keys(headers)
-    if (names.some((name) => name.toLowerCase() === ROLLBACK_ONLY_HEADER)) this.#call.forbidCommit(IS_ROLLBACK_ONLY)
+    const has = (header: string) => names.some((name) => name.toLowerCase() === header)
+    if (has(ROLLBACK_ONLY_HEADER)) this.#call.forbidCommit(IS_ROLLBACK_ONLY)
+    this.#hasBranches ||= this.#kind !== 'call' && has(HAS_BRANCHES_HEADER)
+  }
+
+  /** The request may fail or be repeated, and the transaction can still commit. */
+  get isHarmless(): boolean {
+    return this.#kind === 'read' && !this.#hasBranches
   }
 
   /** Reports what the caller gets. A dispatcher may still repeat the request if the body breaks off. */
   end(result: number | Error): void {
-    this.#call.end(result)
+    this.#call.end(result, this.isHarmless)
   }
 
   close(): void {

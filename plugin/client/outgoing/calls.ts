@@ -5,8 +5,11 @@ import { withReason } from '../common/reasons.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 
 export interface Call {
-  /** Reports the status of the answer, or why there is none. Only the first report counts. */
-  end(result: number | Error): void
+  /**
+   * Reports the status of the answer, or why there is none. Only the first report counts.
+   * @param isHarmless a failure has left no work
+   */
+  end(result: number | Error, isHarmless?: boolean): void
   /** Makes the transaction roll back, even if the call may fail. @param reason follows the callee's origin in a sentence */
   forbidCommit(reason: string): void
 }
@@ -41,14 +44,14 @@ export class Calls {
     }
     let hasEnded = false
     return {
-      end(result) {
+      end(result, isHarmless = false) {
         if (hasEnded) return
         hasEnded = true
         const isAnswer = typeof result === 'number'
         const hasFailed = !isAnswer || result >= 500
         // A caller with mayFail accepts what a failed callee has left, but a nested transaction is all or nothing.
         if (!hasFailed || transaction.isNested) transaction.noteBranch()
-        if (hasFailed && !mayFail)
+        if (hasFailed && !mayFail && !isHarmless)
           fail(isAnswer ? `answered ${result}` : 'did not answer', isAnswer ? undefined : result)
         release()
       },

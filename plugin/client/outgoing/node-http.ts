@@ -25,6 +25,8 @@ export function watchNodeHttp(calls: Calls): () => void {
     }
     if (forwarded.has(request)) return
     const transaction = calls.transactions.current()
+    if (calls.transactions.isAfterCommit && calls.origins.has(`${request.protocol}//${request.getHeader('host')}`))
+      calls.transactions.noteLateWork()
     // CONNECT only opens a tunnel for another request, although its Host names the same target.
     if (!transaction || request.method === 'CONNECT') return
     try {
@@ -32,6 +34,7 @@ export function watchNodeHttp(calls: Calls): () => void {
       if (origin === undefined) return
       const pending = !request.headersSent && transaction.pendingOutcome()
       if (pending) {
+        calls.transactions.noteLateWork()
         holdBack(
           request,
           pending.then(() => calls.transactions.current()?.assertOpen())

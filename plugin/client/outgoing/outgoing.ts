@@ -1,7 +1,7 @@
 // Carries a client's transactions to other services.
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
-import { Attempts, watchAttempts } from './attempts.ts'
+import { Attempts, type CallKind, watchAttempts } from './attempts.ts'
 import { Calls } from './calls.ts'
 import { intercept, stopIntercepting } from './global-dispatcher.ts'
 import { watchNodeHttp } from './node-http.ts'
@@ -47,9 +47,9 @@ export class Outgoing {
   }
 
   /** Begins a call whose request `reply.from` sends. A proxy needs no `propagateTo`, not even for redirects. */
-  forward(transaction: ManagedTransaction, isProxy: boolean): Attempts {
+  forward(transaction: ManagedTransaction, isProxy: boolean, kind: CallKind): Attempts {
     this.#watch()
-    return new Attempts(this.#calls.begin(transaction, 'the upstream'), isProxy ? 'any' : this.#calls.origins, true)
+    return new Attempts(this.#calls.begin(transaction, 'the upstream'), isProxy ? 'any' : this.#calls.origins, kind)
   }
 
   /** Only once, because callers may be able to choose the origin. */

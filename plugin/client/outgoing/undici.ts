@@ -47,6 +47,7 @@ export function createInterceptor(calls: Calls): Interceptor {
         return dispatch(isListed ? options : { ...options, headers: toObject(withoutXid(options.headers)) }, handler)
       }
       const transaction = calls.transactions.current()
+      if (calls.transactions.isAfterCommit && calls.origins.has(originOf(options))) calls.transactions.noteLateWork()
       if (!transaction) return dispatch(options, handler)
       if (withoutXid(options.headers).some((header) => marksForward(...header))) {
         const observed = observe(handler, undefined)

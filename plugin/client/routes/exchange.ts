@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
 import { withReason } from '../common/reasons.ts'
-import { ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
+import { HAS_BRANCHES_HEADER, ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
 import type { Handler, ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { inviteRetry, isPermanent, isTemporary } from './busy.ts'
 import { Checkpoint } from './checkpoint.ts'
@@ -70,7 +70,7 @@ export class Exchange implements Handler {
   ) {
     this.transaction = transaction
     transaction.route = `${reply.request.method} ${reply.request.routeOptions.url}`
-    if (!transaction.isLauncher) transaction.handler = this
+    transaction.handler = this
     this.#reply = reply
     this.#transactions = transactions
     this.#options = options
@@ -248,7 +248,7 @@ export class Exchange implements Handler {
       this.onEnd?.()
     }
     // A query that the handler has started after its answer may not have reached the pool yet.
-    if (this.#wasSent && this.transaction.handler) setImmediate(end)
+    if (this.#wasSent && !this.transaction.isLauncher) setImmediate(end)
     else end()
   }
 
@@ -382,7 +382,7 @@ export class Exchange implements Handler {
   /** Keeps the status and headers from telling the caller a wrong outcome. */
   #correctHead(): void {
     const { statusCode } = this.#reply
-    const { isLauncher, isRollbackOnly, forbidsCommit, outcome } = this.transaction
+    const { isLauncher, isRollbackOnly, forbidsCommit, hasBranches, outcome } = this.transaction
     this.#checkpoint.afterHooks()
     if (!isLauncher && forbidsCommit) this.#reply.header(ROLLBACK_ONLY_HEADER, 'true')
     if (isLauncher) {
@@ -396,6 +396,8 @@ export class Exchange implements Handler {
       // A launcher in Java reads only the status.
       this.#reply.code(500)
     }
+    const invitesRetry = this.#reply.statusCode === 429 || this.#reply.statusCode >= 500
+    if (!isLauncher && hasBranches && invitesRetry) this.#reply.header(HAS_BRANCHES_HEADER, 'true')
   }
 
   /** Answers in place of the handler, as at the timeout. */

@@ -6,7 +6,17 @@ import { XID_SPELLINGS, xidHeaders } from '../outgoing/headers.ts'
 import { isTemporary } from './busy.ts'
 import { READ_METHODS } from './exemptions.ts'
 import { Forwarding, type ForwardingRoute } from './forwarding.ts'
-import { type Base, baseOf, type From, type FromOptions, passOn, reportError, rewrite, wrapFrom } from './reply-from.ts'
+import {
+  type Base,
+  baseOf,
+  type From,
+  type FromOptions,
+  methodOf,
+  passOn,
+  reportError,
+  rewrite,
+  wrapFrom
+} from './reply-from.ts'
 import { removeHeader, withStatus } from './response.ts'
 import { UpstreamBody } from './upstream-body.ts'
 
@@ -45,8 +55,8 @@ export function forwardInTransaction(route: ForwardingRoute, { transactions, out
   })
 }
 
-function writes({ request }: FastifyReply, { method }: FromOptions): boolean {
-  return !READ_METHODS.includes((method || request.method).toUpperCase())
+function writes(reply: FastifyReply, given: FromOptions): boolean {
+  return !READ_METHODS.includes(methodOf(reply, given))
 }
 
 /** Adds no XID, although the app's own hook may. */

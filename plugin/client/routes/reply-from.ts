@@ -19,7 +19,15 @@ export interface FromOptions {
   rewriteRequestHeaders?(request: FastifyRequest, headers: Headers): Headers
   onResponse?(request: FastifyRequest, reply: FastifyReply, response: UpstreamResponse): unknown
   onError?(reply: FastifyReply, failure: { error: Error }): void
-  retryDelay?(): null
+  retryDelay?(details: RetryDetails): unknown
+}
+
+export interface RetryDetails {
+  readonly req: unknown
+  readonly res?: UpstreamResponse
+  readonly err: unknown
+  readonly attempt: number
+  getDefaultDelay(req: unknown, res: unknown, err: unknown, attempt: number): unknown
 }
 
 /** `reply.from` for one source. */
@@ -58,6 +66,16 @@ export function baseOf(from: From): Base {
     if (thrown !== found) throw thrown
   }
   return found.base
+}
+
+export function methodOf({ request }: FastifyReply, { method }: FromOptions): string {
+  return (method || request.method).toUpperCase()
+}
+
+/** The delay that a plain `reply.from` would choose. */
+export function retryDelayOf({ retryDelay }: FromOptions, details: RetryDetails): unknown {
+  const { req, res, err, attempt, getDefaultDelay } = details
+  return retryDelay ? retryDelay(details) : getDefaultDelay(req, res, err, attempt)
 }
 
 export function passOn(reply: FastifyReply, { onResponse }: FromOptions, response: UpstreamResponse): unknown {

@@ -47,6 +47,11 @@ export class Launcher extends Scope {
     return new SeataError('SEATA_TIMEOUT', `its timeout of ${this.#timeout} ms has passed`, { xid: this.xid })
   }
 
+  /** Work that commits early means to go on. */
+  override noteLateWork(): void {
+    if (!this.isCommittedEarly) super.noteLateWork()
+  }
+
   commit(): Promise<void> {
     this.isCommittedEarly = true
     this.endNestedCallers()

@@ -108,6 +108,10 @@ export class NestedParticipant extends Participant {
     this.#outer.setRollbackOnly(cause, isThrown)
   }
 
+  override noteLateWork(): void {
+    this.#outer.noteLateWork()
+  }
+
   override noteBranch(): void {
     this.#outer.noteBranch()
   }
@@ -148,4 +152,6 @@ export class LockCheck extends Participant {
   }
 
   override setRollbackOnly(): void {}
+
+  override noteLateWork(): void {}
 }

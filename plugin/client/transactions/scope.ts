@@ -7,8 +7,9 @@ import { Activity } from '../common/activity.ts'
 import { type Outcome, SeataError } from '../common/errors.ts'
 import type { Running } from '../common/running.ts'
 import { inSpan } from '../common/tracing.ts'
+import type { LateWork } from './late-work.ts'
 import type { Requests } from './requests.ts'
-import type { Handler, ManagedTransaction, OpenBranch, Work } from './transaction.ts'
+import { checkWork, type Handler, type ManagedTransaction, type OpenBranch, type Work } from './transaction.ts'
 
 /** What the transactions of one client share. */
 export interface Shared {
@@ -17,6 +18,7 @@ export interface Shared {
   readonly requests: Requests
   readonly clock: Clock
   readonly log: Logger
+  readonly lateWork: LateWork
   /** What the phase-two calls to this process have shown. */
   calledFor(xid: string): Outcome
 }
@@ -138,6 +140,15 @@ export abstract class Scope implements ManagedTransaction {
     this.#doom ??= { cause }
   }
 
+  /** Work goes on in this context after its end. That is to be expected after a failure, as in a `Promise.all`. */
+  noteLateWork(): void {
+    if (!this.#doom) this.shared.lateWork.warn(this.xid, this.route)
+  }
+
+  get hasBranches(): boolean {
+    return this.#hasBranches
+  }
+
   noteBranch(): void {
     this.#hasBranches = true
   }
@@ -151,6 +162,7 @@ export abstract class Scope implements ManagedTransaction {
 
   assertOpen(): void {
     if (!this.isEnded) return
+    this.noteLateWork()
     const details = { xid: this.xid, cause: this.#doom?.cause }
     throw new SeataError('SEATA_TRANSACTION_ENDED', `the transaction ${this.xid} has ended`, details)
   }
@@ -160,7 +172,10 @@ export abstract class Scope implements ManagedTransaction {
   }
 
   run<T>(work: Work<T>): Promise<T> {
-    return this.enter(async () => await work(this))
+    return this.enter(async () => {
+      checkWork(work)
+      return await work(this)
+    })
   }
 
   hold(): () => void {
@@ -203,6 +218,9 @@ export abstract class Scope implements ManagedTransaction {
   async #decide(waits = true): Promise<Decision> {
     if (waits && this.#activity.isBusy) {
       this.#phase = 'waiting'
+      // A handler may answer inside a local transaction, which it still awaits.
+      const isAwaited = this.isNested || (this.handler?.isRunning && this.awaitedLocals.size > 0)
+      if (!isAwaited) this.noteLateWork()
       for (const listener of this.#onWait ?? []) listener()
       await new Promise<void>((resolve) => this.#activity.idle().then((this.#stopWaiting = resolve)))
     }

@@ -6,11 +6,19 @@ import { Running } from '../common/running.ts'
 import { activeSpan, checkSdk, endSpan, inSpan, startSpan, traceparentOf } from '../common/tracing.ts'
 import { checkXid } from '../common/xid.ts'
 import type { Servers } from '../connection/servers.ts'
+import { LateWork } from './late-work.ts'
 import { Launcher } from './launcher.ts'
 import { LockCheck, NestedParticipant, Participant } from './participant.ts'
 import { Requests } from './requests.ts'
 import type { Scope, Shared } from './scope.ts'
-import { PROPAGATIONS, type Transaction, type TransactionOptions, type Transactions, type Work } from './transaction.ts'
+import {
+  checkWork,
+  PROPAGATIONS,
+  type Transaction,
+  type TransactionOptions,
+  type Transactions,
+  type Work
+} from './transaction.ts'
 
 const DEFAULT_TIMEOUT_MS = 60_000
 /** A begin that takes longer has waited for its turn or for a leader, which the coordinator does not count against the timeout (ms). */
@@ -43,6 +51,7 @@ export class TransactionManager implements Transactions {
       requests,
       clock,
       log: settings.log,
+      lateWork: new LateWork(settings.log),
       calledFor
     }
     // Closing the client must not wait for it.
@@ -109,8 +118,15 @@ export class TransactionManager implements Transactions {
   }
 
   get onWrite(): (() => void) | undefined {
-    return this.#onWrite.getStore()
+    return this.#onWrite.getStore() ?? (this.isAfterCommit ? this.noteLateWork : undefined)
   }
+
+  get isAfterCommit(): boolean {
+    const scope = this.#shared.storage.getStore()
+    return scope !== undefined && !scope.effective
+  }
+
+  readonly noteLateWork = (): void => this.#shared.storage.getStore()?.noteLateWork()
 
   get isInPhaseOne(): boolean {
     return this.#phaseOne.getStore() !== undefined
@@ -137,6 +153,7 @@ export class TransactionManager implements Transactions {
     checkWork(work)
     const pending = !IGNORE_OUTER.includes(options.propagation) && this.current()?.pendingOutcome()
     if (pending) await pending
+    if (this.isAfterCommit && !IGNORE_OUTER.includes(options.propagation)) this.noteLateWork()
     const outer = this.current()
     const scope = await this.#open(options, outer)
     const run = () => (scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined)))
@@ -279,10 +296,6 @@ export function checkTransactionOptions(options: TransactionOptions): void {
   if (propagation !== undefined && !PROPAGATIONS.includes(propagation))
     throw invalidOption('propagation', `one of ${PROPAGATIONS.join(', ')}`)
   if (signal !== undefined && !(signal instanceof AbortSignal)) throw invalidOption('signal', 'an AbortSignal')
-}
-
-function checkWork(work: unknown): void {
-  if (typeof work !== 'function') throw invalidOption('the work', 'a function')
 }
 
 function noTransaction(action?: string): SeataError {

@@ -1,5 +1,5 @@
 // A global transaction as users see it, and what routes and branches need beyond that.
-import type { Outcome } from '../common/errors.ts'
+import { invalidOption, type Outcome } from '../common/errors.ts'
 
 export const PROPAGATIONS = ['required', 'requiresNew', 'supports', 'notSupported', 'mandatory', 'never'] as const
 export type Propagation = (typeof PROPAGATIONS)[number]
@@ -25,9 +25,18 @@ export interface Transaction {
   setRollbackOnly(cause?: unknown): void
   /** Commits before the work has returned. Only the launcher may. */
   commit(): Promise<void>
+  /**
+   * Runs `work` in this transaction, whichever code calls it, and resolves with its result. It neither commits nor rolls
+   * back. Use it for each job of an in-memory queue: `queue.push(() => transaction.run(job))`.
+   */
+  run<T>(work: Work<T>): Promise<T>
 }
 
 export type Work<T, Given = Transaction> = (transaction: Given) => T | PromiseLike<T>
+
+export function checkWork(work: unknown): void {
+  if (typeof work !== 'function') throw invalidOption('the work', 'a function')
+}
 
 /** A branch that stays open until the work of this process has ended. */
 export interface OpenBranch {
@@ -60,6 +69,8 @@ export interface ManagedTransaction extends Transaction {
   /** It was made rollback-only, and may have branches. The launcher must learn that, even if it tolerates a failed call. */
   readonly forbidsCommit: boolean
   readonly isRollbackOnly: boolean
+  /** See `noteBranch`. */
+  readonly hasBranches: boolean
   /** Until its timeout, in ms. Infinite if another process has begun it. */
   readonly timeLeft: number
   /** Rejects at the timeout. For the `prepare` of an open branch, which nothing else interrupts. */
@@ -89,10 +100,8 @@ export interface ManagedTransaction extends Transaction {
   endNestedCallers(): void
   /** Makes the commit wait until the returned function is called. Throws like `assertOpen`. */
   hold(): () => void
-  /** Calls a function in the context of this transaction. */
+  /** Calls a function in the context of this transaction. Only `run` also awaits there, which starts an ORM's query. */
   enter<T>(callback: () => T): T
-  /** Like `enter`, but also awaits the result in the context, because the queries of ORMs start only then. Decides nothing. */
-  run<T>(work: Work<T>): Promise<T>
   /** Runs phase one of a branch, or a call that carries the XID. The commit waits for it. Rejects like `assertOpen` without running it. */
   track<T>(work: () => Promise<T>): Promise<T>
   /**
@@ -164,8 +173,12 @@ export interface Transactions {
   readonly isInPhaseOne: boolean
   /** Like `outside`. The listener is told when the callback writes through a wrapped pool. */
   outsideWatched<T>(onWrite: () => void, callback: () => T): T
-  /** That listener, for the calling code. */
+  /** That listener for the calling code, or `noteLateWork` after a commit. */
   readonly onWrite: (() => void) | undefined
+  /** The calling code was started in a transaction that has committed since. */
+  readonly isAfterCommit: boolean
+  /** Such code does something that would have been a part of the transaction. */
+  noteLateWork(): void
   /** The calling code adds a branch to this transaction, or passes its XID on. */
   extending(xid: string): void
 }

@@ -99,7 +99,8 @@ class AtConnection implements Interceptor {
     const run = () => this.#runStep(transaction, sql, send, kind)
     if (!transaction || kind === 'rollback') return run()
     // A clean-up does not wait for a caller's decision, because it would keep the connection from other requests.
-    if (transaction.handler && transaction.isEnded && !this.owner && onlySets(readSql(sql, this.#dialect)))
+    const isCalledRoute = transaction.handler && !transaction.isLauncher
+    if (isCalledRoute && transaction.isEnded && !this.owner && onlySets(readSql(sql, this.#dialect)))
       return this.#runStep(undefined, sql, send, kind)
     if (this.isBehindCommit) {
       return this.#enqueue(async () => {

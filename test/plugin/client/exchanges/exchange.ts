@@ -34,7 +34,7 @@ export interface Setup {
 
 export interface Body {
   readonly size: number
-  /** Only `length` announces the size. The second half of `events` waits until the caller has the first. */
+  /** Only `length` announces the size. With the others, an answer's second half waits until the caller has the first. */
   readonly framing: 'length' | 'chunks' | 'events'
 }
 
@@ -45,8 +45,10 @@ export interface Exchange {
   readonly method: string
   readonly upload: Body
   readonly answer: Body & { readonly status: number; readonly code: 0 | 1 }
-  /** What the service answers to the first attempt instead, after its work. */
+  /** What the service answers to the first attempt instead. */
   readonly firstStatus: number | undefined
+  /** The service does its work even before a 429 or 5xx, and says so as our client does. */
+  readonly worksBeforeRefusal: boolean
   /** The service answers while the caller still holds back half of the upload. */
   readonly answersEarly: boolean
   /** It hits only the first attempt. */
@@ -56,6 +58,7 @@ export interface Exchange {
 }
 
 export const usesHttpProxy = ({ way }: Pick<Setup, 'way'>): boolean => way === 'proxied' || way === 'handler'
+export const isOwnRead = ({ setup, method }: Exchange): boolean => !usesHttpProxy(setup) && !WRITES.includes(method)
 
 function generateSetup(seed: number): Setup {
   const { pick, below } = random(~Math.floor(seed / SEEDS_PER_SETUP))
@@ -106,7 +109,18 @@ export function generate(seed: number): Exchange {
   if (answersEarly && setup.servesHttp2 && setup.transport === 'http') upload.framing = 'chunks'
   // Node.js can loop forever if even a plain proxy cancels an HTTP/2 upload that flow control holds back.
   if (answersEarly && setup.transport === 'http2') upload.size = 30
-  return { seed, setup, kind, method, upload, answer, firstStatus, answersEarly, mishap }
+  return {
+    seed,
+    setup,
+    kind,
+    method,
+    upload,
+    answer,
+    firstStatus,
+    answersEarly,
+    mishap,
+    worksBeforeRefusal: below(2) === 0
+  }
 }
 
 /** JSON of exactly this size, in two halves. */

@@ -9,6 +9,7 @@ import { generate, SEEDS_PER_SETUP } from './exchange.ts'
 import { startPlain, startTransactional } from './gateway.ts'
 import { differenceOf, judge } from './judge.ts'
 import { startLedger } from './ledger.ts'
+import { createMemory } from './memory.ts'
 import { run } from './run.ts'
 
 const FIRST = Number(process.env.SEED ?? 0)
@@ -40,11 +41,16 @@ for (let first = FIRST; first < END; first += BATCH) {
       }
       t.teardown(stop)
       const theirs = await startPlain(group, setup, ledger)
-      const ours = await startTransactional(group, setup, ledger, setup.hasCoordinator ? coordinator : dead)
+      const server = setup.hasCoordinator ? coordinator : dead
+      const ours = await startTransactional(group, setup, ledger, server)
+      // 0.6 lacks the option methods, which changes nothing for an exchange that begins a transaction.
+      const remember = createMemory(ledger, ours, (add) =>
+        startTransactional(group, { ...setup, hasMethods: false }, ledger, server, add)
+      )
       for (const exchange of exchanges) {
         const plain = await run(exchange, theirs, ledger)
         const seen = await run(exchange, ours, ledger)
-        const faults = judge(exchange, plain, seen)
+        const faults = [...judge(exchange, plain, seen), ...(await remember(exchange, plain, seen))]
         ends.push(differenceOf(exchange, plain, seen) ?? seen.work[0] ?? 'without work')
         if (faults.length === 0) continue
         failed.push(exchange.seed)

@@ -9,6 +9,7 @@ import { Agent, interceptors, RetryAgent } from 'undici'
 import type { RouteTransaction } from '../../../../plugin/client/index.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { PATIENCE_MS } from '../../../support/eventually.ts'
+import type { AddClient } from '../released.ts'
 import { createService, HOUR_MS } from '../routes/service.ts'
 import { type Setup, usesHttpProxy, WRITES } from './exchange.ts'
 import type { Ledger } from './ledger.ts'
@@ -40,14 +41,15 @@ export async function startTransactional(
   t: TestContext,
   setup: Setup,
   ledger: Ledger,
-  server: string
+  server: string,
+  add?: AddClient
 ): Promise<Gateway> {
   const origin = ledger.originFor(setup)
   const client = {
     propagateTo: setup.isListed ? [origin] : [],
     ...(!setup.hasCoordinator && { failFast: false, connectTimeout: 1 })
   }
-  const { app, expire } = await createService(t, server, client, serverOf(setup))
+  const { app, expire } = await createService(t, server, client, serverOf(setup), add)
   const transaction: RouteTransaction = {
     timeout: HOUR_MS,
     ...(setup.hasMethods && { methods: WRITES }),

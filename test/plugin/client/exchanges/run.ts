@@ -7,7 +7,7 @@ import type { Gateway } from './gateway.ts'
 import { beginsTransaction, type Seen, waitsForEvents } from './judge.ts'
 import type { Attempt, Ledger } from './ledger.ts'
 
-export async function run(exchange: Exchange, gateway: Gateway, ledger: Ledger): Promise<Seen> {
+export async function run(exchange: Exchange, gateway: Gateway, ledger: Ledger, patience?: number): Promise<Seen> {
   const { seed, mishap, answer } = exchange
   const path = `/${randomUUID()}`
   const attempts: Attempt[] = []
@@ -27,7 +27,7 @@ export async function run(exchange: Exchange, gateway: Gateway, ledger: Ledger):
       await turns(seed % 11)
     }
     if (point === 'afterBody' && exchange.answersEarly) void turns(seed % 50).then(() => caller.finishUpload())
-    const mustStream = !mishap && answer.status < 400 && answer.framing === 'events' && !waitsForEvents(exchange)
+    const mustStream = !mishap && answer.status < 400 && answer.framing !== 'length' && !waitsForEvents(exchange)
     if (point === 'inBody' && mustStream) await caller.firstBytes
     return undefined
   }
@@ -35,7 +35,7 @@ export async function run(exchange: Exchange, gateway: Gateway, ledger: Ledger):
   ledger.visits.set(path, { exchange, attempts, reached })
   const caller = new Caller(exchange, gateway.port, path)
   void caller.answer.then(() => (isOver = true))
-  const hangs = await eventually(() => isOver, 'the answer').then(
+  const hangs = await eventually(() => isOver, 'the answer', patience).then(
     () => false,
     () => true
   )

@@ -56,7 +56,8 @@ test('upgrades and preflights begin nothing, but their headers exempt no write',
 
 for (const [first, status, fate] of [
   [503, 503, 'rolled back'],
-  [401, 200, 'committed']
+  [401, 200, 'committed'],
+  [429, 200, 'committed']
 ] as const)
   test(`a request that a dispatcher repeats after ${first} is ${fate}, whatever headers the caller sends`, async (t) => {
     const undici = new RetryAgent(new Agent(), { minTimeout: 1, statusCodes: [first] })
@@ -71,6 +72,52 @@ for (const [first, status, fate] of [
     t.is((await gateway.call('/shop', { 'seata-call': 'x', 'seata-forward': 'x' })).status, status)
     t.is(await gateway.fate(1), fate)
   })
+
+test("an upstream's 400 rolls a proxy back, even if a hook answers 200", async (t) => {
+  const replyOptions = { onResponse: (_: unknown, reply: FastifyReply) => void reply.code(200).send() }
+  const gateway = await startProxy(t, server(), (_, response) => response.writeHead(400).end(), {}, { replyOptions })
+  t.deepEqual([(await gateway.call()).status, await gateway.fate()], [200, 'rolled back'])
+})
+
+test('a read keeps its retry and its fallback, and any request its retry after 429, unless work was done', async (t) => {
+  const back = await createService(t, server(), { trust: () => true })
+  let first: { status: number; works: boolean } | undefined
+  back.app.all('/', { config: { transaction: { propagation: 'mandatory' } } }, async (_, reply) => {
+    const { status = 200, works = false } = first ?? {}
+    first = undefined
+    if (works) await back.work()
+    return reply.code(status).send()
+  })
+  const base = await back.listen()
+  const { app, work, fate, xids } = await createService(t, server(), { propagateTo: [base] })
+  await app.register(from, {
+    base,
+    undici: new RetryAgent(new Agent(), { minTimeout: 1, statusCodes: [429] }) as never
+  })
+  const forward = async (_: unknown, reply: FastifyReply) => {
+    await work()
+    return reply.from('/', {
+      onResponse: (_request, _reply, { statusCode }) => void reply.code(statusCode === 500 ? 200 : statusCode).send()
+    })
+  }
+  app.all('/', TRANSACTIONAL, forward)
+  app.get('/listed', { config: { transaction: { methods: ['GET'] } } }, forward)
+  for (const [method, url, works, survived] of [
+    ['GET', '/', false, [429, 500, 503]],
+    ['GET', '/', true, []],
+    ['GET', '/listed', false, [429]],
+    ['DELETE', '/', false, [429]],
+    ['DELETE', '/', true, []]
+  ] as const)
+    for (const status of [429, 500, 503]) {
+      first = { status, works }
+      t.deepEqual(
+        [(await app.inject({ method, url })).statusCode, await fate(xids.length - 1)],
+        survived.includes(status as never) ? [200, 'committed'] : [503, 'rolled back'],
+        `${method} ${url}: ${status}${works ? ' after work' : ''}`
+      )
+    }
+})
 
 test('a proxy obeys Seata-Rollback-Only', async (t) => {
   const headers = { 'seata-rollback-only': 'true' }

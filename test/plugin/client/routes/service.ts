@@ -38,7 +38,8 @@ export async function createService(
   t: TestContext,
   server: string,
   options: Partial<SeataClientOptions> = {},
-  fastify: object = {}
+  fastify: object = {},
+  add = addClient
 ): Promise<Service> {
   const logged: Service['logged'] = []
   const stream = { write: (line: string) => void logged.push(JSON.parse(line)) }
@@ -56,7 +57,7 @@ export async function createService(
     timers.set(ms, then)
     return systemRuntime.timer(ms, then)
   }
-  addClient(
+  add(
     app,
     { servers: [server], applicationId: `service-${services++}`, connectTimeout: PATIENCE_MS, ...options },
     { runtime: { ...systemRuntime, timer } }

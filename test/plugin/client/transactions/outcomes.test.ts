@@ -1,6 +1,7 @@
 // Committed, rolled back and unknown: every answer of a server leads to the right one.
 import test from 'ava'
 import { SeataError } from '../../../../plugin/client/index.ts'
+import type { Requests } from '../../../../plugin/client/transactions/requests.ts'
 import { GlobalStatus, statusName } from '../../../../tc-core/wire/messages/codes.ts'
 import { failed, inTurn, NOT_LEADER, scripted } from '../scripted-server.ts'
 
@@ -302,4 +303,14 @@ test('a joined action without a fence reports its failure through an outage of t
   backAt += 60_000
   await fails()
   t.like(client.lines.at(-1), { level: 'warn', text: 'the progress of a branch could not be reported' })
+})
+
+test("late work does not take Committing for a commit, which Seata's server may not have stored yet", async (t) => {
+  const { client, server, clock } = await scripted(t)
+  const statuses = [GlobalStatus.Begin, GlobalStatus.Committing, GlobalStatus.TimeoutRollbacking]
+  server.script.GlobalStatus = () => ({ globalStatus: statuses.shift()! })
+  t.is(
+    await clock.run((client.transactions.requests as Requests).awaitOutcome('127.0.0.1:1:1', () => true)),
+    'rolledBack'
+  )
 })

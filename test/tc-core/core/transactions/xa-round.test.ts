@@ -104,3 +104,16 @@ for (const { kind, done, again, never, ended, retrying, failed, others } of DIRE
     t.deepEqual(called(), ['a', 'a', 'b'])
   })
 }
+
+test("an absent XA service does not hold up the rollback of a later branch, but only an earlier one's", (t) => {
+  const { h, xid, called, answer } = begin('a')
+  h.tcc(xid, 'last')
+  h.rollback(xid)
+  h.fail('not-connected')
+  h.pass(1_000)
+  t.deepEqual(called(), ['a'])
+  h.fail('not-connected')
+  t.deepEqual(called(), ['last'])
+  answer('last', BranchStatus.PhaseTwo_Rollbacked)
+  t.deepEqual(called(), [])
+})

@@ -1,0 +1,40 @@
+// An exchange that an earlier release got right must not be refused now, unless docs/reference/support.md lists it.
+import { type AddClient, clientOf, isBroken, RELEASE_PATIENCE_MS, VERSIONS, type Version } from '../released.ts'
+import { type Exchange, isOwnRead } from './exchange.ts'
+import type { Gateway } from './gateway.ts'
+import { beginsTransaction, type Seen } from './judge.ts'
+import type { Ledger } from './ledger.ts'
+import { run } from './run.ts'
+
+/** A dispatcher repeats a request after a 5xx or a lost answer, which does not tell whether the service has worked. */
+function isListed(version: Version, exchange: Exchange, { attempts }: Seen): boolean {
+  return version === '0.6' && attempts.length > 1 && exchange.firstStatus !== 429 && !isOwnRead(exchange)
+}
+
+/** Whether the caller gets the success that a plain proxy gives. */
+const succeeds = (plain: Seen, { status, body }: Seen): boolean => status === plain.status && body === plain.body
+
+/** The work stands once. A write that a rollback would not have undone was only lucky. */
+function isRight(exchange: Exchange, plain: Seen, seen: Seen): boolean {
+  const standing = seen.work.filter((fate) => fate === 'committed' || fate === 'final')
+  return succeeds(plain, seen) && standing.length === 1 && (standing[0] === 'committed' || isOwnRead(exchange))
+}
+
+/** Returns a function that finds the releases in which a refused exchange of one setup worked. */
+export function createMemory(ledger: Ledger, current: Gateway, start: (add: AddClient) => Promise<Gateway>) {
+  const gateways: Partial<Record<Version, Gateway>> = {}
+  return async (exchange: Exchange, plain: Seen, seen: Seen): Promise<string[]> => {
+    const isSuccess = plain.status >= 200 && plain.status < 400 && plain.body !== undefined
+    if (!isSuccess || succeeds(plain, seen) || !beginsTransaction(exchange)) return []
+    // Whether the answer beats a hang-up or a timeout is a matter of timing.
+    if (exchange.mishap && exchange.mishap.of !== 'service') return []
+    const faults: string[] = []
+    for (const version of VERSIONS.filter((one) => !isListed(one, exchange, seen))) {
+      const old = (gateways[version] ??= await start(await clientOf(version)))
+      const wasRight = async () => isRight(exchange, plain, await run(exchange, old, ledger, RELEASE_PATIENCE_MS))
+      if (await isBroken(wasRight, async () => !succeeds(plain, await run(exchange, current, ledger))))
+        faults.push(`${version} got it right`)
+    }
+    return faults
+  }
+}
