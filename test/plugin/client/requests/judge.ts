@@ -11,6 +11,7 @@ import { startApp } from '../../../support/app.ts'
 import type { TestContext } from '../../../support/context.ts'
 import type { DatabaseServer } from '../../../support/databases.ts'
 import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
+import { RELEASE_PATIENCE_MS } from '../released.ts'
 import { HOUR_MS } from '../routes/service.ts'
 import { connect, countsOf } from './pools.ts'
 import type { Program } from './program.ts'
@@ -21,12 +22,15 @@ import { SPELLINGS } from './spellings.ts'
 const SHORT_LOCK_TIMEOUT_MS = 80
 const CONTENT = `SELECT CONCAT('counter ', n) AS line FROM counter WHERE n <> 0
   UNION ALL SELECT CONCAT('account ', id, ' ', balance) FROM account WHERE balance <> 0
+  UNION ALL SELECT CONCAT('product ', id, ' ', sold) FROM product WHERE sold <> 0
+  UNION ALL SELECT CONCAT('customer ', id) FROM customer WHERE id > 0
   UNION ALL SELECT CONCAT('audit ', id) FROM audit
   UNION ALL SELECT CONCAT('claim ', id) FROM claim
   UNION ALL SELECT CONCAT('order ', mark) FROM orders
   UNION ALL SELECT CONCAT('note ', id, ' ', COALESCE(tenant, '')) FROM note
   UNION ALL SELECT CONCAT('imported ', COUNT(*)) FROM imported HAVING COUNT(*) > 0`
 const CLEAR = `UPDATE counter SET n = 0; UPDATE account SET balance = 0;
+  UPDATE product SET sold = 0; DELETE FROM customer WHERE id > 0;
   ${['audit', 'claim', 'orders', 'note', 'imported', 'ticket'].map((table) => `DELETE FROM ${table}`).join(';')}`
 const UNFINISHED = {
   postgres: [
@@ -38,9 +42,31 @@ const UNFINISHED = {
 /** The client's own errors say what to change. */
 const CLEAR_ERROR = /SEATA_(STATEMENT_UNSUPPORTED|LOCAL_TRANSACTION_LOST)/
 
-/** Resolves with a function that judges one program. */
-export async function openJudge(t: TestContext, server: DatabaseServer) {
+export interface Verdict {
+  readonly end: 'same' | 'refused' | 'declined' | 'hanging'
+  /** The body of the answer. */
+  readonly text: string
+  readonly faults: readonly string[]
+}
+
+export type Judge = (program: Program) => Promise<Verdict>
+
+/** @param add the client that is judged */
+export function createJudge(t: TestContext, server: DatabaseServer, add = addClient): Judge {
+  let judge: Judge | undefined
+  return async (program) => {
+    judge ??= await openJudge(t, server, add)
+    return judge(program).catch(({ message }) => {
+      // The next program must not inherit what hangs.
+      judge = undefined
+      return { end: 'hanging', text: '', faults: [message] }
+    })
+  }
+}
+
+async function openJudge(t: TestContext, server: DatabaseServer, add: typeof addClient): Promise<Judge> {
   const { dialect } = server
+  const patience = add === addClient ? PATIENCE_MS : RELEASE_PATIENCE_MS
   const url = await server.createDatabase()
   const [admin, control, patient, hasty] = Array.from({ length: 4 }, (): any =>
     dialect === 'mysql'
@@ -59,7 +85,7 @@ export async function openJudge(t: TestContext, server: DatabaseServer) {
   const app = Fastify({ pluginTimeout: 0 })
   t.teardown(() => app.close())
   const timer: Runtime['timer'] = (ms, then) => systemRuntime.timer(ms === PAUSE_MS ? PROGRAM_PAUSE_MS / 8 : ms, then)
-  addClient(
+  add(
     app,
     { applicationId: 'judge', servers: [`127.0.0.1:${port}`], trust: () => true, connectTimeout: PATIENCE_MS },
     { runtime: { ...systemRuntime, timer } }
@@ -96,9 +122,13 @@ export async function openJudge(t: TestContext, server: DatabaseServer) {
     }
     let answer: { statusCode: number; body: string } | undefined
     void app.inject(path).then((given) => (answer = given))
-    await eventually(() => answer !== undefined && run.running === 0, `the end of the program at ${path}`)
-    await eventually(() => countsOf(pool).all === countsOf(pool).idle, `the return of all connections at ${path}`)
-    await eventually(isFinished, `the end of all transactions at ${path}`)
+    await eventually(() => answer !== undefined && run.running === 0, `the end of the program at ${path}`, patience)
+    await eventually(
+      () => countsOf(pool).all === countsOf(pool).idle,
+      `the return of all connections at ${path}`,
+      patience
+    )
+    await eventually(isFinished, `the end of all transactions at ${path}`, patience)
     const content = await admin.query(CONTENT)
     await admin.query(CLEAR)
     const rows: string[] = (content.rows ?? content[0]).map(({ line }: any) => line)
@@ -113,7 +143,7 @@ export async function openJudge(t: TestContext, server: DatabaseServer) {
     return tenants.some(Boolean)
   }
 
-  return async (program: Program): Promise<{ end: 'same' | 'refused' | 'declined'; faults: string[] }> => {
+  return async (program) => {
     const pool = program.mustWork ? patient : hasty
     const expected = await resultOf(program, '/plain', control)
     const actual = await resultOf(program, program.joins ? '/calls' : '/begins', pool)
@@ -128,7 +158,7 @@ export async function openJudge(t: TestContext, server: DatabaseServer) {
       actual.status === 503 && `it invites a retry after ${actual.text}`,
       (await hasLeftTenant(pool)) && 'a tenant leaks to the next request'
     ]
-    return { end, faults: faults.filter((fault) => fault !== false) }
+    return { end, text: actual.text, faults: faults.filter((fault) => fault !== false) }
   }
 }
 

@@ -142,6 +142,26 @@ export function generate(seed: number, dialect: Dialect): Program {
     return { type: 'held', steps: pick([steps, [{ type: 'local', begin: 'BEGIN', steps }]]), cleanUp }
   }
 
+  const onPool = (read: Query) => apart(pick([inTurn, held])(query(read, `read ${++ids}`)))
+  const lookUp = (id: number) => onPool(pick(sql.lookUp(id)))
+  const sell = (id: number) => query(pick(sql.sell(id)))
+  const signUp = (id: number) => query(`INSERT INTO customer VALUES (${id}, 'c${id}')`)
+
+  /** Local transactions that read their own table through the pool, as code around an ORM does. */
+  function readsThroughPool(): Step {
+    const cart = () => local(lookUp(1), sell(1), lookUp(2), sell(2))
+    const validated = (id = ++ids) => inTurn(onPool(`SELECT COUNT(*) FROM customer WHERE name = 'c${id}'`), signUp(id))
+    const hook = () => onPool(pick(["SELECT id FROM customer WHERE name = 'admin'", 'SELECT COUNT(*) FROM customer']))
+    return oneOf(
+      cart,
+      () => inTurn(anywhere(sell(1 + below(3))), cart()),
+      () => local(sell(1), lookUp(1), sell(2), onPool('SELECT SUM(sold) FROM product')),
+      () => local(validated(), validated()),
+      () => local(signUp(++ids), hook()),
+      () => local(query(pick(sql.raise)), lookUp(1), readNumber)
+    )
+  }
+
   const single = () => anywhere(oneOf(audit, sum, look))
   const parallel = (make: () => Step) =>
     all(...Array.from({ length: 2 + below(2) }, () => (next() < 0.5 ? make() : inTurn(PAUSE, make()))))
@@ -179,6 +199,10 @@ export function generate(seed: number, dialect: Dialect): Program {
   }
 
   const steps = Array.from({ length: 1 + below(2) }, mustWork ? promised : daring)
+  // After other work, the manual no longer promises all of these reads.
+  if (next() < 0.3) steps.unshift(readsThroughPool())
+  if (!mustWork && next() < 0.2)
+    steps.push(oneOf(readsThroughPool, readsThroughPool, () => local(sell(1), apart(sell(2)), lookUp(2))))
   if (next() < 0.45) steps.push(earlyReply())
   // The request fails while its other work still runs.
   else if (!mustWork && next() < 0.2) steps.push(all(daring(), inTurn(pick([PAUSE, audit()]), THROW)))

@@ -2,7 +2,8 @@
 import test from 'ava'
 import { startMySql, startPostgres } from '../../../support/databases.ts'
 import { runs } from '../../../support/runs.ts'
-import { openJudge } from './judge.ts'
+import { createJudge } from './judge.ts'
+import { createMemory } from './memory.ts'
 import { generate, show } from './program.ts'
 
 const { SEED = 1, PROGRAMS = runs(150, 2_000), MYSQLD } = process.env
@@ -13,17 +14,15 @@ for (const [product, start] of Object.entries(SERVERS)) {
     t.timeout(3_600_000)
     const server = await start()
     t.teardown(() => server.stop())
-    let judge = await openJudge(t, server)
+    const judge = createJudge(t, server)
+    const remember = createMemory(t, server, judge)
     const [ends, failures]: [string[], string[]] = [[], []]
     for (let seed = Number(SEED); ends.length < Number(PROGRAMS) && failures.length < 25; seed++) {
       const program = generate(seed, server.dialect)
-      const { end, faults } = await judge(program).catch(async ({ message }) => {
-        // The next program must not inherit what hangs.
-        judge = await openJudge(t, server)
-        return { end: 'hanging', faults: [message] }
-      })
+      const verdict = await judge(program)
+      const faults = [...verdict.faults, ...(await remember(program, verdict))]
       if (faults.length > 0) failures.push(`seed ${seed}: ${faults.join('; ')}\n  ${show(program.body)}`)
-      ends.push(end)
+      ends.push(verdict.end)
     }
     t.log(Array.from(Map.groupBy(ends, String), ([end, { length }]) => `${length} ${end}`).join(', '))
     t.is(failures.length, 0, failures.join('\n'))

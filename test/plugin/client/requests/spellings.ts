@@ -18,6 +18,9 @@ interface Spellings {
   readonly builtIn: readonly (readonly [set: Query, reset: string, shows: string])[]
   readonly lastId: readonly string[]
   readonly audit: (id: number) => readonly string[]
+  /** Both name a product by its key. */
+  readonly lookUp: (id: number) => readonly Query[]
+  readonly sell: (id: number) => readonly Query[]
   readonly beginSnapshot: string
   readonly rows: string
   readonly failingRows: string
@@ -28,11 +31,15 @@ const SCHEMA = [
   'CREATE TABLE account (id INT PRIMARY KEY, balance INT)',
   'CREATE TABLE audit (id INT PRIMARY KEY, counter VARCHAR(50))',
   'CREATE TABLE orders (id SERIAL PRIMARY KEY, mark INT)',
+  'CREATE TABLE product (id INT PRIMARY KEY, sold INT)',
+  'CREATE TABLE customer (id INT PRIMARY KEY, name VARCHAR(50))',
   ...['ticket', 'single', 'imported', 'claim'].map((name) => `CREATE TABLE ${name} (id INT UNIQUE)`),
   'CREATE VIEW numbering AS SELECT * FROM counter',
   'CREATE VIEW total AS SELECT SUM(balance) AS amount FROM account',
   'INSERT INTO counter VALUES (1, 0)',
   'INSERT INTO account VALUES (1, 0), (2, 0)',
+  'INSERT INTO product VALUES (1, 0), (2, 0), (3, 0)',
+  "INSERT INTO customer VALUES (0, 'admin')",
   'INSERT INTO single VALUES (1)'
 ]
 const RAISE = [
@@ -109,6 +116,15 @@ export const SPELLINGS: Readonly<Record<Dialect, Spellings>> = {
       `INSERT INTO audit VALUES (${id})`,
       `insert into "audit" ("id", "counter") values (${id}, gen_random_uuid()::varchar(50)) returning "id"`
     ],
+    lookUp: (id) => [
+      `SELECT sold FROM product AS p WHERE p.id = ${id};`,
+      ['select "sold" from "product" where "id" = $1 limit $2', id, 1],
+      ['SELECT "sold" FROM "public"."product" WHERE ("public"."product"."id" = $1 AND 1=1) OFFSET $2', id, 0]
+    ],
+    sell: (id) => [
+      `UPDATE product SET sold = sold + 1 WHERE id = ${id} RETURNING *`,
+      ['UPDATE "product" SET "sold" = "sold" + $1 WHERE "id" IN ($2)', 1, id]
+    ],
     beginSnapshot: 'BEGIN ISOLATION LEVEL REPEATABLE READ',
     rows: `${NUMBERS} SELECT repeat('x', 500) FROM numbers`,
     failingRows: `${NUMBERS} SELECT 1 / (200 - i) FROM numbers`
@@ -149,6 +165,14 @@ export const SPELLINGS: Readonly<Record<Dialect, Spellings>> = {
     ],
     lastId: ['SELECT LAST_INSERT_ID()', 'SELECT @@identity'],
     audit: (id) => [`INSERT INTO audit (id, counter) VALUES (${id}, UUID())`, `INSERT \`audit\` SET id = ${id}`],
+    lookUp: (id) => [
+      `SELECT sold FROM product AS p WHERE ((p.id = ${id}));`,
+      ['select `sold` from `product` where `id` = ? limit ?', id, 1]
+    ],
+    sell: (id) => [
+      `UPDATE product SET sold = sold + 1 WHERE id = ${id}`,
+      ['UPDATE `product` SET `sold` = `sold` + ? WHERE `id` IN (?)', 1, id]
+    ],
     beginSnapshot: 'START TRANSACTION',
     rows: `${NUMBERS} SELECT REPEAT('x', 500) FROM numbers`,
     failingRows: `${NUMBERS} SELECT EXP(i * 4) FROM numbers`

@@ -3,7 +3,7 @@ import test from 'ava'
 import Fastify from 'fastify'
 import client, { migrate, migrationSql } from '../../../../plugin/client/index.ts'
 import { checkVersion } from '../../../../plugin/client/xa/mysql.ts'
-import { blocksOf, commandsOf } from '../../../docs/markdown.ts'
+import { blocksOf } from '../../../docs/markdown.ts'
 import { runCommand } from '../../../support/command.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { SqlServer } from '../../../support/sql-server.ts'
@@ -15,16 +15,17 @@ const code = 'SEATA_XA_UNAVAILABLE'
 
 xaTest(
   'the example of the manual',
-  async (t, { url, port, pool, stock }) => {
-    t.regex(
-      String(await runCommand(commandsOf(PAGE)[0]!.replace('$DATABASE_URL', url).split(' ').slice(2))),
-      /ready for XA/
-    )
+  async (t, { url, port, pool, stock, sql }) => {
+    t.regex(String(await runCommand(['migrate', url, '--mode', 'xa'])), /ready for XA/)
+    await sql('DROP SCHEMA seata CASCADE')
     const [plain, app] = [pool(), Fastify({ pluginTimeout: 0 })]
     t.notRegex(String(await migrationSql(plain, { mode: 'xa' })), /trigger/i)
     t.teardown(() => app.close())
     await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${port}`] })
-    new Function('app', 'pool', blocksOf(PAGE, 'js').join('\n'))(app, plain)
+    const example = blocksOf(PAGE, 'js')
+      .join('\n')
+      .replace(/^import .*/, '')
+    await new Function('app', 'pool', 'migrate', `return (async () => {${example}})()`)(app, plain, migrate)
     for (const order of ['1?card=expired', '2']) await app.inject({ method: 'POST', url: `/orders/${order}` })
     t.deepEqual(await stock(), [10, 9])
     t.regex((await app.inject('/metrics/xa')).body, /TYPE seata_client_xa_prepared_branches gauge/)

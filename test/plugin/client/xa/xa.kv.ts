@@ -1,10 +1,12 @@
 // XA on real databases. One file runs these tests, so that each database server starts once.
 import './setup-cases.ts'
 import './local-cases.ts'
+import './aside-cases.ts'
 import './connection-cases.ts'
 import './wait-cases.ts'
 import './recovery-cases.ts'
 import './route-cases.ts'
+import './queue-cases.ts'
 import './orm-cases.ts'
 import './bank-cases.ts'
 import { longTest } from '../../../support/long-test.ts'
