@@ -104,7 +104,10 @@ export class XaBranch implements OpenBranch {
   adopt(connection: SharedConnection): SharedConnection {
     if (connection.owner === this) return connection
     if (this.connection || connection.owner || connection.users > 1)
-      throw this.#refuse('a request has one connection to each database: take this one inside its global transaction')
+      throw (
+        this.#failure ??
+        this.#refuse('a request has one connection to each database: take this one inside its global transaction')
+      )
     connection.owner = this
     return (this.#connection = connection)
   }

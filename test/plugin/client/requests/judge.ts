@@ -73,6 +73,9 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
       ? mysql.createPool({ uri: url, connectionLimit: 20, multipleStatements: true })
       : new pg.Pool({ connectionString: url, max: 20 }).on('error', () => {})
   )
+  // A release may lose a connection, which then breaks when the server stops.
+  if (add !== addClient)
+    for (const pool of [patient, hasty]) pool.on('connect', (one: any) => one.on('error', () => {}))
   // A pool with a lost connection never ends.
   for (const pool of [admin, control, patient, hasty]) t.teardown(() => void pool.end().catch(() => {}))
   for (const sql of SPELLINGS[dialect].schema) await admin.query(sql)

@@ -11,6 +11,7 @@ const LISTED: Record<Version, readonly RegExp[]> = {
     /may also read earlier writes of the request/,
     /needs the request's session or snapshot/,
     /take the id or count from the result/,
+    /a local rollback would also undo/,
     // 0.6 refused it too, but a program could catch that error.
     /^SEATA_ROLL\w+ < .*the isolation level .* cannot be honored/
   ],

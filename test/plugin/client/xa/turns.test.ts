@@ -108,3 +108,18 @@ test('a local transaction that begins late does not hold up the one whose table 
   await Promise.all([turns.begin(late).then(() => lock(late)), lock(holder).then(() => turns.end(holder, true))])
   t.is(order.indexOf(late), 2)
 })
+
+test('a parallel write stays out while a local transaction awaits a nested one', async (t) => {
+  const turns = new Turns('postgres', TestClock.automatic(), TIMEOUT_MS, Error)
+  const [effects, order] = [await effectsOf(AUDIT), [] as string[]]
+  const insert = (name: string, sender?: Sender) => turns.run({ sender, effects }, async () => order.push(name))
+  async function local(name: string, inside?: () => Promise<void>): Promise<void> {
+    const sender = { protectsReads: false, hasSnapshot: false }
+    await turns.begin(sender)
+    await insert(name, sender).then(inside)
+    order.push(`end of ${name}`)
+    turns.end(sender, false)
+  }
+  await Promise.all([local('outer', () => local('nested')), insert('parallel')])
+  t.deepEqual(order, ['outer', 'nested', 'end of nested', 'end of outer', 'parallel'])
+})
