@@ -120,15 +120,15 @@ export type PluginOptions = {
   undoLogSaveDays?: Duration
   /** Interval in ms at which the coordinator tells services in AT mode to delete old undo logs. Allowed: a whole number of ms, 1000 to 2147483647. Default: `86400000`. */
   undoLogDeletePeriod?: Duration
-  /** Maximum number of seconds between two snapshots. The coordinator appends every change to a log in its store. A snapshot saves the complete current state, so that the older log records can be deleted. Allowed: a whole number of seconds, 1 to 86400. Default: `600`. */
+  /** Seconds after which a leader takes the next snapshot. A new leader starts counting again. The coordinator appends every change to a log in its store. A snapshot saves the complete current state, so that the older log records can be deleted. Allowed: a whole number of seconds, 1 to 86400. Default: `600`. */
   snapshotInterval?: Duration
   /** Maximum number of log records between two snapshots. Allowed: a whole number, 1 or more. Default: `200000`. */
   snapshotRecords?: Integer
-  /** Takes a snapshot when the log in the store has grown by this many bytes since the previous snapshot. Allowed: a whole number of bytes, 1 or more. Default: `67108864`. */
+  /** Takes a snapshot when the log in the store has grown by this many bytes since the previous snapshot. In a store with a small quota, it is taken earlier. Allowed: a whole number of bytes, 1 or more. Default: `67108864`. */
   snapshotBytes?: Size
   /** Number of days for which ended transactions stay in the history, where you can look them up. They are deleted sooner if the history reaches the size limit `historyBytes`. The value `0` turns the history off. Allowed: a whole number of days, 0 to 36500. Default: `30`. */
   historyDays?: Duration
-  /** Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. The value `0` turns the history off. Allowed: a whole number of bytes, 0 or more. Default: `268435456`. */
+  /** Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. If it exceeds half of the quota of the store, a quarter of the quota is used. The value `0` turns the history off. Allowed: a whole number of bytes, 0 or more. Default: `268435456`. */
   historyBytes?: Size
   /** Maximum number of open transactions in one fragment (docs/reference/glossary.md). When a fragment is full, new transactions begin in other fragments. When all fragments are full, new transactions are refused. In an existing cluster, change the cluster setting of the same name (docs/guides/operate/cluster.md#settings) instead. Allowed: a whole number, 1 to 2147483647. Default: `500000`. */
   maxTransactions?: Integer

@@ -38,6 +38,8 @@ const COUNTS_SHARE = 0.25
 const MAX_HELD_BYTES = 64 * 1024 * 1024
 /** A node may follow several leaders at once, and each of them may record as many as its own rate allows. */
 const FOLLOWED = 4
+/** A history that would take more than the first share of the store's quota gets the second. */
+const OF_QUOTA = { tooMuch: 0.5, instead: 0.25 }
 
 export class HistorySettings {
   readonly slow: number
@@ -46,10 +48,6 @@ export class HistorySettings {
   readonly held: Held = { bytes: 0, max: MAX_HELD_BYTES }
   /** The same for each fragment that it follows. Not shared: what one fragment keeps must not cost another one its newest transactions. */
   followedBytes = 0
-  /** For each kind. */
-  bytes: readonly [number, number] = [0, 0]
-  /** For the counts by the minute of one fragment. */
-  countBytes = 0
   readonly ms: number
   readonly perSecond: readonly [number, number]
   /** For the fragments that this process leads, and for those that it follows. */
@@ -57,6 +55,8 @@ export class HistorySettings {
   readonly following: readonly [TokenBucket, TokenBucket]
   /** Space of all fragments. */
   readonly #total: number
+  #fragments = 1
+  #quota = (): number | null => null
 
   /** Undefined if there is no history. */
   static of(options: HistoryOptions): HistorySettings | undefined {
@@ -84,8 +84,26 @@ export class HistorySettings {
   /** Divides the space and the memory among so many fragments. */
   share(fragments: number): void {
     this.followedBytes = MAX_HELD_BYTES / fragments
-    const own = this.#total / fragments
-    this.countBytes = own * COUNTS_SHARE
-    this.bytes = [own * ORDINARY_SHARE, own * (1 - ORDINARY_SHARE)]
+    this.#fragments = fragments
+  }
+
+  /** @param quota of the store (bytes); null while none is known */
+  fitInto(quota: () => number | null): void {
+    this.#quota = quota
+  }
+
+  get #ownBytes(): number {
+    const quota = this.#quota() ?? Number.POSITIVE_INFINITY
+    return (this.#total > quota * OF_QUOTA.tooMuch ? quota * OF_QUOTA.instead : this.#total) / this.#fragments
+  }
+
+  /** Of one fragment, for each kind. */
+  get bytes(): readonly [number, number] {
+    return [this.#ownBytes * ORDINARY_SHARE, this.#ownBytes * (1 - ORDINARY_SHARE)]
+  }
+
+  /** For the counts by the minute of one fragment. */
+  get countBytes(): number {
+    return this.#ownBytes * COUNTS_SHARE
   }
 }

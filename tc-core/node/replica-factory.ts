@@ -61,6 +61,7 @@ type ReplicaParts = Pick<
   readonly protocol: Settings['protocol']
   readonly limits?: Limits
   readonly readRate?: number
+  readonly room?: SnapshotPolicy['room']
   /** Default: the first store. */
   readonly store?: StoreAccess
   readonly isStoreDown?: Settings['isStoreDown']
@@ -138,6 +139,7 @@ export class ReplicaFactory {
     protocol,
     limits = this.limits,
     readRate,
+    room,
     store,
     isStoreDown,
     ...parts
@@ -159,7 +161,7 @@ export class ReplicaFactory {
         ...settings,
         limits
       },
-      snapshots: { ...DEFAULT_SNAPSHOTS, readRate, ...snapshots },
+      snapshots: { ...DEFAULT_SNAPSHOTS, readRate, room, ...snapshots },
       audit,
       tracing,
       metrics,

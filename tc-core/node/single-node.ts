@@ -122,6 +122,7 @@ export class SingleNode implements Upstream {
     } = options
     const historySettings = (this.#historySettings =
       history && HistorySettings.of({ ...history, fragments: grown.total }))
+    historySettings?.fitInto(() => this.#members.space.quotaBytes)
     this.#maxUnchecked = Math.floor(factory.limits.maxTransactions * UNCHECKED_SHARE)
     this.#create = (fragment) =>
       new Standalone(
@@ -130,6 +131,7 @@ export class SingleNode implements Upstream {
           homes,
           protocol: options.protocol ?? { inUse: NEWEST_PROTOCOL },
           historySettings,
+          room: () => this.#members.logRoom / this.#fragments.length,
           downstream: () => this.downstream,
           // Deferred, because the other fragment may be in the middle of a step.
           sendHomeMessage: (from, to, term, message, trace) =>

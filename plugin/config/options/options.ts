@@ -577,7 +577,7 @@ const TABLE = [
     DEFAULT_SNAPSHOTS.ms / 1000,
     1,
     86_400,
-    'Maximum number of seconds between two snapshots. The coordinator appends every change to a log in its store. A snapshot saves the complete current state, so that the older log records can be deleted.',
+    'Seconds after which a leader takes the next snapshot. A new leader starts counting again. The coordinator appends every change to a log in its store. A snapshot saves the complete current state, so that the older log records can be deleted.',
     CORE,
     'seconds'
   ),
@@ -594,7 +594,7 @@ const TABLE = [
     DEFAULT_SNAPSHOTS.bytes,
     1,
     MAX,
-    'Takes a snapshot when the log in the store has grown by this many bytes since the previous snapshot.',
+    'Takes a snapshot when the log in the store has grown by this many bytes since the previous snapshot. In a store with a small quota, it is taken earlier.',
     CORE,
     'bytes'
   ),
@@ -612,7 +612,7 @@ const TABLE = [
     DEFAULT_HISTORY.bytes,
     0,
     MAX,
-    'Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. The value `0` turns the history off.',
+    'Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. If it exceeds half of the quota of the store, a quarter of the quota is used. The value `0` turns the history off.',
     CORE,
     'bytes'
   ),

@@ -38,6 +38,8 @@ const MAX_ID = 0x7fff_ffff
 const KEEP_MS = 660_000
 
 export class RmDirectory {
+  /** Calls for which no RM was connected. No gateway sees them. */
+  undelivered = 0
   readonly #now: () => number
   readonly #served = new Map<CallTarget, Map<string, ServedResources>>()
   /** The latest report wins: a client that has moved is reached over its new gateway. */
@@ -85,7 +87,10 @@ export class RmDirectory {
 
   call(call: BranchCall, done: CallDone): void {
     const gateway = this.#rms.find(call)?.gateway
-    if (!gateway) return void done('not-connected')
+    if (!gateway) {
+      this.undelivered++
+      return void done('not-connected')
+    }
     this.#send({ gateway, call, isRetry: false, done, until: this.#now() + Math.max(call.timeout, KEEP_MS) })
   }
 

@@ -225,6 +225,16 @@ export class Stores {
     return Math.max(this.heartbeats(store).writeMs(measured), store === 0 ? this.#options.follower.log.readMs : 0)
   }
 
+  members(store: number): MemberWatch {
+    return this.#at(store)?.members ?? this.#firstMembers
+  }
+
+  /** Of all stores together; null unless each has one. */
+  get quotaBytes(): number | null {
+    const quotas = Array.from({ length: this.count }, (_, store) => this.members(store).space.quotaBytes)
+    return quotas.reduce((sum, quota) => sum && quota && sum + quota)
+  }
+
   isDown(store: number): boolean {
     return this.silence(store) >= DOWN_MS
   }
@@ -329,8 +339,7 @@ export class Stores {
     const all = Array.from({ length: follower.log.state.total }, (_, fragment) => fragment)
     return Array.from({ length: this.count }, (_, store) => {
       const fragments = all.filter((fragment) => this.#layout.of(fragment) === store)
-      const members = this.#at(store)?.members ?? this.#firstMembers
-      return members.health({ store, fragments, trouble: this.#troubleOf(store) })
+      return this.members(store).health({ store, fragments, trouble: this.#troubleOf(store) })
     })
   }
 

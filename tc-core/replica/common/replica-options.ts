@@ -25,6 +25,8 @@ export interface SnapshotPolicy {
    * before it has finished. A full snapshot takes longer to write than to read, but a delta does not, so it waits until its base can have been read.
    */
   readonly readRate?: number | undefined
+  /** The bytes that the store has for this log now. A full store could no longer take the snapshot that frees it. */
+  readonly room?: (() => number) | undefined
 }
 
 /** Sends a message from one fragment to the leader of another; it may be lost. `term` is the sender's, `trace` has the form of a request's. */

@@ -23,6 +23,9 @@ const DELTA_HASTE = 8
 /** Each change of leader adds records, and restarts the timer of snapshots. So one is due after so many changes. */
 const MAX_TERMS = 20
 const POLL_MS = 5
+/** What a record takes in a store beside its effects: its header, its key and the store's index. */
+const RECORD_BYTES = 200
+const MIN_ROOM_BYTES = 16 * 1024
 
 export interface SnapshotterOptions {
   readonly log: LogContext
@@ -46,6 +49,8 @@ export class Snapshotter {
   #base: SnapshotBase | null = null
   /** No snapshot is taken before this time (ms). */
   #notBefore = 0
+  /** Of the last snapshot. To replace a log that is smaller gains no space. */
+  #bytes = 0
 
   constructor(options: SnapshotterOptions) {
     this.#options = options
@@ -70,7 +75,8 @@ export class Snapshotter {
   get #growth(): number {
     const { policy, log } = this.#options
     const { records, bytes } = log.position
-    return Math.max(records / policy.records, bytes / policy.bytes)
+    const room = Math.max(policy.room?.() ?? Number.POSITIVE_INFINITY, this.#bytes, MIN_ROOM_BYTES)
+    return Math.max(records / policy.records, bytes / policy.bytes, (bytes + records * RECORD_BYTES) / room)
   }
 
   /** To be called when the state is exactly that after record `index`. */
@@ -95,7 +101,7 @@ export class Snapshotter {
       }
       const manifest = await saveSnapshot(log, index, term, source)
       if (!manifest) return
-      const bytes = snapshot.size
+      const bytes = (this.#bytes = snapshot.size)
       this.#base ??= new SnapshotBase(manifest, bytes)
       const reused = state.records.reduce((sum, { inBase }) => sum + inBase, 0)
       this.#notBefore = clock.steady() + Math.floor(reused / (policy.readRate ?? Number.POSITIVE_INFINITY))
