@@ -82,6 +82,19 @@ tests:
           - exp_labels: { job: seata, severity: critical }
             exp_annotations: { summary: "No process of seata answers" }
 
+  - name: a cluster that was removed is forgotten after an hour
+    interval: 1m
+    input_series:
+      - { series: 'up{job="seata",instance="n1"}', values: 1 stale }
+      - { series: 'seata_build_info{job="seata",instance="n1"}', values: 1 stale }
+    alert_rule_test:
+      - eval_time: 55m
+        alertname: SeataClusterDown
+        exp_alerts:
+          - exp_labels: { job: seata, severity: critical }
+            exp_annotations: { summary: "No process of seata answers" }
+      - { eval_time: 65m, alertname: SeataClusterDown }
+
   - name: each kind of problem has one alert, however many processes see it
     interval: 1m
     input_series:

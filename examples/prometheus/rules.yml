@@ -10,20 +10,35 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer. Run fastify-seata status"
 
-      # Also if the targets have disappeared, as pods do.
+      # Also if the targets have disappeared, as pods do. Then it ends after an hour, because that may be on purpose.
       - alert: SeataClusterDown
-        expr: count by (namespace, job) (max_over_time(seata_build_info[1d])) unless on (namespace, job) seata_build_info
+        expr: >-
+          count by (namespace, job) (max_over_time(seata_build_info[1d]) and on (namespace, job) max_over_time(up[1h]))
+          unless on (namespace, job) seata_build_info
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: No process of {{ $labels.job }} answers
 
+      # While some gateway reaches all leaders, only single processes have the problem, and SeataAtRisk reports it.
       - alert: SeataUnavailable
-        expr: max by (namespace, job, kind) (seata_open_problems{kind=~"store-outage|no-leader|no-nodes|upstream"}) > 0
+        expr: >-
+          max by (namespace, job, kind) (
+            seata_open_problems{kind="upstream"}
+            or seata_open_problems{kind=~"store-outage|no-leader|no-nodes"}
+            unless on (namespace, job) seata_gateway_fragments_without_leader == 0
+          ) > 0
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: "Transactions cannot begin or end: {{ $labels.kind }}. Run fastify-seata status"
+
+      - alert: SeataCallersFailing
+        expr: max by (namespace, job, kind) (seata_open_problems{kind=~"timeouts|lock-conflicts|refusals"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Many transactions fail: {{ $labels.kind }}. Run fastify-seata status"
 
       - alert: SeataLocksSplit
         expr: max by (namespace, job) (seata_open_problems{kind="split-locks"}) > 0
@@ -33,7 +48,12 @@ groups:
 
       # All other kinds, such as missing replicas and lost members of the store. Transactions have their own rules.
       - alert: SeataAtRisk
-        expr: max by (namespace, job, kind) (seata_open_problems{kind!~"store-outage|no-leader|no-nodes|upstream|split-locks|transactions"}) > 0
+        expr: >-
+          max by (namespace, job, kind) (
+            seata_open_problems{kind!~"store-outage|no-leader|no-nodes|upstream|split-locks|transactions|timeouts|lock-conflicts|refusals"}
+            or seata_open_problems{kind=~"store-outage|no-leader|no-nodes"}
+            and on (namespace, job) seata_gateway_fragments_without_leader == 0
+          ) > 0
         for: 2m
         labels: { severity: warning }
         annotations:

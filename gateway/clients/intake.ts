@@ -34,7 +34,7 @@ import { treatmentOf } from './treatment.ts'
 /** The gateway, as the intake sees it. */
 export interface IntakeTarget extends RmRegistry, PendingOwner, Omit<Admission, 'resourcesOf'> {
   readonly phaseTwo: RmCalls
-  readonly metrics: Pick<GatewayMetrics, 'rejected'>
+  readonly metrics: Pick<GatewayMetrics, 'rejected' | 'registered'>
   /** Whether the traceparent of clients is used. */
   readonly traces: boolean
   /** Maximum length of an application id or a transaction service group. */
@@ -198,6 +198,7 @@ export class Intake {
     if (why === LATER) return
     if (why !== null) return this.#error(session, header, dialect, message.type, 'SEATA_CLIENT_REFUSED', why)
     session.isOwnClient ||= (message as ClientIdentity).extraData.includes(HEARS_GOODBYE)
+    this.#target.metrics.registered(message.type)
     const result = takeRegistration(session, message, header, this.#target)
     this.#scratch.pos = 0
     writeBody(this.#scratch, result, dialect)
@@ -279,7 +280,7 @@ export class Intake {
     const { id, messageType } = frame
     // An unreadable response of an RM ends its call.
     if (messageType === MessageType.Response) this.#target.phaseTwo.lost(session, id)
-    else this.#target.metrics.rejected(type, ERRORS[code].exception)
+    else this.#target.metrics.rejected(type, ERRORS[code].exception, errorText(code, ...details))
     const body = failedBody(this.#scratch, type, session.client?.version ?? 0, dialect, code, ...details)
     session.answer(frame, body)
   }

@@ -1,6 +1,7 @@
 // The gateway's metrics: requests by type and outcome, retries, parked requests, bytes and frames.
 import { type AnswerCode, ERRORS, type ExceptionName } from '../../tc-core/base/errors.ts'
-import { REFUSALS, type Refusal } from '../../tc-core/link/contract.ts'
+import { CALL_FAILURES, REFUSALS, type Refusal } from '../../tc-core/link/contract.ts'
+import { Attempts } from '../../tc-core/telemetry/attempts.ts'
 import {
   Counters,
   counter,
@@ -10,8 +11,17 @@ import {
   histogram,
   SECONDS
 } from '../../tc-core/telemetry/metrics.ts'
-import type { Failure } from '../../tc-core/wire/failure.ts'
-import { GlobalBegin, messages } from '../../tc-core/wire/messages/index.ts'
+import { type Failure, isLockConflict } from '../../tc-core/wire/failure.ts'
+import { BranchStatus, GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
+import {
+  BranchRegister,
+  GlobalBegin,
+  GlobalCommit,
+  GlobalRollback,
+  messages
+} from '../../tc-core/wire/messages/index.ts'
+
+const NO_EXCEPTIONS = Object.values(ERRORS).flatMap((one) => ('exception' in one ? [[one.exception, 0] as const] : []))
 
 /** A family with one sample, without labels. */
 function single(kind: typeof gauge, name: string, help: string, value: () => number): Family {
@@ -22,6 +32,14 @@ function single(kind: typeof gauge, name: string, help: string, value: () => num
 export function routeFamily(corrected: () => number): Family {
   const help = 'Wrong routes that the periodic check has corrected.'
   return single(counter, 'seata_gateway_routes_corrected_total', help, corrected)
+}
+
+/** It has no sample until the gateway has reached a node. */
+export function leaderlessFamily(fragments: () => readonly { readonly leader: string | null }[]): Family {
+  return gauge('seata_gateway_fragments_without_leader', 'Fragments for which this gateway reaches no leader.', () => {
+    const all = fragments()
+    return all.length === 0 ? [] : [{ labels: {}, value: all.filter(({ leader }) => leader === null).length }]
+  })
 }
 
 /** Traffic on the connections of clients. */
@@ -55,6 +73,19 @@ export class GatewayMetrics {
   parked = 0
   overloaded = 0
   rateLimited = 0
+  #lateCommits = 0
+  /** By the type of request. */
+  readonly attempts = new Attempts()
+
+  /** Prometheus misses the first increase of a series that does not start at 0. */
+  constructor() {
+    for (const { code } of [GlobalBegin, BranchRegister, GlobalCommit, GlobalRollback]) this.#of(code)
+    for (const kind of ['commit', 'rollback']) {
+      const answers = Object.entries(BranchStatus).filter(([name]) => name.toLowerCase().startsWith(`phasetwo_${kind}`))
+      for (const outcome of [...CALL_FAILURES, ...answers.map(([, status]) => status)])
+        this.#calls.add(`${kind} ${outcome}`, 0)
+    }
+  }
 
   #of(type: number): Requests {
     return (this.#requests[type] ??= new Requests(messages.find(type)?.name ?? 'unknown'))
@@ -63,6 +94,9 @@ export class GatewayMetrics {
   answered(type: number, failure: Failure | null, seconds: number, traceId: string | undefined): void {
     const requests = this.#of(type)
     requests.seconds.add(seconds, traceId)
+    // Clients try again after a conflict, so only the end of the transaction tells whether they have failed.
+    if (failure && !isLockConflict(failure.exception)) this.attempts.count(requests.name, 'refusals', failure.message)
+    else this.attempts.count(requests.name)
     if (failure === null) {
       requests.ok++
       return
@@ -71,16 +105,26 @@ export class GatewayMetrics {
     this.exceptions.add(failure.exception)
   }
 
+  registered(type: number): void {
+    this.attempts.count(messages.find(type)!.name)
+  }
+
+  commitAnswered(status: number): void {
+    if (status !== GlobalStatus.Committed && /Rollback|Finished/.test(statusName(status))) this.#lateCommits++
+  }
+
   /** Counts a request that was refused before any work was done, so it has no duration. Unknown message types count as type 0. */
-  rejected(type: number, exception: ExceptionName): void {
-    this.#of(messages.find(type) ? type : 0).failed++
+  rejected(type: number, exception: ExceptionName, reason?: string): void {
+    const requests = this.#of(messages.find(type) ? type : 0)
+    requests.failed++
+    if (reason) this.attempts.count(requests.name, 'refusals', reason)
     this.exceptions.add(exception)
   }
 
   beginRefused(code: AnswerCode): void {
     if (code === 'SEATA_RATE_LIMITED') this.rateLimited++
     else this.overloaded++
-    this.rejected(GlobalBegin.code, ERRORS[code].exception)
+    this.rejected(GlobalBegin.code, ERRORS[code].exception, code)
   }
 
   refused(reason: Refusal): void {
@@ -103,7 +147,7 @@ export class GatewayMetrics {
         'seata_exception',
         'Errors reported to clients since the start, by the name of the exception in Seata.',
         () =>
-          this.exceptions.entries.flatMap(([applicationId, value]) =>
+          [...new Map([...NO_EXCEPTIONS, ...this.exceptions.entries])].flatMap(([applicationId, value]) =>
             ['count', 'total'].map((statistic) => ({
               labels: { role: 'tc', meter: 'summary', applicationId, statistic },
               value
@@ -112,9 +156,7 @@ export class GatewayMetrics {
       ),
       counter('seata_gateway_requests_total', 'Answered client requests.', () =>
         (['ok', 'failed'] as const).flatMap((outcome) =>
-          this.#requests.flatMap((of) =>
-            of && of[outcome] > 0 ? { labels: { type: of.name, outcome }, value: of[outcome] } : []
-          )
+          this.#requests.flatMap((of) => (of ? { labels: { type: of.name, outcome }, value: of[outcome] } : []))
         )
       ),
       histogram('seata_gateway_request_duration_seconds', 'Time from a request to its answer.', () =>
@@ -139,6 +181,12 @@ export class GatewayMetrics {
         'seata_gateway_rate_limited_total',
         'Begins that were refused because of a configured rate.',
         () => this.rateLimited
+      ),
+      single(
+        counter,
+        'seata_gateway_late_commits_total',
+        'Commits of transactions that had timed out or ended.',
+        () => this.#lateCommits
       ),
       single(gauge, 'seata_gateway_waiting_requests', 'Client requests in progress.', current.waiting),
       single(gauge, 'seata_gateway_parked_requests', 'Requests that are waiting for a leader.', current.parked),

@@ -58,6 +58,30 @@ export class JavaTransactions {
     return this.#last
   }
 
+  /** Why a transaction that `find` has not found may be there all the same. */
+  get doubt(): string | undefined {
+    const failure = this.#isCut ? undefined : this.#last.reasons[0]
+    return failure ?? (this.#isSlow ? `${this.#source.name}: they answer slowly` : undefined)
+  }
+
+  /**
+   * Waits as long as the servers take. Null if they do not tell.
+   * @param wanted XIDs that must not be missing only because the list is too long
+   */
+  async current(wanted: readonly string[]): Promise<readonly TransactionDetail[] | null> {
+    await (this.#reading ??= this.#read())
+    const { items, reasons } = this.#last
+    if (!this.#isCut) return reasons.length > 0 ? null : items
+    const all = [...items]
+    try {
+      for (const xid of wanted.filter((xid) => !items.some((one) => one.xid === xid)))
+        all.push(...this.#details((await this.#source.sessions(xid)).sessions).filter((one) => one.xid === xid))
+    } catch {
+      return null
+    }
+    return all
+  }
+
   async #read(): Promise<void> {
     try {
       const { sessions, total } = await this.#source.sessions()
@@ -109,7 +133,7 @@ function detailOf(session: JavaSession, server: string): TransactionDetail {
     cause: null,
     branches: branchList.length,
     attempts: 0,
-    trouble: '',
+    trouble: troubleOf(status, branchList),
     trace: '',
     branchList,
     events: [{ at: begun, kind: 'begin' }],
@@ -117,6 +141,12 @@ function detailOf(session: JavaSession, server: string): TransactionDetail {
     missing: [],
     actions: []
   }
+}
+
+/** The servers do not say why. */
+function troubleOf(status: number, branches: readonly BranchDetail[]): string {
+  const branch = /Retry|Failed/.test(statusName(status)) && branches.find(({ done }) => !done)
+  return branch ? `The branch of ${branch.resource} is not finished: check ${branch.client}.` : ''
 }
 
 function branchOf({ branchId, branchType, status, resourceId, clientId, applicationData }: JavaBranch): BranchDetail {

@@ -25,7 +25,8 @@ export type Incomplete = Pick<LockPage, 'unavailable' | 'reasons'>
 const { retryingCount, ...ofFragments } = FRAGMENT_OVERVIEW.properties
 export const OVERVIEW = object({ ...ofFragments, ...incomplete }, 'The state of all transactions', {
   ...reasons,
-  retryingCount
+  retryingCount,
+  lacksJavaLocks: { type: 'boolean', description: 'Java servers may have further locked rows' } as const
 })
 
 export const PAGE = object(

@@ -1,4 +1,6 @@
 // Adds the transactions at Java servers to what operators see of our own nodes. Nobody can act on them here.
+
+import type { Clock } from '../../tc-core/base/runtime.ts'
 import type {
   Action,
   ActionPlan,
@@ -15,19 +17,27 @@ import type { Upstreams } from '../migration/upstreams.ts'
 import { ClusterOperations, type ClusterOperationsOptions } from './cluster-operations.ts'
 import { JavaTransactions } from './java-transactions.ts'
 import { overviewOf, page } from './merge.ts'
+import { NotAnswered } from './not-answered.ts'
 import type { Incomplete, Operations } from './operations.ts'
 
 /** Phase two takes long if it is not over after this time (ms). */
 const LONG_MS = 10_000
 
-export function operationsWithJava(upstreams: Upstreams, options: ClusterOperationsOptions): Operations {
-  const operations = new ClusterOperations({ ...options, hasNodes: upstreams.hasNodes })
-  const lists = upstreams.java.map((servers) => {
+export function javaTransactionsOf(upstreams: Upstreams, clock: Clock): JavaTransactions[] {
+  return upstreams.java.map((servers) => {
     const console = new JavaConsole(servers)
     const sessions = async (xid?: string) =>
       upstreams.assignments.isRetired(servers.name) ? { sessions: [], total: 0 } : console.sessions(xid)
-    return new JavaTransactions({ name: servers.name, sessions }, options.runtime)
+    return new JavaTransactions({ name: servers.name, sessions }, clock)
   })
+}
+
+export function operationsWithJava(
+  upstreams: Upstreams,
+  lists: readonly JavaTransactions[],
+  options: ClusterOperationsOptions
+): Operations {
+  const operations = new ClusterOperations({ ...options, hasNodes: upstreams.hasNodes })
   const list = async () => {
     const all = await Promise.all(lists.map((one) => one.get()))
     return { items: all.flatMap(({ items }) => items), reasons: all.flatMap(({ reasons }) => reasons) }
@@ -41,7 +51,11 @@ export function operationsWithJava(upstreams: Upstreams, options: ClusterOperati
   return {
     overview: async () => {
       const [own, { items, reasons }] = await Promise.all([operations.overview(), list()])
-      return { ...overviewOf([own, overviewOfJava(items, now())]), ...together(own, reasons) }
+      return {
+        ...overviewOf([own, overviewOfJava(items, now())]),
+        ...together(own, reasons),
+        ...(upstreams.javaInUse.length > 0 && { lacksJavaLocks: true })
+      }
     },
     transactions: async (filter, paging) => {
       const { ended, limit, after } = paging
@@ -56,7 +70,12 @@ export function operationsWithJava(upstreams: Upstreams, options: ClusterOperati
       ]
       return { ...page(parts, limit), matches: (own.matches ?? 0) + fitting.length, ...together(own, reasons) }
     },
-    transaction: async (xid) => (await operations.transaction(xid)) ?? find(xid),
+    transaction: async (xid) => {
+      const found = (await operations.transaction(xid)) ?? (await find(xid))
+      const doubt = lists.map((one) => one.doubt).find(Boolean)
+      if (!found && doubt) throw new NotAnswered('unavailable', `the transaction may be at ${doubt}`)
+      return found
+    },
     locks: (filter, limit) => operations.locks(filter, limit),
     conflicts: async (range) => {
       const own = await operations.conflicts(range)
@@ -92,17 +111,19 @@ function fits(one: TransactionDetail, filter: TransactionFilter, now: number): b
   )
 }
 
-function overviewOfJava(items: readonly TransactionDetail[], now: number): FragmentOverview {
+export function overviewOfJava(items: readonly TransactionDetail[], now: number): FragmentOverview {
   const stages: Partial<Record<Stage, number>> = {}
   for (const { stage } of items) stages[stage] = (stages[stage] ?? 0) + 1
   const all = items.map(summaryIn).sort((a, b) => compareNewest(b, a))
   const isLong = ({ stage, begun }: TransactionSummary) =>
     (stage === 'committing' || stage === 'rolling-back') && now - begun >= LONG_MS
+  const retrying = all.filter(isLong)
   return {
     stages,
     locks: 0,
     failed: all.filter(({ stage }) => stage === 'failed'),
-    retrying: all.filter(isLong),
+    retrying,
+    retryingCount: retrying.length,
     oldest: all[0] ?? null
   }
 }

@@ -3,6 +3,7 @@ import type { Clock } from '../../tc-core/base/runtime.ts'
 import { MemoryCounts } from '../../tc-core/counts/memory-counts.ts'
 import type { CountQuery, CountReport } from '../../tc-core/counts/report.ts'
 import { addService, countIn, type Outcome, outcomeOf } from '../../tc-core/counts/tally.ts'
+import { Attempts } from '../../tc-core/telemetry/attempts.ts'
 import type { CountedNames } from '../../tc-core/telemetry/counted-names.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { keyOf } from './unsampled.ts'
@@ -26,6 +27,8 @@ export interface Begun {
   called: Outcome | null
   calledAt: number
   hasOutline: boolean
+  /** Its last branch was refused because of a locked row. */
+  hasConflict?: boolean
 }
 
 export interface ServerReport extends CountReport {
@@ -33,15 +36,20 @@ export interface ServerReport extends CountReport {
   readonly open: readonly Begun[]
 }
 
-/** Answers that name the decision while phase two goes on as usual. */
+/** Answers that name the decision while phase two goes on. */
 const DECIDED: Readonly<Record<number, Outcome | undefined>> = {
   [GlobalStatus.Committing]: 'committed',
   [GlobalStatus.AsyncCommitting]: 'committed',
+  [GlobalStatus.CommitRetrying]: 'committed',
+  [GlobalStatus.RollbackRetrying]: 'rolled-back',
+  [GlobalStatus.TimeoutRollbackRetrying]: 'rolled-back',
   [GlobalStatus.Rollbacking]: 'rolled-back',
   [GlobalStatus.TimeoutRollbacking]: 'rolled-back'
 }
 
 export class ServerCounts {
+  /** By application. */
+  readonly attempts = new Attempts()
   readonly #names: CountedNames | null
   readonly #clock: Pick<Clock, 'now' | 'defer'>
   readonly #counts: MemoryCounts
@@ -82,14 +90,23 @@ export class ServerCounts {
   /** The server has answered a commit, a rollback or the report of a saga. */
   told(begun: Begun, status: number): void {
     if (status === GlobalStatus.UnKnown || status === GlobalStatus.Begin) return
-    this.#end(begun, DECIDED[status] ?? outcomeOf(status), this.#clock.now())
+    // The server forgets a transaction that has timed out.
+    const seen = status === GlobalStatus.Finished ? begun.called : null
+    this.#end(begun, seen ?? DECIDED[status] ?? outcomeOf(status), this.#clock.now())
   }
 
   #giveUp(begun: Begun): void {
     this.#end(begun, begun.called ?? 'finished', begun.called ? begun.calledAt : null)
   }
 
-  #end({ xid, application, name, since, services }: Begun, outcome: Outcome, at: number | null): void {
+  #end(begun: Begun, outcome: Outcome, at: number | null): void {
+    const { xid, application, name, since, services, timeout, hasConflict } = begun
+    const cause = hasConflict ? 'lock-conflicts' : at !== null && at - since >= timeout ? 'timeouts' : undefined
+    this.attempts.count(
+      application,
+      outcome === 'rolled-back' || (outcome === 'finished' && at !== null) ? cause : undefined,
+      xid
+    )
     const slot = keyOf(xid) % SLOTS
     if (this.#slots[slot]?.xid === xid) this.#slots[slot] = undefined
     else this.#slow.delete(xid)

@@ -9,7 +9,7 @@ import { addService } from '../../tc-core/counts/tally.ts'
 import { Attribute } from '../../tc-core/telemetry/span-names.ts'
 import { isFailure, MAX_NAME, shortened } from '../../tc-core/telemetry/trace-head.ts'
 import { type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
-import type { Failure } from '../../tc-core/wire/failure.ts'
+import { type Failure, isLockConflict } from '../../tc-core/wire/failure.ts'
 import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import type { Pending } from '../clients/pending.ts'
@@ -53,7 +53,8 @@ export class ServerTracing {
         services: [],
         called: null,
         calledAt: 0,
-        hasOutline: false
+        hasOutline: false,
+        hasConflict: false
       }
       this.counts.began(begun)
       if (!parent) return null
@@ -76,6 +77,7 @@ export class ServerTracing {
   answered({ xid, type, client, spans }: Pending, ms: number, failure: Failure | null, answer: Buffer): boolean {
     const begun = type === BranchRegister.code || hasOutcome(type) ? this.counts.find(xid) : undefined
     if (!hasOutcome(type)) {
+      if (begun) begun.hasConflict = isLockConflict(failure?.exception)
       if (begun) addService(begun, shortened(client.applicationId, MAX_NAME))
       return !spans && this.outline(xid, ms, failure !== null)
     }

@@ -24,7 +24,7 @@ import { reportStatus, type StatusOptions, statusRoute } from './api/status.ts'
 import { changeMembersOf } from './cluster/change-members.ts'
 import type { EventLog } from './events/event-log.ts'
 import { Events } from './events/events.ts'
-import { recentRoutes } from './events/routes.ts'
+import { eventsRoute, ratesRoute } from './events/routes.ts'
 import { seataConsoleRoutes } from './seata-console/routes.ts'
 import { traceRoutes } from './traces/routes.ts'
 
@@ -47,10 +47,8 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
   const { config, audit, shutdown, gateway, backend, others } = context
   const { clusterKey: key, acceptedClusterKey: acceptedKey } = config
   const logRefusal = refusalLog(context.logger)
-  const processes = () => [
-    ...others(),
-    ...reachableNodes(backend).map(({ name, http }) => ({ name, url: `http://${http}`, key }))
-  ]
+  const nodes = () => reachableNodes(backend).map(({ name, http }) => ({ name, url: `http://${http}`, key }))
+  const processes = () => [...others(), ...nodes()]
   const cluster = () => reportCluster(backend, key, logRefusal)
   const events = new Events({
     log: context.eventLog,
@@ -73,7 +71,8 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
   })
 
   scope.register(apiRoutes, { operations, ownClients, backend, shutdown, key })
-  scope.register(recentRoutes, { events, gateway, others, logRefusal, shutdown })
+  scope.register(ratesRoute, { families: gateway.families, others, nodes, logRefusal, shutdown })
+  scope.register(eventsRoute, { events })
   // With only Java servers there is no cluster, but the workers of one command know each other.
   const workers = () => context.worker.others.flatMap(({ urls }) => urls.map((url) => ({ name: url, url, key })))
   scope.register(traceRoutes, {

@@ -12,9 +12,10 @@ import { clusterRoutes } from './cluster/cluster-routes.ts'
 import { memberRoutes } from './cluster/member-routes.ts'
 import { NODE_EVENTS_ROUTE } from './cluster/node-roles.ts'
 import type { EventLog } from './events/event-log.ts'
+import { type RatesOptions, ratesRoute } from './events/routes.ts'
 import { spansRoute } from './traces/gather.ts'
 
-export interface NodeApiContext {
+export interface NodeApiContext extends Pick<RatesOptions, 'families' | 'shutdown'> {
   readonly name: string
   readonly config: Pick<Config, 'clusterKey'>
   readonly node: ClusterNode
@@ -36,6 +37,7 @@ export async function nodeApi(scope: FastifyInstance, context: NodeApiContext): 
     others: () => []
   })
   scope.get(NODE_EVENTS_ROUTE.url, NODE_EVENTS_ROUTE, () => ({ items: events.items, unavailable: [] }))
+  scope.register(ratesRoute, { families: context.families, shutdown: context.shutdown })
   scope.register(spansRoute, { name, buffer: context.tracing.buffer })
   const note: NoteChange = (change, by) => events.add(change, by)
   for (const routes of [clusterRoutes, memberRoutes])

@@ -6,7 +6,7 @@ import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.t
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 import type { Change } from '../backend/change.ts'
 import { distinct, subjectsOf } from '../problems/finding.ts'
-import { describe, KIND_NAMES, type Kind } from '../problems/kinds.ts'
+import { adviceOf, describe, KIND_NAMES, type Kind, shownDetail } from '../problems/kinds.ts'
 import { MAX_SUBJECTS } from '../problems/list.ts'
 import type { Alert } from './alert.ts'
 import type { OpenAlert } from './open-alerts.ts'
@@ -117,11 +117,13 @@ export class Alerts {
 
   #messageOf({ kind, state, findings, age }: Notice): Omit<Alert, 'id'> {
     const { name, cluster, console } = this.#options
-    const { title, advice, page } = describe(kind)
+    const { title, page } = describe(kind)
     // Subjects and details may contain names from clients.
     const subjects = subjectsOf(findings).map(safeLine)
     const details = distinct(findings).filter(({ detail }) => detail !== '')
-    const lines = details.slice(0, MAX_SUBJECTS).map(({ subject, detail }) => safeLine(`${subject}: ${detail}`))
+    const lines = details
+      .slice(0, MAX_SUBJECTS)
+      .map(({ subject, detail }) => safeLine(`${subject}: ${shownDetail(kind, detail)}`))
     const now = this.#runtime.now()
     const isOpen = state === 'open'
     const url = console()
@@ -129,7 +131,7 @@ export class Alerts {
       problem: `${cluster}/${kind}`,
       state,
       title: `${isOpen ? '' : 'Solved: '}${title(subjects, findings[0]?.detail ?? '')}`,
-      text: isOpen ? [advice, ...lines].join('\n') : `It lasted ${lasted(age)}.`,
+      text: isOpen ? [adviceOf(kind, findings[0]?.values), ...lines].join('\n') : `It lasted ${lasted(age)}.`,
       cluster,
       since: new Date(now - age).toISOString(),
       at: new Date(now).toISOString(),

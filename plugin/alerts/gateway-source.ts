@@ -20,6 +20,8 @@ export interface GatewaySourceOptions {
   readonly others: () => readonly OtherGateway[]
   /** What else only this gateway knows. */
   readonly facts?: () => Facts
+  /** Why it has not reached a node yet. */
+  readonly troubles?: () => readonly string[]
   readonly clock?: Clock
 }
 
@@ -42,7 +44,7 @@ export class GatewaySource implements AlertSource {
   }
 
   observe() {
-    const { name, nodes, others, facts } = this.#options
+    const { name, nodes, others, facts, troubles } = this.#options
     const links = nodes()
     const now = this.#clock.steady()
     const isReached = links.some(({ up }) => up)
@@ -54,7 +56,8 @@ export class GatewaySource implements AlertSource {
     const isFound = links.length > 0 && !isReached && (this.#hasReached || now - this.#since >= START_MS)
     if (isFound && now - this.#askedAt >= 2 * ASK_MS) void this.#ask(now)
     const isReported = isFound && (this.#hasReported || !this.#isCovered)
-    const findings = findProblems({ cutOff: isReported ? { name, reason: '' } : null, ...facts?.() })
+    const reason = isReported && troubles && !this.#hasReached ? troubles().join('; ') : ''
+    const findings = findProblems({ cutOff: isReported ? { name, reason } : null, ...facts?.() })
     return { findings, isReporter: true, others: new Map() }
   }
 

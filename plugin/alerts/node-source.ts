@@ -6,9 +6,10 @@ import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.t
 import type { GatewaysSeen } from '../../tc-core/cluster/peers/departures.ts'
 import type { ClusterNode, ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
 import type { DatabaseUse } from '../../tc-core/replica/common/database-uses.ts'
+import type { Sentence } from '../problems/advice.ts'
 import { distinct, type Finding, readFindings } from '../problems/finding.ts'
 import { isKind } from '../problems/kinds.ts'
-import { type Facts, findProblems, unlessRoom } from '../problems/rules.ts'
+import { areLedWithout, type Facts, findProblems, unlessRoom } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
 import type { ReportedProblem } from './problems.ts'
 import type { Watched } from './process-source.ts'
@@ -44,6 +45,7 @@ export class NodeSource implements AlertSource {
   #own: Omit<Shared, 'sends' | 'told'> = read('')
   #told: readonly ReportedProblem[] = []
   #joinedAt: number | null = null
+  #cutOffAt = Number.NEGATIVE_INFINITY
 
   constructor(options: NodeSourceOptions) {
     this.#options = options
@@ -58,7 +60,11 @@ export class NodeSource implements AlertSource {
     // Both take milliseconds if there are many fragments.
     const { health, status } = node
     const { name, trouble, fragments: replicas } = health
-    const stores = { where: `node ${name}`, stores: withStart(health.stores, store) }
+    const stores = {
+      where: `node ${name}`,
+      stores: withStart(health.stores, store),
+      effect: effectOfOutage(name, status)
+    }
     const nodes = [{ name, up: true, trouble, replicas, disks: resources.disks }]
     const heard = new Map([...node.notices.heard].map(([other, json]) => [other, read(json)]))
     const clocks = [...heard].map(([other, { at = 0 }]) => ({ name: other, aheadMs: at - unixNow() }))
@@ -89,11 +95,17 @@ export class NodeSource implements AlertSource {
     return { findings: unlessRoom(distinct(findings), open), isReporter: this.#isReporter(name, heard), others }
   }
 
-  #clusterFacts({ name: me, members, missingReplicas }: ClusterNodeHealth, { fragments }: ClusterStatus): Facts {
-    const { startMs = START_MS } = this.#options
+  #clusterFacts(
+    { name: me, members, missingReplicas, stores }: ClusterNodeHealth,
+    { fragments }: ClusterStatus
+  ): Facts {
+    const { node, startMs = START_MS } = this.#options
     const now = performance.now()
     if (members.some(({ name }) => name === me)) this.#joinedAt ??= now
-    return now - (this.#joinedAt ?? now) < startMs ? {} : { nodes: members, fragments, missingReplicas }
+    if (now - (this.#joinedAt ?? now) < startMs) return {}
+    // The same holds for one that is cut off, or just back.
+    if (node.linkTrouble || stores.every(({ trouble }) => trouble !== null)) this.#cutOffAt = now
+    return now - this.#cutOffAt < startMs ? { nodes: members } : { nodes: members, fragments, missingReplicas }
   }
 
   /** The first node by name that can send alerts; if there is none, the first one logs them. */
@@ -107,6 +119,12 @@ export class NodeSource implements AlertSource {
     this.#told = told
     node.notices.send(JSON.stringify({ ...this.#own, sends, told, at: unixNow() } satisfies Shared))
   }
+}
+
+function effectOfOutage(me: string, { members, fragments }: ClusterStatus): Sentence {
+  const silent = members.flatMap(({ name, up }) => (up ? [] : name))
+  if (silent.length > 0 && silent.length === members.length - 1) return 'others-unknown'
+  return areLedWithout([me, ...silent], fragments) ? 'others-serve' : 'stopped'
 }
 
 function isFirst(me: string, { members }: ClusterStatus): boolean {

@@ -1,8 +1,11 @@
 // The alerts of a process, as a feature: from its options and what it can see.
 
 import type { FastifyInstance } from 'fastify'
+import type { Gateway } from '../../gateway/gateway.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
+import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
+import type { Attempts } from '../../tc-core/telemetry/attempts.ts'
 import type { Backend } from '../backend/backend-port.ts'
 import type { Change } from '../backend/change.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
@@ -11,6 +14,7 @@ import { folderOf } from '../config/options/values.ts'
 import type { Shutdown } from '../system/shutdown.ts'
 import { type AlertSource, Alerts } from './alerts.ts'
 import { type CertificateContext, watchCertificate } from './certificate.ts'
+import { FailingCallers, SAMPLE_MS } from './failing-callers.ts'
 import type { GatewaySourceOptions } from './gateway-source.ts'
 import type { NodeSourceOptions } from './node-source.ts'
 import type { OpenAlerts } from './open-alerts.ts'
@@ -18,7 +22,7 @@ import { processSource } from './process-source.ts'
 import { Resources } from './resources.ts'
 import { logStuck } from './stuck-log.ts'
 import { transactionGauges } from './transaction-gauges.ts'
-import { TroubledTransactions } from './transactions.ts'
+import { ledSource, type TransactionSource, TroubledTransactions } from './transactions.ts'
 
 interface AlertsContext extends CertificateContext {
   readonly config: Config
@@ -31,12 +35,14 @@ interface AlertsContext extends CertificateContext {
 
 interface NodeContext extends AlertsContext {
   readonly node: NodeSourceOptions['node']
+  readonly attempts: Attempts
   readonly databases: DatabaseUses
   /** A gateway in the same process reports what they share. */
   readonly hasGateway: boolean
 }
 
 interface GatewayContext extends AlertsContext {
+  readonly gateway: Pick<Gateway, 'metrics' | 'serverCounts'>
   readonly backend: Backend
   readonly others: GatewaySourceOptions['others']
   /** Of this process; empty if it has none. */
@@ -50,13 +56,15 @@ export async function nodeAlerts(_scope: FastifyInstance, context: NodeContext):
   const starting = () =>
     node.linkTrouble !== null || node.health.members.some((member) => member.name === name) ? null : node.health.trouble
   const store = { starting, since: performance.now() }
+  const certificate = context.hasGateway ? null : watchCertificate(context)
+  const callers = watchCallers(context, context.attempts)
   const source = new NodeSource({
     node,
     transactions: watchTransactions(context, name),
     store,
     databases,
     resources: watchResources(context, () => node.health.stores),
-    ...(!context.hasGateway && { facts: watchCertificate(context) }),
+    facts: () => ({ ...certificate?.(), findings: callers.findings }),
     sends: config.alertUrl !== ''
   })
   await startAlerts(context, source, () => '')
@@ -68,7 +76,9 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
   const resources = watchResources(context, () => local?.health.stores ?? [])
   const unsharedFolder = context.config.needsSharedStore ? folderOf(context.config.kv) : null
   const certificate = watchCertificate(context)
+  const watchers = await watchAtGateway(context)
   const facts = () => ({
+    findings: watchers.flatMap(({ findings }) => findings),
     ...certificate(),
     unsharedFolder,
     loads: [{ name, ...resources.load }],
@@ -76,12 +86,43 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
   })
   if (!local) {
     const { GatewaySource } = await import('./gateway-source.ts')
-    return startAlerts(context, new GatewaySource({ name, nodes, others, facts }), consoleUrl)
+    return startAlerts(
+      context,
+      new GatewaySource({ name, nodes, others, facts, troubles: backend.troubles }),
+      consoleUrl
+    )
   }
   const starting = () => (local.health.fragments.length === 0 ? (backend.troubles()[0] ?? null) : null)
   const store = { starting, since: performance.now() }
   const watched = { store, resources, databases: local.databases, transactions: watchTransactions(context, 'local') }
   await startAlerts(context, processSource(local, watched, facts), consoleUrl)
+}
+
+async function watchAtGateway(context: GatewayContext): Promise<(FailingCallers | TroubledTransactions)[]> {
+  const { gateway, backend, worker } = context
+  const { local, javaTransactions } = backend
+  const takeUnexplained = () => {
+    const requests = gateway.metrics.attempts.take()
+    // A missing store, leader or upstream has an alert of its own.
+    return backend.troubles().length > 0 ? new Map() : requests
+  }
+  // The first worker asks for all.
+  const java = javaTransactions && worker.number <= 1 && (await import('./java-source.ts')).javaSource(javaTransactions)
+  return [
+    watchCallers(context, { take: takeUnexplained }),
+    local && watchCallers(context, local.attempts),
+    gateway.serverCounts && watchCallers(context, gateway.serverCounts.attempts, true),
+    java && watchTransactions(context, 'java', java)
+  ].filter((watcher) => !!watcher)
+}
+
+function watchCallers({ shutdown }: AlertsContext, attempts: Pick<Attempts, 'take'>, isAtJava = false): FailingCallers {
+  const callers = new FailingCallers(isAtJava)
+  shutdown.add(
+    'background',
+    every(systemRuntime, SAMPLE_MS, () => callers.add(attempts.take()))
+  )
+  return callers
 }
 
 function watchResources(
@@ -97,10 +138,11 @@ function watchResources(
 
 function watchTransactions(
   { led, logger, shutdown, families, eventLog }: AlertsContext,
-  node: string
+  node: string,
+  source: TransactionSource = ledSource(led)
 ): TroubledTransactions {
-  const transactions = new TroubledTransactions(led, (change) => eventLog.add(change))
-  families.push(...transactionGauges(node, () => transactions.overviews, Date.now))
+  const transactions = new TroubledTransactions(source, (change) => eventLog.add(change))
+  families.push(...transactionGauges(node, transactions, Date.now))
   shutdown.add(
     'background',
     logStuck(() => transactions.overviews, logger)

@@ -1,6 +1,6 @@
 // Turns repeated findings into two notices for each problem: that it has begun, and that it is solved. Several processes find the same problem, and
 // one of them, the reporter, sends new ones. A process that has reported a problem owns it and also reports its end; if it dies, the reporter takes over.
-import type { Finding } from '../problems/finding.ts'
+import { type Finding, hidesOthers } from '../problems/finding.ts'
 import { describe, KIND_NAMES, type Kind } from '../problems/kinds.ts'
 
 export interface Notice {
@@ -163,7 +163,7 @@ export class Problems {
   #update(problem: Problem, { isReporter, now, findings }: Observation): Notice | null {
     const { kind, foundSince } = problem
     if (foundSince === 0) {
-      if (describe(kind).needsStore && findings.some((one) => one.kind === 'store-outage')) problem.goneSince = now
+      if (describe(kind).needsStore && findings.some(hidesOthers)) problem.goneSince = now
       if (problem.openSince === 0 || now - problem.goneSince < problem.resolveMs) return null
       const notice = problem.owner === this.#me ? problem.notice('solved', now) : null
       problem.close(now)

@@ -2,20 +2,22 @@
 import type { FragmentOverview } from '../../tc-core/link/operator.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 
-/** @param overviews of the fragments that this process leads */
+/** While some answers are missing, a zero is not known, and has no sample. */
 export function transactionGauges(
   node: string,
-  overviews: () => readonly FragmentOverview[],
+  seen: { readonly overviews: readonly FragmentOverview[]; readonly isComplete: boolean },
   now: () => number
 ): Family[] {
   const sum = (count: (overview: FragmentOverview) => number | undefined) =>
-    overviews().reduce((total, overview) => total + (count(overview) ?? 0), 0)
+    seen.overviews.reduce((total, overview) => total + (count(overview) ?? 0), 0)
   const age = (oldest: (overview: FragmentOverview) => { readonly begun: number } | null | undefined) => {
     const at = now()
-    return Math.max(0, ...overviews().map((overview) => at - (oldest(overview)?.begun ?? at))) / 1_000
+    return Math.max(0, ...seen.overviews.map((overview) => at - (oldest(overview)?.begun ?? at))) / 1_000
   }
   const byState = (values: Readonly<Record<string, number>>) =>
-    Object.entries(values).map(([state, value]) => ({ labels: { node, state }, value }))
+    Object.entries(values).flatMap(([state, value]) =>
+      value > 0 || seen.isComplete ? { labels: { node, state }, value } : []
+    )
   return [
     gauge(
       'seata_stuck_transactions',

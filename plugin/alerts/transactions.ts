@@ -1,5 +1,5 @@
-// Finds the transactions that need a person, among those of the fragments that this process leads.
-import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
+// Finds the transactions that need a person, among those of the fragments that this process leads, or of Java servers.
+import { type Clock, every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { ConflictReport, FragmentOverview } from '../../tc-core/link/operator.ts'
 import type { Change } from '../backend/change.ts'
 import { askLed, type LedFragments } from '../backend/led-overviews.ts'
@@ -15,6 +15,35 @@ const RETRIED_MS = 60_000
 /** The oldest ones are enough for an alert. */
 const MAX_FOUND = 100
 
+interface Look {
+  /** By the number of a fragment or upstream; null if it has not answered. */
+  readonly overviews: ReadonlyMap<number, FragmentOverview | null>
+  readonly holders: ConflictReport['holders']
+}
+
+export interface TransactionSource {
+  readonly periodMs: number
+  readonly runtime?: Clock
+  /** @param stuck the XIDs that were found last */
+  look(stuck: readonly string[]): Promise<Look>
+}
+
+export function ledSource(options: LedFragments): TransactionSource {
+  const { runtime = systemRuntime } = options
+  const ask = askLed(options)
+  let holders: Look['holders'] = []
+  let holdersAt = runtime.steady()
+  const look = async () => {
+    if (runtime.steady() - holdersAt >= BLOCKING_MS / 2) {
+      holdersAt = runtime.steady()
+      const reports = await ask((queries, fragment) => queries.ask(fragment, { ask: 'conflicts', range: CONFLICTS_MS }))
+      holders = [...reports.values()].flatMap((report) => report?.holders ?? [])
+    }
+    return { overviews: await ask((queries, fragment) => queries.ask(fragment, { ask: 'overview' })), holders }
+  }
+  return { periodMs: PERIOD_MS, runtime, look }
+}
+
 export class TroubledTransactions {
   readonly #stop: () => void
   readonly #note: (change: Change) => void
@@ -24,30 +53,21 @@ export class TroubledTransactions {
   /** When to ask again (ms); Infinity while there is no answer. */
   #askAt = 0
   findings: readonly Finding[] = []
-  /** The last complete answers of the fragments. */
+  #answers: Look['overviews'] = new Map()
+  /** Whether all have answered the last time. */
+  isComplete = false
+  /** The last answer of each. */
   overviews: readonly FragmentOverview[] = []
   /** XIDs that any node has reported. After a failover, the new leader lists them without waiting RETRIED_MS; otherwise they would seem to be solved. */
   reported: ReadonlySet<string> = new Set()
 
   /** @param note is told of each transaction that is given up, for the list of events */
-  constructor(options: LedFragments, note: (change: Change) => void = () => {}) {
+  constructor(source: TransactionSource, note: (change: Change) => void = () => {}) {
     this.#note = note
-    const { runtime = systemRuntime } = options
-    const ask = askLed(options)
+    const { runtime = systemRuntime } = source
     this.#now = () => runtime.steady()
-    let holders: ConflictReport['holders'] = []
-    let holdersAt = runtime.steady()
-    const look = async () => {
-      if (runtime.steady() - holdersAt >= BLOCKING_MS / 2) {
-        holdersAt = runtime.steady()
-        const reports = await ask((queries, fragment) =>
-          queries.ask(fragment, { ask: 'conflicts', range: CONFLICTS_MS })
-        )
-        holders = reports.flatMap((report) => report?.holders ?? [])
-      }
-      this.#take(await ask((queries, fragment) => queries.ask(fragment, { ask: 'overview' })), holders, runtime.now())
-    }
-    this.#stop = every(runtime, PERIOD_MS, () => {
+    const look = async () => this.#take(await source.look(this.findings.map(({ subject }) => subject)), runtime.now())
+    this.#stop = every(runtime, source.periodMs, () => {
       const asked = runtime.steady()
       if (asked < this.#askAt) return
       this.#askAt = Number.POSITIVE_INFINITY
@@ -60,19 +80,24 @@ export class TroubledTransactions {
   }
 
   /** @param at Unix ms */
-  #take(answers: readonly (FragmentOverview | null)[], holders: ConflictReport['holders'], at: number): void {
-    const overviews = answers.filter((answer) => answer !== null)
-    // Transactions of a fragment that does not answer are not solved.
-    if (overviews.length < answers.length) return
+  #take({ overviews: answers, holders }: Look, at: number): void {
+    // Transactions of a part that does not answer are not solved, but nobody knows that they have got worse.
+    this.#answers = new Map([...answers].map(([part, answer]) => [part, answer ?? this.#answers.get(part) ?? null]))
+    const overviews = [...this.#answers.values()].filter((answer) => answer !== null)
+    const fresh = [...answers.values()].filter((answer) => answer !== null)
+    this.isComplete = fresh.length === answers.size
     this.#noteFailures(overviews)
     this.overviews = overviews
     const now = this.#now()
-    const retried = overviews.flatMap(({ retrying }) => retrying)
+    const retried = fresh.flatMap(({ retrying }) => retrying)
     this.#retriedSince = new Map(retried.map(({ xid }) => [xid, this.#retriedSince.get(xid) ?? now]))
-    const isLong = (xid: string) => now - this.#retriedSince.get(xid)! >= RETRIED_MS
-    const stuck = retried.filter(({ xid }) => this.reported.has(xid) || isLong(xid))
+    const isLong = (xid: string) => now - (this.#retriedSince.get(xid) ?? now) >= RETRIED_MS
+    const known = new Set(this.findings.flatMap(({ kind, subject }) => (kind === 'transactions' ? subject : [])))
+    const stuck = overviews
+      .flatMap(({ retrying }) => retrying)
+      .filter(({ xid }) => known.has(xid) || this.reported.has(xid) || isLong(xid))
     const all = [...overviews.flatMap(({ failed }) => failed), ...stuck].sort((a, b) => a.begun - b.begun)
-    const oldest = overviews.flatMap((overview) => overview.oldest ?? [])
+    const oldest = fresh.flatMap((overview) => overview.oldest ?? [])
     this.findings = findProblems({ transactions: { now: at, stuck: all.slice(0, MAX_FOUND), oldest, holders } })
   }
 

@@ -6,6 +6,7 @@ import type { Gateway, GatewayOptions } from '../../gateway/gateway.ts'
 import type { JavaServerState } from '../../gateway/java/java-upstream.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'
 import type { ClusterOperationsOptions } from '../../gateway/operations/cluster-operations.ts'
+import type { JavaTransactions } from '../../gateway/operations/java-transactions.ts'
 import type { Operations } from '../../gateway/operations/operations.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Runtime } from '../../tc-core/base/runtime.ts'
@@ -14,6 +15,7 @@ import type { GroupRecord } from '../../tc-core/link/group-state.ts'
 import type { MissingReplicas } from '../../tc-core/link/link-frames.ts'
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
+import type { Attempts } from '../../tc-core/telemetry/attempts.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { Config } from '../config/config.ts'
 import type { HttpAddress } from '../http/http-address.ts'
@@ -63,9 +65,12 @@ export interface Backend {
   readonly families: readonly Family[]
   /** What operators can see and do. Default: ClusterOperations, which knows only our own nodes. */
   operations?(options: ClusterOperationsOptions): Operations
+  /** One list for each upstream of Java servers. */
+  readonly javaTransactions?: readonly JavaTransactions[]
   /** The node in this process; null if there is none. */
   readonly local: {
     readonly health: NodeHealth
+    readonly attempts: Attempts
     readonly databases: DatabaseUses
   } | null
   /** The nodes in other processes. */

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { hostname } from 'node:os'
-import { routeFamily } from '../../gateway/clients/metrics.ts'
+import { leaderlessFamily, routeFamily } from '../../gateway/clients/metrics.ts'
 import { NodeRecord } from '../../gateway/migration/node-record.ts'
 import { Links, type LinksOptions } from '../../gateway/nodes/links.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
@@ -55,7 +55,7 @@ export function clusterBackend(options: ClusterOptions, links = new Links(linksO
     nodes: () => links.state.map((link) => ({ ...link, http: links.httpOf(link.node) })),
     leaders: () => links.leaders,
     protocol: () => links.identity.protocol.inUse,
-    families: [routeFamily(() => links.mismatches)],
+    families: [routeFamily(() => links.mismatches), leaderlessFamily(() => links.leaders)],
     open: async () => {},
     start: async () => links.start(),
     announce: (...addresses) => links.announce(...addresses),

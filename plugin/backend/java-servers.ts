@@ -2,7 +2,7 @@
 
 import { type JavaUrl, parseJavaUrl } from '../../gateway/java/java-url.ts'
 import { Upstreams } from '../../gateway/migration/upstreams.ts'
-import { operationsWithJava } from '../../gateway/operations/with-java.ts'
+import { javaTransactionsOf, operationsWithJava } from '../../gateway/operations/with-java.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { urlsOf } from '../config/options/values.ts'
 import type { Backend, BackendOptions, ClusterHealth, JavaHealth, NodesBackend } from './backend-port.ts'
@@ -31,6 +31,7 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     runtime: systemRuntime
   })
   const java = upstreams.java
+  const javaTransactions = javaTransactionsOf(upstreams, systemRuntime)
   const gateways = () => own?.gateways() ?? []
   const registries = urlsOf(config.registry)
   const moves =
@@ -54,7 +55,8 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     },
     httpOf: own?.httpOf ?? null,
     families: [...(own?.families ?? []), ...upstreams.loadControl.families('java')],
-    operations: (options) => operationsWithJava(upstreams, options),
+    operations: (options) => operationsWithJava(upstreams, javaTransactions, options),
+    javaTransactions,
     local: own?.local ?? null,
     servesAnyway: () => (own ? (own.servesAnyway?.() ?? false) : true),
     // The groups of Java servers need no nodes.

@@ -16,14 +16,14 @@ export function askLed({ fragments, request, runtime = systemRuntime }: LedFragm
   let queries: AdminQueries | undefined
   return async <Answer>(
     ask: (queries: AdminQueries, fragment: number) => Promise<Answer>
-  ): Promise<(Answer | null)[]> => {
+  ): Promise<Map<number, Answer | null>> => {
     const led = fragments().filter(({ role }) => role === 'leader')
-    if (led.length === 0) return []
+    if (led.length === 0) return new Map()
     // Loaded late, because a node needs no other part of the gateway.
     const { AdminQueries } = await import('../../gateway/operations/admin-queries.ts')
     queries ??= new AdminQueries({ upstream: { request, exists: () => false }, runtime })
     const asked = led.map(({ fragment }) => ask(queries!, fragment))
     const answers = await Promise.allSettled(asked)
-    return answers.map((answer) => (answer.status === 'fulfilled' ? answer.value : null))
+    return new Map(answers.map((one, i) => [led[i]!.fragment, one.status === 'fulfilled' ? one.value : null]))
   }
 }

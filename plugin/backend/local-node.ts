@@ -45,6 +45,7 @@ export function localBackend({ config, logger, metadata, tracing, audit }: Local
       get health() {
         return node.health
       },
+      attempts: metrics.attempts,
       databases: metrics.databases
     },
     nodes: () => [],

@@ -33,3 +33,12 @@ export function readFindings(list: unknown): Finding[] {
     return { kind, subject, detail, ...(values && typeof values === 'object' && { values }) }
   })
 }
+
+/** Some processes have lost a store, and the others do their work. */
+export function isPartial({ values }: Finding): boolean {
+  return String(values?.advice).startsWith('others-serve')
+}
+
+export function hidesOthers(finding: Finding): boolean {
+  return finding.kind === 'no-leader' || (finding.kind === 'store-outage' && !isPartial(finding))
+}

@@ -1,5 +1,6 @@
 // The kinds of problems, and how each is described to people. The console has the Chinese texts, in texts/problems-zh.js.
-import { BEING_REPAIRED, NO_WRITES } from '../../tc-core/base/no-writes.ts'
+import { NO_WRITES } from '../../tc-core/base/no-writes.ts'
+import { type Outage, outageOf, SENTENCES, type Sentence } from './advice.ts'
 
 /** What is known about a problem. Texts may come from clients. */
 export type Values = Readonly<Record<string, string | number>>
@@ -11,14 +12,14 @@ interface Description {
   readonly openMs: number
   /** The alert is solved when nothing is found for this long (ms). */
   readonly resolveMs: number
-  /** It cannot be seen while a store does not answer, which does not solve it. */
+  /** It cannot be seen while a store does not answer or a leader is missing, which does not solve it. */
   readonly needsStore?: boolean
   /** It is logged as an error, because data may be wrong already, and no request fails for it. */
   readonly isError?: boolean
   /** @param detail of the first subject */
   title(subjects: readonly string[], detail: string): string
   detail(values: Values): string
-  /** What it means, and what to do. */
+  /** What it means, and what to do, unless the finding has advice of its own. */
   readonly advice: string
   /** The page of the web console that shows more. */
   readonly page: string
@@ -60,37 +61,43 @@ function transactions(xids: readonly string[], one: string, many: string): strin
   return xids.length === 1 ? `Transaction ${xids[0]} ${one}` : `${xids.length} transactions ${many}`
 }
 
-/** A store that answers, and is refused. Processes of all versions tell that only in words. */
-const WRONG_DATA = /has lost data|has moved|must not be used|should have the id/
+const OUTAGES: Readonly<Record<Outage, readonly [one: string, many: string, rest: string]>> = {
+  data: ['has', 'have', 'the wrong data'],
+  repair: ['is', 'are', 'being repaired after a failover'],
+  full: ['is', 'are', 'full'],
+  login: ['refuses', 'refuse', 'the login'],
+  writes: ['takes', 'take', 'no writes'],
+  silence: ['does', 'do', 'not answer']
+}
 
 function outageTitle(subjects: readonly string[], detail: string): string {
-  if (WRONG_DATA.test(detail)) return `${they(subjects, 'has', 'have')} the wrong data`
-  if (detail.includes(BEING_REPAIRED)) return `${they(subjects, 'is', 'are')} being repaired after a failover`
-  if (detail.includes(NO_WRITES)) return `${they(subjects, 'takes', 'take')} no writes`
-  return `${they(subjects, 'does', 'do')} not answer`
+  const [one, many, rest] = OUTAGES[outageOf(detail)]
+  return `${they(subjects, one, many)} ${rest}`
 }
 
 const CRITICAL = { severity: 'critical', resolveMs: RESOLVE_MS, page: 'cluster' } as const
 const WARNING = { ...CRITICAL, severity: 'warning' } as const
 /** After a failover, the next leader needs a moment to report them. */
 const OF_TRANSACTIONS = { resolveMs: 10_000, page: 'transactions' } as const
+/** Their findings have lasted already. */
+const OF_CALLERS = { ...CRITICAL, openMs: 0, resolveMs: 10_000 } as const
 
-/** In the order in which they are shown: causes before their effects. */
+/** In the order in which they are shown: causes before their effects, and both before mere risks. */
 const KINDS = {
   'store-outage': {
     ...CRITICAL,
     openMs: 2_000,
     title: outageTitle,
     detail: ({ where, reason }) => (where ? `${where}: ${reason}` : `${reason}`),
-    advice:
-      'Transactions cannot begin or end while the store cannot be used. Unless the reason says otherwise, check the servers of the store, their disks and locks, and the network between them and the nodes. Do not restart the peers: only their memory has the writes that a failover may lose. If data is missing, follow "A store that loses data" in docs/guides/operate/backup.md.'
+    advice: `${SENTENCES.stopped} ${SENTENCES.servers} ${SENTENCES.data}`
   },
   'no-nodes': {
     ...CRITICAL,
     openMs: 3_000,
     title: (subjects) => `No node answers ${list(subjects)}`,
     detail: ({ reason }) => `${reason}`,
-    advice: 'No transaction can begin or end here. Start the nodes, or check the network between them and the gateways.'
+    advice:
+      'No transaction can begin or end here. Unless the reason says otherwise, start the nodes, or check the network between them and the gateways.'
   },
   upstream: {
     ...CRITICAL,
@@ -131,7 +138,7 @@ const KINDS = {
     title: (subjects) => `${they(subjects, 'is', 'are')} lost`,
     detail: ({ address }) => `dead, frozen or cut off at ${address}`,
     advice:
-      'Its clients may hang, and get no calls to commit or roll back. Restart or replace the process, or check the network between it and the nodes. If you no longer need it, run fastify-seata leave with its name.'
+      'Its clients may hang, and get no calls to commit or roll back. Restart or replace the process, or check the network between it and the others. If you no longer need it, run fastify-seata leave with its name.'
   },
   'split-locks': {
     ...CRITICAL,
@@ -147,6 +154,7 @@ const KINDS = {
     ...CRITICAL,
     ...OF_TRANSACTIONS,
     openMs: 0,
+    needsStore: true,
     title: (xids) => `${transactions(xids, 'needs', 'need')} action`,
     detail: ({ name, application, status, reason }) =>
       `${name} of ${application} is in status ${status}${reason && `: ${reason}`}`,
@@ -160,6 +168,49 @@ const KINDS = {
     title: (xids) => `${transactions(xids, 'is', 'are')} long past the timeout, and not rolled back`,
     detail: ({ fragment }) => `the leader of fragment ${fragment} does not act`,
     advice: 'Compare the clocks of the machines, and read the log of that leader. `tx rollback` ends the transaction.'
+  },
+  saturation: {
+    ...WARNING,
+    openMs: 1_000,
+    title: () => 'There is hardly room for more transactions',
+    detail: ({ transactions, limit }) => `${transactions} of at most ${limit} transactions`,
+    advice:
+      'New transactions will soon be refused. Look for transactions that do not end; otherwise raise maxTransactions or add fragments.',
+    page: 'overview'
+  },
+  blocking: {
+    ...WARNING,
+    ...OF_TRANSACTIONS,
+    openMs: 60_000,
+    title: (xids) => `${transactions(xids, 'blocks', 'block')} others`,
+    detail: ({ name, application, refusals, row }) =>
+      `${application && `${name} of ${application}; `}${refusals} requests were refused, the last at row ${row}`,
+    advice:
+      'If it is still open, let its application end it, or use `tx rollback`. Otherwise `tx show` says why it is stuck.'
+  },
+  timeouts: {
+    ...OF_CALLERS,
+    title: (subjects) => `Transactions of ${list(subjects)} keep timing out`,
+    detail: ({ percent, example }) => `${percent} % of them, such as ${example}`,
+    advice:
+      'They are rolled back, because the application does not decide in time. Find the slow step with `tx trace`, or raise the timeout in the application.',
+    page: 'traces'
+  },
+  'lock-conflicts': {
+    ...OF_CALLERS,
+    title: (subjects) => `Transactions of ${list(subjects)} keep failing at locked rows`,
+    detail: ({ percent, example }) => `${percent} % of them, such as ${example}`,
+    advice:
+      '`locks --hot` shows the rows and their holders. Shorten these transactions, or let them take turns with the option loadControl.',
+    page: 'locks'
+  },
+  refusals: {
+    ...OF_CALLERS,
+    title: (subjects) => `Requests of ${list(subjects)} keep being refused`,
+    detail: ({ percent, example }) => `${percent} % of them, such as ${example}`,
+    advice:
+      'The callers get this error. Look it up in docs/reference/errors.md. If a Java server has sent it, check the log and the database of that server.',
+    page: 'overview'
   },
   clocks: {
     ...WARNING,
@@ -204,7 +255,7 @@ const KINDS = {
     title: (subjects) => `${stores(subjects)} can lose confirmed data`,
     detail: ({ member, reason }) => `member ${member}: ${reason}`,
     advice:
-      'Transactions and locks can be forgotten without a trace. Change the setting, also in the configuration file.'
+      'Transactions and locks can be forgotten without a trace. Change the setting, also in the configuration file. That does not bring back what the store has already lost or evicted.'
   },
   'store-login': {
     ...WARNING,
@@ -239,7 +290,7 @@ const KINDS = {
     title: (subjects) => `${they(subjects, 'is', 'are')} nearly full`,
     detail: ({ used, quota, member }) => `${used} of ${quota} are used${member && ` by member ${member}`}`,
     advice:
-      'At its quota the store refuses writes, and no transaction can begin or end. Compact and defragment etcd, raise the quota, lower historyBytes, or add a store.'
+      'At its quota the store refuses writes, and no transaction can begin or end. Raise the quota, or lower historyBytes and snapshotBytes.'
   },
   'disk-space': {
     ...WARNING,
@@ -264,15 +315,6 @@ const KINDS = {
     advice:
       'Everything works, but further failures may leave fragments without a leader. Start the missing node again, or add another one.'
   },
-  saturation: {
-    ...WARNING,
-    openMs: 1_000,
-    title: () => 'There is hardly room for more transactions',
-    detail: ({ transactions, limit }) => `${transactions} of at most ${limit} transactions`,
-    advice:
-      'New transactions will soon be refused. Look for transactions that do not end; otherwise raise maxTransactions or add fragments.',
-    page: 'overview'
-  },
   overload: {
     ...WARNING,
     openMs: 300_000,
@@ -280,23 +322,14 @@ const KINDS = {
     detail: ({ resource, percent }) => `${resource} ${percent} %`,
     advice: 'Requests become slow, or are refused. Add processes or workers, or give this process more memory.'
   },
-  blocking: {
-    ...WARNING,
-    ...OF_TRANSACTIONS,
-    openMs: 60_000,
-    title: (xids) => `${transactions(xids, 'blocks', 'block')} others`,
-    detail: ({ name, application, refusals, row }) =>
-      `${application && `${name} of ${application}; `}${refusals} requests were refused, the last at row ${row}`,
-    advice:
-      'If it is still open, let its application end it, or use `tx rollback`. Otherwise `tx show` says why it is stuck.'
-  },
   // Only whoever asks can find this, so it is never an alert.
   unknown: {
     ...WARNING,
     openMs: 0,
     title: (subjects) => `Nothing is known of ${subjects.length > MAX_NAMED ? list(subjects) : subjects.join(', ')}`,
     detail: ({ reason }) => `${reason}`,
-    advice: 'Further problems may be hidden. Check that all processes run, and that gateways reach their HTTP ports.'
+    advice:
+      'Further problems may be hidden. Unless the reason says otherwise, check that all processes run, and that they reach each other over HTTP.'
   }
 } as const satisfies Readonly<Record<string, Description>>
 
@@ -306,6 +339,18 @@ export const KIND_NAMES = Object.keys(KINDS) as readonly Kind[]
 
 export function describe(kind: Kind): Description {
   return KINDS[kind]
+}
+
+/** A later version may name sentences that this one lacks. */
+export function adviceOf(kind: Kind, values: Values | undefined): string {
+  const names = String(values?.advice).split(' ')
+  const isKnown = names.every((name) => Object.hasOwn(SENTENCES, name))
+  return isKnown ? names.map((name) => SENTENCES[name as Sentence]).join(' ') : describe(kind).advice
+}
+
+/** Without what the title says already. */
+export function shownDetail(kind: Kind, detail: string): string {
+  return kind === 'store-outage' ? detail.replace(`${NO_WRITES}: `, '') : detail
 }
 
 export function isKind(kind: unknown): kind is Kind {

@@ -1,7 +1,7 @@
 // Findings as a short list for people: one item for all with the same cause, and causes before their effects.
 import { list, object, oneOf, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
-import { type Finding, subjectsOf } from './finding.ts'
-import { describe, KIND_NAMES, type Kind } from './kinds.ts'
+import { type Finding, isPartial, subjectsOf } from './finding.ts'
+import { adviceOf, describe, KIND_NAMES, type Kind, shownDetail } from './kinds.ts'
 
 /** Of one kind, so that all fit on a screen. The last one stands for the rest. */
 const MAX_ITEMS = 4
@@ -45,18 +45,18 @@ function causeOf({ kind, detail }: Finding): string {
 }
 
 function itemOf(code: Kind, group: readonly Finding[]): Problem {
-  const { severity, title, advice, page } = describe(code)
+  const { severity, title, page } = describe(code)
   const { values, detail } = group[0]!
   const all = subjectsOf(group)
   const subjects = all.slice(0, MAX_SUBJECTS)
   return {
     code,
-    severity,
+    severity: isPartial(group[0]!) ? 'warning' : severity,
     subjects,
     count: all.length,
     title: title(all, detail),
-    detail,
-    advice,
+    detail: shownDetail(code, detail),
+    advice: adviceOf(code, values),
     page,
     ...(values && { values })
   }

@@ -161,7 +161,12 @@ export async function openNode(
   families.push(
     ...metrics.families(name, () => node.health.fragments),
     ...(tracing.names?.families(name) ?? []),
-    ...clusterFamilies(name, () => node.health, node.automation)
+    ...clusterFamilies(
+      name,
+      () => node.health,
+      node.automation,
+      () => node.undeliveredCalls
+    )
   )
   const led: LedFragments = {
     fragments: () => node.health.fragments,
@@ -181,6 +186,7 @@ export async function openNode(
     health,
     led,
     hasGateway: wiring !== undefined,
+    attempts: metrics.attempts,
     databases: metrics.databases
   }
   registerFeatures(app, context, [healthRoutes, metricsRoutes, nodeApi, nodeAlerts, security.loginRoutes ?? []].flat())

@@ -8,11 +8,15 @@ import type { ClusterNodeHealth } from './cluster-node.ts'
 export function clusterFamilies(
   node: string,
   health: () => ClusterNodeHealth,
-  automation: Pick<Automation, 'sampled' | 'fragments'>
+  automation: Pick<Automation, 'sampled' | 'fragments'>,
+  undeliveredCalls: () => number
 ): Family[] {
   const missing = () => health().missingReplicas.reduce((sum, { has, wants }) => sum + wants - has, 0)
   return [
     ...storeFamilies(node, () => health().stores),
+    counter('seata_rm_calls_undelivered_total', 'Phase-two calls whose RM was connected to no gateway.', () => [
+      { labels: { node }, value: undeliveredCalls() }
+    ]),
     gauge('seata_replicas_missing', 'Missing replicas of all fragments in the cluster, as this node sees it.', () => [
       { labels: { node }, value: missing() }
     ]),

@@ -43,3 +43,7 @@ export function failureIn(result: Buffer, dialect: Dialect, version: number): Fa
     }
   return { exception, message, code: CODE_OF_MESSAGE.get(message.replace(/\d+/, '')) }
 }
+
+export function isLockConflict(exception: ExceptionName | undefined): boolean {
+  return exception === 'LockKeyConflict' || exception === 'LockKeyConflictFailFast'
+}

@@ -331,10 +331,13 @@ test('requests that are refused before their type or client is known are counted
   )
   await c.answer(3)
   const [, requests] = gateway.families
-  t.deepEqual(requests!.samples(), [
-    { labels: { type: 'unknown', outcome: 'failed' }, value: 1 },
-    { labels: { type: 'GlobalBegin', outcome: 'failed' }, value: 2 }
-  ])
+  t.deepEqual(
+    requests!.samples().filter(({ value }) => value > 0),
+    [
+      { labels: { type: 'unknown', outcome: 'failed' }, value: 1 },
+      { labels: { type: 'GlobalBegin', outcome: 'failed' }, value: 2 }
+    ]
+  )
   t.deepEqual(gateway.metrics.exceptions.entries, [['Unknown', 3]])
 })
 

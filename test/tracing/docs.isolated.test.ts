@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { GatewayMetrics, registeredFamily, routeFamily } from '../../gateway/clients/metrics.ts'
+import { GatewayMetrics, leaderlessFamily, registeredFamily, routeFamily } from '../../gateway/clients/metrics.ts'
 import { problemFamily } from '../../plugin/alerts/alerts.ts'
 import { certificateGauge } from '../../plugin/alerts/certificate.ts'
 import { transactionGauges } from '../../plugin/alerts/transaction-gauges.ts'
@@ -32,9 +32,10 @@ test('the docs name every metric, and no others', (t) => {
     ...new GatewayMetrics().families({ connections: zero, waiting: zero, parked: zero, calls: zero }),
     ...new CountedNames().families('n'),
     routeFamily(zero),
+    leaderlessFamily(() => []),
     registeredFamily(() => []),
-    ...clusterFamilies('n', () => ({}) as ClusterNodeHealth, {} as Automation),
-    ...transactionGauges('n', () => [], zero),
+    ...clusterFamilies('n', () => ({}) as ClusterNodeHealth, {} as Automation, zero),
+    ...transactionGauges('n', { overviews: [], isComplete: true }, zero),
     certificateGauge(() => ''),
     problemFamily(() => [])
   ]

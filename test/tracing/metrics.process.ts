@@ -14,7 +14,10 @@ test('a node and a gateway of a cluster have their own metrics, which show the l
   await tm.registerTM()
   for (let i = 0; i < 20; i++) await tm.commit((await tm.begin()).xid)
   const scrape = async (port: number) => parseMetrics(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text())
-  t.is(sampleOf(await scrape(gateway.httpPort), 'seata_gateway_requests_total', { type: 'GlobalCommit' }), 20)
+  t.is(
+    sampleOf(await scrape(gateway.httpPort), 'seata_gateway_requests_total', { type: 'GlobalCommit', outcome: 'ok' }),
+    20
+  )
   const indexes = async () => {
     const all = (await Promise.all([...cluster.nodes.values()].map(({ httpPort }) => scrape(httpPort)))).flat()
     return all

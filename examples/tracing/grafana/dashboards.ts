@@ -43,7 +43,9 @@ const problems = names(
   [`max by (kind) (${of('seata_open_problems')}) > 0`, 'kind'],
   of('seata_open_problems')
 )
-const stuck = (state: string) => sum(of('seata_stuck_transactions', `state="${state}"`))
+/** All gateways report the same transactions of Java servers. */
+const stuckIn = (states: string) => `max by (node, state) (${of('seata_stuck_transactions', `state=~"${states}"`)})`
+const stuck = (state: string) => sum(stuckIn(state))
 const requests = (labels = '') => rate(of('seata_gateway_requests_total', labels))
 const LATENCY = of('seata_gateway_request_duration_seconds_bucket')
 /** The outcome of a call is the status that the RM has answered, as Seata's number, or why there is no answer. */
@@ -70,7 +72,8 @@ const cluster = dashboard('seata-cluster', 'Seata cluster', COMMON, [
     curves('Calls to RMs', 'reqps', [
       [calls('=~"5|8"'), '{{kind}} done'],
       [calls('=~"[0-9]+",outcome!~"5|8"'), '{{kind}} failed'],
-      [calls('!~"[0-9]+"'), '{{kind}} not answered']
+      [calls('!~"[0-9]+"'), '{{kind}} not answered'],
+      [sum(rate(of('seata_rm_calls_undelivered_total'))), 'no RM connected']
     ])
   ],
   [
@@ -113,7 +116,8 @@ const cluster = dashboard('seata-cluster', 'Seata cluster', COMMON, [
     ]),
     curves('Appends and store errors', 'ops', [
       [sum(rate(of('seata_log_appends_total'))), 'appends'],
-      [`${sum(rate(of('seata_kv_errors_total')))} or vector(0)`, 'errors']
+      [`${sum(rate(of('seata_kv_errors_total')))} or 0 * ${sum(of('seata_kv_outages_total'))}`, 'errors'],
+      [sum(rate(of('seata_kv_outages_total'))), 'outages']
     ])
   ],
   [
@@ -147,17 +151,17 @@ const cluster = dashboard('seata-cluster', 'Seata cluster', COMMON, [
 
 const meter = (labels: string) => of('seata_transaction', `applicationId=~"$application",${labels}`)
 const LIVE = meter('meter="counter",status="active"')
-const ended = (status: string) => meter(`meter="summary",statistic="tps",status=~"${status}"`)
-const [COMMITTED, ROLLED_BACK] = [ended('committed'), ended('rollbacked|AfterRollbacked')]
 const timer = (statistic: string) => meter(`meter="timer",statistic="${statistic}",status=~"committed|rollbacked"`)
 const oldest = (state: string) => `max by (state) (${of('seata_oldest_transaction_age_seconds', `state=~"${state}"`)})`
 const counted = (labels = '') => rate(of('seata_transactions_ended_total', `application=~"$application"${labels}`))
+const [COMMITTED, ROLLED_BACK] = [counted(',outcome="committed"'), counted(',outcome="rolled-back"')]
+const EXCEPTIONS = of('seata_exception', 'statistic="count"')
 const DURATIONS = of('seata_transaction_duration_seconds_bucket', 'application=~"$application"')
 
 const transactions = dashboard(
   'seata-transactions',
   'Seata transactions',
-  [...COMMON, choice('application', 'Application', of('seata_transaction'), 'applicationId', true)],
+  [...COMMON, choice('application', 'Application', of('seata_transactions_ended_total'), 'application', true)],
   [
     [
       problems,
@@ -165,20 +169,20 @@ const transactions = dashboard(
       stat('Retried for long, in all applications', 'none', stuck('retrying'), [1]),
       stat('Live', 'short', sum(LIVE)),
       stat('Committed', 'ops', sum(COMMITTED)),
-      stat('Rolled back', 'ops', `${sum(ROLLED_BACK)} or vector(0)`)
+      stat('Rolled back', 'ops', sum(ROLLED_BACK))
     ],
     'By name',
     [
       curves('Ended', 'ops', each('name', counted())),
       curves('Share rolled back', 'percentunit', [
-        [`${sum(counted(',outcome="rolled-back"'), 'name')} / ${sum(counted(), 'name')}`, '{{name}}']
+        [`${sum(ROLLED_BACK, 'name')} / ${sum(counted(), 'name')}`, '{{name}}']
       ]),
       curves('Duration p99', 's', [[quantile(0.99, DURATIONS, 'name'), '{{name}}']])
     ],
     'By application',
     [
-      curves('Committed', 'ops', each('applicationId', COMMITTED)),
-      curves('Rolled back on request', 'ops', each('applicationId', ROLLED_BACK))
+      curves('Committed', 'ops', each('application', COMMITTED)),
+      curves('Rolled back', 'ops', each('application', ROLLED_BACK))
     ],
     [
       curves('Live', 'short', each('applicationId', LIVE)),
@@ -189,16 +193,12 @@ const transactions = dashboard(
     ],
     'All applications',
     [
-      curves('Stuck transactions', 'short', each('state', of('seata_stuck_transactions')), { limits: [null, 1] }),
+      curves('Stuck transactions', 'short', each('state', stuckIn('.+')), { limits: [null, 1] }),
       curves('Age of the oldest', 's', [[oldest('.+'), '{{state}}']])
     ],
     [
       // Seata's own metric has the name of the exception in this label.
-      curves(
-        'Errors reported to clients',
-        'reqps',
-        each('applicationId', rate(of('seata_exception', 'statistic="count"')))
-      ),
+      curves('Errors reported to clients', 'reqps', each('applicationId', `${rate(EXCEPTIONS)} and ${EXCEPTIONS} > 0`)),
       curves('Locked rows', 'short', each('node', of('seata_fragment_locks')))
     ]
   ]

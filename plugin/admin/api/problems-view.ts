@@ -27,7 +27,7 @@ export function problemsOf(answers: Answers, now: number): Problem[] {
   // Alerts add what only the processes themselves can see.
   for (const alert of status?.items.flatMap(({ alerts }) => alerts) ?? []) {
     const known = new Set(findings.flatMap(({ kind, subject }) => (kind === alert.kind ? subject : [])))
-    if (overview?.unavailable.length === 0 && IN_OVERVIEW.includes(alert.kind as Kind)) continue
+    if (overview?.unavailable.length === 0 && !overview.reasons && IN_OVERVIEW.includes(alert.kind as Kind)) continue
     findings.push(...findingsOf(alert).filter(({ subject }) => !known.has(subject)))
   }
   const alerts = status?.alerts ?? []

@@ -4,6 +4,7 @@ import { type Need, needs } from '../../http/route-options.ts'
 import { HEALTH_DETAIL_ROUTE, HEALTH_ROUTE } from '../../telemetry/health.ts'
 import { METRICS_ROUTE } from '../../telemetry/metrics.ts'
 import { STATUS_ROUTE } from '../api/status.ts'
+import { RATES_ROUTE } from '../events/routes.ts'
 import { SPANS_ROUTE } from '../traces/gather.ts'
 import { CLUSTER, CLUSTER_EVENTS } from './cluster-paths.ts'
 
@@ -18,6 +19,7 @@ const READABLE = [
   CLUSTER_ROUTE,
   CLUSTER_EVENTS_ROUTE,
   NODE_EVENTS_ROUTE,
+  RATES_ROUTE,
   SPANS_ROUTE,
   STATUS_ROUTE
 ]

@@ -126,6 +126,14 @@ const READERS: Readonly<Record<string, (family: Family, into: Totals) => void>> 
       buckets.set(limit, (buckets.get(limit) ?? 0) + value)
     }
   },
+  seata_gateway_late_commits_total: (family, into) => {
+    const { value } = family.samples()[0]!
+    into.committed -= value
+    into.rolledBack += value
+  },
+  seata_rm_calls_undelivered_total: (family, into) => {
+    into.noAnswer += family.samples()[0]!.value
+  },
   seata_gateway_rm_calls_total: (family, into) => {
     for (const { labels, value } of family.samples()) if (SILENCE.includes(labels.outcome!)) into.noAnswer += value
   }

@@ -16,6 +16,7 @@ import type { Events } from './events.ts'
 import { combined, MAX_RATES, RATE, type Rate, Rates } from './rates.ts'
 
 const RATES_PATH = '/api/v1/rates'
+export const RATES_ROUTE = { url: RATES_PATH, ...needs('viewer') }
 
 const RATES = object({ items: list(RATE, 'The oldest first', { maxItems: MAX_RATES }) }, 'Rates and answer times', {
   unavailable: list(text('Name'), 'With `all`: gateways that did not answer')
@@ -29,19 +30,20 @@ const ANSWER = object(
   'What has happened'
 )
 
-export interface RecentOptions {
-  readonly events: Events
-  readonly gateway: { readonly families: readonly Family[] }
-  readonly others: () => readonly OtherGateway[]
-  readonly logRefusal: RefusalLog
+export interface RatesOptions {
+  readonly families: readonly Family[]
+  readonly others?: () => readonly OtherGateway[]
+  /** They know of the calls that have reached no gateway. */
+  readonly nodes?: () => readonly OtherGateway[]
+  readonly logRefusal?: RefusalLog
   readonly shutdown: Shutdown
 }
 
-export async function recentRoutes(
+export async function ratesRoute(
   scope: FastifyInstance,
-  { events, gateway, others, logRefusal, shutdown }: RecentOptions
+  { families, others, nodes, logRefusal, shutdown }: RatesOptions
 ): Promise<void> {
-  const rates = new Rates(gateway.families, systemRuntime)
+  const rates = new Rates(families, systemRuntime)
   shutdown.add('background', () => rates.close())
   useValidation(scope)
   const recent = {
@@ -50,14 +52,22 @@ export async function recentRoutes(
   }
   scope.get<{ Querystring: { range: number; all: boolean } }>(
     RATES_PATH,
-    { ...needs('viewer'), schema: recent },
+    { ...RATES_ROUTE, schema: recent },
     async ({ query: { range, all } }) => {
       if (!all) return { items: combined([rates.items], range) }
-      const { lists, unavailable } = await askGateways<Rate>(others(), RATES_PATH, logRefusal, `range=${range}`)
-      return { items: combined([rates.items, ...lists], range), unavailable }
+      const ask = (asked: readonly OtherGateway[] = []) =>
+        askGateways<Rate>(asked, RATES_PATH, logRefusal, `range=${range}`)
+      const [{ lists, unavailable }, ofNodes] = await Promise.all([ask(others?.()), ask(nodes?.())])
+      // A node may be older than the gateways, whose rates before their start are not zero, but unknown.
+      const known = Math.max(0, ...[rates.items, ...lists].map(([oldest]) => (oldest ? oldest.age + 1 : 0)))
+      const calls = ofNodes.lists.map((items) => items.filter(({ age }) => age < known))
+      return { items: combined([rates.items, ...lists, ...calls], range), unavailable }
     }
   )
+}
 
+export async function eventsRoute(scope: FastifyInstance, { events }: { events: Events }): Promise<void> {
+  useValidation(scope)
   const schema = { ...about('What happened in the cluster lately, and who acted', ANSWER), querystring: CLIENT_QUERY }
   scope.get<{ Querystring: { local: boolean } }>(EVENTS_PATH, { ...needs('viewer'), schema }, async ({ query }) =>
     query.local ? { items: events.own, unavailable: [] } : events.all()

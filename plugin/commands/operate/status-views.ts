@@ -1,6 +1,6 @@
 // The screen of `fastify-seata status`.
 import { isTransient } from '../../../tc-core/cluster/metadata/transient.ts'
-import { mebibytes } from '../../../tc-core/cluster/stores/store-health.ts'
+import { mebibytes, spaceTrouble } from '../../../tc-core/cluster/stores/store-health.ts'
 import { type GatewayAddress, httpAddressOf } from '../../../tc-core/link/contract.ts'
 import { STAGES, type TransactionSummary } from '../../../tc-core/link/operator.ts'
 import type { Answers } from '../../admin/api/problems-view.ts'
@@ -16,19 +16,20 @@ export interface Report extends Answers {
   readonly events: { readonly items: readonly RecentEvent[] } | null
 }
 
+const NO_STORE = 'the store cannot be used'
 const MAX_EVENTS = 5
 const LEVELS = { room: 'sufficient', tight: 'low', full: 'exhausted' }
 
 export function statusScreen(report: Report, problems: readonly Problem[], now: number): string[] {
   const { at, cluster, errors } = report
-  const unknown = (part: keyof Report) => [`not known: ${plain(errors[part] ?? '')}`]
+  const unknown = (part: keyof Report) => [`not known: ${lacksStore(cluster) ? NO_STORE : plain(errors[part] ?? '')}`]
   const facts: [string, readonly string[]][] = [
-    ['nodes', [nodesText(cluster)]],
-    ['gateways', [cluster.gateways.map(gatewayText).join(', ')]],
+    ['nodes', cluster.members.length > 0 ? [nodesText(cluster)] : []],
+    ['gateways', [cluster.gateways.map(gatewayText).join(', ') || 'not known']],
     ['store', storeText(cluster)],
     ['transactions', report.overview ? [transactionsText(report.overview, now)] : unknown('overview')],
     ['last minute', report.rates ? [ratesText(report.rates)] : unknown('rates')],
-    ['hot row', report.conflicts ? hotText(report.conflicts) : unknown('conflicts')],
+    ['hot row', report.conflicts ? hotText(report.conflicts, report.overview?.lacksJavaLocks) : unknown('conflicts')],
     ['concurrency', report.conflicts ? limitsText(report.conflicts) : []],
     ['capacity', report.status ? capacityText(report.status, cluster) : unknown('status')],
     ['events', report.events ? eventsText(report.events, now) : unknown('events')]
@@ -48,6 +49,10 @@ export function problemText({ title, detail, subjects: [first = ''], count, sinc
   const example = count > 1 && /^\d/.test(title) ? `, such as ${plain(first)}` : ''
   const age = since === undefined ? '' : ` (alert for ${duration(now - since)})`
   return `${plain(title)}${example}${detail && `: ${short(detail, 500)}`}${age}`
+}
+
+function lacksStore({ stores = [] }: Pick<Report['cluster'], 'stores'>): boolean {
+  return stores.length > 0 && stores.every(({ trouble, lostBy }) => trouble && !lostBy)
 }
 
 function nameOf({ xid, name, application }: TransactionSummary): string {
@@ -82,9 +87,14 @@ function storeText({ store, stores = [] }: Report['cluster']): string[] {
   return lines.length === 0 ? [plain(store)] : lines
 }
 
-function transactionsText({ stages, locks, oldest }: NonNullable<Report['overview']>, now: number): string {
+function transactionsText(
+  { stages, locks, oldest, reasons, lacksJavaLocks }: NonNullable<Report['overview']>,
+  now: number
+): string {
   const counts = STAGES.flatMap((stage) => (stages[stage] ? `${stages[stage]} ${stage}` : []))
-  return `${counts.join(', ') || 'none'}; locked rows: ${locks}${oldest ? `; oldest: ${duration(now - oldest.begun)}` : ''}`
+  if (reasons && counts.length === 0) return `not known: ${plain(reasons.join('; '))}`
+  const rows = !reasons && !lacksJavaLocks ? locks : locks > 0 ? `at least ${locks}` : 'not known'
+  return `${reasons ? 'at least ' : ''}${counts.join(', ') || 'none'}; locked rows: ${rows}${oldest ? `; oldest: ${duration(now - oldest.begun)}` : ''}`
 }
 
 function ratesText({ items, unavailable = [] }: NonNullable<Report['rates']>): string {
@@ -96,8 +106,9 @@ function ratesText({ items, unavailable = [] }: NonNullable<Report['rates']>): s
   return unavailable.length === 0 ? text : `${text}; without ${unavailable.map(plain).join(', ')}`
 }
 
-function hotText({ rows: [row], holders, unavailable }: NonNullable<Report['conflicts']>): string[] {
+function hotText({ rows: [row], holders, unavailable }: NonNullable<Report['conflicts']>, lacksJava = false): string[] {
   const incomplete = unavailable.length === 0 ? [] : [`not known of fragments ${unavailable.join(', ')}`]
+  if (lacksJava) incomplete.push('not known of Java servers')
   if (!row) return incomplete.length === 0 ? ['none'] : incomplete
   const holder = holders.find(({ xid }) => xid === row.holder)?.transaction
   return [
@@ -108,11 +119,15 @@ function hotText({ rows: [row], holders, unavailable }: NonNullable<Report['conf
 
 function capacityText(
   { tightest: { level, process, resource, percent }, unavailable }: NonNullable<Report['status']>,
-  { members, fragments }: Report['cluster']
+  { members, fragments, stores = [] }: Report['cluster']
 ): string[] {
+  if (lacksStore({ stores })) return [`none: ${NO_STORE}`]
+  const space = stores.map(spaceTrouble).find(Boolean)
   if (members.length > 0 && fragments.every(({ leader }) => leader === null)) return ['none: no fragment has a leader']
   return [
-    `${LEVELS[level]}; highest utilization: ${resource} of ${plain(process)}, ${percent} %`,
+    space && level !== 'full'
+      ? `low; in the store, ${space}`
+      : `${LEVELS[level]}; highest utilization: ${resource} of ${plain(process)}, ${percent} %`,
     ...(unavailable.length === 0 ? [] : [`load and alerts are not known of ${unavailable.map(plain).join(', ')}`])
   ]
 }

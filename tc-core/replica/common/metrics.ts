@@ -6,6 +6,7 @@ import type { State } from '../../core/state/state.ts'
 import type { Outputs } from '../../core/step/outputs.ts'
 import { LoadControlMetrics } from '../../load-control/metrics.ts'
 import { type Lane, type Storage, StorageWrapper, ValueMissing, ValueTooLarge } from '../../storage/common/port.ts'
+import { Attempts } from '../../telemetry/attempts.ts'
 import {
   Counters,
   counter,
@@ -137,6 +138,8 @@ export class NodeMetrics {
   #last: { readonly names: Names; readonly application: Application } | null = null
   #rotatedAt = 0
   readonly loadControl = new LoadControlMetrics()
+  /** Ended transactions, by application. */
+  readonly attempts = new Attempts()
   readonly databases = new DatabaseUses()
   /** By the number of the store. */
   readonly #stores = new Map([[0, new StoreCalls()]])
@@ -182,9 +185,19 @@ export class NodeMetrics {
     for (const { session, status, before } of out.ended) {
       const application = this.#application(session)
       application.active--
+      this.#countAttempt(session, status)
       const what = outcomeOf(before, status)
       if (what) application.add(what, now - session.beginTime)
     }
+  }
+
+  #countAttempt({ applicationId, xid, notes }: Session, status: number): void {
+    const cause = notes?.cause
+    if (cause ? cause.kind === 'timeout' : status === GlobalStatus.TimeoutRollbacked)
+      this.attempts.count(applicationId, 'timeouts', xid)
+    else if (cause?.kind === 'lock-conflict')
+      this.attempts.count(applicationId, 'lock-conflicts', `${xid} (${cause.row})`)
+    else this.attempts.count(applicationId)
   }
 
   /** A record was confirmed after `ms`, and released this many replies and calls. */

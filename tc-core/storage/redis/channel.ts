@@ -22,6 +22,8 @@ interface Call {
   readonly end: (error: StorageError | null, reply?: Reply) => void
   /** The caller no longer waits for it. */
   ended: boolean
+  /** Why it was last refused. */
+  refusal?: string
 }
 
 export class Channel {
@@ -130,8 +132,8 @@ export class Channel {
     if (isMget(call) && Array.isArray(reply)) this.#hasMget ??= true
     this.#failuresInRow = 0
     this.#leader.clearFailure()
-    for (const { end } of this.#refused.splice(0)) {
-      end(new StorageError(`${this.#connection?.node} refused the request and then accepted a later one`))
+    for (const { end, refusal } of this.#refused.splice(0)) {
+      end(new StorageError(`${this.#connection?.node} refused the request and then accepted a later one: ${refusal}`))
     }
     call.end(null, reply)
     this.#pump()
@@ -147,6 +149,7 @@ export class Channel {
     if (this.#hasMget !== false && isMget(call) && isUnknownCommand(error.message)) this.#hasMget = false
     else if (verdict?.done === 'no' && verdict.leader) this.#leader.redirect(node, verdict.leader, error.message)
     else this.#leader.tryNext(node, error.message)
+    call.refusal = error.message
     if (call.read || verdict?.done === 'no') this.#refused.push(call)
     else {
       const Kind = verdict?.done === 'never' ? ValueTooLarge : StorageError

@@ -1,7 +1,7 @@
 // Which transactions a process reports to people.
 import test from 'ava'
 import { transactionGauges } from '../../../plugin/alerts/transaction-gauges.ts'
-import { TroubledTransactions } from '../../../plugin/alerts/transactions.ts'
+import { ledSource, TroubledTransactions } from '../../../plugin/alerts/transactions.ts'
 import type { LinkRequest } from '../../../tc-core/link/contract.ts'
 import { OperateResult } from '../../../tc-core/wire/messages/index.ts'
 import { bodyOf } from '../../gateway/fake-upstream.ts'
@@ -16,11 +16,13 @@ test('a transaction that is retried is reported after a minute, and by the next 
     link.answer(bodyOf({ type: OperateResult.code, json }))
   }
   const runtime = new TestClock()
-  const transactions = new TroubledTransactions({
-    fragments: () => [{ fragment: 0, role: 'leader' }],
-    request,
-    runtime
-  })
+  const transactions = new TroubledTransactions(
+    ledSource({
+      fragments: () => [{ fragment: 0, role: 'leader' }],
+      request,
+      runtime
+    })
+  )
   t.teardown(() => transactions.close())
   const found = () => transactions.findings.map(({ subject }) => subject).join()
   await runtime.until(() => answers > 3)
@@ -44,13 +46,11 @@ test('a failure is one event, and the gauges follow the state', async (t) => {
   const noted: object[] = []
   const fragments = () =>
     [0, 1].map((fragment) => ({ fragment, role: fragment === 0 ? 'leader' : 'follower' }) as const)
-  const transactions = new TroubledTransactions({ fragments, request, runtime }, (change) => noted.push(change))
-  t.teardown(() => transactions.close())
-  const gauges = transactionGauges(
-    'n1',
-    () => transactions.overviews,
-    () => 10_000
+  const transactions = new TroubledTransactions(ledSource({ fragments, request, runtime }), (change) =>
+    noted.push(change)
   )
+  t.teardown(() => transactions.close())
+  const gauges = transactionGauges('n1', transactions, () => 10_000)
   const values = () => gauges.flatMap((family) => family.samples().map(({ value }) => value))
   await runtime.until(() => answers > 3)
   t.deepEqual(values(), [1, 250, 0, 9, 7, 0])

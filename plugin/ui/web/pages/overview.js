@@ -27,7 +27,7 @@ const RANGES = [300_000, 900_000, HOUR_MS, 6 * HOUR_MS, 24 * HOUR_MS]
 
 export function OverviewPage() {
   const live =
-    /** @type {import('../server/live.js').Live<FragmentOverview & { unavailable: number[], reasons?: string[] }>} */ (
+    /** @type {import('../server/live.js').Live<FragmentOverview & { unavailable: number[], reasons?: string[], lacksJavaLocks?: boolean }>} */ (
       useData('api/v1/overview', { event: 'overview' })
     )
   const problems = useProblems()
@@ -61,10 +61,10 @@ export function OverviewPage() {
           const value = data?.stages[stage] ?? 0
           const tone = value > 0 && stage === 'failed' ? 'bad-text' : ''
           return html`<li key=${stage}>
-            <a href=${link('transactions', { stage })}><strong class=${tone}>${data ? count(value) : '–'}</strong> ${named('stage', stage)}</a>
+            <a href=${link('transactions', { stage })}><strong class=${tone}>${data && (value > 0 || !data.reasons) ? count(value) : '–'}</strong> ${named('stage', stage)}</a>
           </li>`
         })}
-        <li><a href=${link('locks')}><strong>${data ? count(data.locks) : '–'}</strong> ${t('overview.locks')}</a></li>
+        <li><a href=${link('locks')}><strong>${data && (data.locks > 0 || !(data.reasons || data.lacksJavaLocks)) ? count(data.locks) : '–'}</strong> ${t('overview.locks')}</a></li>
         ${
           data?.oldest &&
           html`<li>

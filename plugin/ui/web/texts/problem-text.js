@@ -1,6 +1,6 @@
 // A problem in the user's language. The server sends it in English, and as a code with values.
 import { language } from '../state/state.js'
-import { PROBLEMS_ZH } from './problems-zh.js'
+import { ADVICE_ZH, PROBLEMS_ZH } from './problems-zh.js'
 import { fromServer, listFromServer } from './server-text.js'
 import { named, t } from './text.js'
 
@@ -15,13 +15,16 @@ export function wordsOf(problem) {
   if (language.value === 'en' || !Object.hasOwn(PROBLEMS_ZH, code)) return problem
   const [detail, advice] = PROBLEMS_ZH[/** @type {keyof typeof PROBLEMS_ZH} */ (code)]
   const values = /** @type {Record<string, unknown> | undefined} */ (problem.values)
+  const names = /** @type {(keyof typeof ADVICE_ZH)[]} */ (String(values?.advice).split(' '))
   const more = count > MAX_SUBJECTS ? ` ${t('act.moreRows', { count: count - MAX_SUBJECTS })}` : ''
   return {
     title: `${named('alert', code)}：${listFromServer(subjects.slice(0, MAX_SUBJECTS))}${more}`,
     detail: values
       ? detail.replace(/\{(\w+)\}/g, (_, name) => textOf(name, String(values[name] ?? '')))
       : problem.detail,
-    advice
+    advice: names.every((name) => Object.hasOwn(ADVICE_ZH, name))
+      ? names.map((name) => ADVICE_ZH[name]).join('')
+      : advice
   }
 }
 

@@ -4,7 +4,7 @@
 export const PROBLEMS_ZH = {
   'store-outage': [
     '{reason}',
-    '请检查存储服务器，以及它们与节点之间的网络。不要重启对等进程：故障切换可能丢失的写入只保存在它们的内存中。如果数据已丢失，请先运行 accept-loss 查看受影响的事务。'
+    '请检查存储服务器，以及它们与节点之间的网络。如果数据已丢失，请先运行 accept-loss 查看受影响的事务。'
   ],
   'no-nodes': ['{reason}', '请启动节点，或检查节点与网关之间的网络。'],
   upstream: ['{reason}', '其事务分组的请求会失败。请启动这些服务端，或检查网络和 upstream 选项。'],
@@ -36,16 +36,31 @@ export const PROBLEMS_ZH = {
     '涉及 {count} 个事务：{xids}',
     '同一数据库服务器上的业务表可能也丢失了这些写入。请核对 GET /health/detail 中 repaired 所列事务的数据，并改用同步复制。如果是有意恢复数据库，请先停止协调者的所有进程，再重新恢复。'
   ],
-  'store-unsafe': ['成员 {member}：{reason}', '事务和锁可能无声无息地丢失。请修改该设置，并写入配置文件。'],
+  'store-unsafe': [
+    '成员 {member}：{reason}',
+    '事务和锁可能无声无息地丢失。请修改该设置，并写入配置文件。已丢失或被淘汰的数据不会因此恢复。'
+  ],
   'store-at-risk': ['已失去成员 {members}。', '在失联的成员恢复或被替换之前，不要停止其他成员或节点。'],
   'store-member': ['已失去成员 {members}。', '请重新启动或替换该成员。'],
   'store-slow': [
     '每次调用耗时 {ms} 毫秒（{where}）。',
     '每一步都要等待存储，因此事务变慢。请检查存储的负载、磁盘和网络。重启协调者无济于事。'
   ],
+  timeouts: [
+    '占 {percent} %，例如 {example}',
+    '应用没有及时做出决定，事务因此被回滚。请在链路页面查找缓慢的步骤，或调高应用中的超时时间。'
+  ],
+  'lock-conflicts': [
+    '占 {percent} %，例如 {example}',
+    '全局锁页面会显示这些行及其持有者。请缩短这些事务，或用 loadControl 选项让它们排队。'
+  ],
+  refusals: [
+    '占 {percent} %，例如 {example}',
+    '调用方会收到这个错误。请在错误参考中查找它。如果它来自 Java 服务端，请检查该服务端的日志和数据库。'
+  ],
   'store-space': [
     '成员 {member} 已使用 {used}，配额为 {quota}。',
-    '请压缩并整理 etcd、调高配额、调低 historyBytes，或添加存储。'
+    '请调高配额，或调低 historyBytes 和 snapshotBytes。'
   ],
   'store-login': [
     '成员 {member}：{reason}',
@@ -67,4 +82,24 @@ export const PROBLEMS_ZH = {
     '如果事务仍在进行，请让应用结束它，或手动回滚；否则请在事务页面查看它卡住的原因。'
   ],
   unknown: ['{reason}', '可能还有未显示的问题。请确认所有进程都在运行，且网关能访问它们的 HTTP 端口。']
+}
+
+/** @type {Record<import('../../../problems/advice.ts').Sentence, string>} */
+export const ADVICE_ZH = {
+  stopped: '存储不可用期间，事务无法开始或结束。',
+  'others-serve': '其他进程正在处理所有事务。',
+  'others-unknown': '该进程也连不上其他进程，无法确定它们是否仍在服务。',
+  servers: '请检查存储服务器，以及它们与协调者之间的网络。',
+  folder: '请检查存储目录及其磁盘。',
+  login: '请更正存储 URL 或存储本身的用户名和密码。',
+  writes: '请检查存储是否只读、是否为副本，或是否被转储等操作锁定。',
+  journal: '数据库故障切换后不要重启协调者：丢失的写入只保存在它的内存中。',
+  data: '如果数据已丢失，请先运行 accept-loss 查看受影响的事务。',
+  quota: '达到配额后，存储会拒绝写入。',
+  'room-etcd': '请压缩并整理 etcd，或调高配额，然后解除它的告警。',
+  'room-redis': '请调高 maxmemory，或把其他数据移出该存储。',
+  'room-disk': '请释放存储所在磁盘的空间，或扩容。',
+  less: '要减少占用，请调低 historyBytes 和 snapshotBytes。',
+  java: 'Java 服务端上的二阶段未能成功，行可能一直被锁定。请在服务的日志中查找该 XID，并在 Seata 自己的控制台中处理。',
+  'java-rows': '服务的日志会指出是哪些行。请缩短持有这些行的事务，或使用 loadControl 选项。'
 }

@@ -10,6 +10,7 @@ import { nodeApi } from '../../../../plugin/admin/node-api.ts'
 import { seataConsoleRoutes } from '../../../../plugin/admin/seata-console/routes.ts'
 import { OpenAlerts } from '../../../../plugin/alerts/open-alerts.ts'
 import { type GroupRoutesOptions, groupRoutes } from '../../../../plugin/backend/group-routes.ts'
+import { Shutdown } from '../../../../plugin/system/shutdown.ts'
 import type { AuditRecord } from '../../../../tc-core/base/audit.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
@@ -47,7 +48,17 @@ async function start(t: ExecutionContext) {
   const [node, gateway] = [Fastify(), Fastify()]
   t.teardown(() => Promise.all([gateway.close(), node.close()]))
   const seen = { tracing: NO_TRACING, eventLog: new EventLog('n1', systemRuntime), openAlerts: new OpenAlerts() }
-  addFeature(node, nodeApi, { ...seen, name: 'n1', node: clusterNode, config: { clusterKey: KEY }, audit })
+  const shutdown = new Shutdown(node.log)
+  t.teardown(() => shutdown.run())
+  addFeature(node, nodeApi, {
+    ...seen,
+    families: [],
+    shutdown,
+    name: 'n1',
+    node: clusterNode,
+    config: { clusterKey: KEY },
+    audit
+  })
   const http = new URL(await node.listen({ host: '127.0.0.1', port: 0 })).host
   const backend = { httpOf: () => http, nodes: () => [{ node: 'n1', up: true, http }] }
   gateway.get('/health/detail', async () => ({ nodes: backend.nodes() }))
