@@ -1,0 +1,36 @@
+// Stands in for the few parts of a server that need a real machine. See load.ts.
+import type { HttpAnswer, HttpRequest } from '../../tc-core/base/http-client.ts'
+import type { OpenSocket } from '../../tc-core/base/open-socket.ts'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import type { Storage } from '../../tc-core/storage/common/port.ts'
+import { Host } from './host.ts'
+
+export const warmUp = async (): Promise<number> => 0
+
+export function openStorage(url: string): Promise<Storage> {
+  return Host.current.site.store.open(Host.current, url)
+}
+
+export function httpRequest(url: string, request: HttpRequest): Promise<HttpAnswer> {
+  return Host.current.site.web.request(Host.current, url, request)
+}
+
+/** Peers dial each other directly, as with the option peerLink. */
+export class Tunnels {
+  seataServer = systemRuntime.server
+  linkServer = systemRuntime.server
+  start = async () => {}
+  stop = () => {}
+  addressOf = () => undefined
+  tried = ({ link }: { link: string }) => link
+  open: OpenSocket = (address, then) => {
+    const stream = systemRuntime.connect(address)
+    let isOpen = false
+    stream.on('error', (error) => isOpen || then(error, null))
+    stream.on('connect', () => {
+      isOpen = true
+      then(null, stream as never)
+    })
+    return () => void stream.destroy()
+  }
+}

@@ -1,0 +1,425 @@
+// The incidents: how each is caused and ended, and what an operator must be told.
+import { memory } from '../../tc-core/telemetry/memory.ts'
+import { JAVA_HOST } from './java.ts'
+import type { Server } from './server.ts'
+import { type Habits, USUAL } from './shop.ts'
+import type { Deployment, Options, Site } from './site.ts'
+import { STORE_HOST, type Store } from './store.ts'
+
+/** Returns the function that ends the incident. */
+type Cause = (site: Site) => (() => unknown) | Promise<() => unknown>
+
+export interface Incident {
+  readonly title: string
+  /** Default: all. */
+  readonly on?: readonly Deployment[]
+  readonly options?: Options
+  readonly cause: Cause
+  /** Default: 50. */
+  readonly seconds?: number
+  /** What the first problem must say, as `code: title: detail. advice`. Default: there is no problem, and no alert. */
+  readonly first?: RegExp
+  /** The same before Java servers, if it differs. */
+  readonly firstAtJava?: RegExp | null
+  /** Whether callers keep failing. This guards against an incident that has no effect. */
+  readonly fails?: boolean
+  /** Processes restart or cannot be scraped, or outcomes stay open, so counters cannot be compared. */
+  readonly losesCounts?: boolean
+  readonly keepsLeaders?: boolean
+  /** A rollback has failed before, and must never seem to be solved. */
+  readonly hidesFailure?: boolean
+  /** Rules of Prometheus that must fire. */
+  readonly rules?: readonly string[]
+}
+
+const OWN = ['single', 'peers', 'cluster'] as const
+const SEVERAL = ['peers', 'cluster'] as const
+const NOTHING = () => {}
+
+const callers =
+  (habits: Partial<Habits>) =>
+  ({ shop }: Site) => {
+    shop.habits = { ...USUAL, ...habits }
+    return () => (shop.habits = USUAL)
+  }
+
+const store = (state: Partial<Store>) => (site: Site) => {
+  const before = { ...site.store }
+  Object.assign(site.store, state)
+  return () => Object.assign(site.store, before)
+}
+
+const both =
+  (...causes: Cause[]): Cause =>
+  async (site) => {
+    const ends: (() => unknown)[] = []
+    for (const cause of causes) ends.unshift(await cause(site))
+    return async () => {
+      for (const end of ends) await end()
+    }
+  }
+
+function kill(...servers: Server[]): () => unknown {
+  for (const { host } of servers) host.kill()
+  return () => Promise.all(servers.map((server) => server.start()))
+}
+
+async function restartWith(server: Server, options: object): Promise<() => unknown> {
+  await server.restart(options)
+  return () => server.restart()
+}
+
+const failRollback: Cause = async (site) => {
+  const end = callers({ stock: 'cannot roll back' })(site)
+  await site.shop.order({ row: 'stock:dirty', decision: 'rollback' })
+  end()
+  // Until the alert is out.
+  await site.operator.sleep(20_000)
+  return async () => {
+    await site.operator.sleep(5_000)
+    for (const [xid, { row }] of site.javaServer?.sessions ?? []) if (row) site.javaServer!.sessions.delete(xid)
+    const [xid] = /[\d.]+:8091:\d+/.exec(await site.command('tx', 'list', '--stage', 'failed')) ?? []
+    if (xid) await site.command('tx', 'retry', xid, '--reason', 'repaired', '--yes')
+  }
+}
+
+const serviceGone: Cause = async (site) => {
+  void site.shop.order({ workMs: 2_000 })
+  await site.operator.sleep(100)
+  return callers({ stock: 'gone' })(site)
+}
+
+const javaConsole =
+  (state: 'slow' | 'refuses'): Cause =>
+  ({ javaServer }) => {
+    javaServer!.console = state
+    return () => (javaServer!.console = 'works')
+  }
+
+const QUIET: readonly Incident[] = [
+  { title: 'nothing happens', cause: callers({ perSecond: 0 }), seconds: 30, keepsLeaders: true },
+  { title: 'many orders', cause: callers({ perSecond: 30 }), seconds: 30, keepsLeaders: true },
+  { title: 'all cards are declined', on: ['single', 'java'], cause: callers({ decision: 'rollback' }) },
+  { title: 'each commit needs a retry', cause: callers({ stock: 'fails once' }), seconds: 30 },
+  { title: 'a service is slow', cause: callers({ stockMs: 3_000 }), seconds: 30 },
+  {
+    title: 'callers wait for a row, and get it',
+    on: ['single', 'java'],
+    cause: callers({ row: 'stock:tea', workMs: 490, attempts: 500 })
+  },
+  {
+    title: 'a rolling restart',
+    on: SEVERAL,
+    seconds: 20,
+    losesCounts: true,
+    cause: async ({ servers, operator }) => {
+      for (const server of servers) await server.restart().then(() => operator.sleep(5_000))
+      return NOTHING
+    }
+  },
+  {
+    title: 'the store is small',
+    on: OWN,
+    cause: both(store({ quotaBytes: 300_000 }), callers({ perSecond: 30 }))
+  }
+]
+
+const OUTAGE = { fails: true, losesCounts: true }
+const SLOW = { on: OWN, keepsLeaders: true }
+
+const OF_STORES: readonly Incident[] = [
+  { ...SLOW, title: 'the store is slow', cause: store({ readMs: 500, writeMs: 500 }), first: /^store-slow.* 5\d\d ms/ },
+  { ...SLOW, title: 'the store flushes slowly', cause: store({ writeMs: 900 }), first: /^store-slow.* 9\d\d ms/ },
+  {
+    title: 'the store is slow for one process',
+    on: SEVERAL,
+    cause: (site) => store({ readMs: 900, writeMs: 900, only: site.victim.address })(site),
+    first: /^store-slow.*[np]2/
+  },
+  {
+    ...OUTAGE,
+    title: 'the store is away',
+    cause: store({ fault: 'away' }),
+    first: /^store-outage.*does not answer.*ECONNREFUSED/,
+    firstAtJava: /^refusals.*ECONNREFUSED/
+  },
+  {
+    ...OUTAGE,
+    title: 'the store hangs',
+    on: OWN,
+    cause: (site) => site.cut(STORE_HOST),
+    first: /^store-outage.*does not answer/
+  },
+  {
+    ...OUTAGE,
+    title: 'the store is full',
+    on: OWN,
+    cause: store({ fault: 'full' }),
+    first: /^store-outage: The store is full.*(Raise maxmemory|disk)/
+  },
+  {
+    ...OUTAGE,
+    title: 'the store is read-only',
+    on: OWN,
+    cause: store({ fault: 'read-only' }),
+    first: /^store-outage: The store takes no writes.*read.only/
+  },
+  {
+    ...OUTAGE,
+    title: 'the store refuses the login',
+    on: OWN,
+    cause: store({ fault: 'login' }),
+    first: /^store-outage: The store refuses the login.*Correct the user and password/
+  }
+]
+
+const LOST = { on: SEVERAL, losesCounts: true, first: /^(gateway|node)-lost.*[np]2/ }
+
+const OF_PROCESSES: readonly Incident[] = [
+  {
+    ...LOST,
+    title: 'a process is killed',
+    seconds: 80,
+    cause: ({ victim }) => kill(victim),
+    rules: ['SeataProcessDown']
+  },
+  {
+    ...LOST,
+    title: 'a process is frozen',
+    cause: ({ victim: { host } }) => {
+      host.pause()
+      return () => host.resume()
+    }
+  },
+  { ...LOST, title: 'a process is cut off', cause: (site) => site.cut(site.victim.address), first: /[np]2/ },
+  {
+    ...LOST,
+    title: 'a gateway is killed',
+    on: ['cluster'],
+    cause: ({ doors }) => kill(doors[1]!),
+    first: /g2 is lost/
+  },
+  {
+    ...OUTAGE,
+    title: 'all nodes are killed',
+    on: ['cluster'],
+    cause: ({ servers }) => kill(...servers.filter(({ isNode }) => isNode)),
+    first: /^no-nodes/,
+    rules: ['SeataUnavailable']
+  },
+  {
+    ...OUTAGE,
+    title: 'the only process is killed',
+    on: ['single', 'java'],
+    seconds: 80,
+    cause: ({ victim }) => kill(victim),
+    first: /^error: .*10\.0\.0\.1/,
+    rules: ['SeataClusterDown']
+  },
+  {
+    ...OUTAGE,
+    title: 'the Java server is cut off',
+    on: ['java'],
+    cause: (site) => site.cut(JAVA_HOST),
+    first: /^upstream/
+  }
+]
+
+const OF_SERVICES: readonly Incident[] = [
+  { title: 'a service is gone', seconds: 90, fails: true, cause: serviceGone, first: /^transactions.*stock/ },
+  {
+    title: 'a service hangs',
+    losesCounts: true,
+    fails: true,
+    seconds: 90,
+    cause: callers({ stock: 'hangs', perSecond: 1 }),
+    first: /^transactions.*stock/
+  },
+  {
+    title: 'a rollback fails',
+    seconds: 20,
+    losesCounts: true,
+    cause: failRollback,
+    first: /^transactions.*RollbackFailed.*stock/,
+    rules: ['SeataTransactionsFailed']
+  },
+  {
+    title: 'a row is hot',
+    fails: true,
+    cause: callers({ row: 'stock:tea', workMs: 1_500, perSecond: 4 }),
+    first: /^lock-conflicts.*orders.*stock:tea/,
+    firstAtJava: /^lock-conflicts.*orders/
+  },
+  {
+    title: 'many transactions time out',
+    fails: true,
+    cause: callers({ timeout: 1_000, workMs: 4_000 }),
+    first: /^timeouts.*orders/
+  }
+]
+
+const HIDDEN = { hidesFailure: true, losesCounts: true }
+
+const OF_SOURCES: readonly Incident[] = [
+  ...(['slow', 'refuses'] as const).map((state) => ({
+    ...HIDDEN,
+    title: `a rollback has failed, and Seata's console ${state === 'slow' ? 'is slow' : 'refuses us'}`,
+    on: ['java'] as const,
+    cause: both(failRollback, javaConsole(state)),
+    first: /^transactions/
+  })),
+  { title: "Seata's console refuses us", on: ['java'], cause: javaConsole('refuses'), first: /^unknown.*login/ },
+  {
+    ...HIDDEN,
+    ...OUTAGE,
+    title: 'a rollback has failed, and the store is away',
+    on: OWN,
+    cause: both(failRollback, store({ fault: 'away' })),
+    first: /^store-outage/
+  },
+  {
+    ...HIDDEN,
+    title: 'a rollback has failed, and its only node is killed',
+    on: ['cluster'],
+    options: { node: { replicas: 1 } },
+    seconds: 30,
+    cause: both(failRollback, async ({ servers }) => {
+      const pages = await Promise.all(servers.map((server) => server.get('/metrics')))
+      return kill(servers[pages.findIndex(({ body }) => /^seata_stuck.*"failed"\} 1$/m.test(body))]!)
+    }),
+    first: /^transactions/
+  },
+  {
+    title: 'a firewall closes an HTTP port',
+    on: SEVERAL,
+    seconds: 20,
+    cause: ({ web, victim }) => {
+      web.blocked.add(victim.http)
+      return () => web.blocked.clear()
+    },
+    first: /^unknown.*[np]2/
+  }
+]
+
+const NEW_KEY = { clusterKey: 'a-key-that-only-one-process-has-got' }
+
+const SLIPS: readonly Incident[] = [
+  {
+    title: 'one process still has the old password of the store',
+    on: SEVERAL,
+    cause: (site) => store({ fault: 'login', only: site.victim.address })(site),
+    losesCounts: true,
+    first: /^store-outage.*refuses the login.*only for.*[np]2/
+  },
+  {
+    ...LOST,
+    title: 'only one node gets the new cluster key',
+    on: ['cluster'],
+    cause: ({ victim }) => restartWith(victim, NEW_KEY),
+    seconds: 70,
+    first: /n2.*key/i
+  },
+  {
+    ...LOST,
+    title: 'only the asked process gets the new cluster key',
+    cause: ({ doors }) => restartWith(doors[0]!, NEW_KEY),
+    seconds: 70,
+    first: /key/i
+  },
+  {
+    ...LOST,
+    title: 'a gateway gets the wrong name of the cluster',
+    on: ['cluster'],
+    cause: ({ doors }) => restartWith(doors[0]!, { cluster: 'staging' }),
+    first: /^no-nodes.*cluster/
+  },
+  {
+    ...OUTAGE,
+    title: 'the upstream has the wrong port',
+    on: ['java'],
+    cause: ({ victim }) => restartWith(victim, { upstream: `java:file://${JAVA_HOST}:8092` }),
+    first: /^upstream.*8092/
+  },
+  {
+    title: 'maxTransactions is too low',
+    on: OWN,
+    fails: true,
+    options: { node: { maxTransactions: 10 } },
+    cause: callers({ perSecond: 10, workMs: 5_000 }),
+    first: /^(saturation|refusals).*(maxTransactions|too many)/i
+  },
+  {
+    title: 'a service reaches its database through a proxy',
+    on: ['single'],
+    seconds: 20,
+    losesCounts: true,
+    cause: both(
+      ({ victim }) =>
+        () =>
+          victim.restart(),
+      callers({ row: 'stock:tea', resources: ['stock-db', 'stock-proxy'] })
+    ),
+    first: /^split-locks/,
+    rules: ['SeataLocksSplit']
+  }
+]
+
+/** Some rules of Prometheus wait for minutes. */
+const LASTING: readonly Incident[] = [
+  {
+    ...OUTAGE,
+    title: 'the store is away for minutes',
+    on: ['single'],
+    seconds: 360,
+    cause: store({ fault: 'away' }),
+    first: /^store-outage/,
+    rules: ['SeataUnavailable', 'SeataReplicaFailing', 'SeataRequestsFailing']
+  },
+  {
+    title: 'a service is gone for an hour',
+    on: ['single'],
+    seconds: 3_620,
+    cause: both(serviceGone, callers({ stock: 'gone', perSecond: 0 })),
+    first: /^transactions.*start stock/,
+    rules: ['SeataTransactionsRetrying', 'SeataTransactionOld']
+  },
+  {
+    title: 'a slow store fills the queue of requests',
+    on: ['single'],
+    seconds: 220,
+    fails: true,
+    options: { door: { maxWaiting: 4 } },
+    cause: both(store({ writeMs: 500 }), callers({ perSecond: 6 })),
+    first: /^store-slow/,
+    rules: ['SeataOverloaded', 'SeataAtRisk', 'SeataCallersFailing']
+  },
+  {
+    title: 'the heap is full',
+    on: ['single'],
+    seconds: 150,
+    fails: true,
+    cause: ({ log }) => {
+      const use = (heap: number) => memory.evaluate({ heap, heapLimit: 2 ** 32, outside: 0, available: 2 ** 40 }, log)
+      use(2 ** 32)
+      return () => use(0)
+    },
+    first: /memory/,
+    rules: ['SeataMemoryNearlyFull']
+  },
+  {
+    ...LOST,
+    title: 'a follower is cut off for minutes',
+    on: ['peers'],
+    seconds: 310,
+    options: { node: { fragments: 1 } },
+    cause: async (site) => {
+      const heal = site.cut(site.victim.address)
+      await site.operator.sleep(5_000)
+      for (let i = 0; i < 3_500; i++) await site.shop.order({ workMs: 0 })
+      return heal
+    },
+    rules: ['SeataFollowerBehind']
+  }
+]
+
+export const INCIDENTS = [QUIET, OF_STORES, OF_PROCESSES, OF_SERVICES, OF_SOURCES, SLIPS, LASTING].flat()
