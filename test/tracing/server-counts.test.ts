@@ -26,7 +26,7 @@ test('each is counted once: as its TM is told, or after its timeout as its RMs w
   const { clock, counts, begin, outcomes } = gateway()
   const xids = [0, 1, 2, 3].map(begin)
   counts.told(counts.find(xids[0]!)!, GlobalStatus.Committed)
-  counts.told(counts.find(xids[3]!)!, GlobalStatus.RollbackRetrying)
+  counts.told(counts.find(xids[3]!)!, GlobalStatus.RollbackFailed)
   t.deepEqual(await outcomes(), { committed: 1, stuck: 1, open: 2 })
   counts.called(xids[1]!, 'rollback')
   clock.time = 80_000

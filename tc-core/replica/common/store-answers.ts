@@ -60,7 +60,7 @@ export class StoreAnswers {
 
   /** Why the store has been of no use for some seconds; null if it works. */
   trouble(now: number): string | null {
-    return this.writeTrouble(now) ?? (this.silence(now) >= OUTAGE_MS ? this.failure || 'no answer' : null)
+    return this.silence(now) >= OUTAGE_MS ? this.failure || 'no answer' : this.writeTrouble(now)
   }
 
   silence(now: number): number {
