@@ -1,9 +1,8 @@
 // One attempt to deliver an alert, and what the answer of the receiver means.
-import { unescape as decoded } from 'node:querystring'
 import { fieldsOf, httpRequest } from '../../tc-core/base/http-client.ts'
 import { excerpt } from '../../tc-core/base/one-line.ts'
 import { proxyFor } from '../../tc-core/base/proxy.ts'
-import { bareSecret, redacted } from '../../tc-core/base/secrets.ts'
+import { bareSecret, redacted, secretsOf } from '../../tc-core/base/secrets.ts'
 import type { Alert } from './alert.ts'
 import { type FormatChoice, formatOf } from './formats.ts'
 
@@ -13,8 +12,6 @@ const MAX_READ = 65_536
 const MAX_SHOWN = 500
 /** A larger difference between the receiver's clock and ours is mentioned (ms), because signatures contain the time. */
 const SKEW_MS = 60_000
-/** Parts of a URL that are no tokens: short ones, and words of the services' paths. */
-const NO_TOKEN = /^(.{0,5}|alerts|webhook|services|cgi-bin|open-apis)$/
 
 export interface Destination extends FormatChoice {
   /** Empty: alerts are not signed. */
@@ -52,7 +49,7 @@ export async function deliver(to: Destination, alert: Alert, now: number, closin
 }
 
 async function attempt(url: URL, to: Destination, alert: Alert, now: number, closing?: AbortSignal): Promise<Outcome> {
-  const shown = (text: string) => excerpt(redacted(text, secretsOf(url, to.secret)), MAX_SHOWN)
+  const shown = (text: string) => excerpt(redacted(text, [bareSecret(to.secret), ...secretsOf(url)]), MAX_SHOWN)
   try {
     const { body, headers } = formatOf(to).posting(alert, { url, secret: to.secret, now })
     const response = await httpRequest(url.href, {
@@ -108,13 +105,4 @@ function robotRefusalIn({ errcode, code }: Readonly<Record<string, unknown>>): n
   if (typeof errcode === 'number' && (errcode === -1 || errcode > 20_000)) return errcode
   const isOfFeishu = typeof code === 'number' && (code === 9_499 || code === 11_232 || (code > 19_000 && code < 20_000))
   return isOfFeishu ? code : undefined
-}
-
-/** Receivers and proxies may quote the request. A token may be in the login, the path or the query. */
-function secretsOf({ username, password, pathname, search }: URL, secret: string): string[] {
-  const basic = username || password ? Buffer.from(decoded(`${username}:${password}`)).toString('base64') : ''
-  const parameters = search.slice(1).split('&')
-  const parts = [username, ...pathname.split('/'), ...parameters.map((one) => one.slice(one.indexOf('=') + 1))]
-  const written = [password, ...parameters, ...parts.filter((part) => !NO_TOKEN.test(part))]
-  return [bareSecret(secret), basic, ...written, ...written.map((part) => decoded(part))]
 }

@@ -17,6 +17,7 @@ import {
   isSecret,
   MAX_ADVERTISE_LENGTH,
   OPTIONS,
+  type Option,
   optionsFor
 } from './options/options.ts'
 import { isManagedEtcd, locateStore, parseValue, urlsOf } from './options/values.ts'
@@ -42,7 +43,9 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   const defaults = options.map((option) => [option.key, defaultOf(kind, option)] as const)
   const config: Values = { ...Object.fromEntries(defaults), ...known }
   const unknown = Object.keys(known).filter((key) => !options.some((option) => option.key === key))
-  const refused = options.filter((option) => !isAllowed(option, config[option.key]))
+  const refused = options.filter(
+    (option) => !isAllowed(option, config[option.key]) || hasLogin(option, config[option.key])
+  )
   const mistakes = [
     ...unknown.map((key) => `${nameOf(key)} is not an option${suggestion(key, kind)}`),
     ...refused.map(({ key }) => wrong(key, config, nameOf))
@@ -69,6 +72,8 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   // A gateway of Java servers alone needs no store.
   if (kind === 'plugin' && config.upstream !== '' && !('kv' in known)) config.kv = ''
   if (!completeAdvertise(config as Config, kind)) throw invalid(wrong('advertise', config, nameOf))
+  // It goes into alerts and spans.
+  if (config.consoleUrl) config.consoleUrl = String(config.consoleUrl).replace(/^(\w+:\/\/)[^/]*@/, '$1')
   return config as Config
 }
 
@@ -153,6 +158,12 @@ function etcdMistakes(config: Values, kind: Kind, nameOf: (key: string) => strin
   return []
 }
 
+/** A URL with a login in the place of an address would be logged, and looked up as a host name. */
+function hasLogin(option: Option, value: unknown): boolean {
+  const isAddress = option.type === 'string' && ['host', 'address', 'place', 'addresses'].includes(option.holds ?? '')
+  return isAddress && String(value).includes('@')
+}
+
 function wrong(key: string, config: Values, nameOf: (key: string) => string): string {
   const option = OPTIONS.find((o) => o.key === key)!
   const shown = isSecret(option) ? 'not valid' : shownValue(config[key])
@@ -163,7 +174,8 @@ function wrong(key: string, config: Values, nameOf: (key: string) => string): st
 function shownValue(value: unknown): string {
   return JSON.stringify(value, function (this: unknown, key, one) {
     if (key !== '' && !Array.isArray(this)) return '…'
-    return typeof one === 'string' ? withoutLogin(one) : one
+    // A flag without a value takes the next flag as its value.
+    return typeof one === 'string' ? withoutLogin(one.replace(/^(--[\w-]+=).*/s, '$1…')) : one
   })
 }
 

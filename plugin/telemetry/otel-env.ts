@@ -1,5 +1,7 @@
 // Reads OpenTelemetry's environment variables by its specification: empty means unset, names are case-insensitive, and unknown values are ignored
 // with a warning.
+import { unescape as decoded } from 'node:querystring'
+import { secretsOf } from '../../tc-core/base/secrets.ts'
 
 export type Env = Readonly<Record<string, string | undefined>>
 
@@ -65,6 +67,20 @@ export class OtelEnv {
     if (exporters.includes('none')) return false
     const endpoints = ['OTEL_EXPORTER_OTLP_ENDPOINT', 'OTEL_EXPORTER_OTLP_TRACES_ENDPOINT']
     return exporters.includes('otlp') || endpoints.some((name) => this.#text(name) !== '')
+  }
+
+  /** The logins and tokens for the collector. */
+  get secrets(): string[] {
+    return ['OTEL_EXPORTER_OTLP', 'OTEL_EXPORTER_OTLP_TRACES'].flatMap((prefix) => {
+      const endpoint = this.#text(`${prefix}_ENDPOINT`)
+      const url = URL.parse(endpoint.includes('://') ? endpoint : `https://${endpoint}`)
+      const values = this.#text(`${prefix}_HEADERS`)
+        .split(',')
+        .map((header) => header.slice(header.indexOf('=') + 1))
+      // The last word, because a collector may quote a token without its `Bearer`.
+      const tokens = values.map((value) => decoded(value).trim().split(' ').at(-1)!)
+      return [...(url ? secretsOf(url) : [endpoint]), ...tokens]
+    })
   }
 
   get protocol(): Protocol {

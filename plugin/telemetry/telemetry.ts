@@ -2,6 +2,7 @@
 
 import { hasTracerProvider } from '../../tc-core/base/app-sdk.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
+import { redacted } from '../../tc-core/base/secrets.ts'
 import { CountedNames } from '../../tc-core/telemetry/counted-names.ts'
 import { BUFFER_BYTES, SpanBuffer } from '../../tc-core/telemetry/span-buffer.ts'
 import { KEEPS, type Keep, openTelemetry, startWithIds, Tracing } from '../../tc-core/telemetry/tracing.ts'
@@ -50,7 +51,7 @@ export async function startSdk(
   // The collector's reason for refusing a part of the spans is in the second argument.
   const warn = (...parts: unknown[]) =>
     logLimit.pass(performance.now(), (held) =>
-      logger.warn({ held }, `OpenTelemetry: ${parts.join(' ').slice(0, MAX_DIAG)}`)
+      logger.warn({ held }, `OpenTelemetry: ${redacted(parts.join(' '), otel.secrets).slice(0, MAX_DIAG)}`)
     )
   const ignore = () => {}
   diag.setLogger({ error: warn, warn: warn, info: ignore, debug: ignore, verbose: ignore }, DiagLogLevel.WARN)

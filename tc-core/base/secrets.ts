@@ -1,4 +1,6 @@
 // Secrets as people write them, and texts that must not show them.
+
+import { unescape as decoded } from 'node:querystring'
 import { storePattern } from './store-kinds.ts'
 
 const FOLDER = new RegExp(`^${storePattern('folder')}$`, 's')
@@ -50,4 +52,16 @@ export function redacted(text: string, secrets: readonly string[]): string {
   // The longest first, because one secret may contain another.
   const sorted = forms.filter((form) => form !== '').sort((a, b) => b.length - a.length)
   return sorted.reduce((rest, form) => rest.replaceAll(form, '…'), text)
+}
+
+/** Parts of a URL that are no tokens: short ones, and words of the services' paths. */
+const NO_TOKEN = /^(.{0,5}|alerts|webhook|services|cgi-bin|open-apis)$/
+
+/** Receivers and proxies may quote the request. A token may be in the login, the path or the query. */
+export function secretsOf({ username, password, pathname, search }: URL): string[] {
+  const basic = username || password ? Buffer.from(decoded(`${username}:${password}`)).toString('base64') : ''
+  const parameters = search.slice(1).split('&')
+  const parts = [username, ...pathname.split('/'), ...parameters.map((one) => one.slice(one.indexOf('=') + 1))]
+  const written = [password, ...parameters, ...parts.filter((part) => !NO_TOKEN.test(part))]
+  return [basic, ...written, ...written.map((part) => decoded(part))]
 }

@@ -98,12 +98,34 @@ async function afterLostAnswer(t: ExecutionContext, host: string, port: number):
   return api.transaction({}, work).catch(({ code }: SeataError) => code)
 }
 
+/** The answer of a failed handler has a message, and so the result code Failed. */
+async function failedHandlersAreRetried(t: ExecutionContext, address: string): Promise<void> {
+  const { api } = await startClient(t, undefined, { applicationId: 'bank', servers: [address] })
+  const calls = { commit: 0, rollback: 0 }
+  const handler = (name: keyof typeof calls) => () => {
+    if (++calls[name] < 3) throw new Error('银行 says 503 '.repeat(100))
+  }
+  const charge = api.tcc('charge', {
+    fence: false,
+    prepare() {},
+    commit: handler('commit'),
+    rollback: handler('rollback')
+  })
+  await api.transaction({}, () => charge())
+  await t.throwsAsync(
+    failing(api, () => charge()),
+    { is: BROKEN }
+  )
+  await eventually(() => calls.commit >= 3 && calls.rollback >= 3, 'the retries')
+}
+
 test('file: Node and Java launch and take part on both servers, and a lost answer to a commit is reported truthfully', async (t) => {
   // Java's server compresses its calls.
   const starting = startJavaServers(t, 'file', ['-Dseata.transport.compressor=gzip'])
   const [classPath, java, ours] = await Promise.all([buildJavaClient(temporaryDirectory(t)), starting, startApp(t)])
   await eachSideLaunches(t, classPath, `127.0.0.1:${ours.port}`)
   await eachSideLaunches(t, classPath, `${java.host}:${java.port}`)
+  await failedHandlersAreRetried(t, `${java.host}:${java.port}`)
   t.is(await afterLostAnswer(t, '127.0.0.1', ours.port), 'committed')
   t.is(await afterLostAnswer(t, java.host, java.port), 'SEATA_OUTCOME_UNKNOWN')
 })

@@ -8,6 +8,7 @@ import { SpanBuffer } from '../../tc-core/telemetry/span-buffer.ts'
 import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { Tracing, type TracingOptions } from '../../tc-core/telemetry/tracing.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { RETRY_ROLLBACK } from '../gateway/java/fake-server.ts'
 import { type Client, World } from '../gateway/java/world.ts'
 import { Buyers, javaWithRow } from '../tc-core/load-control/buyers.ts'
 import { complaints, edges, stories } from './judge.ts'
@@ -248,4 +249,21 @@ test('a begin that has waited for its turn names the hot row', async (t) => {
   new Buyers(world, [await connect({ gateway: front, resources: ['db'] })])
   await world.until(() => named('seata.delay').length > 0, 'a wait')
   t.like(named('seata.delay')[0]!.attributes, { 'seata.delay.row': 'stock:7', 'seata.delay.limit': 1 })
+})
+
+test('a stuck rollback has its reason, and spans for few of its calls and status requests', async (t) => {
+  const { world, gateway, connect, named } = traced()
+  const java = world.java()
+  const at = await gateway(`java:file://${java.address}`)
+  const [tm, rm] = [await connect({ gateway: at, app: 'tm', resources: [] }), await connect({ gateway: at })]
+  const xid = await tm.begin()
+  await rm.branch(xid)
+  rm.status = RETRY_ROLLBACK
+  for (let i = 0; i < 20; i++) {
+    await world.settle(java.end(java.branches[0]!, 'rollback'))
+    await tm.ask({ type: 15, xid, extraData: '' })
+  }
+  await tm.ask({ type: 9, xid, extraData: 'reason=Declined' })
+  t.deepEqual([named('seata.RM/BranchRollback').length, named('seata.TC/GlobalStatus').length], [6, 6])
+  t.is(named('seata.TC/GlobalRollback')[0]!.attributes['seata.cause.reason'], 'Declined')
 })

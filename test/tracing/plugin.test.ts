@@ -292,3 +292,23 @@ test.serial('an unreadable head map does not make a request fail', async (t) => 
   t.truthy(xid)
   t.is(tm.told.size, 0)
 })
+
+for (const [options, expected] of [
+  [{}, false],
+  [{ traceKeep: 'rollback' }, true]
+] as const)
+  test.serial(
+    `an app that samples nothing gets a rollback: ${expected}, with ${JSON.stringify(options)}`,
+    async (t) => {
+      const { tm, spans, over } = await start(t, 'frugal', {}, options)
+      const [committed, rolledBack] = [(await tm.begin()).xid, (await tm.begin()).xid]
+      await tm.commit(committed)
+      await tm.rollback(rolledBack)
+      tm.traceparent = CLIENT
+      const last = await tm.begin()
+      await tm.commit(last.xid)
+      await over(last.xid)
+      const isExported = (xid: string) => spans().some((span) => span.spanContext().traceId === traceIdOf(xid))
+      t.deepEqual([committed, rolledBack].map(isExported), [false, expected])
+    }
+  )

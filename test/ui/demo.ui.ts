@@ -36,6 +36,17 @@ test('the demo prints the address of its traces, which show its problems', async
   t.deepEqual((await dashboard('name=flash-sale')).failed, [])
   const { page, problems } = await open(t, url)
   await page.getByRole('link', { name: 'flash-sale' }).first().waitFor()
+  const causes = page.getByRole('group', { name: 'Why transactions roll back' })
+  await causes
+    .getByRole('link', { name: /^CARD_/ })
+    .first()
+    .click()
+  await causes.locator('[aria-current]').waitFor()
+  const listed = () => page.getByRole('region', { name: 'Rolled back' }).locator('.why').allTextContents()
+  await eventually(
+    async () => /^(orders rolled back: CARD_.*\n?)+$/.test((await listed()).join('\n')),
+    'declined cards'
+  )
   t.deepEqual(problems, [])
   await page.close()
 

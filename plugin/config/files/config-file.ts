@@ -1,6 +1,7 @@
 // Reads a file of --config: YAML, JSON, Java properties or HOCON, in any common encoding.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { withoutLogin } from '../../../tc-core/base/secrets.ts'
 import { invalid } from '../../system/invalid.ts'
 import { parseHocon } from './hocon.ts'
 import { parseYamlDocuments } from './yaml-document.ts'
@@ -22,6 +23,7 @@ export function readConfigFile(path: string, extension?: string): readonly Docum
     return parseConfigText(decoded(readFileSync(path)), extension ?? path)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
+    if (path.includes('://')) throw invalid(`${withoutLogin(path)} is a URL, but --config needs the path of a file`)
     throw invalid(
       `the file ${path} cannot be read: ${message.split('\n')[0]}${code === 'EISDIR' ? '; name a file in it' : ''}`
     )

@@ -25,3 +25,29 @@ test("the coordinator's spans and phase two are below the client's transaction",
   for (const name of ['TC/GlobalBegin', 'TC/BranchRegister', 'TC/GlobalCommit', 'RM/BranchCommit'])
     t.is(named(`seata.${name}`)!.spanContext().traceId, traceId, name)
 })
+
+test.serial('retries get spans by their logarithm, with the error, and so does the last attempt', async (t) => {
+  const exporter = new InMemorySpanExporter()
+  t.teardown(() => trace.disable())
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }))
+  const client = await startClient(t, (await startApp(t, { retryPeriod: 10 })).port)
+  const stock = declareResource(client, 'stock', () =>
+    stock.calls.length < 11 ? Promise.reject(new RangeError('bank says 503')) : 'done'
+  )
+  await client.api.transaction({}, () => stock.register())
+  const named = (name: string) => exporter.getFinishedSpans().filter((span) => span.name === name)
+  await eventually(() => named('seata.transaction').length > 0)
+  t.deepEqual(
+    named('seata.RM/BranchCommit').map(({ attributes }) => attributes['seata.attempt']),
+    [1, 2, 3, 4, 8, 11]
+  )
+  for (const name of ['seata.RM/BranchCommit', 'seata.client.commit'])
+    t.deepEqual(
+      named(name).map(({ status }) => status.message),
+      [...Array(5).fill('bank says 503'), undefined]
+    )
+  t.like(named('seata.client.commit')[0], {
+    attributes: { 'error.type': 'RangeError' },
+    events: [{ name: 'exception' }]
+  })
+})

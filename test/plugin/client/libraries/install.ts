@@ -18,8 +18,9 @@ export async function install(...names: (keyof typeof manifest.dependencies)[]):
   writeFileSync(join(folder, 'package.json'), '{}')
   const flags = ['--legacy-peer-deps', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline']
   await run('npm', ['install', '--prefix', folder, ...flags, ...packages], { cwd: folder })
-  // In an application, npm would share one copy of each driver.
-  for (const driver of ['pg', 'mysql2']) rmSync(join(folder, 'node_modules', driver), { recursive: true, force: true })
+  // In an application, npm would share one copy of each of these.
+  for (const shared of ['pg', 'mysql2', '@opentelemetry/api'])
+    rmSync(join(folder, 'node_modules', shared), { recursive: true, force: true })
   writeFileSync(done, '')
   return folder
 }

@@ -1,0 +1,137 @@
+// Why transactions fail: from the error in a service to the lists, the commands and the page Traces.
+import test, { type ExecutionContext } from 'ava'
+import { messageOf, reasonOf } from '../../plugin/client/common/reasons.ts'
+import { NeedsOperator, type Transaction } from '../../plugin/client/index.ts'
+import type { TransactionDetail } from '../../tc-core/link/operator.ts'
+import { reasonIn } from '../../tc-core/link/rollback-causes.ts'
+import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
+import { BranchReport } from '../../tc-core/wire/messages/index.ts'
+import { createService, TRANSACTIONAL } from '../plugin/client/routes/service.ts'
+import { runCommand } from '../support/command.ts'
+import { eventually } from '../support/eventually.ts'
+import { startClient } from '../support/node-client.ts'
+import { startShop } from './shop.ts'
+
+class Declined extends Error {}
+const PERSONAL = 'card 4111 1111'
+const failure = (fields: object) => Object.assign(new Error(PERSONAL), fields)
+
+async function start(t: ExecutionContext) {
+  const { port, shop, api } = await startShop(t)
+  const at = `127.0.0.1:${port}`
+  const { api: seata } = await startClient(t, port, { applicationId: 'orders' })
+  const shown = async (xid: string) =>
+    (await (await fetch(`http://${at}/api/v1/transactions/${xid}`)).json()) as TransactionDetail
+  const run = async (work: (transaction: Transaction) => unknown) => {
+    let xid = ''
+    await seata
+      .transaction({}, (transaction) => {
+        xid = transaction.xid
+        return work(transaction)
+      })
+      .catch(() => {})
+    return xid
+  }
+  const command = async (...words: string[]) => (await runCommand([...words, '--at', at])).join('\n')
+  return { at, shop, api, seata, shown, run, command }
+}
+
+test('the reason of an error is its code or class, and never free text', (t) => {
+  const circle = new Error()
+  circle.cause = circle
+  const { proxy, revoke } = Proxy.revocable({}, {})
+  revoke()
+  for (const [error, reason] of [
+    [failure({ code: 'CARD_DECLINED' }), 'CARD_DECLINED'],
+    [failure({ code: PERSONAL }), 'Error'],
+    [failure({ statusCode: 402 }), 'HTTP 402'],
+    [failure({ cause: new Declined(PERSONAL) }), 'Declined'],
+    [AbortSignal.abort().reason, 'AbortError'],
+    [{ name: 'customer' }, 'Object'],
+    [circle, 'Error'],
+    [proxy, ''],
+    [PERSONAL, '']
+  ])
+    t.is(reasonOf(error), reason)
+  t.is(messageOf(proxy), '')
+  t.is(
+    messageOf(new Error('fetch failed', { cause: new AggregateError([new Error('refused')]) })),
+    'fetch failed: refused'
+  )
+})
+
+test('texts are one bounded line without passwords', (t) => {
+  const text = `a\n\x1b[2J mysql://app:hunter2@db ${'😀'.repeat(5_000)}`
+  t.regex(reasonIn(`reason=${text}`), /^a \[2J mysql:\/\/app:\*\*\*@db 😀{47}…$/u)
+  t.regex(messageOf(new Error(text)), /^a \[2J mysql:\/\/app:\*\*\*@db 😀{237}…$/u)
+  t.is(reasonIn('something else'), '')
+})
+
+test('a string is sent only if the app passes it on purpose', async (t) => {
+  const { seata, run, shown } = await start(t)
+  const reason = async (work: Parameters<typeof run>[0]) => (await shown(await run(work))).cause?.reason
+  const throwing = () => Promise.reject(PERSONAL)
+  const charge = seata.tcc('charge', { fence: false, prepare: throwing, commit() {}, rollback() {} })
+  for (const work of [throwing, () => charge(), () => seata.transaction({}, throwing)])
+    t.is(await reason(work), undefined)
+  t.is(await reason((transaction) => charge().catch(() => transaction.setRollbackOnly('no credit'))), 'no credit')
+  t.is(await reason(() => seata.transaction({}, (inner) => inner.setRollbackOnly('inner'))), 'inner')
+})
+
+test("a route's status reaches the list, the transaction and its span", async (t) => {
+  const { at, api, command } = await start(t)
+  const { app, work, xids } = await createService(t, at)
+  app.get('/', TRANSACTIONAL, (_, reply) => work().then(() => reply.code(402).send(PERSONAL)))
+  await app.inject('/')
+  const { cause, spans } = await api.ended(xids[0]!)
+  t.regex(cause.text, /rolled back: HTTP 402/)
+  t.like(spans[0]!.attributes, { 'seata.cause.reason': 'HTTP 402' })
+  t.regex(await command('tx', 'show', xids[0]!), /requested, HTTP 402/)
+  t.regex(await command('tx', 'list', '--ended'), /HTTP 402/)
+})
+
+test('the error of a handler reaches the command and the trace, whether or not it is retried', async (t) => {
+  const { seata, run, api, command } = await start(t)
+  for (const Failure of [Error, NeedsOperator]) {
+    const rollback = () => Promise.reject(new Failure('the bank says 503'))
+    const charge = seata.tcc(Failure.name, { fence: false, prepare() {}, commit() {}, rollback })
+    const xid = await run(() => charge().then(() => Promise.reject(new Declined())))
+    t.regex(await command('tx', 'show', xid), /problem .*: the bank says 503/)
+    t.regex((await api.trace(xid)).cause.text, /phase two of \w+: the bank says 503/)
+  }
+})
+
+test('the page ranks the causes, each leads to its transactions, and a sample is called one', async (t) => {
+  const { shop, api, run } = await start(t)
+  const decline = () => run(() => Promise.reject(new Declined()))
+  const [failed, silent] = [await shop.begin('order'), await shop.begin('order')]
+  const { branchId } = await shop.rm.register(failed, 'addPoints', BranchType.TCC)
+  await shop.rm.request({
+    type: BranchReport.code,
+    xid: failed,
+    branchId,
+    branchStatus: BranchStatus.PhaseOne_Failed,
+    branchType: BranchType.TCC
+  })
+  for (const xid of [failed, silent]) await shop.tm.rollback(xid)
+  const expected = {
+    'requested:Declined': [await decline(), await decline(), await decline()],
+    'lock-conflict:stock': [
+      (await shop.conflict('order', 'stock:1')).xid,
+      (await shop.conflict('order', 'stock:2')).xid
+    ],
+    'branch-failed:addPoints': [failed],
+    requested: [silent],
+    timeout: [(await shop.tm.begin('order', 1)).xid]
+  }
+  const listed = async (cause: string) =>
+    (await api.dashboard(`cause=${cause}`)).rolledBack.map(({ xid }) => xid).sort()
+  await eventually(async () => (await api.dashboard()).causes.examined === 8)
+  t.like((await api.dashboard('cause=timeout')).causes, {
+    items: Object.entries(expected).map(([key, { length }]) => ({ key, count: length })),
+    sampled: false
+  })
+  await Promise.all(Array.from({ length: 120 }, decline))
+  t.like((await api.dashboard()).causes, { sampled: true, items: [{ subject: 'Declined' }] })
+  for (const [key, xids] of Object.entries(expected).slice(1)) t.deepEqual(await listed(key), xids.sort(), key)
+})

@@ -1,0 +1,46 @@
+// The reasons of rollbacks survive a kill, and 0.7 accepts both the client that sends them and the log that has them.
+import test from 'ava'
+import type { TransactionDetail } from '../../tc-core/link/operator.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
+import { declareResource, startClient } from '../support/node-client.ts'
+import { ServerProcess } from '../support/processes.ts'
+import { checkout } from './released.ts'
+
+test('ended and stuck rollbacks keep their reasons, and 0.7 finishes them', async (t) => {
+  const args = ['start', '--port', '0', '--http-port', '0', '--kv', `sqlite:${temporaryDirectory(t)}`]
+  let isBroken = true
+  const start = async (folder?: string) => {
+    const server = new ServerProcess(t, args, {}, undefined, folder)
+    const { port, httpPort } = await server.ready()
+    const client = await startClient(t, port)
+    const stock = declareResource(client, 'stock', ({ applicationData }) =>
+      isBroken && applicationData === 'stuck' ? Promise.reject(new Error('bank says 503')) : 'done'
+    )
+    const decline = (data?: string) =>
+      client.api
+        .transaction({}, async (transaction) => {
+          if (data) await stock.register(data)
+          transaction.setRollbackOnly('declined')
+        })
+        .catch(({ xid }) => xid)
+    const show = async (xid: string) =>
+      (await (await fetch(`http://127.0.0.1:${httpPort}/api/v1/transactions/${xid}`)).json()) as TransactionDetail
+    return { server, decline, show }
+  }
+  const first = await start()
+  const xids = [await first.decline(), await first.decline('ended'), await first.decline('stuck')]
+  await first.server.kill('SIGKILL')
+  const second = await start()
+  for (const xid of xids) t.deepEqual((await second.show(xid)).cause, { kind: 'requested', reason: 'declined' })
+  await second.server.kill('SIGKILL')
+
+  const released = await start(checkout('6fe744f'))
+  xids.push(await released.decline('stuck'))
+  t.regex((await released.show(xids[3])).trouble, /bank says 503/)
+  isBroken = false
+  for (const xid of xids) {
+    await eventually(async () => (await released.show(xid)).status === 'Rollbacked')
+    t.is((await released.show(xid)).cause?.kind, 'requested')
+  }
+})
