@@ -10,6 +10,7 @@ const LISTED: Record<Version, readonly RegExp[]> = {
   '0.6': [
     /may also read earlier writes of the request/,
     /needs the request's session or snapshot/,
+    /cannot tell what the statement does/,
     /take the id or count from the result/,
     /a local rollback would also undo/,
     // 0.6 refused it too, but a program could catch that error.

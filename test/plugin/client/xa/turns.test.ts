@@ -83,6 +83,7 @@ const SCRIPTS: Record<string, string[][]> = {
     [`a: ${AUDIT}`, `b: ${AUDIT}`, 'b: TABLE audit']
   ],
   'may write or lock the same rows': [[`a: ${take(1)}`, take(1)]],
+  'cannot tell what the statement does': [[`a: ${take(1)}`, DYNAMIC]],
   'A local setting may affect': [
     ["a: SET LOCAL app.tenant = '1'", 'TABLE private'],
     ['a: DELETE FROM private', "b: SELECT set_config('app.tenant', '1', true)", 'b: TABLE private']
