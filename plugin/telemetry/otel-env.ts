@@ -1,7 +1,7 @@
 // Reads OpenTelemetry's environment variables by its specification: empty means unset, names are case-insensitive, and unknown values are ignored
 // with a warning.
 import { unescape as decoded } from 'node:querystring'
-import { secretsOf } from '../../tc-core/base/secrets.ts'
+import { mayBeToken, secretsOf } from '../../tc-core/base/secrets.ts'
 
 export type Env = Readonly<Record<string, string | undefined>>
 
@@ -79,7 +79,7 @@ export class OtelEnv {
         .map((header) => header.slice(header.indexOf('=') + 1))
       // The last word, because a collector may quote a token without its `Bearer`.
       const tokens = values.map((value) => decoded(value).trim().split(' ').at(-1)!)
-      return [...(url ? secretsOf(url) : [endpoint]), ...tokens]
+      return [...(url ? secretsOf(url) : [endpoint]), ...tokens.filter(mayBeToken)]
     })
   }
 

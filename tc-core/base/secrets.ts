@@ -54,14 +54,15 @@ export function redacted(text: string, secrets: readonly string[]): string {
   return sorted.reduce((rest, form) => rest.replaceAll(form, '…'), text)
 }
 
-/** Parts of a URL that are no tokens: short ones, and words of the services' paths. */
-const NO_TOKEN = /^(.{0,5}|alerts|webhook|services|cgi-bin|open-apis)$/
+/** Short texts and the words of the services' paths are no tokens. Hiding them would garble a message. */
+export const mayBeToken = (text: string): boolean =>
+  !/^(.{0,5}|alerts|webhook|services|cgi-bin|open-apis|traces)$/.test(text)
 
 /** Receivers and proxies may quote the request. A token may be in the login, the path or the query. */
 export function secretsOf({ username, password, pathname, search }: URL): string[] {
   const basic = username || password ? Buffer.from(decoded(`${username}:${password}`)).toString('base64') : ''
   const parameters = search.slice(1).split('&')
   const parts = [username, ...pathname.split('/'), ...parameters.map((one) => one.slice(one.indexOf('=') + 1))]
-  const written = [password, ...parameters, ...parts.filter((part) => !NO_TOKEN.test(part))]
+  const written = [password, ...parameters, ...parts.filter(mayBeToken)]
   return [basic, ...written, ...written.map((part) => decoded(part))]
 }

@@ -7,6 +7,9 @@ const PARAMETER = /((?:password\d?|passwd|pwd|secret|token)=)(?:\{(?:[^}]|\}\})*
 const START = /^(?:jdbc:oracle:[^:@]*:|(?:jdbc:(?:\w+:)*)?[\w+.-]+:\/\/(?![^@]*@(?:tcp|unix)\())?/
 /** The login of seata-go in a list. Its password may contain the comma that separates the names. */
 const LOGIN_IN_LIST = /(?<=^|,)(?!jdbc:)([^,:@/]*:)(?:(?!:\/\/)[^@]){0,256}(?=@[^(]{0,256}\()/g
+/** The errors of HTTP clients quote the URL of the request, and some its headers. */
+const API_KEY =
+  /([?&][\w-]{0,30}(?:key|sig|sign|signature|auth)=)[^&\s]+|(\bBearer |\bauthorization\W{1,4}Basic )[\w.~+/=-]{16,}/gi
 
 /** A name without its password. It is not the id any more, so compare it only with other names from here. */
 export function shownResource(resourceId: string): string {
@@ -34,7 +37,8 @@ export function withoutListedLogins(resourceIds: string): string {
   return resourceIds.includes('@') ? resourceIds.replace(LOGIN_IN_LIST, `$1${HIDDEN}`) : resourceIds
 }
 
-/** A message of an RM or another server, which may name resources. */
+/** A message of an RM or another server, which may name resources and quote requests. */
 export function shownMessage(text: string): string {
-  return /[@=]/.test(text) ? text.replace(/\S+/g, shownResource) : text
+  const shown = /[@=]/.test(text) ? text.replace(/\S+/g, shownResource) : text
+  return shown.replace(API_KEY, `$1$2${HIDDEN}`)
 }

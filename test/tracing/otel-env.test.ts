@@ -1,6 +1,7 @@
 // OpenTelemetry's environment variables, value by value.
 import test from 'ava'
 import { type Env, OtelEnv } from '../../plugin/telemetry/otel-env.ts'
+import { redacted } from '../../tc-core/base/secrets.ts'
 
 const OTEL_EXPORTER_OTLP_ENDPOINT = 'http://127.0.0.1:4318'
 
@@ -51,4 +52,12 @@ test('unknown values cause a warning', (t) => {
     env.warnings.map((warning) => warning.split(' is ')[0]),
     ['OTEL_BSP_SCHEDULE_DELAY', 'OTEL_TRACES_SAMPLER']
   )
+})
+
+test("a collector's refusal loses its token, and stays readable", (t) => {
+  const { secrets } = new OtelEnv({
+    OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: `${OTEL_EXPORTER_OTLP_ENDPOINT}/v1/traces`,
+    OTEL_EXPORTER_OTLP_HEADERS: 'x-scope-orgid=1,authorization=Bearer%20hunter2'
+  })
+  t.is(redacted('401: hunter2 may not write traces', secrets), '401: … may not write traces')
 })

@@ -1,9 +1,11 @@
 // Why transactions fail: from the error in a service to the lists, the commands and the page Traces.
 import test, { type ExecutionContext } from 'ava'
+import { rankCauses, toExamine } from '../../plugin/admin/traces/rollback-causes.ts'
 import { messageOf, reasonOf } from '../../plugin/client/common/reasons.ts'
 import { NeedsOperator, type Transaction } from '../../plugin/client/index.ts'
 import type { TransactionDetail } from '../../tc-core/link/operator.ts'
 import { reasonIn } from '../../tc-core/link/rollback-causes.ts'
+import { newHead, type TraceHead } from '../../tc-core/telemetry/trace-head.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { BranchReport } from '../../tc-core/wire/messages/index.ts'
 import { createService, TRANSACTIONAL } from '../plugin/client/routes/service.ts'
@@ -46,6 +48,8 @@ test('the reason of an error is its code or class, and never free text', (t) => 
     [failure({ code: PERSONAL }), 'Error'],
     [failure({ statusCode: 402 }), 'HTTP 402'],
     [failure({ cause: new Declined(PERSONAL) }), 'Declined'],
+    [new TypeError('fetch failed', { cause: failure({ code: 'ECONNREFUSED' }) }), 'ECONNREFUSED'],
+    [failure({ cause: new TypeError(PERSONAL) }), 'TypeError'],
     [AbortSignal.abort().reason, 'AbortError'],
     [{ name: 'customer' }, 'Object'],
     [circle, 'Error'],
@@ -65,6 +69,12 @@ test('texts are one bounded line without passwords', (t) => {
   t.regex(reasonIn(`reason=${text}`), /^a \[2J mysql:\/\/app:\*\*\*@db 😀{47}…$/u)
   t.regex(messageOf(new Error(text)), /^a \[2J mysql:\/\/app:\*\*\*@db 😀{237}…$/u)
   t.is(reasonIn('something else'), '')
+  for (const [message, shown] of [
+    ['request to https://bank/pay?api_key=hunter2&id=7 failed', 'request to https://bank/pay?api_key=***&id=7 failed'],
+    ['Bearer authentication refused Bearer hunter2.hunter2.hunter2', 'Bearer authentication refused Bearer ***'],
+    [`Failed query: insert into cards values ($1)\nparams: ${PERSONAL}`, 'Failed query']
+  ])
+    t.is(messageOf(new Error(message, { cause: new Error('timeout') })), `${shown}: timeout`)
 })
 
 test('a string is sent only if the app passes it on purpose', async (t) => {
@@ -76,13 +86,18 @@ test('a string is sent only if the app passes it on purpose', async (t) => {
     t.is(await reason(work), undefined)
   t.is(await reason((transaction) => charge().catch(() => transaction.setRollbackOnly('no credit'))), 'no credit')
   t.is(await reason(() => seata.transaction({}, (inner) => inner.setRollbackOnly('inner'))), 'inner')
+  const url = `mysql://app:${'hunter2'.repeat(20)}@db`
+  t.is(await reason((transaction) => transaction.setRollbackOnly(url)), 'mysql://app:***@db')
 })
 
 test("a route's status reaches the list, the transaction and its span", async (t) => {
   const { at, api, command } = await start(t)
   const { app, work, xids } = await createService(t, at)
   app.get('/', TRANSACTIONAL, (_, reply) => work().then(() => reply.code(402).send(PERSONAL)))
+  app.get('/error', TRANSACTIONAL, (_, reply) => work().then(() => reply.code(409).send(new Error(PERSONAL))))
   await app.inject('/')
+  await app.inject('/error')
+  t.regex(await command('tx', 'show', xids[1]!), /requested, HTTP 409/)
   const { cause, spans } = await api.ended(xids[0]!)
   t.regex(cause.text, /rolled back: HTTP 402/)
   t.like(spans[0]!.attributes, { 'seata.cause.reason': 'HTTP 402' })
@@ -134,4 +149,17 @@ test('the page ranks the causes, each leads to its transactions, and a sample is
   await Promise.all(Array.from({ length: 120 }, decline))
   t.like((await api.dashboard()).causes, { sampled: true, items: [{ subject: 'Declined' }] })
   for (const [key, xids] of Object.entries(expected).slice(1)) t.deepEqual(await listed(key), xids.sort(), key)
+})
+
+test('rollbacks at Java servers are ranked by their sample, and by their share of all rollbacks', (t) => {
+  const many = (length: number, fields: Partial<TraceHead>) =>
+    Array.from({ length }, () => ({ head: { ...newHead('', 0), ...fields } }))
+  const untraced = [...many(300, { isJava: true, isOutline: true }), ...many(60, {})]
+  const ranked = (items: typeof untraced) => {
+    const examined = toExamine({ items: many(100, { reason: 'Declined' }), total: 9_000 }, { items, total: 1_000 })
+    return rankCauses(examined, true).items.map(({ key, count }) => `${count} ${key}`)
+  }
+  const traced = many(200, { isJava: true, isRefusedRow: true })
+  t.deepEqual(ranked([...untraced, ...traced]), ['90 requested:Declined', '10 lock-conflict'])
+  t.deepEqual(ranked(untraced), ['90 requested:Declined', '10 unknown'])
 })

@@ -7,6 +7,7 @@ import { gunzipSync } from 'node:zlib'
 import { install } from '../plugin/client/libraries/install.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
+import { silentServer } from '../support/ports.ts'
 import { connect, NodeProgram } from '../support/processes.ts'
 
 const SETUPS = {
@@ -55,3 +56,16 @@ for (const name of ['@sentry/node', 'dd-trace'] as const)
       await eventually(() => received.includes(last.xid) && received.includes('rolled-back') && found() >= expected)
       t.is(found(), expected)
     })
+
+longTest("in Sentry, a handler's own spans grow with the logarithm of its retries", async (t) => {
+  const code = `
+    const vendor = (await import('node:module')).createRequire(${JSON.stringify(`${await install('@sentry/node')}/`)})('@sentry/node')
+    ${SETUPS['@sentry/node'](await silentServer(t), 1)}
+    const { BranchTrace } = await import('./plugin/client/connection/branch-trace.ts')
+    const branch = vendor.startSpan({ name: 'order' }, (span) => new BranchTrace({ ...span.spanContext(), isRemote: true }))
+    let spans = 0
+    const handle = async () => vendor.startSpan({ name: 'query' }, (span) => ({ result: 'again', status: (spans += span.isRecording()) }))
+    for (let i = 0; i < 100; i++) await branch.run('commit', {}, handle)
+    console.log('spans ' + spans)`
+  t.is((await new NodeProgram(t, ['--input-type=module', '-e', code]).line(/spans (\d+)/))[1], '8')
+})

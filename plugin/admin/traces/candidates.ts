@@ -9,6 +9,7 @@ import { durationOf, MAX_NAME, newHead, shortened, type TraceHead } from '../../
 import { parseCursor } from '../api/cursor.ts'
 import type { Counts } from './figures.ts'
 import { headOf, openTrace } from './recorded.ts'
+import { toExamine } from './rollback-causes.ts'
 import type { Gaps, Sources } from './sources.ts'
 import type { TraceFilter } from './views.ts'
 import { outcomeOf, stateOf } from './waterfall.ts'
@@ -102,17 +103,28 @@ export async function candidatesOf(
   const drawnRollbacks =
     areRollbacksDrawn &&
     (filter.outcome ? drawn : await sampleOf(sources, { ...filter, outcome: 'rolled-back' }, counts, gaps))
-  const anyRollbacks = (drawnRollbacks && drawnRollbacks.items.length > 0 ? drawnRollbacks : first).items.map(recorded)
+  const ofHistory: Sample<Timeline> =
+    drawnRollbacks && drawnRollbacks.items.length > 0 ? drawnRollbacks : { items: first.items }
   const isRolledBack = ({ head }: Candidate) => stateOf(head) === 'rolled-back'
+  const known = fitting(examples(true), unrecorded, ofHistory.items.map(recorded)).filter(isRolledBack)
+  const anyRollbacks = toExamine(
+    { ...ofHistory, items: known.filter(({ record }) => record) },
+    { items: known.filter(({ record }) => !record), total: unrecordedRollbacks(counts) }
+  )
   return {
     all: fitting(open, examples(true), sampled, live.map(recorded), examples(false), spread, ended, rolledBack),
     typical: mergeSamples([{ items: typical }], LIMIT).items,
     rolledBack: fitting(examples(true), unrecorded, rolledBack).filter(isRolledBack),
     searchedTo: wantsRollbacks ? rollbacks.next : null,
-    anyRollbacks: fitting(examples(true), unrecorded, anyRollbacks).filter(isRolledBack),
+    anyRollbacks,
     areRollbacksDrawn,
     unavailable
   }
+}
+
+function unrecordedRollbacks({ reports }: Counts): number {
+  const tallies = reports.flatMap(({ inMemory, names }) => (inMemory ? names : []))
+  return tallies.reduce((sum, { outcome, count }) => sum + (outcome === 'rolled-back' ? count : 0), 0)
 }
 
 async function sampleOf(

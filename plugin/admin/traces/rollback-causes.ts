@@ -1,10 +1,12 @@
 // Ranks the causes of the rollbacks of a period.
+import { mergeSamples, type Sample } from '../../../tc-core/history/sample.ts'
 import type { Timeline } from '../../../tc-core/link/operator.ts'
 import { causeKey, causeKeyOf } from '../../../tc-core/link/rollback-causes.ts'
 import type { TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
 import type { Dashboard } from './views.ts'
 
 const MAX_CAUSES = 8
+const MAX_EXAMINED = 100
 
 interface Rollback {
   readonly head: TraceHead
@@ -17,6 +19,19 @@ export function keyOf({ head, record }: Rollback): string {
   if (head.status.startsWith('Timeout')) return causeKey('timeout')
   if (head.isRefusedRow) return causeKey('lock-conflict')
   return causeKey(head.reason || (head.answered > 0 && !head.isOutline) ? 'requested' : 'unknown', head.reason)
+}
+
+/**
+ * The rollbacks to rank: those with and without a history, each in the share of the rollbacks that they stand for.
+ * Outlines from Java servers and the examples of the counts tell no cause, so they count only if there is nothing else.
+ */
+export function toExamine<T extends Rollback>(recorded: Sample<T>, unrecorded: Required<Sample<T>>): readonly T[] {
+  const traced = unrecorded.items.filter(({ head }) => (head.isJava ? !head.isOutline : head.isConfirmed))
+  const items = traced.length > 0 ? traced : unrecorded.items
+  return mergeSamples(
+    [recorded, { items, total: items.length && Math.max(items.length, unrecorded.total) }],
+    MAX_EXAMINED
+  ).items
 }
 
 /** @param isSample the period has further rollbacks */

@@ -9,6 +9,10 @@ const MAX_MESSAGE = 500
 const IDENTIFIER = /^[\p{L}\w$][\p{L}\w$./-]{0,63}$/u
 /** These say nothing, or only that something else has failed. */
 const VAGUE: readonly string[] = ['Error', 'Object', 'SEATA_ROLLBACK_ONLY', 'SEATA_TRANSACTION_ENDED']
+/** `fetch` and Drizzle throw these whatever has failed, so their cause says more. */
+const WRAPPERS: readonly string[] = ['TypeError', 'AggregateError', 'DrizzleQueryError']
+/** Drizzle quotes the statement with all its values, which may be personal and leave no room for the cause. */
+const QUOTED_QUERY = /(?<=Failed query): .*/s
 
 type Thrown = Partial<AggregateError> & { code?: unknown; statusCode?: unknown }
 
@@ -47,17 +51,25 @@ function namesOf(error: Thrown): string[] {
 export function reasonOf(error: unknown): string {
   try {
     const names = chainOf(error).flatMap(namesOf)
-    return names.find((name) => !VAGUE.includes(name)) ?? names[0] ?? ''
+    const telling = names.filter((name) => !VAGUE.includes(name))
+    return telling.find((name) => !WRAPPERS.includes(name)) ?? telling[0] ?? names[0] ?? ''
   } catch {
     return ''
   }
+}
+
+/** The status of a route says more than an error without a code or class of its own. */
+export function orStatus(error: unknown, status: number): unknown {
+  return status >= 400 && reasonOf(error) === 'Error' ? withReason(error as Error, `HTTP ${status}`) : error
 }
 
 /** The messages of an error and its causes, as one short line without the passwords of URLs. */
 export function messageOf(error: unknown): string {
   try {
     const texts = [error, ...chainOf(error).map(({ message }) => message)].filter((text) => typeof text === 'string')
-    const joined = texts.reduce((all, text) => (all.includes(text) ? all : all ? `${all}: ${text}` : text), '')
+    const joined = texts
+      .map((text) => text.replace(QUOTED_QUERY, ''))
+      .reduce((all, text) => (all.includes(text) ? all : all ? `${all}: ${text}` : text), '')
     return inline(shownMessage(joined.slice(0, 4 * MAX_MESSAGE)), MAX_MESSAGE) || reasonOf(error)
   } catch {
     return ''

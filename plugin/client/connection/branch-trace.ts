@@ -12,7 +12,7 @@ import {
   trace
 } from '@opentelemetry/api'
 import { isTracedAttempt } from '../../../tc-core/base/traced-attempts.ts'
-import { formatTraceparent } from '../../../tc-core/base/traceparent.ts'
+import { formatTraceparent, isSampled } from '../../../tc-core/base/traceparent.ts'
 import { messageOf, reasonOf } from '../common/reasons.ts'
 import { activeSpan, tracer } from '../common/tracing.ts'
 import type { PhaseTwoResult } from './resource.ts'
@@ -43,16 +43,26 @@ export class BranchTrace {
     const start = (more = {}) =>
       tracer().startSpan(name, { ...options, ...more }, trace.setSpanContext(ROOT_CONTEXT, this.#parent))
     const startTime = Date.now()
-    const isTraced = isTracedAttempt(++this.#attempts)
-    // Below an unsampled parent, the handler's own queries and calls make no spans either.
-    const span = isTraced ? start() : trace.wrapSpanContext({ ...this.#parent, traceFlags: 0 })
+    // The SDK of a gateway, which calls HTTP participants, would export a span whatever its parent says.
+    const isWanted = isSampled(this.#parent)
+    const isTraced = isWanted && isTracedAttempt(++this.#attempts)
+    const span = isTraced ? start() : trace.wrapSpanContext(unsampled(this.#parent))
     const own = isSpanContextValid(span.spanContext()) ? span.spanContext() : this.#parent
     const around = this.#baggage ? propagation.setBaggage(context.active(), this.#baggage) : context.active()
     const attempt = await context.with(trace.setSpan(around, span), () => handle(formatTraceparent(own)))
     if (isTraced) end(span, attempt)
-    else if (attempt.result !== 'again') end(start({ startTime }), attempt)
+    else if (isWanted && attempt.result !== 'again') end(start({ startTime }), attempt)
     return attempt
   }
+}
+
+/**
+ * Below this parent, the handler's own queries and calls make no spans either. Sentry would sample anew below a remote
+ * parent, and prefers the decision in its `tracestate` to the flags.
+ */
+function unsampled(parent: SpanContext): SpanContext {
+  const { traceId, spanId } = parent
+  return isSampled(parent) ? { traceId, spanId, traceFlags: 0 } : { ...parent, isRemote: false }
 }
 
 function end(span: Span, { result, status, why }: Attempt): void {

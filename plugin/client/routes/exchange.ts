@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
-import { withReason } from '../common/reasons.ts'
+import { orStatus, withReason } from '../common/reasons.ts'
 import { HAS_BRANCHES_HEADER, ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
 import type { Handler, ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { inviteRetry, isPermanent, isTemporary } from './busy.ts'
@@ -365,10 +365,10 @@ export class Exchange implements Handler {
       await transaction.complete().catch(() => {})
       return undefined
     }
-    if (status >= 400) this.fail(withReason(new Error(`the route answered ${status}`), `HTTP ${status}`))
+    if (status >= 400) this.fail(new Error(`the route answered ${status}`))
     else if (this.isUnwanted) this.fail(this.#closedEarly())
     const failure = this.#failure
-    if (failure) void transaction.rollback(failure.cause)
+    if (failure) void transaction.rollback(orStatus(failure.cause, status))
     try {
       await transaction.complete()
       return undefined

@@ -6,7 +6,7 @@ import { statusName } from '../../../tc-core/wire/messages/codes.ts'
 import { MAX_REASON } from '../../../tc-core/wire/own-client.ts'
 import { hasCode, type Outcome, SeataError, type SeataErrorCode } from '../common/errors.ts'
 import { MAX_NUMBER } from '../common/options.ts'
-import { reasonOf } from '../common/reasons.ts'
+import { messageOf, reasonOf } from '../common/reasons.ts'
 import { endSpan, inSpan, traceparentOf } from '../common/tracing.ts'
 import { type Decision, Scope, type Shared } from './scope.ts'
 import type { Verdict } from './transaction.ts'
@@ -81,7 +81,7 @@ export class Launcher extends Scope {
   protected fail(cause: unknown): Promise<Decision> {
     const { requests, log, clock } = this.shared
     const { xid } = this
-    const reason = inline(this.statedReason || reasonOf(cause), MAX_REASON)
+    const reason = inline(messageOf(this.statedReason) || reasonOf(cause), MAX_REASON)
     if (reason) this.span?.setAttribute('seata.cause.reason', reason)
     const send = () => inSpan(this.span, () => requests.rollback(xid, traceparentOf(this.span), reason))
     const isTimeout = hasCode(cause, 'SEATA_TIMEOUT') && cause.xid === xid

@@ -1,7 +1,8 @@
 // The spans of the client and of the coordinator are one trace.
 import { trace } from '@opentelemetry/api'
-import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
+import { AlwaysOnSampler, InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import test from 'ava'
+import { BranchTrace } from '../../../../plugin/client/connection/branch-trace.ts'
 import { transactionIds } from '../../../../plugin/index.ts'
 import { startApp } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -50,4 +51,17 @@ test.serial('retries get spans by their logarithm, with the error, and so does t
     attributes: { 'error.type': 'RangeError' },
     events: [{ name: 'exception' }]
   })
+})
+
+test.serial("an unsampled branch stays so with a sampler that takes everything, as a gateway's does", async (t) => {
+  const exporter = new InMemorySpanExporter()
+  t.teardown(() => trace.disable())
+  const spanProcessors = [new SimpleSpanProcessor({ exporter })]
+  trace.setGlobalTracerProvider(new TracerProvider({ sampler: new AlwaysOnSampler(), spanProcessors }))
+  const branch = new BranchTrace({ traceId: '1'.repeat(32), spanId: '2'.repeat(16), traceFlags: 0 })
+  await branch.run('seata.client.commit', {}, async (traceparent) => {
+    t.regex(traceparent, /-00$/)
+    return { result: 'done', status: 5, why: undefined }
+  })
+  t.is(exporter.getFinishedSpans().length, 0)
 })
