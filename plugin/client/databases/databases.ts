@@ -20,7 +20,7 @@ export interface Pools {
   readonly spare: Database
   /** For work outside of transactions while XA branches fill `app`. A branch may await that work, as in a call back. */
   readonly overflow: Database
-  /** For reads beside a local transaction while `app` is full. Users of the other pools may wait for the reader's rows. */
+  /** For reads beside a local transaction while `app` is full. The other pools' users may wait for its rows. */
   readonly readers: Database
 }
 

@@ -26,8 +26,8 @@ export interface Transaction {
   /** Commits before the work has returned. Only the launcher may. */
   commit(): Promise<void>
   /**
-   * Runs `work` in this transaction, whichever code calls it, and resolves with its result. It neither commits nor rolls
-   * back. Use it for each job of an in-memory queue: `queue.push(() => transaction.run(job))`.
+   * Runs `work` in this transaction, whichever code calls it, and resolves with its result. It neither commits nor
+   * rolls back. Use it for each job of an in-memory queue: `queue.push(() => transaction.run(job))`.
    */
   run<T>(work: Work<T>): Promise<T>
 }

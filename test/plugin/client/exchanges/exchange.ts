@@ -34,7 +34,7 @@ export interface Setup {
 
 export interface Body {
   readonly size: number
-  /** Only `length` announces the size. With the others, an answer's second half waits until the caller has the first. */
+  /** Only `length` announces the size. Otherwise an answer's second half waits until the caller has the first. */
   readonly framing: 'length' | 'chunks' | 'events'
 }
 
