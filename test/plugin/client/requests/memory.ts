@@ -11,6 +11,8 @@ const LISTED: Record<Version, readonly RegExp[]> = {
     /may also read earlier writes of the request/,
     /needs the request's session or snapshot/,
     /cannot tell what the statement does/,
+    /another connection of the same request, whose settings/,
+    /a local transaction with a snapshot would see/,
     /take the id or count from the result/,
     /a local rollback would also undo/,
     // 0.6 refused it too, but a program could catch that error.
