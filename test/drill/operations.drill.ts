@@ -182,7 +182,9 @@ declare(`callers are told the truth, and do not notice routine operations${WHY_S
   const drill = new Drill(site, callers)
   t.teardown(() => console.log(`Failed calls:\n${drill.table(hasFailed)}`))
   t.teardown(() => {
-    if (!t.passed) for (const { program } of site.servers) console.log(program.output.slice(-20_000))
+    if (!t.passed)
+      for (const { output } of [site.database, ...site.servers.map(({ program }) => program)])
+        console.log(output.slice(-20_000))
   })
   await Promise.all([realSleep(FIRST_LOOK_MS), drill.allWork(3).then(() => drill.outage())])
   await drill.routine('rolling update', async () => {

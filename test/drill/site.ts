@@ -104,7 +104,13 @@ export class Site {
 
   async startDatabase(): Promise<void> {
     const { folder } = this.store
-    this.database = this.store.start(['mariadbd', ...MARIADB, `--datadir=${folder}/data`, `--socket=${folder}/socket`])
+    this.database = this.store.start([
+      'mariadbd',
+      ...MARIADB,
+      `--datadir=${folder}/data`,
+      `--socket=${folder}/socket`,
+      `--tmpdir=${folder}`
+    ])
     await poll(() => this.#sql('SELECT 1'), 'the start of MariaDB')
   }
 
