@@ -17,15 +17,16 @@ export interface Member {
 
 const at = (port: number) => `127.0.0.1:${port}`
 
-const isInstalled = (program: string, ...args: string[]) => spawnSync(program, args).status === 0
+const hasEtcd = () => spawnSync('etcd', ['--version']).status === 0
+const hasGo = () => Number(/go1\.(\d+)/.exec(String(spawnSync('go', ['version']).stdout))?.[1]) >= 21
 
 /** Throws an error that says what to install. */
 export function starterOf(kind: string): typeof startEtcd {
-  if (kind === 'raft' && isInstalled('go', 'version')) return startRaft
+  if (kind === 'raft' && hasGo()) return startRaft
   const go = kind === 'raft' ? 'Go 1.21 or later (https://go.dev/dl), or ' : ''
-  if (!isInstalled('etcd', '--version'))
+  if (!hasEtcd())
     throw new Error(`The cluster needs a store. Install ${go}etcd (apt install etcd-server, or brew install etcd).`)
-  if (kind === 'raft') console.log('Go is not installed, so the store is etcd instead of the Redis-compatible one')
+  if (kind === 'raft') console.log('Go 1.21 or later is not installed, so the store is etcd instead of raftkv')
   return startEtcd
 }
 
@@ -65,9 +66,7 @@ async function startRaft(programs: Programs, members: readonly Member[]): Promis
   try {
     execFileSync('go', ['build', '-o', raftkv, '.'], { cwd: join(import.meta.dirname, '../../test/kv/raftkv') })
   } catch (error) {
-    throw new Error(
-      `The build has failed. It needs Go 1.21 or later; --kv etcd needs no Go. ${(error as Error).message}`
-    )
+    throw new Error(`The build has failed; --kv etcd needs none. ${(error as Error).message}`)
   }
   const all = members.map(({ client, peer }) => `${client}:${peer}`).join(',')
   const started = members.map((_, i) => {
