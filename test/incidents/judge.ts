@@ -69,7 +69,7 @@ function* fitsTheDeployment(recording: Recording): Iterable<string> {
 
 function* claimsNoFailure(recording: Recording): Iterable<string> {
   const { incident, scrapes, site, from, to } = recording
-  if (incident.fails) return
+  if (incident.fails || incident.losesLeader) return
   for (const text of sentences(recording)) if (CLAIMS_FAILURE.test(text)) yield `callers succeed, but: ${text}`
   for (const { ready } of scrapes.filter(({ at }) => at > from + LATE_MS && at < to)) {
     const unready = [...ready].flatMap(([name, isReady]) => (isReady ? [] : name))

@@ -26,6 +26,8 @@ export interface Incident {
   /** Processes restart or cannot be scraped, or outcomes stay open, so counters cannot be compared. */
   readonly losesCounts?: boolean
   readonly keepsLeaders?: boolean
+  /** A fragment has no leader until the cluster has placed it anew, while new orders succeed in the others. */
+  readonly losesLeader?: boolean
   /** A rollback has failed before, and must never seem to be solved. */
   readonly hidesFailure?: boolean
   /** Rules of Prometheus that must fire. */
@@ -280,6 +282,7 @@ const OF_SOURCES: readonly Incident[] = [
   {
     ...HIDDEN,
     title: 'a rollback has failed, and its only node is killed',
+    losesLeader: true,
     on: ['cluster'],
     options: { node: { replicas: 1 } },
     seconds: 30,
