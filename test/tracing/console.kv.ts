@@ -13,15 +13,18 @@ import { openShop, tracesAt } from './shop.ts'
 /** Waits for a whole trace with spans of two gateways and a node. A process that has just started does not know all others yet. */
 async function findsAll(t: ExecutionContext, port: number, rmPort: number): Promise<void> {
   const api = tracesAt(port)
+  let names: readonly object[] = []
   await eventually(async () => {
     // Any worker may get a connection.
     const shop = await openShop(t, port, rmPort)
     const { xid } = await shop.conflict('buy', `stock:${performance.now()}`)
     const { spans = [], cause } = await api.trace(xid)
     const isWhole = spans.every(({ missing }) => !missing) && cause?.code === 'conflict'
-    return isWhole && new Set(spans.map(({ process }) => process).filter(Boolean)).size >= 3
+    // A leader that is busy or changes gives no counts.
+    names = (await api.dashboard('name=buy')).names
+    return isWhole && names.length > 0 && new Set(spans.map(({ process }) => process).filter(Boolean)).size >= 3
   }, 'a whole trace')
-  t.like((await api.dashboard('name=buy')).names, [{ name: 'buy' }])
+  t.like(names, [{ name: 'buy' }])
 }
 
 test('workers', async (t) => {
