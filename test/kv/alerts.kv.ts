@@ -86,6 +86,7 @@ longTest(
     await told('solved', 'store-outage', thawed)
 
     const client = await connect(t, { port: gateways[0]!.port })
+    client.keepAlive()
     await client.registerTM()
     const before = await begins(client, 200)
     const killed = Date.now()
