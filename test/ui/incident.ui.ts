@@ -82,7 +82,7 @@ async function morningAfter(t: ExecutionContext, peerCount: number): Promise<voi
   await page.goto(`${url}&name=checkout-at`)
   await list('Rolled back').getByRole('link', { name: 'Next page' }).click()
   await list('Rolled back').getByRole('link', { name: 'Next page' }).waitFor({ state: 'detached' })
-  t.is(await list('Rolled back').getByRole('listitem').count(), 4)
+  t.is(await list('Rolled back').locator('.traces li').count(), 4)
   t.deepEqual(await violations(page), [])
 
   await page.goto(`${peers.all[0]!.url}/ui/#/cluster`)
