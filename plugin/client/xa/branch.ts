@@ -150,10 +150,10 @@ export class XaBranch implements OpenBranch {
   }
 
   #mayGoAside(statement: Statement): boolean {
-    const { local, sql, effects, isStream } = statement
+    const { user, local, sql, effects, isStream } = statement
     this.#noteLevel(local)
     if (!this.#open || isStream || local?.hasSnapshot || !isSelfContained(sql, effects)) return false
-    return !this.#connection!.session.isNeededBy(effects, this.#hiddenFrom(statement))
+    return !this.#connection!.session.isNeededBy(user, effects, this.#hiddenFrom(statement))
   }
 
   #readAside({ user, send }: Statement): Promise<unknown> {

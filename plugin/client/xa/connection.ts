@@ -287,7 +287,9 @@ export class XaConnection implements Interceptor {
   #notePlain(sql: Sql): void {
     this.#branches.noteOutside(sql.text)
     this.#isInPlainLocal = sql.leavesOpen ?? this.#isInPlainLocal
-    this.#shared?.session.reserveFor(this.#isInPlainLocal || kindOf(sql) === 'setting' ? this : undefined)
+    if (!this.#shared) return
+    this.#shared.session.isInherited = true
+    this.#shared.session.reserveFor(this.#isInPlainLocal || kindOf(sql) === 'setting' ? this : undefined)
   }
 }
 

@@ -29,6 +29,10 @@ export class Footprint {
     this.#sender = sender
   }
 
+  get hasWritten(): boolean {
+    return this.#done.isUnknown || !this.#written.isEmpty
+  }
+
   noteOwn(effects: Effects): void {
     this.#done.add(effects)
     this.#written.note([...effects.inserts, ...effects.changes], effects)
@@ -69,9 +73,9 @@ export class Footprint {
     return this.#done.isUnknown ? used.length > 0 : this.#written.meets(used, other)
   }
 
-  /** Whether the statement would be excluded, if it did not name another row by its key. */
+  /** Whether the statement would be excluded if whole tables counted, instead of rows. */
   excludesTableOf(other: Effects): boolean {
-    return other.findRow !== undefined && this.excludes(new Effects().add(other))
+    return this.excludes(other.findRow ? new Effects().add(other) : other)
   }
 
   /** Whether the statement writes a table that this local transaction may have used. */

@@ -12,6 +12,8 @@ class User {
   readonly inserted = new Map<string, boolean>()
   /** The values of its settings. */
   readonly settings = new Map<string, string | undefined>()
+  /** The settings that it has reset. Another connection of the pool may still have an earlier request's values. */
+  readonly resets = new Set<string>()
 }
 
 const LAST_RESULT =
@@ -62,12 +64,12 @@ export class SessionState {
   }
 
   /**
-   * Whether a read might give another result in a fresh session.
+   * Whether a read might give another result in another session.
    * @param hidden the settings that it runs without anyway
    */
-  isNeededBy(read: Effects, hidden: readonly string[]): boolean {
+  isNeededBy(sender: object, read: Effects, hidden: readonly string[]): boolean {
     const matters = (name: string) => !hidden.includes(name) && !FOR_WRITES.test(name) && isAffected(read, name)
-    return this.isInherited || [...this.#changed].some(matters)
+    return this.isInherited || [...this.#changed, ...(this.#users.get(sender)?.resets ?? [])].some(matters)
   }
 
   /** To be called just before the statement is sent. Returns why it must not be. */
@@ -87,6 +89,7 @@ export class SessionState {
       if (name === 'all') user.settings.clear()
       else if (value === '') user.settings.delete(name)
       else user.settings.set(name, value)
+      if (value === '') user.resets.add(name)
       this.#noteChange(name, value)
     }
     this.#noteInserts(user, sql)

@@ -10,6 +10,10 @@ export const MAX_KEYED_STATEMENTS = 1_000
 export class UsedRows {
   readonly #byTable = new Map<string, Finder[] | 'all'>()
 
+  get isEmpty(): boolean {
+    return this.#byTable.size === 0
+  }
+
   /** @param tables those of the statement that count */
   note(tables: Iterable<string>, { findRow }: Effects): void {
     for (const table of tables) this.#add(table, findRow ? [findRow] : 'all')

@@ -53,11 +53,49 @@ xaTest("such a read never gets past a tenant's setting", async (t, { service, di
   for (const request of [
     () => commit(() => onConnection((own) => own.query(set).then(() => beside(own)))),
     () => commit(() => pool.query(set).then(() => beside(pool))),
+    // A second connection may still have the tenant of another request.
+    () => commit(() => onConnection((own) => own.query(reset).then(() => beside(own)))),
     () => onConnection((own) => own.query(set).then(() => commit(() => own.query(add(1)).then(() => beside(own)))))
   ])
     await t.throwsAsync(request, { ...UNSUPPORTED, message: /needs the request's session/ })
   await commit(async () => [await pool.query(set), await pool.query(reset), await beside(pool)])
 })
+
+xaTest('nor past the setting of a connection that was taken while the pool was full', async (t, database) => {
+  const { pool, commit, local, onConnection } = await database.service({ size: 1, lockTimeout: 200 })
+  const outside = AsyncLocalStorage.snapshot()
+  const request = async (own: any) => {
+    await own.query(database.dialect === 'mysql' ? 'SET @tenant = 2' : "SET app.tenant = '2'")
+    const tenant = database.dialect === 'mysql' ? '@tenant' : "current_setting('app.tenant', true)::int"
+    await commit(async () => {
+      await own.query(add(2))
+      await local((one) => one.query(take(1)).then(() => own.query(`${SUM} WHERE id = COALESCE(${tenant}, id)`)))
+    })
+  }
+  await commit(async () => {
+    await pool.query(add(1))
+    await t.throwsAsync(outside(onConnection, request), { ...UNSUPPORTED, message: /needs the request's session/ })
+  })
+})
+
+xaTest(
+  'such a read locks no row, so two carts with a common product do not deadlock',
+  async (t, { service, sql, stock }) => {
+    const { pool, commit, local } = await service()
+    await sql('INSERT INTO stock VALUES (3, 10)')
+    const looks = [Promise.withResolvers(), Promise.withResolvers()]
+    const cart = (id: number) =>
+      local(async (one) => {
+        await one.query(take(id))
+        looks[id - 1]!.resolve(pool.query('SELECT free FROM stock WHERE id = 3'))
+        await Promise.all(looks.map(({ promise }) => promise))
+        await one.query(take(3))
+      })
+    await Promise.all([1, 2].map((id) => commit(() => cart(id))))
+    t.deepEqual(await stock(), [9, 9, 8])
+  },
+  'MySQL'
+)
 
 xaTest('a rollback ends such a read, and frees its connection', async (t, { service, dialect, sql }) => {
   const { pool, api, local, plain } = await service()

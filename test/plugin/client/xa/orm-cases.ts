@@ -7,8 +7,14 @@ import { IS_LONG } from '../../../support/runs.ts'
 import { manualTransaction, ORMS } from '../at/orms/orms.ts'
 import { add, BROKEN, type XaDatabase, xaTest } from './harness.ts'
 
-async function startShop(t: ExecutionContext, { pool, port, dialect }: XaDatabase, name: string, lockTimeout: number) {
-  const [plain, app] = [pool(2), Fastify({ pluginTimeout: 0 })]
+async function startShop(
+  t: ExecutionContext,
+  { pool, port, dialect }: XaDatabase,
+  name: string,
+  lockTimeout: number,
+  plain = pool(2)
+) {
+  const app = Fastify({ pluginTimeout: 0 })
   t.teardown(() => app.close())
   await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${port}`] })
   return { app, orm: await ORMS[name]!(app.seata.xa(plain.pool ?? plain, { lockTimeout }), dialect, app.seata) }
@@ -78,7 +84,11 @@ for (const name of ['Knex', 'Sequelize', ...(IS_LONG ? ['TypeORM', 'Prisma'] : [
   xaTest(
     `${name}: a transaction can look up rows of its own table through the pool`,
     async (t, database) => {
-      const { app, orm } = await startShop(t, database, name, PATIENCE_MS)
+      const plain = database.pool(2)
+      // At MySQL's default level, parallel calls of TypeORM's `save` deadlock on the gap that they read.
+      if (database.dialect === 'mysql' && name === 'TypeORM')
+        plain.on('connection', (one: any) => one.query('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED'))
+      const { app, orm } = await startShop(t, database, name, PATIENCE_MS, plain)
       const { db, insert, has, remove, transaction } = orm
       app.get('/:n', { config }, async ({ params }: any) => {
         const ids = [1, 2].map((id) => params.n * 10 + id)
@@ -93,9 +103,7 @@ for (const name of ['Knex', 'Sequelize', ...(IS_LONG ? ['TypeORM', 'Prisma'] : [
           })
         return found
       })
-      // At MySQL's default level, parallel requests would deadlock on the gap that they read.
-      const requests = database.dialect === 'mysql' ? [0] : [0, 1, 2]
-      for (const answer of await Promise.all(requests.map((n) => app.inject(`/${n}`))))
+      for (const answer of await Promise.all([0, 1, 2].map((n) => app.inject(`/${n}`))))
         t.deepEqual(answer.json(), [false, false, true, true])
     },
     name === 'Prisma' ? 'postgres' : undefined

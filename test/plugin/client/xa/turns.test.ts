@@ -1,5 +1,6 @@
 // The order of a request's statements on its one connection.
 import test from 'ava'
+import type { Dialect } from '../../../../plugin/client/databases/database.ts'
 import { readSql } from '../../../../plugin/client/databases/sql/sql.ts'
 import type { Sender } from '../../../../plugin/client/xa/footprint.ts'
 import { LONG_PAUSE_MS, PAUSE_MS, Turns } from '../../../../plugin/client/xa/turns.ts'
@@ -21,9 +22,9 @@ const WAITS = {
  * Sends each statement when the one before has ended, and tells what has become of the last.
  * @param script `a:` and `b:` send in a local transaction, which begins with its first line
  */
-async function play(script: readonly string[]): Promise<string> {
+async function play(script: readonly string[], dialect: Dialect = 'postgres'): Promise<string> {
   const clock = new TestClock()
-  const turns = new Turns('postgres', clock, TIMEOUT_MS, Error)
+  const turns = new Turns(dialect, clock, TIMEOUT_MS, Error)
   const senders = new Map<string, Sender>()
   async function follow(running: Promise<unknown>): Promise<string> {
     let result: string | undefined
@@ -63,11 +64,11 @@ const SCRIPTS: Record<string, string[][]> = {
     [take(2), `a: ${take(1)}`, look(2)],
     ['a: SAVEPOINT s', `a: ${FAILING}`, 'a: ROLLBACK TO s', AUDIT]
   ],
-  'runs after a long pause': [
+  'runs after a long pause': [[`a: ${AUDIT}`, `b: ${AUDIT}`]],
+  'runs at the timeout': [
     [`a: ${take(1)}`, take(2)],
-    [`a: ${AUDIT}`, `b: ${AUDIT}`]
+    [`a: ${take(1)}`, `b: ${take(2)}`]
   ],
-  'runs at the timeout': [[`a: ${take(1)}`, `b: ${take(2)}`]],
   'goes aside after a pause': [
     [`a: ${take(1)}`, ALL],
     [AUDIT, take(2), `a: ${take(1)}`, look(1)],
@@ -94,6 +95,11 @@ const SCRIPTS: Record<string, string[][]> = {
 test('a statement beside a local transaction runs, goes aside, or is refused with the reason', async (t) => {
   for (const [expected, scripts] of Object.entries(SCRIPTS))
     for (const script of scripts) t.regex(await play(script), new RegExp(expected), script.join('; '))
+})
+
+test('on MySQL, a read of another row goes aside too, unless the request has written before', async (t) => {
+  t.is(await play([`a: ${take(1)}`, look(2)], 'mysql'), 'goes aside after a pause')
+  t.is(await play([AUDIT, `a: ${take(1)}`, look(2)], 'mysql'), 'runs after a pause')
 })
 
 test('a local transaction that begins late does not hold up the one whose table it needs', async (t) => {
@@ -123,4 +129,22 @@ test('a parallel write stays out while a local transaction awaits a nested one',
   }
   await Promise.all([local('outer', () => local('nested')), insert('parallel')])
   t.deepEqual(order, ['outer', 'nested', 'end of nested', 'end of outer', 'parallel'])
+})
+
+test('a parallel read of its table waits for a local transaction, because a write may follow', async (t) => {
+  for (const sql of [ALL, look(1), look(2)]) {
+    const clock = new TestClock()
+    const turns = new Turns('postgres', clock, TIMEOUT_MS, Error)
+    const sender = { protectsReads: false, hasSnapshot: false }
+    const [write, read] = [await effectsOf(take(1)), await effectsOf(sql)]
+    let hasRun = false
+    const begun = turns.begin(sender)
+    const reading = turns.run({ sender: undefined, effects: read, mayGoAside: () => true }, async () => (hasRun = true))
+    await begun.then(() => turns.run({ sender, effects: write }, async () => {}))
+    clock.pass(LONG_PAUSE_MS)
+    await rest(2)
+    t.false(hasRun, sql)
+    clock.pass(TIMEOUT_MS)
+    t.true(await reading)
+  }
 })
