@@ -93,7 +93,7 @@ async function lateSurvivors(site: Site): Promise<void> {
   const early = site.start()
   // The others may also have lost their access for good, as after a change of the password.
   if (isLossy) await world.pause(world.scaled(random.pick([2_000, 7_000, 16_000])))
-  else await site.serves('beside peers without a store', 10_000, [early])
+  else await site.serves('beside peers without a store', 15_000, [early])
   if (isLossy && early.leads) throw new Breach(`${early.name} leads a shortened log`)
   for (const heal of heals) heal()
   await site.serves('after a failover', 10_000)
