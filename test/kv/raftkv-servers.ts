@@ -18,9 +18,9 @@ export async function command(node: string, ...args: (string | number)[]): Promi
 }
 
 /** Returns the path of the program. */
-export function buildRaftkv(t: TestContext): string {
+export function buildRaftkv(t: TestContext, checkout = join(import.meta.dirname, '../..')): string {
   const program = join(temporaryDirectory(t), 'raftkv')
-  execFileSync('go', ['build', '-o', program, '.'], { cwd: join(import.meta.dirname, 'raftkv') })
+  execFileSync('go', ['build', '-o', program, '.'], { cwd: join(checkout, 'test/kv/raftkv') })
   return program
 }
 
@@ -50,12 +50,16 @@ export class RaftkvServers {
     return servers
   }
 
-  get #nodes(): string[] {
+  get pids(): number[] {
+    return this.#ports.map((_, id) => this.#children.get(id)!.pid!)
+  }
+
+  get nodes(): string[] {
     return this.#ports.map(([port]) => `127.0.0.1:${port}`)
   }
 
   get url(): string {
-    return `redis://${this.#nodes.join(',')}?reads=linearizable`
+    return `redis://${this.nodes.join(',')}?reads=linearizable`
   }
 
   /** Starts the members that are not running. */
@@ -71,7 +75,7 @@ export class RaftkvServers {
   async leader(): Promise<number> {
     let leader = -1
     await eventually(async () => {
-      const reads = await Promise.allSettled(this.#nodes.map((node) => command(node, 'GET', 'anything')))
+      const reads = await Promise.allSettled(this.nodes.map((node) => command(node, 'GET', 'anything')))
       leader = reads.findIndex(({ status }) => status === 'fulfilled')
       return leader >= 0
     }, 'a leader of raftkv')

@@ -1,4 +1,8 @@
 // Clusters of real processes on a real Raft behind the Redis protocol, with the judge: one group and several, their leaders killed, a whole store lost.
+
+import { once } from 'node:events'
+import { createConnection } from 'node:net'
+import { text } from 'node:stream/consumers'
 import type { ExecutionContext } from 'ava'
 import { kvCheck } from '../../plugin/commands/kv-check.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
@@ -7,9 +11,10 @@ import { Cluster } from '../e2e/cluster.ts'
 import { conclude, startLoad } from '../e2e/judged.ts'
 import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
+import { freeze } from '../support/freeze.ts'
 import { longTest } from '../support/long-test.ts'
 import { IS_MEASURING } from '../support/measuring.ts'
-import { buildRaftkv, RaftkvServers } from './raftkv-servers.ts'
+import { buildRaftkv, command, RaftkvServers } from './raftkv-servers.ts'
 
 const NODES = ['n1', 'n2', 'n3']
 const CALLERS = 8
@@ -42,6 +47,24 @@ async function killLeader(store: RaftkvServers, more: (count: number) => Promise
   await more(TRANSACTIONS)
   store.startAll()
 }
+
+longTest('a leader that was paused answers no read with an outdated value', async (t) => {
+  const store = await RaftkvServers.start(t, buildRaftkv(t))
+  const old = await store.leader()
+  const [pid, node] = [store.pids[old]!, store.nodes[old]!]
+  const socket = createConnection(Number(node.split(':')[1]), '127.0.0.1')
+  t.teardown(() => socket.destroy())
+  socket.write('SET key old\r\n')
+  await once(socket, 'data')
+  await freeze(pid)
+  const others = store.nodes.filter((one) => one !== node)
+  await eventually(() => Promise.any(others.map((one) => command(one, 'SET', 'key', 'new'))).then(Boolean, () => false))
+  t.true(await kvCheck(store.url, () => {}, undefined, 50))
+  socket.end('GET key\r\nSETNX other 1\r\nGET key\r\n')
+  process.kill(pid, 'SIGCONT')
+  t.regex(await text(socket), /^(-.*\r\n){3}$/)
+  t.true(await kvCheck(store.url, () => {}, undefined, 50))
+})
 
 longTest('one group: nothing is lost while its leader is killed, and a second group is added under load', async (t) => {
   const program = buildRaftkv(t)

@@ -73,7 +73,16 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	return gob.NewDecoder(from).Decode(&m.values)
 }
 
-func serve(r *raft.Raft, m *machine, c redcon.Conn, command redcon.Command) {
+// Serves the commands that have arrived together. An entry that is appended after their arrival proves for all their
+// reads that this member is current. VerifyLeader would not: it also counts answers that were sent before a pause.
+func serveAll(r *raft.Raft, m *machine, c redcon.Conn, commands []redcon.Command) {
+	isCurrent := false
+	for _, command := range commands {
+		serve(r, m, c, command, &isCurrent)
+	}
+}
+
+func serve(r *raft.Raft, m *machine, c redcon.Conn, command redcon.Command, isCurrent *bool) {
 	// Only ErrNotLeader means that nothing was appended. Every other failure has an unknown outcome.
 	failed := func(err error) bool {
 		if _, leader := r.LeaderWithID(); err == raft.ErrNotLeader && leader != "" {
@@ -83,6 +92,7 @@ func serve(r *raft.Raft, m *machine, c redcon.Conn, command redcon.Command) {
 		} else if err != nil {
 			c.WriteError("TIMEOUT outcome unknown")
 		}
+		*isCurrent = err == nil
 		return err != nil
 	}
 	name, n := strings.ToUpper(string(command.Args[0])), len(command.Args)
@@ -95,7 +105,7 @@ func serve(r *raft.Raft, m *machine, c redcon.Conn, command redcon.Command) {
 		}
 	case name == "GET" && n == 2, name == "MGET" && n > 1:
 		// A barrier goes through the log, so reads are linearizable.
-		if failed(r.Barrier(time.Second).Error()) {
+		if !*isCurrent && failed(r.Barrier(time.Second).Error()) {
 			return
 		}
 		m.RLock()
@@ -140,5 +150,8 @@ func main() {
 	m := &machine{values: map[string][]byte{}}
 	r := must(raft.NewRaft(config, m, must(raft.NewLogCache(512, logs)), logs, snapshots, transport))
 	r.BootstrapCluster(raft.Configuration{Servers: servers}) // Refused if the folder has data, which is right.
-	log.Fatal(redcon.ListenAndServe(string(me.ID), func(c redcon.Conn, command redcon.Command) { serve(r, m, c, command) }, nil, nil))
+	handle := func(c redcon.Conn, first redcon.Command) {
+		serveAll(r, m, c, append([]redcon.Command{first}, c.ReadPipeline()...))
+	}
+	log.Fatal(redcon.ListenAndServe(string(me.ID), handle, nil, nil))
 }
