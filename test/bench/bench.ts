@@ -5,13 +5,14 @@ import { compare } from './compare.ts'
 import { measureFar } from './far.ts'
 import { COORDINATORS } from './hot-row/coordinators.ts'
 import { measureHotRow, SALES } from './hot-row/hot-row.ts'
+import { useSeata } from './peer-side.ts'
 import { DATA } from './servers.ts'
 import { COMPARISONS, SIDES } from './sides.ts'
 import { measureStock } from './stock.ts'
 import { WORKLOADS } from './workloads.ts'
 
-const USAGE = `npm run bench -- [${Object.keys(COMPARISONS).join('|')}] [--sides LIST] [--only LIST] [--callers N] [--rounds N]
-  fastify-seata beside Seata's server in this mode
+const USAGE = `npm run bench -- [${Object.keys(COMPARISONS).join()}] [--sides LIST] [--only LIST] [--callers N] [--rate N] [--rounds N]
+  fastify-seata beside Seata's server in these modes. gateway: Seata in file mode, with and without our gateway
   --sides  ${Object.keys(SIDES)}
   --only   ${Object.keys(WORKLOADS)}
 npm run bench -- hot-row [--sides LIST] [--only LIST] [--client java,node]
@@ -25,6 +26,7 @@ npm run bench -- far
 npm run bench -- all
   all of the above with their defaults
 These also take:
+  --seata PATH     the folder or class path of an installed Seata server; default: 2.0.0 from Maven
   --seconds S      the length of a measurement
   --max-warmup S   gives up warming a process after this time; default 600
   --publish        writes to test/bench/results, if every side was warm and all changes are committed
@@ -35,7 +37,7 @@ npm run bench -- scale [--only LIST] [--nodes LIST] [--seed N] [--lock-wait MS] 
 async function measureAll(options: string[]): Promise<void> {
   await compare(['raft', ...options])
   await measureFar(options)
-  await compare(['file', ...options])
+  await compare(['file,gateway', ...options])
   await measureHotRow(options)
   await compare(['db', ...options])
   await measureStock(options)
@@ -44,6 +46,7 @@ async function measureAll(options: string[]): Promise<void> {
 const args = process.argv.slice(2)
 try {
   mkdirSync(DATA, { recursive: true })
+  if (args.includes('--seata')) useSeata(args.splice(args.indexOf('--seata'), 2)[1] ?? '')
   if (args.includes('--help')) console.log(USAGE)
   else if (args[0] === 'hot-row') await measureHotRow(args.slice(1))
   else if (args[0] === 'stock') await measureStock(args.slice(1))

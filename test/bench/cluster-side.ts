@@ -1,17 +1,28 @@
 // Our cluster as a side of the bench: nodes and one gateway as processes, over a store that is started for it and counted with it.
 import { EtcdServers } from '../kv/etcd.ts'
+import { buildRaftkv, RaftkvServers } from '../kv/raftkv-servers.ts'
 import { type Server, type Side, startGateway, startNode } from './servers.ts'
 
 const NODES = 3
 const NODE = ['plugin/cli.ts', 'node', '--link', '127.0.0.1:0', '--http-port', '0']
 
+async function startRaftkv(cwd?: string) {
+  const ends: (() => unknown)[] = []
+  const t = { teardown: (end: () => unknown) => void ends.unshift(end) }
+  const { url, pids } = await RaftkvServers.start(t, buildRaftkv(t, cwd))
+  const stop = async () => {
+    for (const end of ends) await end()
+  }
+  return { url, pids, stop }
+}
+
 /** @param cwd the checkout that it runs from; default: this one */
-export function ourCluster(cwd?: string): Side {
+export function ourCluster(store: 'etcd' | 'raftkv', cwd?: string): Side {
   return {
     name: 'cluster',
-    what: 'fastify-seata, three nodes and a gateway on three members of etcd',
+    what: `fastify-seata, three nodes and a gateway on three members of ${store}`,
     async start() {
-      const kv = await EtcdServers.start()
+      const kv = await (store === 'etcd' ? EtcdServers.start() : startRaftkv(cwd))
       const killStore = () => kv.pids.forEach(kill)
       process.once('exit', killStore)
       const started: Server[] = []

@@ -2,6 +2,7 @@
 import { parseArgs } from 'node:util'
 import { namesOf, positive } from './arguments.ts'
 import { javaVersion } from './java-server/peer.ts'
+import { giveTurn } from './peer-side.ts'
 import { describeMachine, sampleProcesses } from './proc.ts'
 import { table } from './report.ts'
 import { type WorkloadResult, writeResult } from './results.ts'
@@ -18,7 +19,7 @@ const PERIOD_SECONDS = 2
 /** A JVM's cost falls in steps, and looks level between them. So its first warm-up takes at least this long. */
 const NEW_JVM_SECONDS = 120
 
-const warmed = new WeakSet<Server['pids']>()
+const warmed = new Set<number>()
 
 function readOptions(args: string[]) {
   const { values, positionals } = parseArgs({
@@ -28,30 +29,39 @@ function readOptions(args: string[]) {
       sides: { type: 'string' },
       only: { type: 'string' },
       callers: { type: 'string' },
+      rate: { type: 'string' },
       rounds: { type: 'string', default: '3' },
       seconds: { type: 'string' },
       'max-warmup': { type: 'string', default: '600' },
       publish: { type: 'boolean', default: false }
     }
   })
-  const part = namesOf(positionals[0] ?? 'file', COMPARISONS)[0]!
-  if (values.publish && (values.sides || values.only || values.callers))
+  if (values.publish && (values.sides || values.only || values.callers || values.rate))
     throw new Error('--publish takes the sides, workloads and callers of its comparison')
-  return {
+  return namesOf(positionals[0] ?? 'file', COMPARISONS).map((part) => ({
     part,
     publish: values.publish,
     sides: namesOf(values.sides ?? COMPARISONS[part].sides, SIDES),
     workloads: namesOf(values.only ?? COMPARISONS[part].only, WORKLOADS),
     callers: values.callers === undefined ? null : positive(values.callers),
+    rate: values.rate === undefined ? null : positive(values.rate),
     rounds: positive(values.rounds),
     seconds: positive(values.seconds ?? COMPARISONS[part].seconds),
     maxWarmup: positive(values['max-warmup'])
-  }
+  }))
 }
 
 /** Rejects after a wrong answer, or if a branch gets no phase two. */
-export async function run(server: Server, workload: string, callers: number | null, seconds: number, number = 0) {
-  const load = { workload, callers, connections: null, merge: WORKLOADS[workload]!.mergeRm, rate: null }
+export async function run(
+  server: Server,
+  workload: string,
+  callers: number | null,
+  seconds: number,
+  number = 0,
+  rate: number | null = null
+) {
+  const load = { workload, callers, connections: null, merge: WORKLOADS[workload]!.mergeRm, rate }
+  giveTurn(server)
   const round = await runRound(server, { ...load, warmup: LEAD_SECONDS, seconds }, number)
   if (round.errors > 0) throw new Error(`${server.name}: ${JSON.stringify(round.errorTexts)}`)
   if (round.owedForEver > 0) throw new Error(`${server.name}: ${round.owedForEver} branches got no phase two`)
@@ -63,13 +73,18 @@ export async function warmServer(server: Server, workload: string, maxSeconds: n
     const { transactions, serverCpuSeconds, compilerSeconds } = await run(server, workload, callers, PERIOD_SECONDS)
     return { transactions, cpuSeconds: serverCpuSeconds!, compilerSeconds: compilerSeconds ?? 0 }
   }
-  const isNewJvm = !warmed.has(server.pids) && sampleProcesses(server.pids)!.compilerSeconds > 0
-  warmed.add(server.pids)
-  return { name: server.name, ...(await warmUp(server.name, maxSeconds, period, isNewJvm ? NEW_JVM_SECONDS : 0)) }
+  const isNewJvm = server.pids.some((pid) => !warmed.has(pid) && sampleProcesses([pid])!.compilerSeconds > 0)
+  for (const pid of server.pids) warmed.add(pid)
+  const result = await warmUp(server.name, maxSeconds, period, isNewJvm ? NEW_JVM_SECONDS : 0)
+  giveTurn(null)
+  return { name: server.name, ...result }
 }
 
 export async function compare(args: string[]): Promise<void> {
-  const o = readOptions(args)
+  for (const options of readOptions(args)) await comparePart(options)
+}
+
+async function comparePart(o: ReturnType<typeof readOptions>[number]): Promise<void> {
   const machine = { ...describeMachine(DATA), java: javaVersion() }
   if (o.publish) checkPublishable(machine.commit, [])
   console.log(`commit ${machine.commit}, ${machine.cores} cores, load average ${machine.loadAverage.toFixed(1)}`)
@@ -83,15 +98,18 @@ export async function compare(args: string[]): Promise<void> {
     console.log(`\n${workload}: ${what}`)
     const warmUps = []
     // Ours come last: V8 drops the code of a process that has been idle for minutes.
-    for (const server of servers.toReversed()) warmUps.push(await warmServer(server, workload, o.maxWarmup, o.callers))
+    const isSeata = ({ name }: Server) => Number(name.startsWith('seata'))
+    for (const server of servers.toReversed().sort((a, b) => isSeata(b) - isSeata(a)))
+      warmUps.push(await warmServer(server, workload, o.maxWarmup, o.callers))
     if (o.publish) checkPublishable(machine.commit, warmUps)
     const rounds: Round[] = []
     for (let number = 1; number <= o.rounds; number++)
       for (const server of number % 2 === 1 ? servers : servers.toReversed())
-        rounds.push(await run(server, workload, o.callers, o.seconds, number))
+        rounds.push(await run(server, workload, o.callers, o.seconds, number, o.rate))
     console.log(table(rounds))
     result[workload] = { what, warmUps, rounds }
   }
+  giveTurn(null)
   for (const server of servers) await server.stop()
   const head = {
     part: o.part,

@@ -2,8 +2,9 @@
 import type { ChildProcess } from 'node:child_process'
 import { Processes } from '../interop/processes.ts'
 import { startSeataDatabase } from './java-server/database.ts'
+import { type Installed, installedAt } from './java-server/installed.ts'
 import { type PeerOptions, startPeer } from './java-server/peer.ts'
-import { makeDir, removeDir, type Side, started, stop } from './servers.ts'
+import { makeDir, removeDir, type Server, type Side, started, startGateway, stop } from './servers.ts'
 
 interface Store {
   readonly port: number
@@ -38,12 +39,40 @@ const MODES = {
 export type WayToStore = (port: number) => Promise<number>
 export const DIRECTLY: WayToStore = async (port) => port
 
+let installed: Installed | undefined
+/** A raft group is not among them: after a pause it would elect another leader, whose code is not warm. */
+const pausable = new Set<ChildProcess>()
+
+/** All benchmarks run the server at this folder or class path, instead of 2.0.0. */
+export function useSeata(place: string): void {
+  installed = installedAt(place)
+}
+
+/** Pauses the Java servers that are no part of this server, because their background work would slow it. Null resumes all. */
+export function giveTurn(server: Server | null): void {
+  for (const child of pausable) child.kill(!server || server.pids.includes(child.pid!) ? 'SIGCONT' : 'SIGSTOP')
+}
+
+/** @param java in file mode */
+export function behindGateway(java: Side): Side {
+  return {
+    name: 'seata-gateway',
+    what: `a gateway of fastify-seata in front of ${java.what}`,
+    async start() {
+      const server = await java.start()
+      const gateway = await startGateway(['--upstream', `java:file://${server.host}:${server.port}`])
+      const roles = { gateway: gateway.pids, server: server.pids }
+      return { ...gateway, pids: Object.values(roles).flat(), roles, stop: () => gateway.stop().then(server.stop) }
+    }
+  }
+}
+
 export function seata(root: string, mode: keyof typeof MODES, way = DIRECTLY): Side {
   const name = `seata-${mode}`
-  const options = { mode, logLevel: 'WARN', heap: '2048m', flush: 'async', jvm: [] } as const
+  const options = { installed, mode, logLevel: 'WARN', heap: '2048m', flush: 'async', jvm: [] } as const
   return {
     name,
-    what: `Seata 2.0.0, ${MODES[mode]}`,
+    what: `Seata ${installed?.version ?? '2.0.0'}, ${MODES[mode]}`,
     async start() {
       const dir = makeDir(root, 'peer')
       const store = await STORES[mode]?.(dir)
@@ -52,6 +81,7 @@ export function seata(root: string, mode: keyof typeof MODES, way = DIRECTLY): S
       const onSpawn = (child: ChildProcess) => {
         started.add(child.pid!)
         servers.push(child)
+        if (mode !== 'raft') pausable.add(child)
       }
       const { host, port } = await startPeer({ ...options, dir }, onSpawn, store && (await way(store.port)))
       const pids = servers.map(({ pid }) => pid!)

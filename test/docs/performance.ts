@@ -7,12 +7,12 @@ import { tableOf } from './table.ts'
 
 /** Seconds for 1,000 transactions are milliseconds for one. */
 const CPU = 'server CPU s per 1,000 tx'
-const MODES = ['db', 'raft', 'file']
+const MODES = ['db', 'raft', 'file', 'gateway']
 
 const TEXTS = {
   en: {
-    intro: (cores: number) =>
-      `The table shows Seata 2.0.0 (after warm-up) to the left of each arrow, and fastify-seata to the right. Each figure is\nthe median of several benchmark rounds on ${cores} cores. The range in parentheses shows how the speed-up varied across rounds.`,
+    intro: (cores: number, seata: string) =>
+      `The table shows ${seata} (after warm-up) to the left of each arrow, and fastify-seata to the right. Each figure is\nthe median of several benchmark rounds on ${cores} cores. The range in parentheses shows how the speed-up varied across rounds.`,
     head: [
       "Seata's store mode",
       'kind of transaction',
@@ -28,10 +28,14 @@ const TEXTS = {
       unmerged: 'one AT branch, client batching off',
       empty: 'only begin and commit'
     },
+    sides: {
+      raftkv: 'raft, against our nodes on the trial store `raftkv`',
+      'seata-gateway': 'file, against the same server behind our gateway'
+    },
     weakest: ' (smallest speed-up)'
   },
   zh: {
-    intro: (cores: number) => `从充分预热的 Seata 2.0.0 换成 fastify-seata（${cores} 核）：`,
+    intro: (cores: number, seata: string) => `从充分预热的 ${seata} 换成 fastify-seata（${cores} 核）：`,
     head: [
       'Seata 的存储模式',
       '事务',
@@ -42,6 +46,7 @@ const TEXTS = {
       '内存（MB）'
     ],
     workloads: { at: '一个 AT 分支', tcc: '一个 TCC 分支', unmerged: 'AT，请求不合并', empty: '无分支' },
+    sides: { raftkv: 'raft，对比使用试用存储 `raftkv` 的节点', 'seata-gateway': 'file，对比加上网关的同一服务器' },
     weakest: '（优势最小）'
   }
 }
@@ -66,24 +71,27 @@ function comparisons(folder: string): PartResult[] {
 
 /** What users of each mode of Seata's server gain. Unless `all` are wanted, with AT and with the weakest workload. */
 export function gains(language: keyof typeof TEXTS, all = false, folder = RESULTS): string {
-  const { intro, head, workloads, weakest } = TEXTS[language]
+  const { intro, head, workloads, weakest, sides: labels } = TEXTS[language]
   const parts = comparisons(folder)
   const cases = parts.flatMap(({ part, sides, result }) =>
-    Object.entries(result).map(([workload, { rounds }]) => {
-      const [ours = '', theirs = ''] = sides.map(({ name }) => name)
-      const change = (figure: string, digits = 0) =>
-        [theirs, ours].map((server) => median(rounds, server, figure, digits)).join(' → ')
-      const rate = (server: string) => Math.round(spreadOf(rounds, server, 'tx/s')!.median)
-      return {
-        part,
-        workload: workload as keyof typeof workloads,
-        change,
-        times: rate(ours) / rate(theirs),
-        range: ratioOf(rounds, ours, theirs, 'tx/s')!
-      }
-    })
+    sides.toSpliced(1, 1).flatMap(({ name: ours }) =>
+      Object.entries(result).map(([workload, { rounds }]) => {
+        const theirs = sides[1]!.name
+        const change = (figure: string, digits = 0) =>
+          [theirs, ours].map((server) => median(rounds, server, figure, digits)).join(' → ')
+        const rate = (server: string) => Math.round(spreadOf(rounds, server, 'tx/s')!.median)
+        return {
+          part: Reflect.get(labels, ours) ?? part,
+          replacesSeata: part !== 'gateway',
+          workload: workload as keyof typeof workloads,
+          change,
+          times: rate(ours) / rate(theirs),
+          range: ratioOf(rounds, ours, theirs, 'tx/s')!
+        }
+      })
+    )
   )
-  const least = Math.min(...cases.map(({ times }) => times))
+  const least = Math.min(...cases.flatMap(({ times, replacesSeata }) => (replacesSeata ? times : [])))
   const rows = cases
     .filter(({ workload, times }) => all || workload === 'at' || times === least)
     .map(({ part, workload, change, times, range }) => [
@@ -95,7 +103,7 @@ export function gains(language: keyof typeof TEXTS, all = false, folder = RESULT
       change(CPU, 2),
       change('resident MB')
     ])
-  const table = `${intro(parts[0]!.machine.cores)}\n\n${tableOf(head, rows)}`
+  const table = `${intro(parts[0]!.machine.cores, parts[0]!.sides[1]!.what.split(',')[0]!)}\n\n${tableOf(head, rows)}`
   return all ? `${table}\n\n${place(parts[0]!)}` : table
 }
 
@@ -160,7 +168,7 @@ function comparisonSection(found: PartResult): string[] {
   )
   const { round, seconds } = Object.values(found.result)[0]!.rounds.at(-1)!
   return [
-    `## Seata in ${found.part} mode`,
+    found.part === 'gateway' ? '## Seata behind a gateway' : `## Seata in ${found.part} mode`,
     `${place(found)} ${round} rounds of ${Math.round(seconds)} s.`,
     found.sides.map(({ name, what }) => `- ${name}: ${what}`).join('\n'),
     tableOf(['workload', 'server', 'warm-up s', 'tx/s', ...COLUMNS.map(([name]) => name)], rows)

@@ -7,8 +7,11 @@ import { connect } from 'node:net'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '../../support/ports.ts'
+import type { Installed } from './installed.ts'
 
 export interface PeerOptions {
+  /** Another server than 2.0.0. */
+  readonly installed?: Installed | undefined
   /** Where it keeps its store, logs and configuration. */
   readonly dir: string
   /** WARN is the peer at its best, see `tuning`; INFO is the peer as shipped. */
@@ -97,7 +100,7 @@ interface Member {
 
 function configuration(o: PeerOptions, { dir, httpPort, store }: Member): string {
   return `server: {port: ${httpPort}}
-spring: {application: {name: seata-server}}
+spring: {application: {name: seata-server}${o.installed?.hasOnePort ? ', main: {web-application-type: none}' : ''}}
 logging: {file: {path: ${dir}/logs}, level: {root: ${o.logLevel}}}
 console: {user: {username: seata, password: seata}}
 seata:
@@ -131,7 +134,13 @@ async function members(o: PeerOptions, storePort: number | undefined): Promise<M
   store: {mode: db, session: {mode: db}, lock: {mode: db}, db: {${DATABASE}, url: "jdbc:mysql://127.0.0.1:${storePort}/seata?useSSL=false&rewriteBatchedStatements=true"}}`
     }
     const jvm = o.mode === 'raft' ? [`-Dserver.raftPort=${rafts[i]}`] : []
-    return { port: ports[i]!, httpPort: ports[i]! - HTTP_BELOW, dir, store: stores[o.mode], jvm }
+    return {
+      port: ports[i]!,
+      httpPort: ports[i]! - (o.installed?.hasOnePort ? 0 : HTTP_BELOW),
+      dir,
+      store: stores[o.mode],
+      jvm
+    }
   })
 }
 
@@ -151,14 +160,18 @@ function listens(port: number): Promise<boolean> {
   })
 }
 
-function launch(o: PeerOptions, member: Member, lib: string): ChildProcess {
+function launch(
+  o: PeerOptions,
+  member: Member,
+  { classPath, mainClass }: Pick<Installed, 'classPath' | 'mainClass'>
+): ChildProcess {
   const { dir, port } = member
   mkdirSync(dir, { recursive: true })
   const file = join(dir, 'application.yml')
   writeFileSync(file, configuration(o, member))
   const memory = [`-Xmx${o.heap}`, `-Xms${o.heap}`]
   const own = [...tuning(o.logLevel), ...o.jvm, ...member.jvm, `-Dspring.config.location=file:${file}`]
-  const server = ['-cp', join(lib, '*'), 'io.seata.server.ServerApplication', '-h', HOST, '-p', String(port)]
+  const server = ['-cp', classPath, mainClass, '-h', HOST, '-p', String(port)]
   const log = openSync(join(dir, 'out.log'), 'w')
   const stdio = ['ignore', log, log] as const
   const args = ['-server', ...memory, ...ADD_OPENS, ...own]
@@ -177,10 +190,10 @@ export async function startPeer(
   storePort?: number
 ): Promise<Peer> {
   if (!javaVersion()) throw new NoPeer('Java is not installed')
-  const lib = jars()
+  const code = o.installed ?? { classPath: join(jars(), '*'), mainClass: 'io.seata.server.ServerApplication' }
   const all = await members(o, storePort)
   const running = all.map((member) => {
-    const child = launch(o, member, lib)
+    const child = launch(o, member, code)
     onSpawn(child)
     return { member, child }
   })
