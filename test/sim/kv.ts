@@ -103,6 +103,8 @@ export class Kv {
   blocked = ''
   /** Selects calls that never arrive. Their callers wait until they give up. */
   isLost: (from: Machine, key: string) => boolean = () => false
+  /** Half of the writes that time out still take effect, even across a cut route. */
+  appliesTimedOut = true
   /** Selects writes that are held back until `release`. Their callers get an error. */
   isHeld: (key: string) => boolean = () => false
   readonly #held: Call[] = []
@@ -382,7 +384,7 @@ export class Kv {
     const place = calls.indexOf(call)
     if (place >= 0) calls.splice(place, 1)
     this.errors++
-    if (call.isWrite && this.#random.next() < 0.5) {
+    if (call.isWrite && this.appliesTimedOut && this.#random.next() < 0.5) {
       this.#time.after(this.#random.below(2_000), () => this.#applyLate(call))
     }
     call.machine.enter(() => call.reject(new StorageError('no answer')))

@@ -90,11 +90,14 @@ async function lateSurvivors(site: Site): Promise<void> {
   const heals = hostsOf(site.peers).map((host) => separate(site, host, [KV_HOST], false))
   const isLossy = random.next() < 0.8
   if (isLossy) promote()
+  // Otherwise their heartbeats would keep arriving, and only luck would let the new peer replace them.
+  else site.kv.appliesTimedOut = false
   const early = site.start()
   // The others may also have lost their access for good, as after a change of the password.
   if (isLossy) await world.pause(world.scaled(random.pick([2_000, 7_000, 16_000])))
-  else await site.serves('beside peers without a store', 15_000, [early])
+  else await site.serves('beside peers without a store', 10_000, [early])
   if (isLossy && early.leads) throw new Breach(`${early.name} leads a shortened log`)
+  site.kv.appliesTimedOut = true
   for (const heal of heals) heal()
   await site.serves('after a failover', 10_000)
   await world.within(5_000, 'after a failover', () => replication.missing().map((key) => `${key} stays lost`))
