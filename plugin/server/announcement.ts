@@ -111,6 +111,6 @@ async function registriesOf({ config, gateway, logger, worker }: GatewayContext)
   if (config.registry === '' || worker.number > 1) return null
   const { Registries } = await import('../../gateway/discovery/registry/registries.ts')
   const registries = new Registries(urlsOf(config.registry), logger)
-  if (config.resolveAdvertise) await registries.resolve(gateway.advertised)
+  if (config.resolveAdvertise) await registries.resolve(gateway.advertised, config.host)
   return registries
 }

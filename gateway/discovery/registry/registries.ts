@@ -32,11 +32,14 @@ export class Registries {
   }
 
   /** From now on, the host name in this `host:port` is registered as the IP address that it has now. */
-  async resolve(advertised: string): Promise<void> {
+  async resolve(advertised: string, listeningHost: string): Promise<void> {
     const named = parseAddress(advertised)!
     const { host } = await resolved(named)
-    this.#addresses.set(named.host, host)
-    if (!isIP(host)) this.#logger.warn({ host }, 'registers its host name, because that has no IP address here')
+    // Many systems map their own name to loopback, while clients elsewhere resolve it to the real address.
+    const isOnlyLocal = LOOPBACK_HOST.test(host) && !LOOPBACK_HOST.test(listeningHost)
+    if (isIP(host) && !isOnlyLocal) this.#addresses.set(named.host, host)
+    else if (!isIP(named.host))
+      this.#logger.warn({ host: named.host }, 'registers its host name, because it finds no address that others reach')
   }
 
   #registered(text: string): Address {

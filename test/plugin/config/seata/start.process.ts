@@ -31,8 +31,10 @@ test('a name in SEATA_IP is registered as its IP address, and one in advertise a
   // Like a name, this is no IP address to Node.js. But every system resolves it without DNS.
   const name = '127.1'
   for (const [ip, more] of [
-    ['127.0.0.1', []],
-    [name, ['--advertise', `${name}:0`]]
+    ['127.0.0.1', ['--host', '127.0.0.1']],
+    // Clients on other machines could not use the loopback address.
+    [name, ['--host', '0.0.0.0']],
+    [name, ['--host', '127.0.0.1', '--advertise', `${name}:0`]]
   ] as const) {
     const nacos = await FakeNacos.start(t)
     const url = `nacos://${nacos.hosts}`
