@@ -254,7 +254,7 @@ export class Intake {
       target.dispatch(new Pending(session, dialect, header, type, inner, { envelope, part }, target))
     }
     if (part === parts.length) return
-    // The connection reuses the frame's buffer after this turn.
+    // Only the rest of the frame has to stay in memory.
     const rest = parts[part]!.start
     const kept = first === 0 ? Buffer.from(bytes.subarray(rest - offset, parts.at(-1)!.end - offset)) : bytes
     target.defer(() => session.handle(() => this.#parts(merged, part, kept, first === 0 ? rest : offset)))

@@ -228,7 +228,7 @@ export class Pending implements LinkRequest {
     this.end = body.length
   }
 
-  /** Copies the body, because the connection reuses the buffer that it arrived in. */
+  /** Copies the body, so that a long wait does not hold all the input that arrived with it. */
   keep(): void {
     if (!this.kept) this.replaceBody(this.bytes.subarray(this.start, this.end))
   }

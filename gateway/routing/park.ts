@@ -65,6 +65,7 @@ export class Park {
       if (this.#unattended.has(key)) return false
       this.#unattended.add(key)
     }
+    pending.keep()
     let waiting = this.#byFragment.get(pending.awaited)
     if (!waiting) this.#byFragment.set(pending.awaited, (waiting = new Set()))
     waiting.add(pending)

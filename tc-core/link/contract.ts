@@ -51,7 +51,7 @@ export interface LinkRequest {
   hop?(node: string): void
   /** Called when a begin has waited within the gateway: a step in its trace. */
   delayed?(wait: BeginWait): void
-  /** Copies the body, so that the request can be sent again later. */
+  /** Gives the body memory of its own. To be called by an upstream that holds the request for later. */
   keep(): void
   /** Takes a complete body, which is valid only during the call. */
   answer(body: Buffer): void

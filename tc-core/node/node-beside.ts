@@ -18,7 +18,6 @@ export class NodeBeside implements OwnNode {
   takes(request: LinkRequest): boolean {
     const replica = this.node?.fragment(request.fragment)
     if (!replica?.serving || isStray(request)) return false
-    // If this leader is lost, the request is sent to the next one.
     request.keep()
     request.hop?.(this.name)
     replica.request(request)

@@ -22,7 +22,8 @@ const CODE_OF_MESSAGE: ReadonlyMap<string, AnswerCode> = new Map(
 /** This text ends with a reason and a bracket. */
 const STORE_UNAVAILABLE = errorMessage('SEATA_STORE_UNAVAILABLE', '').slice(0, -1)
 
-const ABSENT_HOME = / fragment (\d+) (?:(guards them, and its store is down)|that holds some of the row locks does not)/
+/** Matches from the start, because other texts quote a client's row keys. */
+const ABSENT_HOME = /^\w+\[[\w ]+ xid = \S+ (?:cannot be locked: )?fragment (\d+) (?:(guards them)|that holds some)/
 
 /** Returns null if the request succeeded. */
 export function failureIn(result: Buffer, dialect: Dialect, version: number): Failure | null {

@@ -44,7 +44,8 @@ const V0_DIALECT: Dialect = { version: 0, shortMsg: false }
 
 /**
  * Splits a byte stream into frames. A frame within one chunk is not copied. `onFrame` gets a frame that is valid only during the call. The bytes of
- * an incomplete frame are kept, at most {@link MAX_FRAME_BYTES}.
+ * an incomplete frame are kept, at most {@link MAX_FRAME_BYTES}. A frame's bytes are never overwritten, so that a request
+ * can be sent again without a copy.
  */
 export class FrameReader {
   readonly #onFrame: (frame: Frame) => void

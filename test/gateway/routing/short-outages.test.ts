@@ -1,7 +1,10 @@
 // Begins and branches wait for the end of a short outage, because Seata's clients never repeat them.
 import test, { type ExecutionContext } from 'ava'
+import { type AnswerCode, errorMessage } from '../../../tc-core/base/errors.ts'
+import { OWN_DIALECT } from '../../../tc-core/base/fields.ts'
 import { OUTAGE_WAIT_MS, PARK_MS } from '../../../tc-core/link/failover-times.ts'
 import { failedResult } from '../../../tc-core/wire/failed-result.ts'
+import { failureIn } from '../../../tc-core/wire/failure.ts'
 import { MessageType } from '../../../tc-core/wire/messages/codes.ts'
 import { GlobalCommit } from '../../../tc-core/wire/messages/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -61,6 +64,28 @@ test('a begin that the store has not confirmed is sent again as the same one, un
   }
   t.is(upstream.requests.length, 3)
   t.regex((await answer(1)).msg, /the store does not answer: why/)
+})
+
+test('a body is copied only when it is parked, and later input has not changed it', async (t) => {
+  const { upstream, serve, send } = await outage(t)
+  upstream.on = () => {}
+  serve(true)
+  await send(1)
+  await send(2, { type: GlobalCommit.code, xid: '10.1.1.1:8091:1' })
+  const request = upstream.requests[0]!
+  t.true(request.start > 0)
+  request.refuse('lost')
+  t.deepEqual(request.bytes, bodyOf(begin))
+})
+
+test('a failure names the absent home of its rows, but a row key cannot pose as one', (t) => {
+  const xid = '[::1]:8091:1'
+  const read = (code: AnswerCode, ...details: unknown[]) =>
+    failureIn(bodyOf({ ...failedResult(begin.type, 0, code, [xid, ...details]) }), OWN_DIALECT, 0)
+  for (const code of ['SEATA_LOCK_STORE_DOWN', 'SEATA_LOCK_HOME_SILENT'] as const) {
+    t.like(read(code, 12), { code, lockHome: 12 })
+    t.is(read('SEATA_LOCK_CONFLICT', 1, errorMessage(code, xid, 12), xid, 2)!.lockHome, undefined)
+  }
 })
 
 test('a commit takes the place of the oldest begin, but not that of another commit', async (t) => {
