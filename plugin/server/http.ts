@@ -60,7 +60,7 @@ export function createServer(logging: Pick<FastifyServerOptions, 'logger' | 'log
   return app
 }
 
-/** Probes and bookmarks of Seata's console ask for `/`. Only commands have this route: in an app, the path belongs to the app. */
+/** Probes and bookmarks of Seata's console ask for `/`. Only for a port of our own: on an app's port, the path belongs to the app. */
 export function leadToConsole(app: FastifyInstance, { routes }: { routes: string }, prefix = ''): void {
   if (!routeGroupsOf(routes).has('console')) return
   // Relative, because a proxy may serve this under another path.

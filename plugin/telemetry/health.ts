@@ -43,7 +43,9 @@ export const HEALTH_DETAIL_ROUTE = {
 /** `GET /health` answers 200 and `"ok"`, like Seata's server, or 503 and the reasons. */
 export async function healthRoutes(scope: FastifyInstance, { health }: { health: HealthSource }): Promise<void> {
   neverCache(scope)
-  scope.get<{ Querystring: { probe?: string } }>(HEALTH_ROUTE.url, HEALTH_ROUTE, ({ query: { probe } }, reply) => {
+  // An app logs each request, and every client with examples/load-balancer asks five times a second.
+  const route = { ...HEALTH_ROUTE, ...(scope.log.level === 'info' && { logLevel: 'warn' as const }) }
+  scope.get<{ Querystring: { probe?: string } }>(route.url, route, ({ query: { probe } }, reply) => {
     // examples/load-balancer must tell us from Seata's server, whose answer is the same.
     reply.header('x-coordinator', 'fastify-seata')
     const refusal = probe === 'ready' ? health.whyNoClients?.() : null
