@@ -128,7 +128,7 @@ export type PluginOptions = {
   snapshotBytes?: Size
   /** Number of days for which ended transactions stay in the history, where you can look them up. They are deleted sooner if the history reaches the size limit `historyBytes`. The value `0` turns the history off. Allowed: a whole number of days, 0 to 36500. Default: `30`. */
   historyDays?: Duration
-  /** Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. If it exceeds half of the quota of the store, a quarter of the quota is used. The value `0` turns the history off. Allowed: a whole number of bytes, 0 or more. Default: `268435456`. */
+  /** Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. In a store that is too small for it, a quarter of the quota is used. The value `0` turns the history off. Allowed: a whole number of bytes, 0 or more. Default: `268435456`. */
   historyBytes?: Size
   /** Maximum number of open transactions in one fragment (docs/reference/glossary.md). When a fragment is full, new transactions begin in other fragments. When all fragments are full, new transactions are refused. In an existing cluster, change the cluster setting of the same name (docs/guides/operate/cluster.md#settings) instead. Allowed: a whole number, 1 to 2147483647. Default: `500000`. */
   maxTransactions?: Integer

@@ -38,8 +38,17 @@ const COUNTS_SHARE = 0.25
 const MAX_HELD_BYTES = 64 * 1024 * 1024
 /** A node may follow several leaders at once, and each of them may record as many as its own rate allows. */
 const FOLLOWED = 4
-/** A history that would take more than the first share of the store's quota gets the second. */
-const OF_QUOTA = { tooMuch: 0.5, instead: 0.25 }
+/**
+ * The shares of the store's quota that a history may have, and the one that a larger history gets instead. A cut deletes
+ * entries, so a size that somebody has chosen stays unless it cannot fit beside its counts.
+ */
+const OF_QUOTA = { byDefault: 0.5, chosen: 1 / (1 + COUNTS_SHARE), instead: 0.25 }
+
+interface StoreSize {
+  /** Of one shard; null while it is not known. */
+  readonly quotaBytes: number | null
+  readonly shards: number
+}
 
 export class HistorySettings {
   readonly slow: number
@@ -56,7 +65,7 @@ export class HistorySettings {
   /** Space of all fragments. */
   readonly #total: number
   #fragments = 1
-  #quota = (): number | null => null
+  #store: StoreSize = { quotaBytes: null, shards: 1 }
 
   /** Undefined if there is no history. */
   static of(options: HistoryOptions): HistorySettings | undefined {
@@ -87,14 +96,14 @@ export class HistorySettings {
     this.#fragments = fragments
   }
 
-  /** @param quota of the store (bytes); null while none is known */
-  fitInto(quota: () => number | null): void {
-    this.#quota = quota
+  fitInto(store: StoreSize): void {
+    this.#store = store
   }
 
   get #ownBytes(): number {
-    const quota = this.#quota() ?? Number.POSITIVE_INFINITY
-    return (this.#total > quota * OF_QUOTA.tooMuch ? quota * OF_QUOTA.instead : this.#total) / this.#fragments
+    const quota = this.#store.quotaBytes ?? Number.POSITIVE_INFINITY
+    const share = this.#total === DEFAULT_HISTORY.bytes ? OF_QUOTA.byDefault : OF_QUOTA.chosen * this.#store.shards
+    return (this.#total > quota * share ? quota * OF_QUOTA.instead : this.#total) / this.#fragments
   }
 
   /** Of one fragment, for each kind. */

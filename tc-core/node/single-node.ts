@@ -122,7 +122,7 @@ export class SingleNode implements Upstream {
     } = options
     const historySettings = (this.#historySettings =
       history && HistorySettings.of({ ...history, fragments: grown.total }))
-    historySettings?.fitInto(() => this.#members.space.quotaBytes)
+    historySettings?.fitInto(this.#members)
     this.#maxUnchecked = Math.floor(factory.limits.maxTransactions * UNCHECKED_SHARE)
     this.#create = (fragment) =>
       new Standalone(

@@ -612,7 +612,7 @@ const TABLE = [
     DEFAULT_HISTORY.bytes,
     0,
     MAX,
-    'Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. If it exceeds half of the quota of the store, a quarter of the quota is used. The value `0` turns the history off.',
+    'Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. In a store that is too small for it, a quarter of the quota is used. The value `0` turns the history off.',
     CORE,
     'bytes'
   ),

@@ -231,8 +231,13 @@ export class Stores {
 
   /** Of all stores together; null unless each has one. */
   get quotaBytes(): number | null {
-    const quotas = Array.from({ length: this.count }, (_, store) => this.members(store).space.quotaBytes)
+    const quotas = Array.from({ length: this.count }, (_, store) => this.members(store).quotaBytes)
     return quotas.reduce((sum, quota) => sum && quota && sum + quota)
+  }
+
+  /** Of the store that has most. */
+  get shards(): number {
+    return Math.max(...Array.from({ length: this.count }, (_, store) => this.members(store).shards))
   }
 
   isDown(store: number): boolean {

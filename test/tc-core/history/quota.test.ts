@@ -1,12 +1,22 @@
 // The history in a store with a quota.
 import test from 'ava'
-import { HistorySettings } from '../../../tc-core/history/settings.ts'
+import { DEFAULT_HISTORY, HistorySettings } from '../../../tc-core/history/settings.ts'
 
-test('a history that would take more than half of the quota gets a quarter', (t) => {
-  const settings = new HistorySettings({ days: 1, bytes: 800, fragments: 1 })
-  const sizes = [null, 1_600, 1_000].map((quota) => {
-    settings.fitInto(() => quota)
-    return settings.bytes[0] + settings.bytes[1]
-  })
-  t.deepEqual(sizes, [800, 800, 250])
+function sizeOf(bytes: number, quotaBytes: number | null, shards = 1): number {
+  const settings = new HistorySettings({ days: 1, bytes, fragments: 1 })
+  settings.fitInto({ quotaBytes, shards })
+  return settings.bytes[0] + settings.bytes[1]
+}
+
+test('the default history gets a quarter of the quota if it would take more than half', (t) => {
+  const { bytes } = DEFAULT_HISTORY
+  t.is(sizeOf(bytes, null), bytes)
+  t.is(sizeOf(bytes, 2 * bytes), bytes)
+  t.is(sizeOf(bytes, 1.5 * bytes), (1.5 * bytes) / 4)
+})
+
+test('a chosen size is cut only if it cannot fit into all shards', (t) => {
+  t.is(sizeOf(700, 1_000), 700)
+  t.is(sizeOf(2_000, 1_000, 3), 2_000)
+  t.is(sizeOf(900, 1_000), 250)
 })
