@@ -44,13 +44,18 @@ export function OverviewPage() {
   const { data } = live
   const { tightest } = status.data ?? {}
   const isFine = live.error === null && problems.error === null && problems.data?.items.length === 0
+  // A current problem names the cause, so it comes before the error that is its effect.
+  const hasProblems = problems.error === null && Boolean(problems.data?.items.length)
+  const trouble = html`<${Trouble} of=${live.error === null ? problems : live} />`
   // The overview is streamed, so it knows first.
   useEffect(() => void (problems.data && problems.reload()), [data?.stages.failed === 0, data?.retrying.length === 0])
   return html`
     <h1 class="hidden">${t('page.overview')}</h1>
-    <${Trouble} of=${live.error === null ? problems : live} />
+    ${!hasProblems && trouble}
+    ${!problems.data && problems.error === null && html`<p class="quiet" aria-busy="true">${t('overview.checking')}</p>`}
     ${isFine && html`<p class="fine"><span aria-hidden="true">✓</span> ${t('overview.fine')}</p>`}
     <${Problems} of=${problems.data?.items ?? []} />
+    ${hasProblems && trouble}
     <${Incomplete} of=${data} />
     <${Groups} title=${t('overview.failed')} stage="failed" of=${data?.failed ?? []} total=${data?.stages.failed ?? 0} />
     <${Groups} title=${t('overview.retrying')} of=${data?.retrying ?? []} total=${data?.retryingCount ?? 0} />

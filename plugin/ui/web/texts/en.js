@@ -71,6 +71,7 @@ export const en = {
   'key.label': 'Key',
   'key.use': 'Use this key',
 
+  'overview.checking': 'Looking for problems…',
   'overview.fine': 'No problems: all fragments have a leader, and no transaction needs attention.',
   'overview.problems': 'Problems',
   'overview.failed': 'Needs action',

@@ -70,6 +70,7 @@ export const zh = {
   'key.label': '密钥',
   'key.use': '使用此密钥',
 
+  'overview.checking': '正在检查问题…',
   'overview.fine': '一切正常：所有分片都有主节点，没有需要处理的事务。',
   'overview.problems': '问题',
   'overview.failed': '需要处理',
