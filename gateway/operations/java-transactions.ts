@@ -58,10 +58,14 @@ export class JavaTransactions {
     return this.#last
   }
 
+  /** Why there is no list. */
+  get failure(): string | undefined {
+    return this.#isCut ? undefined : this.#last.reasons[0]
+  }
+
   /** Why a transaction that `find` has not found may be there all the same. */
   get doubt(): string | undefined {
-    const failure = this.#isCut ? undefined : this.#last.reasons[0]
-    return failure ?? (this.#isSlow ? `${this.#source.name}: they answer slowly` : undefined)
+    return this.failure ?? (this.#isSlow ? `${this.#source.name}: they answer slowly` : undefined)
   }
 
   /**

@@ -115,8 +115,10 @@ export function overviewOfJava(items: readonly TransactionDetail[], now: number)
   const stages: Partial<Record<Stage, number>> = {}
   for (const { stage } of items) stages[stage] = (stages[stage] ?? 0) + 1
   const all = items.map(summaryIn).sort((a, b) => compareNewest(b, a))
-  const isLong = ({ stage, begun }: TransactionSummary) =>
-    (stage === 'committing' || stage === 'rolling-back') && now - begun >= LONG_MS
+  // The servers do not tell when phase two began. Unless they retry it, that may have been as late as the timeout.
+  const isLong = ({ stage, status, begun, timeout }: TransactionSummary) =>
+    (stage === 'committing' || stage === 'rolling-back') &&
+    now - begun >= LONG_MS + (status.endsWith('Retrying') ? 0 : timeout)
   const retrying = all.filter(isLong)
   return {
     stages,

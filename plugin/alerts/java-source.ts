@@ -1,10 +1,19 @@
 // The transactions of Java servers, for the alerts. They come from the same lists as those of `status` and the console.
 import type { JavaTransactions } from '../../gateway/operations/java-transactions.ts'
 import { overviewOfJava } from '../../gateway/operations/with-java.ts'
+import { advise } from '../problems/advice.ts'
+import { type Finding, found } from '../problems/finding.ts'
 import type { TransactionSource } from './transactions.ts'
 
 /** In db mode, a list costs the servers one query for each transaction (ms). */
 const PERIOD_MS = 15_000
+
+/** Without a list, a failed rollback would go unnoticed. */
+export function unreadConsoles(lists: readonly JavaTransactions[]): Finding[] {
+  return lists.flatMap(({ failure: reason }) =>
+    reason ? found('unknown', 'some transactions', { reason, advice: advise('java-console') }) : []
+  )
+}
 
 export function javaSource(lists: readonly JavaTransactions[]): TransactionSource {
   return {

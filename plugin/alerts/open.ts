@@ -11,6 +11,7 @@ import type { Change } from '../backend/change.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
 import { folderOf } from '../config/options/values.ts'
+import type { Finding } from '../problems/finding.ts'
 import type { Shutdown } from '../system/shutdown.ts'
 import { type AlertSource, Alerts } from './alerts.ts'
 import { type CertificateContext, watchCertificate } from './certificate.ts'
@@ -23,6 +24,10 @@ import { Resources } from './resources.ts'
 import { logStuck } from './stuck-log.ts'
 import { transactionGauges } from './transaction-gauges.ts'
 import { ledSource, type TransactionSource, TroubledTransactions } from './transactions.ts'
+
+interface Watcher {
+  readonly findings: readonly Finding[]
+}
 
 interface AlertsContext extends CertificateContext {
   readonly config: Config
@@ -98,22 +103,35 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
   await startAlerts(context, processSource(local, watched, facts), consoleUrl)
 }
 
-async function watchAtGateway(context: GatewayContext): Promise<(FailingCallers | TroubledTransactions)[]> {
-  const { gateway, backend, worker } = context
-  const { local, javaTransactions } = backend
+async function watchAtGateway(context: GatewayContext): Promise<Watcher[]> {
+  const { gateway, backend } = context
+  const { local } = backend
   const takeUnexplained = () => {
     const requests = gateway.metrics.attempts.take()
     // A missing store, leader or upstream has an alert of its own.
     return backend.troubles().length > 0 ? new Map() : requests
   }
-  // The first worker asks for all.
-  const java = javaTransactions && worker.number <= 1 && (await import('./java-source.ts')).javaSource(javaTransactions)
   return [
     watchCallers(context, { take: takeUnexplained }),
     local && watchCallers(context, local.attempts),
     gateway.serverCounts && watchCallers(context, gateway.serverCounts.attempts, true),
-    java && watchTransactions(context, 'java', java)
+    ...(await watchJavaServers(context))
   ].filter((watcher) => !!watcher)
+}
+
+async function watchJavaServers(context: GatewayContext): Promise<Watcher[]> {
+  const { backend, worker } = context
+  const lists = backend.javaTransactions
+  // The first worker asks for all.
+  if (!lists || worker.number > 1) return []
+  const { javaSource, unreadConsoles } = await import('./java-source.ts')
+  const consoles = {
+    get findings() {
+      // Servers that are down have an alert of their own.
+      return backend.upstreamTroubles?.().length ? [] : unreadConsoles(lists)
+    }
+  }
+  return [watchTransactions(context, 'java', javaSource(lists)), consoles]
 }
 
 function watchCallers({ shutdown }: AlertsContext, attempts: Pick<Attempts, 'take'>, isAtJava = false): FailingCallers {

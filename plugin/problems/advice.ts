@@ -20,6 +20,8 @@ export const SENTENCES = {
   'room-disk': "Free space on the store's disk, or enlarge it.",
   less: 'To use less space, lower historyBytes and snapshotBytes.',
   java: "Phase two does not succeed at a Java server, and rows may stay locked. Look for the XID in the log of the service, and act in Seata's own console.",
+  'java-console':
+    "Stuck transactions at Java servers raise no alert meanwhile. Check Seata's console, and its login and HTTP port in the option upstream.",
   'java-rows':
     'The logs of the services name the rows. Shorten the transactions that hold them, or use the option loadControl.'
 } as const

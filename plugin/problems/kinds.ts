@@ -97,7 +97,7 @@ const KINDS = {
     title: (subjects) => `No node answers ${list(subjects)}`,
     detail: ({ reason }) => `${reason}`,
     advice:
-      'No transaction can begin or end here. Unless the reason says otherwise, start the nodes, or check the network between them and the gateways.'
+      'No transaction can begin or end here. Unless the reason says otherwise, start the nodes, or check the option nodes and the network between them and the gateways.'
   },
   upstream: {
     ...CRITICAL,
@@ -322,10 +322,10 @@ const KINDS = {
     detail: ({ resource, percent }) => `${resource} ${percent} %`,
     advice: 'Requests become slow, or are refused. Add processes or workers, or give this process more memory.'
   },
-  // Only whoever asks can find this, so it is never an alert.
+  // Only the console of Java servers is asked all the time, so nothing else becomes an alert.
   unknown: {
     ...WARNING,
-    openMs: 0,
+    openMs: 60_000,
     title: (subjects) => `Nothing is known of ${subjects.length > MAX_NAMED ? list(subjects) : subjects.join(', ')}`,
     detail: ({ reason }) => `${reason}`,
     advice:

@@ -3,6 +3,8 @@ import test from 'ava'
 import { temporaryDirectory } from '../support/directory.ts'
 import { longTest } from '../support/long-test.ts'
 import { loadProduct } from './load.ts'
+import type { Deployment } from './site.ts'
+import type { Incident } from './table.ts'
 
 await loadProduct()
 const { violationsIn } = await import('./judge.ts')
@@ -11,11 +13,16 @@ const { record } = await import('./record.ts')
 const { DEPLOYMENTS } = await import('./site.ts')
 const { INCIDENTS } = await import('./table.ts')
 
+/** Peers and clusters cost most, and share their code. So they take turns, and skip some that a single process has too. */
+function isSpared({ on = DEPLOYMENTS, keepsLeaders }: Incident, turn: number, deployment: Deployment): boolean {
+  if (on.length === 1 || deployment === 'single' || deployment === 'java') return false
+  const period = on.includes('single') && !keepsLeaders ? 4 : 2
+  return deployment !== ['peers', 'cluster'][turn % period]
+}
+
 for (const [i, incident] of INCIDENTS.entries())
   for (const deployment of incident.on ?? DEPLOYMENTS) {
-    // Peers and clusters cost most, and share their code. So they take turns at incidents that a single process has too.
-    const isSpared = (incident.on?.includes('single') ?? true) && deployment === (i % 2 ? 'peers' : 'cluster')
-    const declare = isSpared ? longTest : test.serial
+    const declare = incident.isLong || isSpared(incident, i, deployment) ? longTest : test.serial
     declare(`${deployment}: ${incident.title}`, async (t) => {
       const recording = await record(incident, deployment)
       t.deepEqual([...violationsIn(recording), ...violationsInPrometheus(recording, temporaryDirectory(t))], [])
@@ -23,7 +30,7 @@ for (const [i, incident] of INCIDENTS.entries())
   }
 
 test("each rule fires in some incident, except the one that reads a service's own metrics", (t) => {
-  const fired = new Set(INCIDENTS.flatMap(({ rules = [] }) => rules))
+  const fired = new Set(INCIDENTS.flatMap(({ rules = [], isLong }) => (isLong ? [] : rules)))
   const others = RULES.match(/(?<=alert: )\w+/g)!.filter((rule) => !fired.has(rule))
   t.deepEqual(others, ['SeataXaBranchOld'])
 })

@@ -43,7 +43,8 @@ function* namesTheCause(recording: Recording): Iterable<string> {
   if (!last.console) yield 'the console gets no answer'
   const code = last.status.details[0]?.code ?? ''
   const open = openAlerts(recording, to)
-  if (incident.fails ? !open.includes(code) : code !== 'unknown' && open.length === 0) yield `no alert for ${code}`
+  const needsNone = code === 'unknown' && !site.javaServer
+  if (incident.fails ? !open.includes(code) : !needsNone && open.length === 0) yield `no alert for ${code}`
 }
 
 function* fitsTheDeployment(recording: Recording): Iterable<string> {

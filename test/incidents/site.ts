@@ -91,9 +91,19 @@ export class Site extends World {
 
   /** What a command prints, or its error. */
   command(...words: string[]): Promise<string> {
+    return this.#run(this.servers[0]!, words)
+  }
+
+  /** Changes the cluster. It asks a node, because a gateway would forward the request over a real connection. */
+  async change(...words: string[]): Promise<void> {
+    const output = await this.#run(this.servers.find(({ isNode }) => isNode)!, words)
+    if (output.startsWith('error: ')) throw new Error(output)
+  }
+
+  #run({ http }: Server, words: readonly string[]): Promise<string> {
     const lines: string[] = []
     const terminal = { print: (line: string) => void lines.push(line), ask: null }
-    const run = () => runProgram([...words, '--at', this.servers[0]!.http], { SEATA_CLUSTER_KEY: KEY }, terminal)
+    const run = () => runProgram([...words, '--at', http], { SEATA_CLUSTER_KEY: KEY }, terminal)
     return this.operator.run(run).then(
       () => lines.join('\n'),
       (error: Error) => `error: ${error.message}`

@@ -1,4 +1,5 @@
 // The incidents: how each is caused and ended, and what an operator must be told.
+import { join } from 'node:path'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { JAVA_HOST } from './java.ts'
 import type { Server } from './server.ts'
@@ -32,6 +33,8 @@ export interface Incident {
   readonly hidesFailure?: boolean
   /** Rules of Prometheus that must fire. */
   readonly rules?: readonly string[]
+  /** It runs only with LONG_TESTS=1. */
+  readonly isLong?: boolean
 }
 
 const OWN = ['single', 'peers', 'cluster'] as const
@@ -267,10 +270,17 @@ const OF_SOURCES: readonly Incident[] = [
     ...HIDDEN,
     title: `a rollback has failed, and Seata's console ${state === 'slow' ? 'is slow' : 'refuses us'}`,
     on: ['java'] as const,
+    seconds: 90,
     cause: both(failRollback, javaConsole(state)),
     first: /^transactions/
   })),
-  { title: "Seata's console refuses us", on: ['java'], cause: javaConsole('refuses'), first: /^unknown.*login/ },
+  {
+    title: "Seata's console refuses us",
+    on: ['java'],
+    seconds: 90,
+    cause: javaConsole('refuses'),
+    first: /^unknown.*login.*option upstream/
+  },
   {
     ...HIDDEN,
     ...OUTAGE,
@@ -367,6 +377,108 @@ const SLIPS: readonly Incident[] = [
   }
 ]
 
+const doorsWith =
+  (options: object): Cause =>
+  (site) =>
+    both(...site.doors.map((door) => () => restartWith(door, options)))(site)
+
+const setting =
+  (name: string, value: number, usual: number): Cause =>
+  async (site) => {
+    await site.change('cluster', 'set', `${name}=${value}`)
+    return () => site.change('cluster', 'set', `${name}=${usual}`)
+  }
+
+const RARE_SLIPS: readonly Incident[] = [
+  {
+    ...OUTAGE,
+    title: 'the rules for clients leave a service out',
+    on: ['single', 'java'],
+    cause: doorsWith({ access: join(import.meta.dirname, 'mistyped-rule.yml') }),
+    first: /^refusals.*RegisterRM/
+  },
+  {
+    ...OUTAGE,
+    title: 'a rate is too low',
+    on: ['single'],
+    cause: both(doorsWith({ access: join(import.meta.dirname, 'low-rate.yml') }), callers({ perSecond: 5 })),
+    first: /^refusals.*rate/i
+  },
+  {
+    ...OUTAGE,
+    title: 'the limit for a hot row is too low',
+    on: ['cluster'],
+    seconds: 90,
+    cause: both(setting('loadControl.order', 1, 0), callers({ workMs: 2_000 })),
+    first: /^refusals.*(queue|turn|loadControl)/i
+  },
+  {
+    ...OUTAGE,
+    title: 'a setting of the cluster lacks some zeros',
+    on: ['cluster'],
+    cause: both(
+      setting('maxFragments', 2, 64),
+      setting('maxTransactions', 5, 500_000),
+      callers({ perSecond: 5, workMs: 5_000 })
+    ),
+    first: /^(saturation|refusals).*(maxTransactions|too many)/i
+  },
+  {
+    ...LOST,
+    title: 'a drained node is stopped, but has not left',
+    seconds: 90,
+    on: ['cluster'],
+    options: { node: { replicas: 1 } },
+    cause: both(
+      async (site) => {
+        await site.change('drain', 'n2')
+        return () => site.change('promote', 'n2')
+      },
+      ({ victim }) => kill(victim)
+    )
+  },
+  {
+    ...LOST,
+    title: 'a node restarts under a new name',
+    on: ['cluster'],
+    seconds: 90,
+    cause: both(
+      (site) => () => site.change('leave', 'n3'),
+      ({ victim }) => restartWith(victim, { name: 'n3' })
+    )
+  },
+  {
+    ...OUTAGE,
+    title: 'the gateways know only nodes that were replaced',
+    on: ['cluster'],
+    cause: doorsWith({ nodes: '10.0.0.9:9091' }),
+    first: /^no-nodes.*option nodes/
+  },
+  {
+    ...LOST,
+    title: 'a firewall separates the peers',
+    losesLeader: true,
+    on: ['peers'],
+    cause: (site) => site.cut(site.victim.address, [site.servers[0]!.address]),
+    first: /p2/
+  },
+  {
+    ...OUTAGE,
+    title: 'only one peer knows where to send alerts',
+    on: ['peers'],
+    cause: both(({ doors }) => restartWith(doors[0]!, { alertUrl: '' }), callers({ timeout: 1_000, workMs: 4_000 })),
+    first: /^timeouts/
+  },
+  {
+    title: "the upstream has the wrong port for Seata's console",
+    on: ['java'],
+    seconds: 90,
+    losesCounts: true,
+    cause: doorsWith({ upstream: `java:file://${JAVA_HOST}:8091?http=7092` }),
+    first: /^unknown.*7092/
+  }
+]
+
 /** Some rules of Prometheus wait for minutes. */
 const LASTING: readonly Incident[] = [
   {
@@ -425,4 +537,13 @@ const LASTING: readonly Incident[] = [
   }
 ]
 
-export const INCIDENTS = [QUIET, OF_STORES, OF_PROCESSES, OF_SERVICES, OF_SOURCES, SLIPS, LASTING].flat()
+export const INCIDENTS: readonly Incident[] = [
+  QUIET,
+  OF_STORES,
+  OF_PROCESSES,
+  OF_SERVICES,
+  OF_SOURCES,
+  SLIPS,
+  LASTING,
+  RARE_SLIPS.map((slip) => ({ ...slip, title: `by a slip, ${slip.title}`, isLong: true }))
+].flat()

@@ -6,7 +6,7 @@ export const PROBLEMS_ZH = {
     '{reason}',
     '请检查存储服务器，以及它们与节点之间的网络。如果数据已丢失，请先运行 accept-loss 查看受影响的事务。'
   ],
-  'no-nodes': ['{reason}', '请启动节点，或检查节点与网关之间的网络。'],
+  'no-nodes': ['{reason}', '请启动节点，或检查 nodes 选项以及节点与网关之间的网络。'],
   upstream: ['{reason}', '其事务分组的请求会失败。请启动这些服务端，或检查网络和 upstream 选项。'],
   'node-failing': ['{reason}', '详情见该节点的日志。请排除原因；如果没有恢复，请重启节点。'],
   'no-leader': ['请检查节点 {nodes}。{reason}', '请启动持有这些分片的节点，或查看它们的日志。'],
@@ -101,5 +101,7 @@ export const ADVICE_ZH = {
   'room-disk': '请释放存储所在磁盘的空间，或扩容。',
   less: '要减少占用，请调低 historyBytes 和 snapshotBytes。',
   java: 'Java 服务端上的二阶段未能成功，行可能一直被锁定。请在服务的日志中查找该 XID，并在 Seata 自己的控制台中处理。',
+  'java-console':
+    '在此期间，Java 服务端上卡住的事务不会触发告警。请检查 Seata 的控制台，以及 upstream 选项中的登录信息和 HTTP 端口。',
   'java-rows': '服务的日志会指出是哪些行。请缩短持有这些行的事务，或使用 loadControl 选项。'
 }

@@ -1,0 +1,3 @@
+clients:
+  rates:
+    - perSecond: 1

@@ -1,0 +1,3 @@
+clients:
+  allow:
+    - applications: [orders, stok]
