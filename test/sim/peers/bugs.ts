@@ -18,6 +18,7 @@ import { CheckedStorage } from '../../../tc-core/node/store-repair/checked-stora
 import { LostWrites } from '../../../tc-core/node/store-repair/lost-writes.ts'
 import { RollCall } from '../../../tc-core/node/store-repair/roll-call.ts'
 import { StoreRepair } from '../../../tc-core/node/store-repair/store-repair.ts'
+import { StallLimit } from '../../../tc-core/replica/leader/stall-limit.ts'
 import { DataLost } from '../../../tc-core/replication/anchor.ts'
 import { Appender } from '../../../tc-core/replication/append.ts'
 import { Journal } from '../../../tc-core/replication/journal.ts'
@@ -96,8 +97,8 @@ const waits = new WeakMap<StoreRepair, number>()
 const viewOf = Object.getOwnPropertyDescriptor(Reachability.prototype, 'view')!.get!
 const { propose } = Repair.prototype
 
-type Patch = readonly [object, object]
-const patch = <T extends object>(prototype: T, members: Partial<T> & ThisType<T>): Patch => [prototype, members]
+type Patch = readonly (readonly [object, object])[]
+const patch = <T extends object>(prototype: T, members: Partial<T> & ThisType<T>): Patch => [[prototype, members]]
 
 const neverProposes = (event: string) =>
   patch(Repair.prototype, {
@@ -166,7 +167,11 @@ const PATCHES: Partial<Record<PeerBug, Patch>> = {
   'kept-early': patch(Appender.prototype, { keepWritten: () => {} }),
   'claim-looks': NEVER_LOOKS,
   'snapshot-returns': NEVER_LOOKS,
-  'slow-leader-stays': patch(Stores.prototype, { callMs: () => 0 }),
+  // Both followers and leaders are patient, and the patience of leaders alone lets the cluster settle.
+  'slow-leader-stays': [
+    ...patch(Stores.prototype, { callMs: () => 0 }),
+    ...patch(StallLimit.prototype, { confirmed: () => {} })
+  ],
   'restore-stays': patch(Journal.prototype, { isExpired: () => false }),
   'report-returns': patch(RollCall.prototype, { reportOf: RollCall.prototype.storedReport }),
   'repair-alerts': patch(StoreRepair.prototype, { report: {} })
@@ -180,7 +185,7 @@ const TRUSTING = patch(Strangers.prototype, {
 
 /** Returns the function that removes the bug. */
 export function plant(name: PeerBug | undefined): () => void {
-  const patches = [TRUSTING, name && PATCHES[name]].filter((one) => one !== undefined)
+  const patches = [...TRUSTING, ...((name && PATCHES[name]) ?? [])]
   const originals = patches.map(([prototype]) => [prototype, Object.getOwnPropertyDescriptors(prototype)] as const)
   for (const [prototype, members] of patches)
     Object.defineProperties(prototype, Object.getOwnPropertyDescriptors(members))
