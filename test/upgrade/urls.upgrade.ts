@@ -8,6 +8,9 @@ import { checkout } from './released.ts'
 const PIECES = [...'@@/??#%:=&,+ ;.-', 'a', 'b=', '12', '%40', 'é']
 const HOSTS = ['h', 'h:1', 'a:1,b:2', 'a:1, b:2', '[::1]:2', '::1:8091', 'fe80::1:8091', '%2Ftmp']
 
+/** An option that 0.6 lacked changes nothing while it is empty. */
+const withoutNewDefaults = (key: string, value: unknown) => (key === 'fallbackPath' && value === '' ? undefined : value)
+
 test('generated URLs that 0.6 has read with the intended password give the same result', async (t) => {
   const [released, ours] = [await urlReadersOf(checkout('643f1b9')), await urlReadersOf()]
   const { pick, below } = random(1)
@@ -23,6 +26,6 @@ test('generated URLs that 0.6 has read with the intended password give the same 
       const url = `${scheme}://${login}${pick(HOSTS)}${pick([path, path, '', '/'])}${pick([query, '', '?'])}`
       const before = attempt(read, url)
       if (before && [password, password.replaceAll('%40', '@')].includes(passwordOf(before) ?? ''))
-        t.is(JSON.stringify(attempt(ours[i]!.read, url)), JSON.stringify(before), url)
+        t.is(JSON.stringify(attempt(ours[i]!.read, url), withoutNewDefaults), JSON.stringify(before), url)
     }
 })
