@@ -156,6 +156,15 @@ export class Cluster {
       },
       'every node leading its share',
       SETTLE_MS
-    )
+    ).catch(async (cause) => {
+      const states = [...this.nodes.values()].map(async (node) => {
+        const fragments = await node.fragments(SILENT_MS).catch(() => [])
+        const lines = fragments.map(
+          (f) => `${f.fragment}: ${f.role} in term ${f.term} at ${f.index} ${f.trouble ?? ''}`
+        )
+        return [node.name, ...lines, node.process.stderr.slice(-3_000)].join('\n')
+      })
+      throw new Error(`the leaders did not settle\n${(await Promise.all(states)).join('\n')}`, { cause })
+    })
   }
 }
