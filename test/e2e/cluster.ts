@@ -144,15 +144,18 @@ export class Cluster {
     return new Map([...leaders].map(([fragment, { name }]) => [fragment, name]))
   }
 
-  /** Resolves when every fragment has a leader and every node leads its share. */
-  async settled(fragments = 8): Promise<void> {
-    const share = fragments / this.nodes.size
-    const isShare = (count: number) => count === Math.floor(share) || count === Math.ceil(share)
+  /**
+   * Resolves when every fragment has a leader and every node leads its share.
+   * @param exactly the number of fragments. Default: 8, and those that busy leaders have added while a node was starting
+   */
+  async settled(exactly?: number): Promise<void> {
     await eventually(
       async () => {
-        const leaders = [...(await this.leaders()).values()]
-        const counts = [...this.nodes.keys()].map((name) => leaders.filter((leader) => leader === name).length)
-        return leaders.length === fragments && counts.every(isShare)
+        const leaders = await this.leaders()
+        const fragments = exactly ?? Math.max(7, ...leaders.keys()) + 1
+        const share = fragments / this.nodes.size
+        const countOf = (name: string) => [...leaders.values()].filter((leader) => leader === name).length
+        return leaders.size === fragments && [...this.nodes.keys()].every((name) => Math.abs(countOf(name) - share) < 1)
       },
       'every node leading its share',
       SETTLE_MS
