@@ -39,6 +39,9 @@ const MODES = {
 export type WayToStore = (port: number) => Promise<number>
 export const DIRECTLY: WayToStore = async (port) => port
 
+/** On two cores, Java's common pool starts a thread for each part of a merged request if they run in parallel. */
+const TUNING = ['-Dseata.server.enable-parallel-request-handle=false']
+
 let installed: Installed | undefined
 /** A raft group is not among them: after a pause it would elect another leader, whose code is not warm. */
 const pausable = new Set<ChildProcess>()
@@ -69,7 +72,7 @@ export function behindGateway(java: Side): Side {
 
 export function seata(root: string, mode: keyof typeof MODES, way = DIRECTLY): Side {
   const name = `seata-${mode}`
-  const options = { installed, mode, logLevel: 'WARN', heap: '2048m', flush: 'async', jvm: [] } as const
+  const options = { installed, mode, logLevel: 'WARN', heap: '2048m', flush: 'async', jvm: TUNING } as const
   return {
     name,
     what: `Seata ${installed?.version ?? '2.0.0'}, ${MODES[mode]}`,
