@@ -3,7 +3,7 @@
 import type { SpanContext } from '@opentelemetry/api'
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import { unixTurn } from '../../tc-core/base/runtime.ts'
-import { Attempts } from '../../tc-core/base/traced-attempts.ts'
+import { TracedAttempts } from '../../tc-core/base/traced-attempts.ts'
 import { isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
 import type { BranchCall, CallDone, Upstream, XidsBy } from '../../tc-core/link/contract.ts'
 import { SLOW_MS } from '../../tc-core/telemetry/sampling.ts'
@@ -31,7 +31,7 @@ export class GatewayTracing {
   readonly #origins = new RecentMap<string, string>(REMEMBERED)
   readonly #upstream: Pick<Upstream, 'javaServers'>
   readonly #servers: ServerTracing
-  readonly #attempts = new Attempts()
+  readonly #attempts = new TracedAttempts()
 
   constructor(tracing: Tracing, upstream: Pick<Upstream, 'javaServers'>) {
     this.tracing = tracing

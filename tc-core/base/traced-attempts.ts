@@ -10,7 +10,7 @@ export const isTracedAttempt = (attempt: number): boolean =>
   attempt <= FIRST_ATTEMPTS || (attempt & (attempt - 1)) === 0
 
 /** Counts attempts for a process that keeps no other state about them. */
-export class Attempts {
+export class TracedAttempts {
   readonly #counts = new RecentMap<string, number>(REMEMBERED)
 
   /** Counts one, and returns whether it gets spans. */
