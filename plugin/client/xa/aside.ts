@@ -23,6 +23,18 @@ export function isSelfContained(sql: Sql, { onlyReads, reads, calls }: Effects):
   return sql.has(/^[\s(]*(select|with|table)\b/i) && !sql.has(/\b(into|sql_calc_found_rows)\b/i)
 }
 
+/** Functions and groups are ruled out, because an aggregate has a result even without a row. */
+export function isLookUpByKey(sql: Sql, { reads, findRow }: Effects): boolean {
+  const isSimple = sql.has(/^[^(]*\bwhere\b/i) && !sql.has(/\b(group|having|window)\b|\border\b.*\(/is)
+  return isSimple && reads.size === 1 && findRow?.() !== undefined
+}
+
+/** @param result of `pg`, or the rows and fields of `mysql2` */
+export function hasRow(result: unknown): boolean {
+  const rows = Array.isArray(result) ? result[0] : (result as { rows?: unknown }).rows
+  return Array.isArray(rows) && rows.length > 0
+}
+
 export function readAside(
   { pools: { app, readers }, engine }: { readonly pools: Pools; readonly engine: Engine },
   transaction: ManagedTransaction,

@@ -10,14 +10,14 @@ import type { Effects } from '../databases/sql/effects.ts'
 import type { Sql } from '../databases/sql/sql.ts'
 import type { ManagedTransaction, OpenBranch } from '../transactions/transaction.ts'
 import { type Send, unsupported } from '../wrapping/mode.ts'
-import { isSelfContained, NEEDS_BRANCH, readAside } from './aside.ts'
+import { hasRow, isLookUpByKey, isSelfContained, NEEDS_BRANCH, readAside } from './aside.ts'
 import { type Begun, type Engine, isStronger, type Level, type Link } from './engine.ts'
 import { InitialSettings } from './initial-settings.ts'
 import { Savepoints } from './savepoints.ts'
 import type { SecondCalls } from './second-calls.ts'
 import { isAffected } from './session-state.ts'
 import type { SharedConnection } from './shared-connection.ts'
-import { type Turn, Turns } from './turns.ts'
+import { type Place, type Turn, Turns } from './turns.ts'
 
 /** What a branch needs from its resource. */
 export interface Home {
@@ -135,14 +135,15 @@ export class XaBranch implements OpenBranch {
   }
 
   async run(statement: Statement): Promise<unknown> {
-    const { user, local: sender, effects, isStream } = statement
+    const { user, local: sender, sql, effects, isStream } = statement
     const { session } = this.#connection!
     const mustWait = (hasPaused: boolean) => session.mustWait(user, effects, hasPaused, this.#hiddenFrom(statement))
     const turn = { sender, effects, isStream, mustWait }
-    const work = (goesAside: boolean) => (goesAside ? this.#readAside(statement) : this.#statement(statement))
+    const work = (place: Place) => (place === 'branch' ? this.#statement(statement) : this.#readAside(statement, place))
+    const mayGoAside = () => this.#mayGoAside(statement)
     this.#noteLevel(sender)
-    const running = this.#inTurn({ ...turn, mayGoAside: () => this.#mayGoAside(statement) }, work).then((result) =>
-      result === NEEDS_BRANCH ? this.#inTurn(turn, work) : result
+    const running = this.#inTurn({ ...turn, mayGoAside, isLookUpByKey: () => isLookUpByKey(sql, effects) }, work).then(
+      (result) => (result === NEEDS_BRANCH ? this.#inTurn(turn, work) : result)
     )
     // The reader of a stream may wait for the decision, which waits for the stream. An empty turn limits that wait.
     const limitWait = () => void this.#inTurn({ sender }, async () => {}).catch((error) => this.lose(error))
@@ -156,10 +157,11 @@ export class XaBranch implements OpenBranch {
     return !this.#connection!.session.isNeededBy(user, effects, this.#hiddenFrom(statement))
   }
 
-  #readAside({ user, send }: Statement): Promise<unknown> {
+  async #readAside({ user, send }: Statement, place: Place): Promise<unknown> {
     this.#connection!.session.loseDiagnostics(user)
     this.#home.secondCalls.noteStatement(this.transaction, false)
-    return readAside(this.#home, this.transaction, send)
+    const result = await readAside(this.#home, this.transaction, send)
+    return place === 'aside' || hasRow(result) ? result : NEEDS_BRANCH
   }
 
   /** The default level is known once the branch has begun. */
@@ -192,14 +194,14 @@ export class XaBranch implements OpenBranch {
     if (refusal) throw this.#refuse(refusal)
   }
 
-  async #inTurn(turn: Turn, work: (goesAside: boolean) => Promise<unknown>): Promise<unknown> {
+  async #inTurn(turn: Turn, work: (place: Place) => Promise<unknown>): Promise<unknown> {
     this.#assertAlive()
-    const run = async (goesAside: boolean) => {
+    const run = async (place: Place) => {
       this.#link = await this.#connection!.link
       this.#assertAlive()
       return new Promise((resolve, reject) => {
         this.#interrupt = reject
-        work(goesAside)
+        work(place)
           .finally(() => (this.#interrupt = undefined))
           .then(resolve, reject)
       })

@@ -43,6 +43,7 @@ export class Footprint {
   absorb(other: Footprint): void {
     this.#done.isUnknown ||= other.#done.isUnknown
     this.#written.add(other.#written)
+    for (const table of other.#done.changes) this.#done.changes.add(table)
   }
 
   noteOther(effects: Effects): void {
@@ -71,6 +72,11 @@ export class Footprint {
   hasWrittenFor(other: Effects): boolean {
     const used = [...other.reads, ...other.locks, ...other.changes]
     return this.#done.isUnknown ? used.length > 0 : this.#written.meets(used, other)
+  }
+
+  /** Whether the tables that the statement reads have at most got new rows here. */
+  hasOnlyInsertedFor({ reads }: Effects): boolean {
+    return !this.#done.isUnknown && !meets(reads, this.#done.changes)
   }
 
   /** Whether the statement would be excluded if whole tables counted, instead of rows. */

@@ -42,6 +42,21 @@ xaTest("such a read never misses the request's earlier writes", async (t, { serv
   t.deepEqual(await stock(), [9, 9])
 })
 
+xaTest('such a read finds an old row by its key after earlier inserts, and misses no new one', async (t, database) => {
+  const { pool, commit, local } = await database.service({ lockTimeout: 200 })
+  const saveTwice = (id: number) =>
+    commit(async () => {
+      await local((one) => one.query('INSERT INTO stock VALUES (3, 3)'))
+      await local(async (one) => {
+        await one.query('INSERT INTO stock VALUES (4, 4)')
+        t.is(await freeIn(pool.query(`SELECT free FROM stock WHERE id = ${id}`)), 10)
+      })
+    })
+  await t.throwsAsync(saveTwice(3), { ...UNSUPPORTED, message: /earlier writes/ })
+  await saveTwice(1)
+  t.deepEqual(await database.stock(), [10, 10, 3, 4])
+})
+
 xaTest("such a read never gets past a tenant's setting", async (t, { service, dialect }) => {
   const { pool, commit, local, onConnection } = await service({ lockTimeout: 200 })
   const [set, reset, tenant] =

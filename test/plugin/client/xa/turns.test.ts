@@ -2,14 +2,17 @@
 import test from 'ava'
 import type { Dialect } from '../../../../plugin/client/databases/database.ts'
 import { readSql } from '../../../../plugin/client/databases/sql/sql.ts'
+import { isLookUpByKey } from '../../../../plugin/client/xa/aside.ts'
 import type { Sender } from '../../../../plugin/client/xa/footprint.ts'
-import { LONG_PAUSE_MS, PAUSE_MS, Turns } from '../../../../plugin/client/xa/turns.ts'
+import { LONG_PAUSE_MS, PAUSE_MS, type Place, Turns } from '../../../../plugin/client/xa/turns.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { turns as rest } from '../../../support/eventually.ts'
 import { effectsOf, look, take } from './schema.ts'
 
 const [ALL, AUDIT, DYNAMIC] = ['TABLE stock', 'INSERT INTO audit VALUES (1)', 'INSERT INTO logged VALUES (1)']
 const FAILING = 'SELECT 1 / 0'
+const SAVE = 'INSERT INTO stock (free) VALUES (1)'
+const PLACES = { branch: 'runs', aside: 'goes aside', asideIfFound: 'looks aside' }
 const TIMEOUT_MS = 10_000
 const WAITS = {
   'at once': 0,
@@ -44,10 +47,11 @@ async function play(script: readonly string[], dialect: Dialect = 'postgres'): P
       await follow(turns.begin(senders.get(name)!))
     }
     const [sender, effects] = [senders.get(name), await effectsOf(sql)]
-    const send = async (goesAside: boolean) =>
-      sql === FAILING ? Promise.reject({ severity: 'ERROR', message: 'fails' }) : goesAside ? 'goes aside' : 'runs'
+    const send = async (place: Place) =>
+      sql === FAILING ? Promise.reject({ severity: 'ERROR', message: 'fails' }) : PLACES[place]
+    const turn = { sender, effects, isLookUpByKey: () => isLookUpByKey(readSql(sql, dialect), effects) }
     if (sql === 'COMMIT' || sql === 'ROLLBACK') turns.end(sender!, sql === 'COMMIT')
-    else last = await follow(turns.run({ sender, effects, mayGoAside: () => effects.onlyReads }, send))
+    else last = await follow(turns.run({ ...turn, mayGoAside: () => effects.onlyReads }, send))
   }
   return last
 }
@@ -64,7 +68,10 @@ const SCRIPTS: Record<string, string[][]> = {
     [take(2), `a: ${take(1)}`, look(2)],
     ['a: SAVEPOINT s', `a: ${FAILING}`, 'a: ROLLBACK TO s', AUDIT]
   ],
-  'runs after a long pause': [[`a: ${AUDIT}`, `b: ${AUDIT}`]],
+  'runs after a long pause': [
+    [`a: ${AUDIT}`, `b: ${AUDIT}`],
+    [`a: ${take(1)}`, ALL, AUDIT]
+  ],
   'runs at the timeout': [
     [`a: ${take(1)}`, take(2)],
     [`a: ${take(1)}`, `b: ${take(2)}`]
@@ -77,7 +84,13 @@ const SCRIPTS: Record<string, string[][]> = {
     [`a: ${take(1)}`, 'a: ROLLBACK', `b: ${take(1)}`, ALL]
   ],
   'goes aside at once': [[`a: ${take(1)}`, `b: ${ALL}`]],
+  'looks aside after a pause': [[`a: ${SAVE}`, 'a: COMMIT', `b: ${SAVE}`, look(1)]],
   'may also read earlier writes': [
+    [SAVE, `a: ${SAVE}`, 'SELECT * FROM stock WHERE free = 1'],
+    [SAVE, `a: ${SAVE}`, 'SELECT count(*) FROM stock WHERE id = 1'],
+    [SAVE, `a: ${SAVE}`, 'SELECT 1 FROM stock WHERE id = 1 GROUP BY () HAVING count(*) = 0'],
+    [`${SAVE} ON CONFLICT (id) DO UPDATE SET free = 2`, `a: ${SAVE}`, look(1)],
+    [DYNAMIC, `a: ${SAVE}`, look(1)],
     [take(2), `a: ${take(1)}`, ALL],
     [`a: ${take(1)}`, 'a: COMMIT', `b: ${take(1)}`, look(1)],
     [`a: ${DYNAMIC}`, 'a: COMMIT', `b: ${take(1)}`, ALL],
