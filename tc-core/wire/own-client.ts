@@ -1,4 +1,5 @@
 // What our client and our gateway tell each other beyond Seata's protocol. Other servers and clients ignore it.
+import { EXCEPTIONS } from '../base/errors.ts'
 
 /**
  * A line in the `extraData` of a registration: the client understands a goodbye. That is a ping from a gateway that
@@ -16,3 +17,14 @@ export const OLDEST_FIRST = '-oldest-first'
 export const REASON = 'reason='
 /** Characters of that reason. */
 export const MAX_REASON = 120
+
+/**
+ * The `extraData` of a commit or status request may begin with this. The rest lists branch ids, with commas. If any other
+ * branch would be committed, the commit becomes a rollback. Nodes before 0.8 ignore that, so ask for the status first.
+ */
+export const ONLY_BRANCHES = 'only-branches='
+/** As the exception code of a successful status result, these tell whether an open transaction has such a branch. */
+export const FOREIGN_BRANCH = {
+  none: EXCEPTIONS.indexOf('BranchTransactionNotExist'),
+  found: EXCEPTIONS.indexOf('FailedToAddBranch')
+} as const

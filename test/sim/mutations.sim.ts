@@ -10,6 +10,7 @@ const QUICK: readonly Mutation[] = [
   'same-branch',
   'own-rollback',
   'told-outcome',
+  'only-branches',
   'never-guess',
   'whole-key',
   'record-fits'

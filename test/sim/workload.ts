@@ -1,7 +1,8 @@
 // The clients of a run. Each application is TM and RM, and retries like Java clients: commit, rollback and reports up to five times, and registrations
 // with a lock conflict up to thirty times, every 10 ms.
 
-import { BranchStatus, BranchType, TELL_OUTCOME } from '../../tc-core/wire/messages/codes.ts'
+import { BranchStatus, BranchType, isCommitDecided, TELL_OUTCOME } from '../../tc-core/wire/messages/codes.ts'
+import { ONLY_BRANCHES } from '../../tc-core/wire/own-client.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import type { Random } from '../tc-core/core/random.ts'
 import { Connection, GROUP, type Message } from './client.ts'
@@ -53,7 +54,7 @@ export interface WorkloadOptions {
   readonly numbers?: CallNumbers | undefined
   /** Most branches are XA's. */
   readonly xa?: boolean
-  /** Status requests ask for the outcome, as XA's recovery does. Nodes before 0.7 do not tell it. */
+  /** Status requests ask for the outcome, and some commits list their branches. Older nodes ignore both. */
   readonly asksOutcomes?: boolean
   /** A request got no answer, although its connection stayed open. */
   unanswered(name: string, type: number, since: number): void
@@ -163,7 +164,7 @@ export class App {
     const xid = await this.begin((longTransactions ? 3_000 : 600) + random.below(2_400), isSaga ? SAGA : '')
     if (!xid) return
     if (isSaga) return this.#engine.run(xid)
-    let failed = false
+    let [failed, hasBranch] = [false, false]
     for (let wants = random.below(xa ? 7 : 4); wants > 0 && !failed; wants--) {
       if (random.next() < 0.08) await this.status(xid)
       if (random.next() < 0.05) await this.#query(xid)
@@ -171,6 +172,7 @@ export class App {
       const type = random.next() < 0.85 ? usual : random.pick([BranchType.TCC, rare])
       const branchId = await this.register(xid, type, random.pick(this.#options.names.resources), this.#someKeys())
       failed = branchId === null
+      hasBranch ||= !failed
       if (branchId !== null && random.next() < 0.04) {
         await this.#report(xid, branchId, BranchStatus.PhaseOne_Failed)
         failed = true
@@ -185,10 +187,17 @@ export class App {
     // The TM dies, so the transaction must time out.
     if (chance < 0.03) return
     const how = failed || chance < 0.25 ? 'rollback' : 'commit'
+    if (this.#options.asksOutcomes && hasBranch && !failed && chance < 0.05) await this.#commitWithoutBranches(xid)
     await this.end(xid, how)
     if (random.next() < 0.2) await this.status(xid)
     // A client that missed the answer repeats its request, and must get the same outcome.
     if (random.next() < 0.1) await this.end(xid, how)
+  }
+
+  async #commitWithoutBranches(xid: string): Promise<void> {
+    const answer = await this.#ask({ type: 7, xid, extraData: ONLY_BRANCHES })
+    if (answer?.resultCode === 1 && isCommitDecided(answer.globalStatus))
+      throw new Breach(`${xid} is committed with a branch that its commit did not list`)
   }
 
   /** For Java 1.4, which takes every result of a commit for a success. It commits after it or `other` has rolled back. */

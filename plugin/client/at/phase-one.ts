@@ -165,16 +165,22 @@ export class PhaseOne implements Branches {
   ): Promise<Registered> {
     const checking = this.#check(branch.xid, locks.checked, 'a unique value or a parent row that this change needs')
     if (this.#blocked.has(transaction) || this.#parts.resources.mayRollBackOldestFirst) await checking
-    const registering = this.#registerWith(branch, locks)
+    const registering = this.#registerWith(transaction, branch, locks)
     const [checked] = await Promise.allSettled([checking, registering])
     if (checked.status === 'rejected') this.#blocked.add(transaction)
     return registering.then((registered) => checking.then(() => registered))
   }
 
-  async #registerWith(branch: NewBranch, { held, needed }: ConstraintLocks): Promise<Registered> {
+  async #registerWith(
+    { foreignBranches }: ManagedTransaction,
+    branch: NewBranch,
+    { held, needed }: ConstraintLocks
+  ): Promise<Registered> {
     const { striped, own } = needed(branch.xid)
     const register = (parents: string) =>
-      this.#parts.resources.register({ ...branch, lockKeys: joinKeys(branch.lockKeys!, held, parents) })
+      foreignBranches.except(
+        this.#parts.resources.register({ ...branch, lockKeys: joinKeys(branch.lockKeys!, held, parents) })
+      )
     try {
       return { branchId: await register(spell(striped)) }
     } catch (error) {

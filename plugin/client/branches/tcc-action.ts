@@ -125,7 +125,7 @@ export class TccAction implements Resource {
   async #register(transaction: ManagedTransaction, applicationData: string): Promise<Branch> {
     const branch = { xid: transaction.xid, branchType: BranchType.TCC, resourceId: this.id, applicationData }
     try {
-      return { ...branch, branchId: await this.#parts.resources.register(branch) }
+      return { ...branch, branchId: await transaction.foreignBranches.except(this.#parts.resources.register(branch)) }
     } catch (error) {
       if (!hasCode(error, 'SEATA_NO_ANSWER')) throw error
       transaction.noteBranch()

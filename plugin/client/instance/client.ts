@@ -181,6 +181,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
       const transaction = transactions.required()
       transactions.extending(transaction.xid)
       transaction.noteBranch()
+      transaction.foreignBranches.calls++
       return xidHeaders(transaction.xid)
     },
     close

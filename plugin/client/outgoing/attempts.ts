@@ -2,8 +2,9 @@
 import { randomUUID } from 'node:crypto'
 import { hasSubscribers, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { Running } from '../common/running.ts'
-import { type Call, IS_ROLLBACK_ONLY } from './calls.ts'
-import { HAS_BRANCHES_HEADER, ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS } from './headers.ts'
+import type { Finding } from '../transactions/foreign-branches.ts'
+import { type Call, IS_ROLLBACK_ONLY } from './call.ts'
+import { ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS } from './headers.ts'
 
 /** Names the call on its way through the dispatcher, and is removed before the request is sent. */
 export const CALL_HEADER = 'seata-call'
@@ -11,14 +12,8 @@ export const CALL_HEADER = 'seata-call'
 export const FORWARD_HEADER = 'Seata-Forward'
 const ID_HEADERS: readonly string[] = [CALL_HEADER, FORWARD_HEADER.toLowerCase()]
 /** A service answers with these before it does any work. */
-const EARLY_STATUSES: readonly number[] = [401, 407, 429]
+const LOGIN_STATUSES: readonly number[] = [401, 407]
 const CREATE = 'undici:request:create'
-
-/**
- * A 4xx would roll the transaction of a `forward` back, so a retry must not turn that attempt into a commit.
- * A forwarded `read` is taken to do no work, unless its answer says otherwise.
- */
-export type CallKind = 'call' | 'forward' | 'read'
 
 interface Request {
   readonly origin: string | URL
@@ -40,16 +35,14 @@ export class Attempts {
   readonly id = randomUUID()
   readonly #call: Call
   readonly #origins: ReadonlySet<string> | 'any'
-  readonly #kind: CallKind
-  /** The answer to a forwarded request has said so. */
-  #hasBranches = false
-  /** The last request was sent, and neither redirected nor refused. */
-  #mayHaveWorked = false
+  /** What has become of the last request. Undefined if it was redirected, or asked to log in. */
+  #last: 'sent' | 'refused' | undefined
+  /** What the refused request has left. */
+  #finding: Promise<Finding> | undefined
   #isRedirected = false
 
   /** @param origins get the XID after a redirect */
-  constructor(call: Call, origins: ReadonlySet<string> | 'any', kind: CallKind = 'call') {
-    this.#kind = kind
+  constructor(call: Call, origins: ReadonlySet<string> | 'any') {
     this.#call = call
     this.#origins = origins
     running.set(this.id, this)
@@ -63,37 +56,45 @@ export class Attempts {
   }
 
   sent(): void {
-    if (this.#hasBranches || (this.#mayHaveWorked && this.#kind !== 'read'))
-      this.#call.forbidCommit(
-        'got a request again from a dispatcher that retries, and may have done its work twice: repeat the whole transaction instead'
-      )
-    this.#mayHaveWorked = true
+    if (this.#last === 'sent') this.#call.repeatAfterFailure()
+    if (this.#last === 'refused') this.#call.repeatAfterRefusal(this.#finding ?? this.#findBranches())
+    this.#last = 'sent'
+    this.#finding = undefined
   }
 
   answered({ statusCode, headers }: Message['response']): void {
     this.checkHeaders(headers)
     const isRedirect = statusCode >= 300 && statusCode < 400
-    const isRefusal =
-      this.#kind === 'call' ? statusCode >= 400 && statusCode < 500 : EARLY_STATUSES.includes(statusCode)
-    if (isRedirect || isRefusal) this.#mayHaveWorked = false
-    if (isRedirect) this.#isRedirected = true
+    this.#isRedirected ||= isRedirect
+    if (isRedirect || LOGIN_STATUSES.includes(statusCode)) this.#last = undefined
+    else if (statusCode >= 400 && statusCode < 500) this.#last = 'refused'
+    // A retry is likely, and its own branch must not overtake the question.
+    if (statusCode === 429) this.#finding = this.#findBranches()
+  }
+
+  /** The work before a redirect is meant to stand. */
+  #findBranches(): Promise<Finding> {
+    const isRedirected = this.#isRedirected
+    return this.#call.findBranches().then((finding) => (finding === 'found' && isRedirected ? 'unclear' : finding))
   }
 
   checkHeaders(headers: Message['response']['headers']): void {
     const names = Array.isArray(headers) ? pairsOf(headers).map(([name]) => name) : Object.keys(headers)
-    const has = (header: string) => names.some((name) => name.toLowerCase() === header)
-    if (has(ROLLBACK_ONLY_HEADER)) this.#call.forbidCommit(IS_ROLLBACK_ONLY)
-    this.#hasBranches ||= this.#kind !== 'call' && has(HAS_BRANCHES_HEADER)
+    if (names.some((name) => name.toLowerCase() === ROLLBACK_ONLY_HEADER)) this.#call.forbidCommit(IS_ROLLBACK_ONLY)
   }
 
-  /** The request may fail or be repeated, and the transaction can still commit. */
-  get isHarmless(): boolean {
-    return this.#kind === 'read' && !this.#hasBranches
+  get isRead(): boolean {
+    return this.#call.kind === 'read'
+  }
+
+  /** `reply.from` is going to repeat the request. Only with undici does `sent` hear of that. */
+  willRepeat(): void {
+    if (this.#last === undefined) this.#call.repeatAfterFailure()
   }
 
   /** Reports what the caller gets. A dispatcher may still repeat the request if the body breaks off. */
   end(result: number | Error): void {
-    this.#call.end(result, this.isHarmless)
+    this.#call.end(result)
   }
 
   close(): void {

@@ -1,20 +1,8 @@
-// Which outgoing calls carry the XID, and what their results mean for the transaction.
+// Which outgoing calls carry the XID, and which may fail.
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { invalidOption, SeataError } from '../common/errors.ts'
-import { withReason } from '../common/reasons.ts'
+import { invalidOption, type SeataError } from '../common/errors.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
-
-export interface Call {
-  /**
-   * Reports the status of the answer, or why there is none. Only the first report counts.
-   * @param isHarmless a failure has left no work
-   */
-  end(result: number | Error, isHarmless?: boolean): void
-  /** Makes the transaction roll back, even if the call may fail. @param reason follows the callee's origin in a sentence */
-  forbidCommit(reason: string): void
-}
-
-export const IS_ROLLBACK_ONLY = 'has made the transaction rollback-only'
+import { Call, type CallKind } from './call.ts'
 
 export class Calls {
   readonly transactions: Transactions
@@ -33,33 +21,10 @@ export class Calls {
   }
 
   /** Makes the commit wait for a call. Throws SEATA_TRANSACTION_ENDED. */
-  begin(transaction: ManagedTransaction, origin: string): Call {
-    const { xid } = transaction
-    const release = transaction.hold()
-    this.transactions.extending(xid)
-    const mayFail = this.#tolerant.getStore() === transaction
-    const fail = (reason: string, cause?: unknown) => {
-      const error = new SeataError('SEATA_CALL_FAILED', `${origin} ${reason}`, { xid, cause })
-      transaction.setRollbackOnly(withReason(error, `${error.code}: ${error.message}`))
-    }
-    let hasEnded = false
-    return {
-      end(result, isHarmless = false) {
-        if (hasEnded) return
-        hasEnded = true
-        const isAnswer = typeof result === 'number'
-        const hasFailed = !isAnswer || result >= 500
-        // A caller with mayFail accepts what a failed callee has left, but a nested transaction is all or nothing.
-        if (!hasFailed || transaction.isNested) transaction.noteBranch()
-        if (hasFailed && !mayFail && !isHarmless)
-          fail(isAnswer ? `answered ${result}` : 'did not answer', isAnswer ? undefined : result)
-        release()
-      },
-      forbidCommit(reason) {
-        transaction.noteBranch()
-        fail(reason)
-      }
-    }
+  begin(transaction: ManagedTransaction, origin: string, kind: CallKind = 'call'): Call {
+    const call = new Call(transaction, origin, kind, this.#tolerant.getStore() === transaction)
+    this.transactions.extending(transaction.xid)
+    return call
   }
 }
 

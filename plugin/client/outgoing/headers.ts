@@ -7,8 +7,6 @@ export const XID_SPELLINGS: readonly string[] = ['tx_xid', 'seata-xid', 'tx-xid'
 
 /** In the answer of a participant whose branches must not be committed. */
 export const ROLLBACK_ONLY_HEADER = 'seata-rollback-only'
-/** In a 429 or 5xx of a participant that has done work before. A second attempt would commit that work twice. */
-export const HAS_BRANCHES_HEADER = 'seata-has-branches'
 
 export function xidHeaders(xid: string): Record<string, string> {
   return Object.fromEntries(XID_HEADERS.map((name) => [name, xid]))

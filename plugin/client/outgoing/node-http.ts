@@ -5,7 +5,8 @@ import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { FORWARD_HEADER, marksForward } from './attempts.ts'
-import { type Call, type Calls, IS_ROLLBACK_ONLY } from './calls.ts'
+import { type Call, IS_ROLLBACK_ONLY } from './call.ts'
+import type { Calls } from './calls.ts'
 import { ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS, xidHeaders } from './headers.ts'
 
 /** Newer versions of Node.js keep the real host and port of a request under a symbol of this name. */

@@ -1,7 +1,8 @@
 // Carries a client's transactions to other services.
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
-import { Attempts, type CallKind, watchAttempts } from './attempts.ts'
+import { Attempts, watchAttempts } from './attempts.ts'
+import type { CallKind } from './call.ts'
 import { Calls } from './calls.ts'
 import { intercept, stopIntercepting } from './global-dispatcher.ts'
 import { watchNodeHttp } from './node-http.ts'
@@ -49,7 +50,7 @@ export class Outgoing {
   /** Begins a call whose request `reply.from` sends. A proxy needs no `propagateTo`, not even for redirects. */
   forward(transaction: ManagedTransaction, isProxy: boolean, kind: CallKind): Attempts {
     this.#watch()
-    return new Attempts(this.#calls.begin(transaction, 'the upstream'), isProxy ? 'any' : this.#calls.origins, kind)
+    return new Attempts(this.#calls.begin(transaction, 'the upstream', kind), isProxy ? 'any' : this.#calls.origins)
   }
 
   /** Only once, because callers may be able to choose the origin. */

@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
 import { orStatus, withReason } from '../common/reasons.ts'
-import { HAS_BRANCHES_HEADER, ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
+import { ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
 import type { Handler, ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { inviteRetry, isPermanent, isTemporary } from './busy.ts'
 import { Checkpoint } from './checkpoint.ts'
@@ -58,6 +58,7 @@ export class Exchange implements Handler {
   /** Set by the proxy, from its request until it has the answer. */
   awaitsUpstream = false
   isRunning = true
+  delay: string | undefined
   onEnd: (() => void) | undefined
   /** Otherwise only the end of the response shows that the handler has ended. */
   #returnsPromise = false
@@ -382,7 +383,7 @@ export class Exchange implements Handler {
   /** Keeps the status and headers from telling the caller a wrong outcome. */
   #correctHead(): void {
     const { statusCode } = this.#reply
-    const { isLauncher, isRollbackOnly, forbidsCommit, hasBranches, outcome } = this.transaction
+    const { isLauncher, isRollbackOnly, forbidsCommit, outcome } = this.transaction
     this.#checkpoint.afterHooks()
     if (!isLauncher && forbidsCommit) this.#reply.header(ROLLBACK_ONLY_HEADER, 'true')
     if (isLauncher) {
@@ -396,8 +397,6 @@ export class Exchange implements Handler {
       // A launcher in Java reads only the status.
       this.#reply.code(500)
     }
-    const invitesRetry = this.#reply.statusCode === 429 || this.#reply.statusCode >= 500
-    if (!isLauncher && hasBranches && invitesRetry) this.#reply.header(HAS_BRANCHES_HEADER, 'true')
   }
 
   /** Answers in place of the handler, as at the timeout. */

@@ -32,6 +32,14 @@ export function exemptionOf(
   return ['requiresNew', 'notSupported', 'never'].includes(propagation!) ? 'notSupported' : 'supports'
 }
 
+/** For the error of an exempt request whose code has read `request.transaction`. */
+export function explainExemption(error: unknown): void {
+  if (!(error instanceof TypeError) || !error.message.includes('undefined')) return
+  const advice =
+    'Preflights, upgrades and unlisted methods begin no transaction: check whether request.transaction is undefined'
+  Reflect.set(error, 'message', `${error.message}. ${advice}`)
+}
+
 function isPreflight({ method, headers }: FastifyRequest): boolean {
   return method === 'OPTIONS' && headers['access-control-request-method'] !== undefined
 }

@@ -11,7 +11,7 @@ import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
 import { inviteRetry, markIfBusy } from './busy.ts'
 import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
 import { Exchange, type ExchangeOptions, isCallerGone } from './exchange.ts'
-import { checkMethods, exemptionOf, type MethodOptions, READ_METHODS } from './exemptions.ts'
+import { checkMethods, exemptionOf, explainExemption, type MethodOptions, READ_METHODS } from './exemptions.ts'
 import { Idempotency, type IdempotencyOptions } from './idempotency.ts'
 import { hideXid, type Trust, trustedXid } from './incoming.ts'
 import { forbidRetryIfEscaped, forwardInTransaction, passXid } from './proxy.ts'
@@ -49,12 +49,16 @@ const MAX_NAME_LENGTH = 128
 const served = new WeakSet<object>()
 /** The clients that have logged the notice about reads. */
 const noticed = new WeakSet<RouteServices>()
+/** The requests whose code has asked for a transaction that they do not have. */
+const askedInVain = new WeakSet<FastifyRequest>()
 const exchanges = new WeakMap<FastifyRequest, Exchange>()
 
 export function addTransactionalRoutes(app: FastifyInstance, services: RouteServices): void {
   app.decorateRequest('transaction', {
     getter(this: FastifyRequest) {
-      return exchanges.get(this)?.transaction as ManagedTransaction
+      const exchange = exchanges.get(this)
+      if (!exchange) askedInVain.add(this)
+      return exchange?.transaction as ManagedTransaction
     }
   })
   app.addHook('onRoute', function (route) {
@@ -167,6 +171,7 @@ function addHooks(
     })
     route.onError = [route.onError ?? []].flat().concat((request, reply, cause, next) => {
       forbidRetryIfEscaped(reply, cause)
+      if (askedInVain.has(request) && exemptionOf(request, options, isProxy)) explainExemption(cause)
       exchanges.get(request)?.fail(cause)
       next()
     })

@@ -14,6 +14,13 @@ export class LateWork {
     this.#log = log
   }
 
+  /** See `MixedJobs`. */
+  warnOfMixedJobs(xid: string, route: string | undefined): void {
+    if (this.#warned.has(route)) return
+    this.#warned.add(route)
+    this.#log.warn({ xid, route }, `work of ${route} seems to run in the transaction of another request. ${REMEDIES}`)
+  }
+
   /** Once for each route, and once for all transactions outside of routes. */
   warn(xid: string, route: string | undefined): void {
     if (this.#warned.has(route)) return

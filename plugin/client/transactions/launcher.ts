@@ -44,7 +44,8 @@ export class Launcher extends Scope {
   }
 
   #timedOut(): SeataError {
-    return new SeataError('SEATA_TIMEOUT', `its timeout of ${this.#timeout} ms has passed`, { xid: this.xid })
+    const delay = this.handler?.delay ? ` while ${this.handler.delay}` : ''
+    return new SeataError('SEATA_TIMEOUT', `its timeout of ${this.#timeout} ms has passed${delay}`, { xid: this.xid })
   }
 
   /** Work that commits early means to go on. */
@@ -65,9 +66,12 @@ export class Launcher extends Scope {
   }
 
   protected async succeed(): Promise<Decision> {
+    const { xid, span, shared, foreignBranches } = this
     let verdict: Verdict
     try {
-      verdict = await inSpan(this.span, () => this.shared.requests.commit(this.xid, traceparentOf(this.span), true))
+      verdict = await inSpan(span, () =>
+        shared.requests.commit(xid, traceparentOf(span), true, foreignBranches.condition)
+      )
     } catch (cause) {
       return this.#end(this.#unknown(cause))
     }

@@ -7,7 +7,9 @@ import { Activity } from '../common/activity.ts'
 import { type Outcome, SeataError } from '../common/errors.ts'
 import type { Running } from '../common/running.ts'
 import { inSpan } from '../common/tracing.ts'
+import { ForeignBranches } from './foreign-branches.ts'
 import type { LateWork } from './late-work.ts'
+import type { MixedJobs } from './mixed-jobs.ts'
 import type { Requests } from './requests.ts'
 import { checkWork, type Handler, type ManagedTransaction, type OpenBranch, type Work } from './transaction.ts'
 
@@ -19,6 +21,7 @@ export interface Shared {
   readonly clock: Clock
   readonly log: Logger
   readonly lateWork: LateWork
+  readonly mixedJobs: MixedJobs
   /** What the phase-two calls to this process have shown. */
   calledFor(xid: string): Outcome
 }
@@ -39,6 +42,11 @@ export abstract class Scope implements ManagedTransaction {
   outcome: Outcome | undefined
   route: string | undefined
   handler: Handler | undefined
+  /** See `Worker`. */
+  readonly begunAt: number
+  writes = 0
+  wroteAgainAt = 0
+  steps = 0
   protected readonly shared: Shared
   /** Set when the transaction can no longer commit. */
   #doom: { readonly cause: unknown } | undefined
@@ -54,6 +62,7 @@ export abstract class Scope implements ManagedTransaction {
   #stopWaiting: (() => void) | undefined
   #awaitedLocals: Set<object> | undefined
   #hasBranches = false
+  #foreignBranches: ForeignBranches | undefined
   #openBranches: Map<object, OpenBranch> | undefined
   /** `setRollbackOnly` was called, as opposed to work that has only failed. */
   #isMarked = false
@@ -65,6 +74,7 @@ export abstract class Scope implements ManagedTransaction {
     this.xid = xid
     this.shared = shared
     this.span = span
+    this.begunAt = shared.mixedJobs.writes
     shared.open.set(this, this)
   }
 
@@ -145,8 +155,16 @@ export abstract class Scope implements ManagedTransaction {
     if (!this.#doom) this.shared.lateWork.warn(this.xid, this.route)
   }
 
-  get hasBranches(): boolean {
-    return this.#hasBranches
+  get foreignBranches(): ForeignBranches {
+    return (this.#foreignBranches ??= new ForeignBranches(this, this.shared.requests))
+  }
+
+  get outermost(): Scope {
+    return this
+  }
+
+  get isBusy(): boolean {
+    return this.#activity.isBusy
   }
 
   noteBranch(): void {
@@ -180,6 +198,7 @@ export abstract class Scope implements ManagedTransaction {
 
   hold(): () => void {
     this.assertOpen()
+    this.steps++
     return this.#activity.begin()
   }
 
@@ -228,6 +247,7 @@ export abstract class Scope implements ManagedTransaction {
     this.#stopListening?.()
     this.beforeDecision()
     this.#phase = 'ended'
+    if (!this.#doom) this.shared.mixedJobs.noteSuccess(this)
     const branches = this.#openBranches && [...this.#openBranches.values()]
     if (branches && !this.#doom) await Promise.all(branches.map((branch) => this.#prepare(branch)))
     const doom = this.#doom

@@ -1,5 +1,6 @@
 // A global transaction as users see it, and what routes and branches need beyond that.
 import { invalidOption, type Outcome } from '../common/errors.ts'
+import type { ForeignBranches } from './foreign-branches.ts'
 
 export const PROPAGATIONS = ['required', 'requiresNew', 'supports', 'notSupported', 'mandatory', 'never'] as const
 export type Propagation = (typeof PROPAGATIONS)[number]
@@ -53,6 +54,8 @@ export interface Handler {
   readonly isRunning: boolean
   /** The response has not left completely. */
   readonly isSending: boolean
+  /** What it waits for, and what to change if that takes too long. For the error of a timeout. */
+  readonly delay: string | undefined
   /** Called when `isRunning` ends. */
   onEnd: (() => void) | undefined
 }
@@ -69,8 +72,8 @@ export interface ManagedTransaction extends Transaction {
   /** It was made rollback-only, and may have branches. The launcher must learn that, even if it tolerates a failed call. */
   readonly forbidsCommit: boolean
   readonly isRollbackOnly: boolean
-  /** See `noteBranch`. */
-  readonly hasBranches: boolean
+  /** Nested transactions share them. */
+  readonly foreignBranches: ForeignBranches
   /** Until its timeout, in ms. Infinite if another process has begun it. */
   readonly timeLeft: number
   /** Rejects at the timeout. For the `prepare` of an open branch, which nothing else interrupts. */

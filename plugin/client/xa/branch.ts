@@ -26,6 +26,7 @@ export interface Home {
   readonly clock: Clock
   readonly lockTimeout: number
   readonly secondCalls: SecondCalls
+  warnOfLongWait(transaction: ManagedTransaction): void
   register(branch: XaBranch): Promise<Branch>
   /** These two never reject. */
   reportPrepared(registered: Branch): Promise<void>
@@ -138,7 +139,7 @@ export class XaBranch implements OpenBranch {
     const { user, local: sender, sql, effects, isStream } = statement
     const { session } = this.#connection!
     const mustWait = (hasPaused: boolean) => session.mustWait(user, effects, hasPaused, this.#hiddenFrom(statement))
-    const turn = { sender, effects, isStream, mustWait }
+    const turn = { sender, effects, isStream, mustWait, onLongWait: () => this.#home.warnOfLongWait(this.transaction) }
     const work = (place: Place) => (place === 'branch' ? this.#statement(statement) : this.#readAside(statement, place))
     const mayGoAside = () => this.#mayGoAside(statement)
     this.#noteLevel(sender)

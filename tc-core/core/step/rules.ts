@@ -45,6 +45,7 @@ export const PHASE_TWO_RULES = {
   'xa-all-done': 'other branches commit only when every XA branch has succeeded, whichever of them answered last',
   'own-rollback': 'a commit after a rollback raises no error only for the client that has asked for that rollback',
   'told-outcome': 'an RM that asks for the outcome of an ended transaction hears the one in the log',
+  'only-branches': 'a commit that lists its branches commits no other',
   'sure-commit': 'a transaction is committed only when no branch says that it cannot be, or what nobody understands'
 } as const
 

@@ -47,8 +47,10 @@ export interface Exchange {
   readonly answer: Body & { readonly status: number; readonly code: 0 | 1 }
   /** What the service answers to the first attempt instead. */
   readonly firstStatus: number | undefined
-  /** The service does its work even before a 429 or 5xx, and says so as our client does. */
+  /** The service does its work even before a 429 or 5xx, and does not say so. */
   readonly worksBeforeRefusal: boolean
+  /** The service books nothing. Otherwise it does that even for a GET. */
+  readonly onlyReads: boolean
   /** The service answers while the caller still holds back half of the upload. */
   readonly answersEarly: boolean
   /** It hits only the first attempt. */
@@ -119,7 +121,8 @@ export function generate(seed: number): Exchange {
     firstStatus,
     answersEarly,
     mishap,
-    worksBeforeRefusal: below(2) === 0
+    worksBeforeRefusal: below(2) === 0,
+    onlyReads: !WRITES.includes(method) && below(2) === 0
   }
 }
 

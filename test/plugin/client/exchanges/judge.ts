@@ -49,14 +49,12 @@ function* untruths(exchange: Exchange, { status, body, work, hadMishap }: Seen):
   const isSuccess = status >= 200 && status < 400 && !isRefused
   const wasCut = hadMishap && mishap?.of === 'service'
   const isStreamed = !waitsForEvents(exchange) && (answer.framing !== 'length' || answer.size > BUFFER_LIMIT)
-  // The manual tells a route whose reads do work to list them in `methods`. A lost answer cannot tell of that work.
-  const isRepeatedRead = isOwnRead(exchange) && wasCut && work.length > 1
-  if (standing > 1 && !isRepeatedRead) yield 'the work stands twice'
-  if (isSuccess && !work.includes('committed')) yield 'a success, but nothing is committed'
+  if (standing > 1) yield 'the work stands twice'
+  if (isSuccess && !exchange.onlyReads && !work.includes('committed')) yield 'a success, but nothing is committed'
   if (standing === 0) return
   if (status === 503) yield '503, but work stands'
   else if (isRefused || answer.status >= 400) yield 'the service has failed, but its work stands'
-  else if (wasCut && !isStreamed && !isRepeatedRead) yield 'the answer broke off, but the work stands'
+  else if (wasCut && !isStreamed) yield 'the answer broke off, but the work stands'
   else if (status >= 400 && !wasCut) yield 'an error, but the work stands'
 }
 
@@ -89,7 +87,7 @@ function* inAnswer(exchange: Exchange, plain: Seen, seen: Seen): Iterable<string
 
 /** The stated difference that explains an answer, if any. */
 export function differenceOf(exchange: Exchange, plain: Seen, seen: Seen): string | undefined {
-  const { setup, method, answer, firstStatus, mishap, worksBeforeRefusal } = exchange
+  const { setup, method, answer, firstStatus, mishap } = exchange
   const is = (status: number, text: string) =>
     seen.status === status && (method === 'HEAD' || seen.body?.includes(text))
   const rolledBack = is(carriesXid(exchange) || !WRITES.includes(method) ? 503 : 500, 'SEATA_ROLLED_BACK')
@@ -98,7 +96,7 @@ export function differenceOf(exchange: Exchange, plain: Seen, seen: Seen): strin
   if (seen.hadMishap && mishap?.of === 'timeout' && rolledBack) return 'timeout'
   if (isTooLong && is(usesHttpProxy(setup) ? 502 : 500, 'bufferLimit')) return 'too long'
   if (!carriesXid(exchange)) return undefined
-  if (!worksBeforeRefusal && isOwnRead(exchange)) return undefined
+  if (exchange.onlyReads && isOwnRead(exchange)) return undefined
   if (seen.attempts.length > 1 && rolledBack) return 'repeated'
   if (plain.attempts.length > 1 && seen.attempts.length === 1 && seen.status === firstStatus) return 'not repeated'
   return undefined

@@ -7,7 +7,7 @@ import type { AddressInfo, Server, Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import type { TestContext } from '../../../support/context.ts'
 import { createService, type Fate } from '../routes/service.ts'
-import { type Break, type Exchange, halvesOf, isOwnRead, type Point, type Setup } from './exchange.ts'
+import { type Break, type Exchange, halvesOf, type Point, type Setup } from './exchange.ts'
 
 /** One request as the service got it. */
 export interface Attempt {
@@ -54,7 +54,7 @@ export async function startLedger(t: TestContext, coordinator: string): Promise<
   }
 
   async function serve(visit: Visit, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { answer, firstStatus, answersEarly, worksBeforeRefusal } = visit.exchange
+    const { answer, firstStatus, answersEarly, worksBeforeRefusal, onlyReads } = visit.exchange
     const attempt: Attempt = { headers: request.headers }
     const isFirst = visit.attempts.push(attempt) === 1
     const socket = sockets.get(portsOf(request.socket))!
@@ -74,10 +74,7 @@ export async function startLedger(t: TestContext, coordinator: string): Promise<
     if (!(await survives('beforeWork'))) return
     const status = (isFirst && firstStatus) || answer.status
     const invitesRetry = status === 429 || status >= 500
-    if (!invitesRetry || worksBeforeRefusal) await book(attempt)
-    // Only where HTTP lets a gateway assume that nothing was done. Elsewhere it must be right without the header.
-    if (invitesRetry && worksBeforeRefusal && (status === 429 || isOwnRead(visit.exchange)))
-      response.setHeader('seata-has-branches', 'true')
+    if (!onlyReads && (!invitesRetry || worksBeforeRefusal)) await book(attempt)
     if (!(await survives('beforeHead'))) return
     if (isFirst && firstStatus) return void response.writeHead(firstStatus).end()
     response.writeHead(answer.status, {

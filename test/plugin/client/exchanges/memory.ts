@@ -6,9 +6,10 @@ import { beginsTransaction, type Seen } from './judge.ts'
 import type { Ledger } from './ledger.ts'
 import { run } from './run.ts'
 
-/** A dispatcher repeats a request after a 5xx or a lost answer, which does not tell whether the service has worked. */
+/** A request that works is repeated after a 5xx or a lost answer, so its branches may belong to either attempt. */
 function isListed(version: Version, exchange: Exchange, { attempts }: Seen): boolean {
-  return version === '0.6' && attempts.length > 1 && exchange.firstStatus !== 429 && !isOwnRead(exchange)
+  const isPlainRead = isOwnRead(exchange) && exchange.onlyReads
+  return version === '0.6' && attempts.length > 1 && exchange.firstStatus !== 429 && !isPlainRead
 }
 
 /** Whether the caller gets the success that a plain proxy gives. */
@@ -16,6 +17,7 @@ const succeeds = (plain: Seen, { status, body }: Seen): boolean => status === pl
 
 /** The work stands once. A write that a rollback would not have undone was only lucky. */
 function isRight(exchange: Exchange, plain: Seen, seen: Seen): boolean {
+  if (exchange.onlyReads) return succeeds(plain, seen)
   const standing = seen.work.filter((fate) => fate === 'committed' || fate === 'final')
   return succeeds(plain, seen) && standing.length === 1 && (standing[0] === 'committed' || isOwnRead(exchange))
 }

@@ -41,6 +41,7 @@ test('upgrades and preflights begin nothing, but their headers exempt no write',
   await app.register(proxy, { upstream: (await startCallee(t)).origin, prefix: '/sockets', websocket: true })
   app.all('/', TRANSACTIONAL, async (request) => (request.transaction ? 'inside' : 'outside'))
   app.all('/mandatory', { config: { transaction: { propagation: 'mandatory' } } }, async () => 'ran')
+  app.all('/careless', TRANSACTIONAL, async (request) => request.transaction.xid)
   const origin = await listen()
   const send = async (method: string, headers: Record<string, string>, path = '/') =>
     text((await once(httpRequest(origin + path, { method, headers, agent: false }).end(), 'response'))[0])
@@ -51,13 +52,14 @@ test('upgrades and preflights begin nothing, but their headers exempt no write',
   t.is(await send('POST', { ...upgrade, ...preflight }), 'inside')
   t.is(await send('GET', { ...upgrade, upgrade: 'h2c' }), 'inside')
   t.is(await send('OPTIONS', {}), 'inside')
+  t.regex(await send('OPTIONS', preflight, '/careless'), /check whether request.transaction is undefined/)
   t.regex(await send('GET', upgrade, '/mandatory'), /SEATA_NO_TRANSACTION/)
 })
 
 for (const [first, status, fate] of [
   [503, 503, 'rolled back'],
   [401, 200, 'committed'],
-  [429, 200, 'committed']
+  [429, 503, 'rolled back']
 ] as const)
   test(`a request that a dispatcher repeats after ${first} is ${fate}, whatever headers the caller sends`, async (t) => {
     const undici = new RetryAgent(new Agent(), { minTimeout: 1, statusCodes: [first] })
@@ -79,44 +81,12 @@ test("an upstream's 400 rolls a proxy back, even if a hook answers 200", async (
   t.deepEqual([(await gateway.call()).status, await gateway.fate()], [200, 'rolled back'])
 })
 
-test('a read keeps its retry and its fallback, and any request its retry after 429, unless work was done', async (t) => {
-  const back = await createService(t, server(), { trust: () => true })
-  let first: { status: number; works: boolean } | undefined
-  back.app.all('/', { config: { transaction: { propagation: 'mandatory' } } }, async (_, reply) => {
-    const { status = 200, works = false } = first ?? {}
-    first = undefined
-    if (works) await back.work()
-    return reply.code(status).send()
-  })
-  const base = await back.listen()
-  const { app, work, fate, xids } = await createService(t, server(), { propagateTo: [base] })
-  await app.register(from, {
-    base,
-    undici: new RetryAgent(new Agent(), { minTimeout: 1, statusCodes: [429] }) as never
-  })
-  const forward = async (_: unknown, reply: FastifyReply) => {
-    await work()
-    return reply.from('/', {
-      onResponse: (_request, _reply, { statusCode }) => void reply.code(statusCode === 500 ? 200 : statusCode).send()
-    })
-  }
-  app.all('/', TRANSACTIONAL, forward)
-  app.get('/listed', { config: { transaction: { methods: ['GET'] } } }, forward)
-  for (const [method, url, works, survived] of [
-    ['GET', '/', false, [429, 500, 503]],
-    ['GET', '/', true, []],
-    ['GET', '/listed', false, [429]],
-    ['DELETE', '/', false, [429]],
-    ['DELETE', '/', true, []]
-  ] as const)
-    for (const status of [429, 500, 503]) {
-      first = { status, works }
-      t.deepEqual(
-        [(await app.inject({ method, url })).statusCode, await fate(xids.length - 1)],
-        survived.includes(status as never) ? [200, 'committed'] : [503, 'rolled back'],
-        `${method} ${url}: ${status}${works ? ' after work' : ''}`
-      )
-    }
+test('a timeout during the body of an answer names the remedy', async (t) => {
+  const { origin } = await startCallee(t, (_, response) => response.writeHead(200, { 'content-length': 2 }).write('a'))
+  const { app, expire } = await createService(t, server(), { propagateTo: [origin] })
+  await app.register(from, { base: origin })
+  app.get('/', TRANSACTIONAL, (_, reply) => reply.from('/', { rewriteHeaders: (same) => setImmediate(expire) && same }))
+  t.regex((await app.inject('/')).body, /still arriving: raise timeout, or lower bufferLimit/)
 })
 
 test('a proxy obeys Seata-Rollback-Only', async (t) => {

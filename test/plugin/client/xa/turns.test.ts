@@ -39,7 +39,7 @@ async function play(script: readonly string[], dialect: Dialect = 'postgres'): P
     }
     return 'hangs'
   }
-  let last = ''
+  let [last, warning] = ['', '']
   for (const line of script) {
     const [, name = '', sql = ''] = /^(?:(\w): )?(.*)/.exec(line)!
     if (name && !senders.has(name)) {
@@ -49,11 +49,16 @@ async function play(script: readonly string[], dialect: Dialect = 'postgres'): P
     const [sender, effects] = [senders.get(name), await effectsOf(sql)]
     const send = async (place: Place) =>
       sql === FAILING ? Promise.reject({ severity: 'ERROR', message: 'fails' }) : PLACES[place]
-    const turn = { sender, effects, isLookUpByKey: () => isLookUpByKey(readSql(sql, dialect), effects) }
+    const turn = {
+      sender,
+      effects,
+      onLongWait: () => (warning = ', with a warning'),
+      isLookUpByKey: () => isLookUpByKey(readSql(sql, dialect), effects)
+    }
     if (sql === 'COMMIT' || sql === 'ROLLBACK') turns.end(sender!, sql === 'COMMIT')
     else last = await follow(turns.run({ ...turn, mayGoAside: () => effects.onlyReads }, send))
   }
-  return last
+  return last + warning
 }
 
 const SCRIPTS: Record<string, string[][]> = {
@@ -68,11 +73,11 @@ const SCRIPTS: Record<string, string[][]> = {
     [take(2), `a: ${take(1)}`, look(2)],
     ['a: SAVEPOINT s', `a: ${FAILING}`, 'a: ROLLBACK TO s', AUDIT]
   ],
-  'runs after a long pause': [
+  'runs after a long pause$': [
     [`a: ${AUDIT}`, `b: ${AUDIT}`],
     [`a: ${take(1)}`, ALL, AUDIT]
   ],
-  'runs at the timeout': [
+  'runs at the timeout, with a warning': [
     [`a: ${take(1)}`, take(2)],
     [`a: ${take(1)}`, `b: ${take(2)}`]
   ],

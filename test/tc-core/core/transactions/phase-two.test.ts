@@ -2,6 +2,7 @@
 import test from 'ava'
 import { MAX_BRANCH_BYTES, MAX_TEXT_BYTES } from '../../../../tc-core/base/limits.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
+import { FOREIGN_BRANCH, ONLY_BRANCHES } from '../../../../tc-core/wire/own-client.ts'
 import { Harness } from '../harness.ts'
 
 const { PhaseOne_Failed, PhaseOne_RDONLY, PhaseTwo_Committed, PhaseTwo_Rollbacked } = BranchStatus
@@ -263,6 +264,19 @@ test('XA whose prepare failed, and what nobody understands: the commit becomes a
     t.true(h.notes.some((note) => note.includes(`branch ${bad} on bad reported that it cannot be committed`)))
     t.true(h.atRest)
     t.true(h.agrees)
+  }
+})
+
+test('only-branches: an unlisted branch is told of and refuses the commit, unless it has failed', (t) => {
+  for (const finding of ['none', 'found'] as const) {
+    const h = new Harness()
+    const xid = h.begin()
+    const extraData = ONLY_BRANCHES + [h.tcc(xid, 'a'), h.tcc(xid, 'b')]
+    const foreign = h.tcc(xid, 'c')
+    if (finding === 'none') h.report(xid, foreign, PhaseOne_Failed)
+    t.like(h.request({ type: 15, xid, extraData }), { transactionExceptionCode: FOREIGN_BRANCH[finding] })
+    h.request({ type: 7, xid, extraData })
+    t.is(h.calls[0]!.kind, finding === 'none' ? 'commit' : 'rollback')
   }
 })
 

@@ -1,0 +1,110 @@
+// What the failures and repetitions of one call mean for its transaction.
+import { SeataError } from '../common/errors.ts'
+import { withReason } from '../common/reasons.ts'
+import type { Finding } from '../transactions/foreign-branches.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
+
+/** A `forward` is a request of `reply.from`. So is a `read`, which may fail or be repeated if it leaves no branch. */
+export type CallKind = 'call' | 'forward' | 'read'
+
+export const IS_ROLLBACK_ONLY = 'has made the transaction rollback-only'
+const IS_REPEATED = 'got a request again, and may have done its work twice'
+const NO_RETRIES = 'turn off the retries of this request, and repeat the whole transaction instead'
+const NO_XID = "forward a read without the XID, inside seata.transaction({ propagation: 'notSupported' }, work)"
+const MAY_FAIL = 'to commit whatever a failed call has left, make it inside seata.mayFail'
+const DOUBTS = {
+  found: 'It has registered a branch',
+  unclear: 'The transaction has a branch that may be its work',
+  untold: "The coordinator has not ruled that out, which Seata's server and nodes before 0.8 never do"
+}
+
+const nothing = async () => {}
+
+export class Call {
+  readonly kind: CallKind
+  readonly #transaction: ManagedTransaction
+  readonly #origin: string
+  readonly #mayFail: boolean
+  #release: (() => void) | undefined
+
+  /** Makes the commit wait for the call. Throws SEATA_TRANSACTION_ENDED. */
+  constructor(transaction: ManagedTransaction, origin: string, kind: CallKind, mayFail: boolean) {
+    this.#release = transaction.hold()
+    this.#transaction = transaction
+    this.#origin = origin
+    this.#mayFail = mayFail
+    // A retry could forbid a commit that mayFail allows.
+    this.kind = kind === 'read' && (mayFail || !transaction.foreignBranches.canBeForbidden) ? 'forward' : kind
+    transaction.foreignBranches.calls++
+  }
+
+  /** Reports the status of the answer, or why there is none. Only the first report counts. */
+  readonly end = (result: number | Error): void => {
+    const release = this.#release
+    if (!release) return
+    this.#release = undefined
+    const isAnswer = typeof result === 'number'
+    const hasFailed = !isAnswer || result >= 500
+    // A caller with mayFail accepts what a failed callee has left, but a nested transaction is all or nothing.
+    if (!hasFailed || this.#transaction.isNested) this.#transaction.noteBranch()
+    if (hasFailed && !this.#mayFail) {
+      const reason = isAnswer ? `answered ${result}` : 'did not answer'
+      if (this.kind === 'read') this.#forbidBranches(`${reason}, and may have done a part of its work`)
+      else this.#transaction.setRollbackOnly(this.#error(reason, `: ${MAY_FAIL}`, isAnswer ? undefined : result))
+    }
+    release()
+  }
+
+  /** Makes the transaction roll back, even if the call may fail. @param reason follows the callee's origin */
+  forbidCommit(reason: string, remedy?: string): void {
+    this.#transaction.noteBranch()
+    this.#transaction.setRollbackOnly(this.#error(reason, remedy && `: ${remedy}`))
+  }
+
+  findBranches(): Promise<Finding> {
+    return this.#transaction.foreignBranches.find()
+  }
+
+  /** The callee has ended its attempt with a 4xx, so the branches at that time tell whether it has worked. */
+  repeatAfterRefusal(finding: Promise<Finding>): void {
+    // The work before the 4xx of an ordinary call is meant to commit, so a doubt is no reason to refuse that.
+    const judge = (one: Finding) => (this.kind === 'call' && one !== 'found' ? 'none' : one)
+    this.#checkBeforeCommit(finding, () => finding.then(judge), IS_REPEATED, NO_RETRIES)
+  }
+
+  /** After a 5xx or a lost answer. */
+  repeatAfterFailure(): void {
+    if (this.kind === 'read') return this.#forbidBranches(IS_REPEATED)
+    // A streamed answer can break off while the decision is under way, when only this still has an effect.
+    this.#transaction.foreignBranches.areForbidden = true
+    this.forbidCommit(IS_REPEATED, NO_RETRIES)
+  }
+
+  /** The failed attempt may still run, as after a load balancer's 504. So any later branch could be its work. */
+  #forbidBranches(reason: string): void {
+    const { foreignBranches } = this.#transaction
+    foreignBranches.areForbidden = true
+    this.#checkBeforeCommit(foreignBranches, () => foreignBranches.find(), reason, `${NO_XID}, or let the request fail`)
+  }
+
+  /** The check votes on the commit as a branch does. @param key equal checks run once */
+  #checkBeforeCommit(key: object, find: () => Promise<Finding>, reason: string, remedy: string): void {
+    if (this.#transaction.isEnded) return this.forbidCommit(reason, remedy)
+    this.#transaction.openBranch(key, (owner) => ({
+      prepare: async () => {
+        const finding = await owner.withinTimeout(find())
+        if (finding === 'none') return
+        owner.noteBranch()
+        throw this.#error(reason, `. ${DOUBTS[finding]}: ${remedy}`)
+      },
+      abort: nothing,
+      settle: nothing
+    }))
+  }
+
+  #error(reason: string, advice = '', cause?: unknown): SeataError {
+    const text = `${this.#origin} ${reason}`
+    const error = new SeataError('SEATA_CALL_FAILED', text + advice, { xid: this.#transaction.xid, cause })
+    return withReason(error, `${error.code}: ${text}`)
+  }
+}

@@ -1,0 +1,114 @@
+// Retries and fallbacks in front of a service that does not say whether it has worked.
+import from from '@fastify/reply-from'
+import test, { type ExecutionContext } from 'ava'
+import { Agent, RetryAgent, request } from 'undici'
+import { ForeignBranches, MAX_LISTED } from '../../../../plugin/client/transactions/foreign-branches.ts'
+import type { ManagedTransaction } from '../../../../plugin/client/transactions/transaction.ts'
+import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
+import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
+import { startScripted } from '../scripted-server.ts'
+import { createService, HOUR_MS, sharedCoordinator, startCallee, TRANSACTIONAL } from './service.ts'
+
+const server = sharedCoordinator()
+
+/** The route adds a branch, and forwards with a fallback after 500 or a lost answer. `/call` makes a plain call. */
+async function start(t: ExecutionContext, coordinator = server(), transport?: object) {
+  const back = await createService(t, coordinator)
+  await back.app.ready()
+  const book = (xid: unknown) => back.app.seata.join(String(xid), back.work)
+  let script: string[] = []
+  const { origin } = await startCallee(t, async ({ headers }, response) => {
+    const step = script.shift() ?? '200'
+    if (step.startsWith('work')) await book(headers.tx_xid)
+    if (step.endsWith('lost')) response.destroy()
+    else response.writeHead(Number(step.slice(-3))).end()
+  })
+  const { app, work, fate, xids } = await createService(t, coordinator, { propagateTo: [origin], trust: () => true })
+  const undici = new RetryAgent(new Agent(), { minTimeout: 1, statusCodes: [409, 429], errorCodes: [] })
+  const dispatcher = undici.compose(app.seata.interceptor)
+  const call = async () => void (await request(origin, { dispatcher }))
+  await app.register(from, { base: origin, ...(transport ?? { undici: undici as never }) })
+  app.get('/call', TRANSACTIONAL, () => work().then(call))
+  app.get('/calls', TRANSACTIONAL, () => work().then(call).then(call))
+  app.all('/*', TRANSACTIONAL, async ({ url, transaction }, reply) => {
+    await work()
+    if (url === '/second') await call()
+    if (url === '/late') {
+      const { foreignBranches } = transaction as ManagedTransaction
+      const find = foreignBranches.find.bind(foreignBranches)
+      foreignBranches.find = () => find().finally(() => book(transaction.xid))
+    }
+    const fallBack = () => void reply.code(200).send()
+    const forward = () => reply.from('/', { onResponse: fallBack, onError: fallBack })
+    if (url === '/outside') return app.seata.transaction({ propagation: 'notSupported' }, forward)
+    return url === '/optional' ? app.seata.mayFail(forward) : forward()
+  })
+  /** @param line the request, and what the service does for each attempt */
+  function send(line: string, headers = {}) {
+    const [, method, url, steps] = /(\w+) (\S+): (.*)/.exec(line)!
+    script = steps!.split(', ')
+    return app.inject({ method: method as 'GET', url: url!, headers })
+  }
+  async function expect(lines: string[], refusal?: RegExp): Promise<void> {
+    for (const line of lines) {
+      const { statusCode, body } = await send(line)
+      const expected = refusal ? [503, 'rolled back', []] : [200, 'committed', []]
+      t.deepEqual([statusCode, await fate(xids.length - 1), script], expected, line)
+      if (refusal) t.regex(body, refusal, line)
+    }
+  }
+  return { send, expect, seata: back.app.seata }
+}
+
+test('a retry after a 4xx commits only if the refused attempt has left no branch', async (t) => {
+  const { expect } = await start(t)
+  await expect(['DELETE /: 429, 429, work 200', 'GET /: 429, work 200', 'GET /call: 429, work 200'])
+  await expect(['GET /calls: work 200, 429, work 200', 'GET /call: work 404', 'DELETE /: 409, 200'])
+  for (const target of ['DELETE /', 'GET /', 'GET /call', 'GET /optional'])
+    await expect(
+      ['work 429', '429, work 429', 'work 409'].map((first) => `${target}: ${first}, work 200`),
+      /twice. It has registered a branch: turn off the retries/
+    )
+  await expect(['DELETE /second: work 200, 429, 200'], /may be its work: turn off the retries/)
+})
+
+for (const transport of [undefined, { http: { requestOptions: { timeout: HOUR_MS } } }])
+  test(`a read over ${transport ? 'node:http' : 'undici'} survives a failure only without foreign branches`, async (t) => {
+    const { expect } = await start(t, server(), transport)
+    await expect(['GET /: 500', 'GET /: lost', 'GET /: 503, 200', 'GET /optional: work 503'])
+    await expect(['GET /: work 500', 'GET /: work lost', 'GET /: work 503, work 200'], /notSupported/)
+    await expect(['GET /late: 504'], /the coordinator answered TimeoutRollbacking/)
+    await expect(['DELETE /: 500'], /mayFail/)
+  })
+
+test("a joined route cannot keep a late branch out of its caller's commit, so its read must not fail", async (t) => {
+  const { send, seata } = await start(t)
+  const { statusCode, body } = await seata.transaction({}, () => send('GET /: 500', seata.headers()))
+  t.is(statusCode, 500)
+  t.regex(body, /mayFail/)
+})
+
+test('with a server that does not tell of branches, only a plain call keeps its retry', async (t) => {
+  const old = await startScripted(t, systemRuntime)
+  old.script.GlobalStatus = () => ({ globalStatus: GlobalStatus.Begin })
+  const { send } = await start(t, old.address)
+  t.is((await send('GET /: 200')).statusCode, 200)
+  t.deepEqual(old.named('GlobalStatus'), [])
+  for (const line of ['DELETE /: 429', 'GET /: 500', 'GET /: 503']) t.regex((await send(line)).body, /before 0.8/)
+  t.is(old.named('GlobalCommit').length, 1)
+  for (const line of ['GET /call: 429', 'GET /outside: 503, 500']) t.is((await send(line)).statusCode, 200)
+})
+
+test('a call is not blamed for an own branch that the question could not list', async (t) => {
+  for (const [count, expected] of [
+    [MAX_LISTED, 'found'],
+    [MAX_LISTED + 1, 'unclear']
+  ] as const) {
+    const branches = new ForeignBranches({ xid: 'x', isLauncher: true }, { hasForeignBranch: async () => true })
+    branches.calls = 1
+    for (let id = 0n; id < count; id++) await branches.except(Promise.resolve(id))
+    t.is(await branches.find(), expected)
+    void branches.except(new Promise(() => {}))
+    t.is(await branches.find(), 'unclear')
+  }
+})
