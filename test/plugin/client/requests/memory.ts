@@ -12,6 +12,8 @@ const LISTED: Record<Version, readonly RegExp[]> = {
     /needs the request's session or snapshot/,
     /cannot tell what the statement does/,
     /another connection of the same request, whose settings/,
+    /A local setting may affect the statement/,
+    /a key may be taken by a local transaction/,
     /a local transaction with a snapshot would see/,
     /take the id or count from the result/,
     /a local rollback would also undo/,
