@@ -21,10 +21,14 @@ groups:
           summary: No process of {{ $labels.job }} answers
 
       # While some gateway reaches all leaders, only single processes have the problem, and SeataAtRisk reports it.
+      # The same holds for lost Java servers while all requests succeed, because their groups have moved.
       - alert: SeataUnavailable
         expr: >-
           max by (namespace, job, kind) (
             seata_open_problems{kind="upstream"}
+            unless on (namespace, job)
+              sum by (namespace, job) (rate(seata_gateway_requests_total{outcome="failed"}[1m]))
+              / sum by (namespace, job) (rate(seata_gateway_requests_total[1m])) == 0
             or seata_open_problems{kind=~"store-outage|no-leader|no-nodes"}
             unless on (namespace, job) seata_gateway_fragments_without_leader == 0
           ) > 0
@@ -51,6 +55,10 @@ groups:
         expr: >-
           max by (namespace, job, kind) (
             seata_open_problems{kind!~"store-outage|no-leader|no-nodes|upstream|split-locks|transactions|timeouts|lock-conflicts|refusals"}
+            or seata_open_problems{kind="upstream"}
+            and on (namespace, job)
+              sum by (namespace, job) (rate(seata_gateway_requests_total{outcome="failed"}[1m]))
+              / sum by (namespace, job) (rate(seata_gateway_requests_total[1m])) == 0
             or seata_open_problems{kind=~"store-outage|no-leader|no-nodes"}
             and on (namespace, job) seata_gateway_fragments_without_leader == 0
           ) > 0

@@ -18,7 +18,9 @@ import {
   GlobalBegin,
   GlobalCommit,
   GlobalRollback,
-  messages
+  messages,
+  RegisterRM,
+  RegisterTM
 } from '../../tc-core/wire/messages/index.ts'
 
 const NO_EXCEPTIONS = Object.values(ERRORS).flatMap((one) => ('exception' in one ? [[one.exception, 0] as const] : []))
@@ -79,7 +81,8 @@ export class GatewayMetrics {
 
   /** Prometheus misses the first increase of a series that does not start at 0. */
   constructor() {
-    for (const { code } of [GlobalBegin, BranchRegister, GlobalCommit, GlobalRollback]) this.#of(code)
+    for (const { code } of [GlobalBegin, BranchRegister, GlobalCommit, GlobalRollback, RegisterTM, RegisterRM])
+      this.#of(code)
     for (const kind of ['commit', 'rollback']) {
       const answers = Object.entries(BranchStatus).filter(([name]) => name.toLowerCase().startsWith(`phasetwo_${kind}`))
       for (const outcome of [...CALL_FAILURES, ...answers.map(([, status]) => status)])

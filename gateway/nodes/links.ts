@@ -58,6 +58,8 @@ export interface LinkState {
   /** The node that relays this link; null if it is direct. */
   readonly through: string | null
   readonly leads: readonly number[]
+  /** Why the node is not used although it runs. Its link may be up. */
+  readonly linkTrouble?: string
 }
 
 /** How often the routes are compared with the last reports of the nodes (ms). */
@@ -135,12 +137,16 @@ export class Links implements Upstream, NodeLinkOwner {
 
   /** The state of every link. */
   get state(): LinkState[] {
-    return this.#all.map(({ node, address, isUp, relay, terms }) => ({
+    return this.#all.map(({ node, address, isUp, relay, terms, trouble, born }) => ({
       node,
       address,
       up: isUp,
       through: relay ?? null,
-      leads: [...terms.keys()]
+      leads: [...terms.keys()],
+      ...trouble,
+      ...(isUp &&
+        born !== this.#view.born &&
+        this.#refusals.has(address) && { linkTrouble: this.#refusals.get(address)! })
     }))
   }
 
@@ -159,13 +165,19 @@ export class Links implements Upstream, NodeLinkOwner {
 
   troubles(): string[] {
     if (this.#isTied) return [TIE]
-    if (this.#view.fragments === 0) return ['no node has been reached yet', ...this.#refusals.values()]
+    if (this.#view.fragments === 0) return ['no node has been reached yet', ...this.#reasons]
     // A fragment that has just been added gets its first leader soon, and nobody needs it before.
     const isNew = (fragment: number) => fragment >= this.#view.fragments && !this.#leaders.wereLed.has(fragment)
     const leaderless = this.leaders.flatMap(({ fragment, leader }) =>
       leader === null && !isNew(fragment) ? [`fragment ${fragment}: it has no leader`] : []
     )
-    return leaderless.length === 0 ? [] : [...leaderless, ...this.#refusals.values()]
+    return leaderless.length === 0 ? [] : [...leaderless, ...this.#reasons]
+  }
+
+  get #reasons(): string[] {
+    const reasons = new Map(this.#refusals)
+    for (const { address, trouble } of this.#all) if (trouble.linkTrouble) reasons.set(address, trouble.linkTrouble)
+    return Array.from(reasons, ([address, reason]) => `${address}: ${reason}`)
   }
 
   /** Whether any fragment has a leader here, and which nodes answer. One that refuses connections is in no list. */
@@ -252,7 +264,7 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   foreign({ address }: NodeLink, reason: string): void {
-    this.#refusals.set(address, `${address}: ${reason}`)
+    this.#refusals.set(address, reason)
     this.#options.logger.error({ address, reason }, 'cannot link to the process at the address of a node')
   }
 
@@ -400,7 +412,7 @@ export class Links implements Upstream, NodeLinkOwner {
     if (born === '' || born === this.#view.born) return
     const wanted = fullIdOf(this.#view.born) || this.#options.storeId
     const reason = `its store has the id ${fullIdOf(born)} instead of ${wanted}; if the cluster was created anew or restored, restart this gateway`
-    this.#refusals.set(address, `${address}: ${reason}`)
+    this.#refusals.set(address, reason)
     this.#options.logger.warn({ node, address, reason }, 'a node has another store, and so belongs to another cluster')
     this.#prune()
   }

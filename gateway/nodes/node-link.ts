@@ -111,6 +111,10 @@ export class NodeLink {
     return this.#requests.size
   }
 
+  get trouble(): DialledLink['trouble'] {
+    return this.#link.trouble
+  }
+
   get isUp(): boolean {
     return this.#link.isUp && !this.#unproven
   }

@@ -4,7 +4,7 @@ import { signedGet } from '../../gateway/http/signed-post.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'
 import type { OtherGateway } from '../../gateway/operations/clients.ts'
 import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
-import { type Facts, findProblems } from '../problems/rules.ts'
+import { type Facts, findProblems, isUsable, linkTroubles } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
 import type { ReportedProblem } from './problems.ts'
 
@@ -47,7 +47,7 @@ export class GatewaySource implements AlertSource {
     const { name, nodes, others, facts, troubles } = this.#options
     const links = nodes()
     const now = this.#clock.steady()
-    const isReached = links.some(({ up }) => up)
+    const isReached = links.some(isUsable)
     if (isReached) {
       this.#hasReached = true
       this.#isCovered = false
@@ -56,7 +56,7 @@ export class GatewaySource implements AlertSource {
     const isFound = links.length > 0 && !isReached && (this.#hasReached || now - this.#since >= START_MS)
     if (isFound && now - this.#askedAt >= 2 * ASK_MS) void this.#ask(now)
     const isReported = isFound && (this.#hasReported || !this.#isCovered)
-    const reason = isReported && troubles && !this.#hasReached ? troubles().join('; ') : ''
+    const reason = isReported && troubles && !this.#hasReached ? troubles().join('; ') : linkTroubles(links)
     const findings = findProblems({ cutOff: isReported ? { name, reason } : null, ...facts?.() })
     return { findings, isReporter: true, others: new Map() }
   }

@@ -3,6 +3,7 @@
 import { fieldsOf } from '../../tc-core/base/http-client.ts'
 import { unixNow } from '../../tc-core/base/runtime.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
+import { isTransient } from '../../tc-core/cluster/metadata/transient.ts'
 import type { GatewaysSeen } from '../../tc-core/cluster/peers/departures.ts'
 import type { ClusterNode, ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
 import type { DatabaseUse } from '../../tc-core/replica/common/database-uses.ts'
@@ -95,17 +96,17 @@ export class NodeSource implements AlertSource {
     return { findings: unlessRoom(distinct(findings), open), isReporter: this.#isReporter(name, heard), others }
   }
 
-  #clusterFacts(
-    { name: me, members, missingReplicas, stores }: ClusterNodeHealth,
-    { fragments }: ClusterStatus
-  ): Facts {
+  #clusterFacts({ name: me, members, missingReplicas, stores }: ClusterNodeHealth, status: ClusterStatus): Facts {
     const { node, startMs = START_MS } = this.#options
     const now = performance.now()
     if (members.some(({ name }) => name === me)) this.#joinedAt ??= now
     if (now - (this.#joinedAt ?? now) < startMs) return {}
     // The same holds for one that is cut off, or just back.
     if (node.linkTrouble || stores.every(({ trouble }) => trouble !== null)) this.#cutOffAt = now
-    return now - this.#cutOffAt < startMs ? { nodes: members } : { nodes: members, fragments, missingReplicas }
+    if (now - this.#cutOffAt < startMs) return { nodes: members }
+    // If all peers were restarted, their former names count as members for some more seconds.
+    const isSettled = !isTransient(me) || now - this.#joinedAt! >= 3 * startMs
+    return { nodes: members, fragments: knownFragments(status), missingReplicas: isSettled ? missingReplicas : [] }
   }
 
   /** The first node by name that can send alerts; if there is none, the first one logs them. */
@@ -119,6 +120,12 @@ export class NodeSource implements AlertSource {
     this.#told = told
     node.notices.send(JSON.stringify({ ...this.#own, sends, told, at: unixNow() } satisfies Shared))
   }
+}
+
+/** A node without a link to this one may well lead, as long as it writes to the store. */
+function knownFragments({ members, fragments }: ClusterStatus): ClusterStatus['fragments'] {
+  const unseen = members.flatMap(({ name, silentFor }) => (silentFor === 0 ? name : []))
+  return fragments.filter(({ leader, nodes }) => leader !== null || !unseen.some((name) => nodes.includes(name)))
 }
 
 function effectOfOutage(me: string, { members, fragments }: ClusterStatus): Sentence {

@@ -1,6 +1,7 @@
 // The alerts of a process, as a feature: from its options and what it can see.
 
 import type { FastifyInstance } from 'fastify'
+import type { RegistrationHealth } from '../../gateway/discovery/registry/registration.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
@@ -12,10 +13,11 @@ import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
 import { folderOf } from '../config/options/values.ts'
 import type { Finding } from '../problems/finding.ts'
+import type { Tls } from '../security/tls/tls.ts'
 import type { Shutdown } from '../system/shutdown.ts'
 import { type AlertSource, Alerts } from './alerts.ts'
 import { type CertificateContext, watchCertificate } from './certificate.ts'
-import { FailingCallers, SAMPLE_MS } from './failing-callers.ts'
+import { type Advice, FailingCallers, SAMPLE_MS } from './failing-callers.ts'
 import type { GatewaySourceOptions } from './gateway-source.ts'
 import type { NodeSourceOptions } from './node-source.ts'
 import type { OpenAlerts } from './open-alerts.ts'
@@ -49,6 +51,8 @@ interface NodeContext extends AlertsContext {
 interface GatewayContext extends AlertsContext {
   readonly gateway: Pick<Gateway, 'metrics' | 'serverCounts'>
   readonly backend: Backend
+  readonly worker: AlertsContext['worker'] & { readonly registries: readonly RegistrationHealth[] }
+  readonly security: { readonly tls: Tls | null }
   readonly others: GatewaySourceOptions['others']
   /** Of this process; empty if it has none. */
   readonly consoleUrl: () => string
@@ -87,7 +91,13 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
     ...certificate(),
     unsharedFolder,
     loads: [{ name, ...resources.load }],
-    upstreams: { gateway: name, troubles: backend.upstreamTroubles?.() ?? [] }
+    upstreams: {
+      gateway: name,
+      troubles: backend.upstreamTroubles?.() ?? [],
+      migrates: Boolean(local) || nodes().length > 0
+    },
+    withoutUpstream: backend.withoutUpstream?.() ?? [],
+    registries: { gateway: name, all: context.worker.registries }
   })
   if (!local) {
     const { GatewaySource } = await import('./gateway-source.ts')
@@ -104,7 +114,7 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
 }
 
 async function watchAtGateway(context: GatewayContext): Promise<Watcher[]> {
-  const { gateway, backend } = context
+  const { gateway, backend, security } = context
   const { local } = backend
   const takeUnexplained = () => {
     const requests = gateway.metrics.attempts.take()
@@ -113,8 +123,9 @@ async function watchAtGateway(context: GatewayContext): Promise<Watcher[]> {
   }
   return [
     watchCallers(context, { take: takeUnexplained }),
+    security.tls && watchCallers(context, security.tls.attempts, { refusals: 'tls' }),
     local && watchCallers(context, local.attempts),
-    gateway.serverCounts && watchCallers(context, gateway.serverCounts.attempts, true),
+    gateway.serverCounts && watchCallers(context, gateway.serverCounts.attempts, { 'lock-conflicts': 'java-rows' }),
     ...(await watchJavaServers(context))
   ].filter((watcher) => !!watcher)
 }
@@ -134,8 +145,8 @@ async function watchJavaServers(context: GatewayContext): Promise<Watcher[]> {
   return [watchTransactions(context, 'java', javaSource(lists)), consoles]
 }
 
-function watchCallers({ shutdown }: AlertsContext, attempts: Pick<Attempts, 'take'>, isAtJava = false): FailingCallers {
-  const callers = new FailingCallers(isAtJava)
+function watchCallers({ shutdown }: AlertsContext, attempts: Pick<Attempts, 'take'>, advice?: Advice): FailingCallers {
+  const callers = new FailingCallers(advice)
   shutdown.add(
     'background',
     every(systemRuntime, SAMPLE_MS, () => callers.add(attempts.take()))

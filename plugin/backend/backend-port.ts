@@ -98,6 +98,8 @@ export interface Backend {
   troubles(): string[]
   /** Those of them that concern Java servers. */
   upstreamTroubles?(): string[]
+  /** The names of other gateways that have no Java servers, while this one uses some. */
+  withoutUpstream?(): string[]
   /** The troubles concern only some stores of the cluster, and the gateway is ready in spite of them. */
   isDegraded?(): boolean
   /** The troubles would be the same at every other gateway, so clients may as well use this one. */

@@ -58,7 +58,7 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     operations: (options) => operationsWithJava(upstreams, javaTransactions, options),
     javaTransactions,
     local: own?.local ?? null,
-    servesAnyway: () => (own ? (own.servesAnyway?.() ?? false) : true),
+    servesAnyway: () => (own ? (own.servesAnyway?.() ?? own.troubles().length === 0) : true),
     // The groups of Java servers need no nodes.
     whyNoClients: () => (upstreams.javaInUse.length > 0 ? null : (own?.whyNoClients?.() ?? null)),
     createGateway: own?.createGateway,
@@ -83,6 +83,12 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     },
     troubles,
     upstreamTroubles,
+    withoutUpstream() {
+      const { state, trouble } = upstreams.assignments
+      if (!state || trouble !== '' || upstreams.javaInUse.length === 0) return []
+      const known = [own?.name, ...state.gateways.map(({ name }) => name)]
+      return gateways().flatMap(({ name }) => (known.includes(name) ? [] : name))
+    },
     isDegraded: () => own?.isDegraded?.() === true && troubles().length === own.troubles().length,
     health: () => ({ ...(own?.health() ?? NO_NODES), ok: troubles().length === 0, upstreams: health() })
   }

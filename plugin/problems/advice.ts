@@ -22,6 +22,11 @@ export const SENTENCES = {
   java: "Phase two does not succeed at a Java server, and rows may stay locked. Look for the XID in the log of the service, and act in Seata's own console.",
   'java-console':
     "Stuck transactions at Java servers raise no alert meanwhile. Check Seata's console, and its login and HTTP port in the option upstream.",
+  doubt: 'This may be a hiccup of the store, or the beginning of an outage. Look again in a few seconds.',
+  link: 'Something listens at its address, but no link comes about. Correct the options or the certificate of the process that was changed last.',
+  'java-left':
+    'Groups that have not moved from these Java servers cannot be served. Start these servers, or check the network and the option upstream. Before you stop them for good, run fastify-seata move with their URL.',
+  tls: "Seata's Java and Go clients need a TLS tunnel. Give the services one, with a certificate if clients are verified, or set tlsClients to optional.",
   'java-rows':
     'The logs of the services name the rows. Shorten the transactions that hold them, or use the option loadControl.'
 } as const

@@ -150,6 +150,16 @@ const KINDS = {
       'A rollback can undo committed changes. Give all pools of the database the same resourceId. If one database is a copy made from a dump, give the copy a new id: see "One database with two resource ids" in docs/guides/operate/on-call.md.',
     page: 'applications'
   },
+  'upstream-missing': {
+    ...CRITICAL,
+    // A gateway that starts or stops is briefly known to the nodes only.
+    openMs: 30_000,
+    isError: true,
+    title: (subjects) => `${they(subjects, 'lacks', 'lack')} the Java servers that other gateways use`,
+    detail: () => '',
+    advice:
+      'Transactions that begin there do not see the locks at the Java servers, so two of them can hold the same row. Give all gateways the same option upstream.'
+  },
   transactions: {
     ...CRITICAL,
     ...OF_TRANSACTIONS,
@@ -212,6 +222,14 @@ const KINDS = {
       'The callers get this error. Look it up in docs/reference/errors.md. If a Java server has sent it, check the log and the database of that server.',
     page: 'overview'
   },
+  registry: {
+    ...WARNING,
+    openMs: RESTART_MS,
+    title: (subjects) => `${sentence(list(subjects))} cannot register`,
+    detail: ({ registry, reason }) => `${registry}: ${reason}`,
+    advice:
+      'Services that ask the registry may not find the coordinator. Check the registry, and its address and login in the option registry.'
+  },
   clocks: {
     ...WARNING,
     openMs: 3_000,
@@ -226,7 +244,7 @@ const KINDS = {
     ...WARNING,
     openMs: RESTART_MS,
     title: (subjects) => `${they(subjects, 'does', 'do')} not answer`,
-    detail: () => '',
+    detail: ({ reason = '' }) => `${reason}`,
     advice: 'Start it again, or check its network. If it is gone for good, remove it with `fastify-seata leave`.'
   },
   'store-unshared': {

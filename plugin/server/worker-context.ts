@@ -49,6 +49,10 @@ export class WorkerContext {
     this.#clients = clients
   }
 
+  get registries(): ClientsHealth['registries'] {
+    return this.#clients?.().registries ?? []
+  }
+
   addAuditLog(log: { readonly health: AuditHealth }): void {
     this.#auditLogs.push(log)
   }

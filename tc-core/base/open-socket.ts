@@ -11,6 +11,11 @@ export type Opened = (
 /** Calls `then` once and later, unless the returned function was called before, which gives up. */
 export type OpenSocket = (address: Address, then: Opened) => () => void
 
+/** An error of a step may tell operators what is set up wrongly. */
+export interface Explained {
+  readonly explanation?: string
+}
+
 /** How long a step may take (ms). */
 const STEP_MS = 4_000
 

@@ -2,11 +2,12 @@
 // each other's hello.
 
 import type { Address } from '../base/address.ts'
+import type { Explained } from '../base/open-socket.ts'
 import type { Runtime } from '../base/runtime.ts'
 import type { MessageOf } from '../base/schema.ts'
 import type { Secret } from '../base/secrets.ts'
 import { CONNECT_MS, LINK_UP_MS } from './failover-times.ts'
-import { LinkConnection, type LinkHandler } from './link-connection.ts'
+import { CLOSED_BY_OTHER, LinkConnection, type LinkHandler } from './link-connection.ts'
 import { Hello, type LinkFrame, type LinkRole, Proof, Relay } from './link-frames.ts'
 import { LinkKey, WRONG_KEY } from './link-key.ts'
 import type { Protocol } from './protocol.ts'
@@ -53,10 +54,14 @@ export interface AttemptHandler {
   closed(reason: string): void
 }
 
+const HANGS_UP = 'it closes the connection at once, as it does if it needs TLS or refuses our certificate: see its log'
+
 export class Attempt {
   readonly relay: string | undefined
   readonly connection: LinkConnection
   isUp = false
+  /** Why a process that listens there has not said hello; empty if that is not known. */
+  failure = ''
   readonly #identity: LinkIdentity
   readonly #node: string | undefined
   readonly #handler: AttemptHandler
@@ -73,8 +78,14 @@ export class Attempt {
       runtime.timer(ms, () => this.isUp || stream.destroy(new Error(`no connection within ${ms} ms`)))
     const stopConnectTimer = destroyAfter(CONNECT_MS)
     const stopUpTimer = destroyAfter(LINK_UP_MS)
-    stream.on('connect', stopConnectTimer)
+    let isSilent = false
+    stream.on('connect', () => {
+      stopConnectTimer()
+      isSilent = true
+    })
     stream.on('error', (error) => {
+      const isReset = error.code === 'ECONNRESET' || error.code === 'EPIPE'
+      this.failure = (error as Explained).explanation ?? (isSilent && isReset ? HANGS_UP : '')
       if (error.code === 'ECONNREFUSED' && relay === undefined) handler.refused()
     })
     // The relay sends its own hello before it reads that it only has to relay. Skip that one.
@@ -83,6 +94,7 @@ export class Attempt {
     const linkHandler: LinkHandler = {
       frame: (frame) => {
         if (this.isUp) return handler.frame(frame)
+        isSilent = false
         if (frame.type === Hello.code && hellosOfRelay-- <= 0) this.#receiveHello(frame)
         else if (frame.type === Proof.code) this.#receiveProof(frame.mac)
       },
@@ -90,6 +102,7 @@ export class Attempt {
       closed: (reason) => {
         stopConnectTimer()
         stopUpTimer()
+        if (isSilent && reason === CLOSED_BY_OTHER) this.failure = HANGS_UP
         handler.closed(reason)
       }
     }

@@ -43,6 +43,7 @@ export class DialledLink {
   #closing = false
   #failures = 0
   #foreign = ''
+  #failure = ''
   #timer: (() => void) | null = null
   #useRelayNext = false
 
@@ -66,6 +67,12 @@ export class DialledLink {
   /** Why the process at the address was refused at the last attempt that reached one; empty if it was not, or is gone. */
   get refusal(): string {
     return this.#foreign
+  }
+
+  /** Why there is no link although a process listens there, for operators. */
+  get trouble(): { readonly linkTrouble?: string } {
+    const linkTrouble = this.#failure || this.#foreign
+    return this.#up || linkTrouble === '' ? {} : { linkTrouble }
   }
 
   /** Time since the last data from the other side (ms); Infinity while the link is down. */
@@ -136,7 +143,7 @@ export class DialledLink {
 
   #attemptUp(attempt: Attempt, hello: MessageOf<typeof Hello>): void {
     if (attempt === this.#alternative && !this.#switchTo(attempt)) return
-    this.#foreign = ''
+    this.#foreign = this.#failure = ''
     this.#up = true
     this.#failures = 0
     this.#timer?.()
@@ -179,6 +186,7 @@ export class DialledLink {
   #attemptClosed(attempt: Attempt, reason: string): void {
     if (attempt === this.#alternative) this.#alternative = null
     if (attempt !== this.#attempt) return
+    if (attempt.relay === undefined) this.#failure = attempt.failure
     const wasUp = this.#up
     this.#useRelayNext = wasUp ? attempt.connection.isQuiet : !this.#useRelayNext
     this.#timer?.()

@@ -1,14 +1,17 @@
 // Runs whole servers on the simulator's machines. It replaces the global clock and timers, so it needs a worker of its own.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { Socket } from 'node:net'
-import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
+import { Links } from '../../gateway/nodes/links.ts'
+import { type ByteServer, type ByteStream, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { threadPoolPacker } from '../../tc-core/history/packer.ts'
+import { NEWEST_PROTOCOL } from '../../tc-core/link/protocol.ts'
 import { SliceScheduler } from '../../tc-core/replica/leader/slice-scheduler.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { Machine } from '../sim/machine.ts'
 import type { Time } from '../sim/time.ts'
 import { syncPacker } from '../support/sync-packer.ts'
 import type { Site } from './site.ts'
+import { socketOf } from './socket.ts'
 
 const running = new AsyncLocalStorage<Host>()
 const HOUR_MS = 3_600_000
@@ -17,6 +20,9 @@ let earlierMs = 0
 
 export class Host extends Machine {
   readonly site: Site
+  hasTls = false
+  /** Stands for an earlier version of the program. */
+  protocol: number | undefined
 
   constructor(site: Site, name: string, address: string) {
     super(name, address, site.network, site.network.random)
@@ -30,6 +36,10 @@ export class Host extends Machine {
 
   override enter(then: () => void): void {
     super.enter(() => this.run(then))
+  }
+
+  override server(accept: (stream: ByteStream) => void): ByteServer {
+    return super.server((stream) => accept(this.hasTls ? socketOf(stream) : stream))
   }
 
   run<T>(work: () => T): T {
@@ -91,6 +101,11 @@ function replaceGlobals(): void {
     connect: (address) => Host.current.connect(address),
     server: (accept) => Host.current.server(accept)
   } satisfies Partial<Runtime>)
+  const { start } = Links.prototype
+  Links.prototype.start = function () {
+    Object.assign(this.identity.protocol, { newest: Host.current.protocol ?? NEWEST_PROTOCOL })
+    start.call(this)
+  }
   Object.assign(threadPoolPacker, syncPacker)
   // All hosts would share one, which would hang when one of them is killed.
   const { of } = SliceScheduler

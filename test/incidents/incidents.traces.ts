@@ -2,9 +2,9 @@
 import test from 'ava'
 import { temporaryDirectory } from '../support/directory.ts'
 import { longTest } from '../support/long-test.ts'
+import type { Incident } from './incident.ts'
 import { loadProduct } from './load.ts'
 import type { Deployment } from './site.ts'
-import type { Incident } from './table.ts'
 
 await loadProduct()
 const { violationsIn } = await import('./judge.ts')
@@ -12,12 +12,16 @@ const { RULES, violationsInPrometheus } = await import('./promtool.ts')
 const { record } = await import('./record.ts')
 const { DEPLOYMENTS } = await import('./site.ts')
 const { INCIDENTS } = await import('./table.ts')
+const { removeFiles } = await import('./procedures.ts')
 
-/** Peers and clusters cost most, and share their code. So they take turns, and skip some that a single process has too. */
-function isSpared({ on = DEPLOYMENTS, keepsLeaders }: Incident, turn: number, deployment: Deployment): boolean {
-  if (on.length === 1 || deployment === 'single' || deployment === 'java') return false
-  const period = on.includes('single') && !keepsLeaders ? 4 : 2
-  return deployment !== ['peers', 'cluster'][turn % period]
+test.after.always(removeFiles)
+
+/** Our own deployments share most of their code, so they take turns. A single process costs least, and has most turns. */
+function isSpared({ on = DEPLOYMENTS, keepsLeaders, first }: Incident, turn: number, deployment: Deployment): boolean {
+  const several = on.filter((one) => one === 'peers' || one === 'cluster')
+  if (deployment === 'java' || several.length === 0) return false
+  const isSingle = on.includes('single') && !(keepsLeaders && first) && turn % 7 !== 0
+  return deployment !== (isSingle ? 'single' : several[turn % several.length])
 }
 
 for (const [i, incident] of INCIDENTS.entries())
@@ -29,8 +33,8 @@ for (const [i, incident] of INCIDENTS.entries())
     })
   }
 
-test("each rule fires in some incident, except the one that reads a service's own metrics", (t) => {
+test('each rule fires in some incident', (t) => {
   const fired = new Set(INCIDENTS.flatMap(({ rules = [], isLong }) => (isLong ? [] : rules)))
   const others = RULES.match(/(?<=alert: )\w+/g)!.filter((rule) => !fired.has(rule))
-  t.deepEqual(others, ['SeataXaBranchOld'])
+  t.deepEqual(others, [])
 })

@@ -1,6 +1,6 @@
 // Compares what operators were told with the known cause, and with what the callers got. Each demand yields its violations.
 import type { Problem } from '../../plugin/problems/list.ts'
-import { type Look, type Recording, STEP_MS } from './record.ts'
+import { isOfStore, type Look, type Recording, STEP_MS } from './record.ts'
 
 const CLAIMS_FAILURE =
   /cannot begin or end|No transaction can begin or end(?! here)|Requests (for .* )?fail|no leader|keep/
@@ -31,7 +31,9 @@ function sentences(recording: Recording): string[] {
 
 function* namesTheCause(recording: Recording): Iterable<string> {
   const { incident, site, to } = recording
-  const orders = site.shop.orders.filter(({ at }) => at > to - 2 * STEP_MS && at <= to)
+  const earlier = site.shop.orders.filter(({ at }) => at <= to)
+  const recent = earlier.filter(({ at }) => at > to - 2 * STEP_MS)
+  const orders = recent.length === 0 && incident.fails ? earlier.slice(-3) : recent
   const failed = orders.filter(({ ok }) => !ok).length
   if (failed > orders.length / 5 !== (incident.fails ?? false)) yield `${failed} of ${orders.length} orders failed`
   const expected = expectedOf(recording)
@@ -44,16 +46,17 @@ function* namesTheCause(recording: Recording): Iterable<string> {
   const code = last.status.details[0]?.code ?? ''
   const open = openAlerts(recording, to)
   const needsNone = code === 'unknown' && !site.javaServer
-  if (incident.fails ? !open.includes(code) : !needsNone && open.length === 0) yield `no alert for ${code}`
+  if (incident.fails || incident.losesLeader ? !open.includes(code) : !needsNone && open.length === 0)
+    yield `no alert for ${code}`
 }
 
 function* fitsTheDeployment(recording: Recording): Iterable<string> {
-  const { deployment, store } = recording.site
+  const { deployment, store, javaServer } = recording.site
   const wrong = [
     /etcd|takes no writes.*takes no writes/,
     store.product === 'redis' ? /only (its|their) memory/ : /maxmemory/,
     deployment !== 'peers' && /the peers/,
-    (deployment === 'single' || deployment === 'java') && /\bnodes\b/,
+    (deployment === 'java' || (deployment === 'single' && !javaServer)) && /\bnodes\b/,
     deployment === 'java' && /locks --hot|`tx show` say/
   ].filter((words) => words !== false)
   for (const text of sentences(recording)) if (wrong.some((words) => words.test(text))) yield `it does not fit: ${text}`
@@ -61,11 +64,19 @@ function* fitsTheDeployment(recording: Recording): Iterable<string> {
     const codes = status?.details.map(({ code }) => code) ?? []
     const isStore = /^store-(outage|slow)/.test(codes[0] ?? '')
     if (isStore && /^store +healthy/m.test(screen)) yield 'status calls the store healthy'
-    if (isStore && codes.some((code) => /no-leader|node-failing/.test(code))) yield `it also blames nodes: ${codes}`
-    if (codes.filter((code) => /^store-(outage|slow)/.test(code)).length > 1) yield `one cause, but ${codes}`
+    if (codes.filter((code) => /^store-(outage|slow|space)/.test(code)).length > 1) yield `one cause, but ${codes}`
     if (codes[0] === 'store-outage' && recording.incident.fails && /sufficient/.test(screen))
       yield 'status calls the capacity sufficient'
   }
+}
+
+/** From the first moment on. */
+function* blamesNoNode({ incident, looks, from, to }: Recording): Iterable<string> {
+  if (!isOfStore(incident)) return
+  for (const look of looks.filter(({ at }) => at < to))
+    for (const problem of listsOf(look).flat())
+      if (/no-leader|node-failing/.test(problem.code))
+        yield `after ${Math.round(look.at - from)} ms, it blames nodes: ${wordsOf(problem)}`
 }
 
 function* claimsNoFailure(recording: Recording): Iterable<string> {
@@ -132,6 +143,14 @@ function* endsInTime(recording: Recording): Iterable<string> {
 }
 
 export function violationsIn(recording: Recording): string[] {
-  const demands = [namesTheCause, fitsTheDeployment, claimsNoFailure, admitsIgnorance, chartsAgree, endsInTime]
+  const demands = [
+    namesTheCause,
+    fitsTheDeployment,
+    blamesNoNode,
+    claimsNoFailure,
+    admitsIgnorance,
+    chartsAgree,
+    endsInTime
+  ]
   return [...new Set(demands.flatMap((demand) => [...demand(recording)]))]
 }

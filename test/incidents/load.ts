@@ -5,13 +5,15 @@ import { createRequire, registerHooks } from 'node:module'
 const ROOT = new URL('../../', import.meta.url)
 const REPLACED: Readonly<Record<string, string | undefined>> = {
   'tc-core/base/http-client.ts': 'httpRequest',
+  'tc-core/base/open-socket.ts': 'openTcp',
   'tc-core/storage/open.ts': 'openStorage',
   'tc-core/node/warm-up.ts': 'warmUp',
   'plugin/tunnels/tunnels.ts': 'Tunnels'
 }
 /** Servers load these when they need them, and virtual time would run away meanwhile. */
 const LATE = [
-  'plugin/{server,backend,alerts,discovery,commands/operate}/*.ts',
+  'plugin/{server,backend,alerts,discovery,commands/operate,commands/backup,security,security/tls}/*.ts',
+  'gateway/discovery/registry/*.ts',
   'plugin/admin/{gateway-api,cluster/node-proxy}.ts',
   'plugin/telemetry/metrics-page.ts',
   'plugin/ui/routes.ts'

@@ -1,12 +1,13 @@
 // Causes an incident, and records all that operators are told before, during and after it.
 import type { Report } from '../../plugin/commands/operate/status-views.ts'
 import type { Problem } from '../../plugin/problems/list.ts'
+import type { Host } from './host.ts'
+import type { Incident } from './incident.ts'
 import { type Deployment, Site } from './site.ts'
-import type { Incident } from './table.ts'
 
 export const STEP_MS = 10_000
-/** Alerts must have ended after this time. */
-const RECOVERY_MS = 40_000
+/** Further looks at the beginning of a store's incident, before it counts as an outage. */
+const EARLY_MS = [900, 1_700]
 /** In a long incident, the operator looks only at its beginning and its end. */
 const WATCHED_MS = 50_000
 
@@ -27,6 +28,13 @@ export interface Scrape {
   readonly ready: ReadonlyMap<string, boolean>
   readonly metrics: ReadonlyMap<string, string>
   readonly counts: Site['shop']['counts']
+  readonly connections: number
+  /** The processes that have answered. */
+  readonly hosts: readonly Host[]
+  /** A process is starting or stopping: it may answer callers, but is not scraped. */
+  readonly isPartial: boolean
+  /** The metrics of a service. */
+  readonly ofService: string
 }
 
 export interface Recording {
@@ -40,6 +48,8 @@ export interface Recording {
   readonly scrapes: readonly Scrape[]
 }
 
+export const isOfStore = ({ first }: Incident): boolean => first?.source.startsWith('^store-') ?? false
+
 export async function record(incident: Incident, deployment: Deployment): Promise<Recording> {
   const site = new Site(deployment, incident.options)
   const { time, shop } = site
@@ -47,10 +57,10 @@ export async function record(incident: Incident, deployment: Deployment): Promis
   const scrapes: Scrape[] = []
   await site.start()
   await site.advance(7_050)
-  const xid = (await site.settle(shop.begin(2 ** 30)))!
+  await site.settle(shop.beginLasting())
   const step = async (isWatched: boolean) => {
     scrapes.push(await scrape(site))
-    if (isWatched) looks.push(look(site, xid))
+    if (isWatched) looks.push(look(site))
     await site.advance(STEP_MS)
   }
   /** Resolves with the result of the work, and the time of its end. */
@@ -63,21 +73,22 @@ export async function record(incident: Incident, deployment: Deployment): Promis
   }
   await step(false)
   const [repair, from] = await during(() => incident.cause(site))
+  if (isOfStore(incident)) for (const ms of EARLY_MS) time.after(ms, () => looks.push(look(site)))
   const to = time.now + (incident.seconds ?? 50) * 1_000
   while (to - time.now > 1) await step(time.now - from < WATCHED_MS || to - time.now < WATCHED_MS)
   const [, repaired] = await during(repair)
-  while (time.now < repaired + RECOVERY_MS) await step(false)
+  while (time.now < repaired + (incident.recovery ?? 40) * 1_000) await step(false)
   scrapes.push(await scrape(site))
-  looks.push(look(site, xid))
+  looks.push(look(site))
   return { incident, site, from, to, repaired, scrapes, looks: await site.settle(Promise.all(looks)) }
 }
 
-async function look(site: Site, xid: string): Promise<Look> {
+async function look(site: Site): Promise<Look> {
   const at = site.time.now
   const [json, screen, shown, answer] = await Promise.all([
     site.command('status', '--json'),
     site.command('status'),
-    site.command('tx', 'show', xid),
+    site.command('tx', 'show', site.shop.lasting),
     site.web
       .request(site.operator, `http://${site.servers[0]!.http}/api/v1/problems`, { timeoutMs: 15_000 })
       .catch(() => null)
@@ -86,11 +97,21 @@ async function look(site: Site, xid: string): Promise<Look> {
   return { at, status, screen, shown, console: answer?.ok ? JSON.parse(answer.text).items : null }
 }
 
-async function scrape({ servers, time, shop }: Site): Promise<Scrape> {
+async function scrape({ servers, time, shop, xaService }: Site): Promise<Scrape> {
   const [ready, metrics] = [new Map<string, boolean>(), new Map<string, string>()]
-  for (const server of servers.filter(({ isRunning }) => isRunning)) {
+  const running = servers.filter(({ isRunning }) => isRunning)
+  for (const server of running) {
     ready.set(server.name, (await server.get('/health?probe=ready')).statusCode === 200)
     metrics.set(server.name, (await server.get('/metrics')).body)
   }
-  return { at: time.now, ready, metrics, counts: { ...shop.counts } }
+  return {
+    at: time.now,
+    ready,
+    metrics,
+    counts: { ...shop.counts },
+    connections: shop.connections,
+    hosts: running.map(({ host }) => host),
+    isPartial: servers.some(({ isRunning, host }) => !isRunning && host.alive && !host.paused),
+    ofService: xaService?.metrics ?? ''
+  }
 }

@@ -12,6 +12,8 @@ export class Server {
   readonly address: string
   readonly isNode: boolean
   host!: Host
+  /** The newest one that a gateway supports from its next start on. Default: that of this version. */
+  protocol: number | undefined
   readonly #site: Site
   readonly #options: object
   #app: FastifyInstance | undefined
@@ -36,6 +38,10 @@ export class Server {
   async start(changed: object = {}): Promise<void> {
     this.host = new Host(this.#site, this.name, this.address)
     const options = { host: this.address, ...this.#options, ...changed }
+    this.#app = undefined
+    this.host.protocol = this.protocol
+    this.host.hasTls = 'tlsCert' in options
+    if (this.host.hasTls) this.host.time.batch = 1
     this.#app = await this.host.run(async () => {
       const app = createServer({})
       if (this.isNode) return (await startNode(configure(options, 'node'), app)).app
@@ -48,14 +54,19 @@ export class Server {
   }
 
   async restart(changed: object = {}): Promise<void> {
-    const app = this.#app!
+    await this.stop()
+    await this.start(changed)
+  }
+
+  async stop(): Promise<void> {
+    const app = this.#app
+    if (!app) return this.host.kill()
     this.#app = undefined
     await this.host.run(async () => {
       if (!this.isNode) await app.seata.withdraw(0)
       await app.close()
     })
     this.host.kill()
-    await this.start(changed)
   }
 
   /** Asks from its own machine, while virtual time stands still. */

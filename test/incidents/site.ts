@@ -1,4 +1,7 @@
 // A deployment with its store, its callers and a receiver of alerts, on virtual time.
+
+import { authorization } from '../../gateway/http/signature.ts'
+import { MOVE_PATH } from '../../gateway/migration/http-peer.ts'
 import type { Alert } from '../../plugin/alerts/alert.ts'
 import { runProgram } from '../../plugin/commands/program.ts'
 import { World } from '../gateway/java/world.ts'
@@ -8,6 +11,7 @@ import { Server } from './server.ts'
 import { Shop } from './shop.ts'
 import { STORE_HOST, Store } from './store.ts'
 import { Web } from './web.ts'
+import type { XaService } from './xa-service.ts'
 
 export const DEPLOYMENTS = ['single', 'peers', 'cluster', 'java'] as const
 export type Deployment = (typeof DEPLOYMENTS)[number]
@@ -18,6 +22,8 @@ const KEY = 'the-key-of-the-simulated-cluster'
 export interface Options {
   readonly door?: object
   readonly node?: object
+  /** The Java server is the upstream of our own deployment. */
+  readonly migrates?: boolean
 }
 
 export class Site extends World {
@@ -29,6 +35,7 @@ export class Site extends World {
   /** The first one is the one that operators ask, and the last one has the accidents. */
   readonly servers: readonly Server[]
   readonly javaServer: JavaServer | null
+  xaService: XaService | undefined
   /** What the webhook has received. */
   readonly alerts: { readonly kind: string; readonly at: number; readonly alert: Alert; readonly host: Host }[] = []
 
@@ -37,7 +44,7 @@ export class Site extends World {
     useTime(this.time)
     this.deployment = deployment
     this.store = new Store(deployment === 'peers' ? 'postgres' : 'redis')
-    this.javaServer = deployment === 'java' ? new JavaServer(this) : null
+    this.javaServer = deployment === 'java' || options.migrates ? new JavaServer(this) : null
     const common = { alertUrl: `http://${this.operator.host}:8080/`, clusterKey: KEY }
     this.servers = Object.entries(this.#optionsByName(options)).map(
       ([name, own], i) => new Server(this, name, `10.0.0.${i + 1}`, { ...common, name, ...own })
@@ -98,6 +105,19 @@ export class Site extends World {
   async change(...words: string[]): Promise<void> {
     const output = await this.#run(this.servers.find(({ isNode }) => isNode)!, words)
     if (output.startsWith('error: ')) throw new Error(output)
+  }
+
+  /** Runs a command that works on the store itself. */
+  async maintain(...words: string[]): Promise<void> {
+    await this.operator.run(() => runProgram(words, {}, { print() {}, ask: null }))
+  }
+
+  /** As the command `move`, which reads its answer from a real connection. */
+  async move(group: string, to: string): Promise<void> {
+    const headers = { authorization: authorization(KEY, MOVE_PATH, Date.now(), 'POST') }
+    const request = { method: 'POST', headers, json: { groups: [group], to }, timeoutMs: 60_000 } as const
+    const { ok, text } = await this.web.request(this.operator, `http://${this.doors[0]!.http}${MOVE_PATH}`, request)
+    if (!ok || text.includes('"refused"')) throw new Error(text)
   }
 
   #run({ http }: Server, words: readonly string[]): Promise<string> {

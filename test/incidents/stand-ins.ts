@@ -4,6 +4,7 @@ import type { OpenSocket } from '../../tc-core/base/open-socket.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { Storage } from '../../tc-core/storage/common/port.ts'
 import { Host } from './host.ts'
+import { socketOf } from './socket.ts'
 
 export const warmUp = async (): Promise<number> => 0
 
@@ -23,14 +24,17 @@ export class Tunnels {
   stop = () => {}
   addressOf = () => undefined
   tried = ({ link }: { link: string }) => link
-  open: OpenSocket = (address, then) => {
-    const stream = systemRuntime.connect(address)
-    let isOpen = false
-    stream.on('error', (error) => isOpen || then(error, null))
-    stream.on('connect', () => {
-      isOpen = true
-      then(null, stream as never)
-    })
-    return () => void stream.destroy()
-  }
+  open = openTcp
+}
+
+export const openTcp: OpenSocket = (address, then) => {
+  const host = Host.current
+  const stream = host.connect(address)
+  let isOver = false
+  stream.on('error', (error) => isOver || then(Object.assign(error, { syscall: 'connect' }), null))
+  stream.on('connect', () => {
+    isOver = true
+    then(null, host.hasTls ? socketOf(stream) : (stream as never))
+  })
+  return () => void stream.destroy()
 }

@@ -31,8 +31,11 @@ export class Store {
   only: string | undefined
   readMs = 1
   writeMs = 2
+  /** Each write takes up to this much longer. */
+  jitterMs = 0
   quotaBytes: number | null = null
-  readonly #data = new MemoryData()
+  /** By URL. */
+  readonly #databases = new Map<string, MemoryData>()
   #usedBytes = 0
 
   constructor(product: Product) {
@@ -43,14 +46,21 @@ export class Store {
     return this.product === 'redis' ? `redis://${STORE_HOST}:6379` : `postgres://seata@${STORE_HOST}/seata`
   }
 
-  async open(host: Host, url: string): Promise<Storage> {
-    const lane = () => new RemoteLane(this.#data, host, this)
-    return { ...openMemory(), url, embedded: false, lane, members: async () => [[this.#member(host)]] }
+  /** Of a second database, which is empty at first. */
+  get otherUrl(): string {
+    return this.product === 'redis' ? `redis://${STORE_HOST}:6380` : `${this.url}_restored`
   }
 
-  #member(host: Host): StoreMember {
+  async open(host: Host, url: string): Promise<Storage> {
+    const data = this.#databases.get(url) ?? new MemoryData()
+    this.#databases.set(url, data)
+    const lane = () => new RemoteLane(data, host, this)
+    return { ...openMemory(), url, embedded: false, lane, members: async () => [[this.#member(host, data)]] }
+  }
+
+  #member(host: Host, data: MemoryData): StoreMember {
     this.#usedBytes = 0
-    if (this.quotaBytes) for (const [key, value] of this.#data.values) this.#usedBytes += key.length + value.length
+    if (this.quotaBytes) for (const [key, value] of data.values) this.#usedBytes += key.length + value.length
     const { error: trouble } = this.reaction(host, 'get')
     const { quotaBytes } = this
     const usedBytes = quotaBytes && this.#usedBytes
@@ -64,7 +74,10 @@ export class Store {
     const fault = this.quotaBytes && this.#usedBytes > this.quotaBytes ? 'full' : this.fault
     const fails = fault === 'full' ? call.startsWith('set') : fault !== 'read-only' || !isRead
     if (fault && fails) return { ms: 20, error: ERRORS[this.product][fault] }
-    return { ms: isRead ? this.readMs : this.writeMs, error: null }
+    return {
+      ms: isRead ? this.readMs : this.writeMs + (this.jitterMs && site.network.random.below(this.jitterMs)),
+      error: null
+    }
   }
 }
 

@@ -1,78 +1,25 @@
 // The incidents: how each is caused and ended, and what an operator must be told.
 import { join } from 'node:path'
 import { memory } from '../../tc-core/telemetry/memory.ts'
+import {
+  both,
+  type Cause,
+  callers,
+  doorsWith,
+  type Incident,
+  kill,
+  LOST,
+  NOTHING,
+  OUTAGE,
+  OWN,
+  restartWith,
+  SEVERAL,
+  store
+} from './incident.ts'
 import { JAVA_HOST } from './java.ts'
-import type { Server } from './server.ts'
-import { type Habits, USUAL } from './shop.ts'
-import type { Deployment, Options, Site } from './site.ts'
-import { STORE_HOST, type Store } from './store.ts'
-
-/** Returns the function that ends the incident. */
-type Cause = (site: Site) => (() => unknown) | Promise<() => unknown>
-
-export interface Incident {
-  readonly title: string
-  /** Default: all. */
-  readonly on?: readonly Deployment[]
-  readonly options?: Options
-  readonly cause: Cause
-  /** Default: 50. */
-  readonly seconds?: number
-  /** What the first problem must say, as `code: title: detail. advice`. Default: there is no problem, and no alert. */
-  readonly first?: RegExp
-  /** The same before Java servers, if it differs. */
-  readonly firstAtJava?: RegExp | null
-  /** Whether callers keep failing. This guards against an incident that has no effect. */
-  readonly fails?: boolean
-  /** Processes restart or cannot be scraped, or outcomes stay open, so counters cannot be compared. */
-  readonly losesCounts?: boolean
-  readonly keepsLeaders?: boolean
-  /** A fragment has no leader until the cluster has placed it anew, while new orders succeed in the others. */
-  readonly losesLeader?: boolean
-  /** A rollback has failed before, and must never seem to be solved. */
-  readonly hidesFailure?: boolean
-  /** Rules of Prometheus that must fire. */
-  readonly rules?: readonly string[]
-  /** It runs only with LONG_TESTS=1. */
-  readonly isLong?: boolean
-}
-
-const OWN = ['single', 'peers', 'cluster'] as const
-const SEVERAL = ['peers', 'cluster'] as const
-const NOTHING = () => {}
-
-const callers =
-  (habits: Partial<Habits>) =>
-  ({ shop }: Site) => {
-    shop.habits = { ...USUAL, ...habits }
-    return () => (shop.habits = USUAL)
-  }
-
-const store = (state: Partial<Store>) => (site: Site) => {
-  const before = { ...site.store }
-  Object.assign(site.store, state)
-  return () => Object.assign(site.store, before)
-}
-
-const both =
-  (...causes: Cause[]): Cause =>
-  async (site) => {
-    const ends: (() => unknown)[] = []
-    for (const cause of causes) ends.unshift(await cause(site))
-    return async () => {
-      for (const end of ends) await end()
-    }
-  }
-
-function kill(...servers: Server[]): () => unknown {
-  for (const { host } of servers) host.kill()
-  return () => Promise.all(servers.map((server) => server.start()))
-}
-
-async function restartWith(server: Server, options: object): Promise<() => unknown> {
-  await server.restart(options)
-  return () => server.restart()
-}
+import { OF_PROCEDURES } from './procedures.ts'
+import { STORE_HOST } from './store.ts'
+import { XaService } from './xa-service.ts'
 
 const failRollback: Cause = async (site) => {
   const end = callers({ stock: 'cannot roll back' })(site)
@@ -99,6 +46,13 @@ const javaConsole =
   ({ javaServer }) => {
     javaServer!.console = state
     return () => (javaServer!.console = 'works')
+  }
+
+const setting =
+  (name: string, value: number, usual: number): Cause =>
+  async (site) => {
+    await site.change('cluster', 'set', `${name}=${value}`)
+    return () => site.change('cluster', 'set', `${name}=${usual}`)
   }
 
 const QUIET: readonly Incident[] = [
@@ -129,7 +83,6 @@ const QUIET: readonly Incident[] = [
   }
 ]
 
-const OUTAGE = { fails: true, losesCounts: true }
 const SLOW = { on: OWN, keepsLeaders: true }
 
 const OF_STORES: readonly Incident[] = [
@@ -159,7 +112,7 @@ const OF_STORES: readonly Incident[] = [
     ...OUTAGE,
     title: 'the store is full',
     on: OWN,
-    cause: store({ fault: 'full' }),
+    cause: store({ quotaBytes: 1 }),
     first: /^store-outage: The store is full.*(Raise maxmemory|disk)/
   },
   {
@@ -177,8 +130,6 @@ const OF_STORES: readonly Incident[] = [
     first: /^store-outage: The store refuses the login.*Correct the user and password/
   }
 ]
-
-const LOST = { on: SEVERAL, losesCounts: true, first: /^(gateway|node)-lost.*[np]2/ }
 
 const OF_PROCESSES: readonly Incident[] = [
   {
@@ -203,6 +154,17 @@ const OF_PROCESSES: readonly Incident[] = [
     on: ['cluster'],
     cause: ({ doors }) => kill(doors[1]!),
     first: /g2 is lost/
+  },
+  {
+    ...LOST,
+    title: 'the only node of a fragment is killed',
+    on: ['cluster'],
+    isLong: true,
+    losesLeader: true,
+    options: { node: { replicas: 1 } },
+    seconds: 20,
+    cause: both(setting('replaceAfter', 0, 60), ({ victim }) => kill(victim)),
+    first: /^no-leader: Fragment \d has no leader.*n2/
   },
   {
     ...OUTAGE,
@@ -259,6 +221,17 @@ const OF_SERVICES: readonly Incident[] = [
     title: 'many transactions time out',
     fails: true,
     cause: callers({ timeout: 1_000, workMs: 4_000 }),
+    first: /^timeouts.*orders/
+  },
+  {
+    title: 'the one order of each minute times out',
+    fails: true,
+    seconds: 400,
+    recovery: 140,
+    cause: (site) => {
+      callers({ perSecond: 1 / 60, timeout: 1_000, workMs: 4_000 })(site)
+      return () => callers({ perSecond: 1 / 60 })(site)
+    },
     first: /^timeouts.*orders/
   }
 ]
@@ -377,18 +350,6 @@ const SLIPS: readonly Incident[] = [
   }
 ]
 
-const doorsWith =
-  (options: object): Cause =>
-  (site) =>
-    both(...site.doors.map((door) => () => restartWith(door, options)))(site)
-
-const setting =
-  (name: string, value: number, usual: number): Cause =>
-  async (site) => {
-    await site.change('cluster', 'set', `${name}=${value}`)
-    return () => site.change('cluster', 'set', `${name}=${usual}`)
-  }
-
 const RARE_SLIPS: readonly Incident[] = [
   {
     ...OUTAGE,
@@ -457,7 +418,6 @@ const RARE_SLIPS: readonly Incident[] = [
   {
     ...LOST,
     title: 'a firewall separates the peers',
-    losesLeader: true,
     on: ['peers'],
     cause: (site) => site.cut(site.victim.address, [site.servers[0]!.address]),
     first: /p2/
@@ -497,6 +457,17 @@ const LASTING: readonly Incident[] = [
     cause: both(serviceGone, callers({ stock: 'gone', perSecond: 0 })),
     first: /^transactions.*start stock/,
     rules: ['SeataTransactionsRetrying', 'SeataTransactionOld']
+  },
+  {
+    title: 'an XA branch stays prepared, and the coordinator does not know its transaction',
+    on: ['single'],
+    seconds: 150,
+    cause: (site) => {
+      const service = (site.xaService = new XaService(site))
+      service.prepared.push({ xid: '10.0.0.1:8091:1', branchId: 2n })
+      return () => service.prepared.pop()
+    },
+    rules: ['SeataXaBranchOld']
   },
   {
     title: 'a slow store fills the queue of requests',
@@ -544,6 +515,7 @@ export const INCIDENTS: readonly Incident[] = [
   OF_SERVICES,
   OF_SOURCES,
   SLIPS,
+  OF_PROCEDURES,
   LASTING,
   RARE_SLIPS.map((slip) => ({ ...slip, title: `by a slip, ${slip.title}`, isLong: true }))
 ].flat()

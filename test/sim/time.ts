@@ -16,6 +16,8 @@ export class Time {
   now = 0
   /** Number of events so far. */
   events = 0
+  /** Set it to 1 if the code under test waits for real immediates, which would otherwise be a whole batch late. */
+  batch = BATCH
   readonly #heap: Event[] = []
   #order = 0
   #high = 0x9e3779b9
@@ -65,7 +67,7 @@ export class Time {
         }
       }
       const batch = () => {
-        for (let n = 0; n < BATCH; n++) setImmediate(next)
+        for (let n = 0; n < this.batch; n++) setImmediate(next)
         setImmediate(() => ended || batch())
       }
       batch()

@@ -71,6 +71,20 @@ longTest('without an answer, nobody says that the action failed or was done', as
   t.is(await page.getByText('Done:').count(), 0)
 })
 
+test('until the problems are known, the overview says that it looks for them', async (t) => {
+  const fake = await startFake(t)
+  fake.isFine = true
+  const { page } = await open(t, 'about:blank')
+  const answer = Promise.withResolvers<void>()
+  await page.route('**/api/v1/problems', (route) => answer.promise.then(() => route.continue()))
+  await page.goto(fake.url)
+  await page.getByText('Looking for problems…').waitFor()
+  t.is(await page.getByText('No problems').count(), 0)
+  answer.resolve()
+  await page.getByText('No problems').waitFor()
+  t.is(await page.getByText('Looking for problems…').count(), 0)
+})
+
 longTest('while parts do not answer, nobody says that all is well', async (t) => {
   const fake = await startFake(t)
   fake.isFine = true

@@ -20,7 +20,8 @@ const member = object(
     trouble: orNull(text('Why it does not work; null if it does')),
     replicas: orNull(list(REPLICA, 'Its fragments; null if it does not answer'))
   },
-  'A node'
+  'A node',
+  { linkTrouble: text('Why this gateway does not use it although it runs, such as a refused certificate') }
 )
 
 export const CLUSTER = object(

@@ -2,12 +2,14 @@
 import type { OVERVIEW, Ranking } from '../../../gateway/operations/operations.ts'
 import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
 import type { OpenAlert } from '../../alerts/open-alerts.ts'
-import { type Finding, found, readFindings } from '../../problems/finding.ts'
+import { outageOf } from '../../problems/advice.ts'
+import { type Finding, found, readFindings, subjectsOf } from '../../problems/finding.ts'
 import { isKind, type Kind } from '../../problems/kinds.ts'
 import { listOf, type Problem } from '../../problems/list.ts'
-import { type Facts, findProblems, unlessRoom } from '../../problems/rules.ts'
+import { type Facts, findProblems, isUsable, linkTroubles, unlessRoom } from '../../problems/rules.ts'
 import type { ClusterAnswer } from './cluster-view.ts'
 import type { Status } from './status-view.ts'
+import { storeDoubts } from './store-doubts.ts'
 
 /** The answers of the routes of the same names. One that failed is null, and has its reason in `errors`. */
 export interface Answers {
@@ -32,24 +34,31 @@ export function problemsOf(answers: Answers, now: number): Problem[] {
   }
   const alerts = status?.alerts ?? []
   const later = alerts.filter(({ kind }) => !isKind(kind)).map(ofLaterVersion)
-  return [...listOf([...findings, ...unknownIn(answers, findings)]), ...later].map((problem) => {
+  return [...listOf([...withoutOutdated(findings), ...unknownIn(answers, findings)]), ...later].map((problem) => {
     const since = alerts.find(({ kind }) => kind === problem.code)?.since
     return since === undefined ? problem : { ...problem, since }
   })
+}
+
+/** The alert that a store is nearly full stays open when it is full. */
+function withoutOutdated(findings: readonly Finding[]): Finding[] {
+  const full = subjectsOf(findings.filter(({ kind, detail }) => kind === 'store-outage' && outageOf(detail) === 'full'))
+  return findings.filter(({ kind, subject }) => kind !== 'store-space' || !full.includes(subject))
 }
 
 function factsOf({ cluster, status, overview, conflicts }: Answers, now: number): Facts {
   const { stores, members, fragments, troubles, gateways, upstreamTroubles = [] } = cluster
   const name = gateways[0]?.name ?? status?.items[0]?.name ?? ''
   // A node in the gateway's own process has no address.
-  const isCutOff = members.some(({ address }) => address) && (fragments.length === 0 || !members.some(({ up }) => up))
+  const isCutOff = members.some(({ address }) => address) && (fragments.length === 0 || !members.some(isUsable))
   return {
     stores,
-    fragments,
+    doubts: storeDoubts(cluster),
+    fragments: isCutOff ? [] : fragments,
     // A node that was never reached has no name.
     nodes: members.map((member) => ({ ...member, name: member.name || member.address })),
-    cutOff: isCutOff ? { name, reason: fragments.length > 0 ? '' : troubles.join('; ') } : null,
-    upstreams: { gateway: name, troubles: upstreamTroubles },
+    cutOff: isCutOff ? { name, reason: fragments.length > 0 ? linkTroubles(members) : troubles.join('; ') } : null,
+    upstreams: { gateway: name, troubles: upstreamTroubles, migrates: members.length > 0 },
     loads: status?.items ?? [],
     transactions: {
       now,
@@ -75,9 +84,9 @@ function ofLaterVersion({ kind: code, title, text, subjects, count, page }: Open
 /** Without an answer, nobody may be told that all is well. What another problem explains is left out. */
 function* unknownIn({ cluster, status, overview, errors }: Answers, findings: readonly Finding[]): Iterable<Finding> {
   const unknown = (subject: string, reason = '') => found('unknown', subject, { reason })
-  const isStopped = findings.some(({ kind }) =>
-    ['store-outage', 'no-leader', 'no-nodes', 'node-failing', 'upstream'].includes(kind)
-  )
+  const isStopped =
+    storeDoubts(cluster).size > 0 ||
+    findings.some(({ kind }) => ['store-outage', 'no-leader', 'no-nodes', 'node-failing', 'upstream'].includes(kind))
   if (!status) yield unknown('alerts', errors.status)
   for (const name of status?.unreachable ?? []) yield unknown(`process ${name}`, 'no answer over HTTP')
   if (isStopped) return

@@ -4,6 +4,7 @@ import { mebibytes, spaceTrouble } from '../../../tc-core/cluster/stores/store-h
 import { type GatewayAddress, httpAddressOf } from '../../../tc-core/link/contract.ts'
 import { STAGES, type TransactionSummary } from '../../../tc-core/link/operator.ts'
 import type { Answers } from '../../admin/api/problems-view.ts'
+import { storeDoubts } from '../../admin/api/store-doubts.ts'
 import type { RecentEvent } from '../../admin/events/event-log.ts'
 import type { Rate } from '../../admin/events/rates.ts'
 import type { Problem } from '../../problems/list.ts'
@@ -72,18 +73,23 @@ function nodesText({ members, fragments }: Report['cluster']): string {
 }
 
 /** Gateways and nodes before 0.3 know only the address. */
-function storeText({ store, stores = [] }: Report['cluster']): string[] {
-  const lines = stores.map(({ url, trouble, lostBy, slowFor, latencyMs, members, spare, usedBytes, quotaBytes }) => {
-    const well = members.filter((member) => member.trouble === null).length
-    const health = slowFor ? `slow: ${latencyMs} ms` : well < members.length ? 'degraded' : 'healthy'
-    const facts = [
-      trouble === null ? health : lostBy ? `unavailable to ${plain(lostBy.join(', '))}` : 'down',
-      members.length > 0 && `${well} of ${members.length} members are healthy`,
-      spare !== null && `failure tolerance: ${spare}`,
-      usedBytes !== null && `${mebibytes(usedBytes)}${quotaBytes === null ? '' : ` of ${mebibytes(quotaBytes)}`} used`
-    ]
-    return `${facts.filter(Boolean).join('; ')} (${short(url)})`
-  })
+function storeText(cluster: Report['cluster']): string[] {
+  const { store, stores = [] } = cluster
+  const doubts = storeDoubts(cluster)
+  const lines = stores.map(
+    ({ store, url, trouble, lostBy, slowFor, latencyMs, members, spare, usedBytes, quotaBytes }) => {
+      const well = members.filter((member) => member.trouble === null).length
+      const usual = doubts.has(store) ? 'not known' : well < members.length ? 'degraded' : 'healthy'
+      const health = slowFor ? `slow: ${latencyMs} ms` : usual
+      const facts = [
+        trouble === null ? health : lostBy ? `unavailable to ${plain(lostBy.join(', '))}` : 'down',
+        members.length > 0 && `${well} of ${members.length} members are healthy`,
+        spare !== null && `failure tolerance: ${spare}`,
+        usedBytes !== null && `${mebibytes(usedBytes)}${quotaBytes === null ? '' : ` of ${mebibytes(quotaBytes)}`} used`
+      ]
+      return `${facts.filter(Boolean).join('; ')} (${short(url)})`
+    }
+  )
   return lines.length === 0 ? [plain(store)] : lines
 }
 

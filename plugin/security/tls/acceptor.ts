@@ -14,8 +14,8 @@ export interface AcceptorOptions {
   /** Whether the other end is asked for a certificate, and whether it needs one that is signed by a trusted authority. */
   readonly certificate: 'ignored' | 'welcome' | 'required'
   readonly logger: Logger
-  /** Called for each connection that is refused for what it is. */
-  refused(from: string, reason: string): void
+  /** Called for each connection that is refused for what it is, with its first bytes if it is plain. */
+  refused(from: string, reason: string, first?: Buffer): void
   /** The answer to a plain connection that is refused; empty if there is none. */
   readonly plainAnswer?: string
   /** Maximum number of unfinished connections. */
@@ -83,7 +83,7 @@ export class Acceptor {
       socket.off('close', leave)
       leave()
       socket.allowHalfOpen = allowHalfOpen
-      this.#plain(socket)
+      this.#plain(socket, first)
     })
     this.#limit()
   }
@@ -106,9 +106,9 @@ export class Acceptor {
     this.#unfinished.delete(place)
   }
 
-  #plain(socket: Socket): void {
+  #plain(socket: Socket, first: Buffer): void {
     if (!this.#options.plain) {
-      this.#options.refused(addressOf(socket), 'it is not encrypted')
+      this.#options.refused(addressOf(socket), 'it is not encrypted', first)
       socket.on('error', () => {})
       return void socket.end(this.#options.plainAnswer ?? '', () => socket.destroy())
     }

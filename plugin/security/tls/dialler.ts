@@ -6,7 +6,7 @@ import type { Connect } from '../../../gateway/http/peer-fetch.ts'
 import type { Address } from '../../../tc-core/base/address.ts'
 import { dnsNamesIn } from '../../../tc-core/base/certificate.ts'
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
-import { type Opened, type OpenSocket, openTcp, whenReady } from '../../../tc-core/base/open-socket.ts'
+import { type Explained, type Opened, type OpenSocket, openTcp, whenReady } from '../../../tc-core/base/open-socket.ts'
 import { reasonOf } from './acceptor.ts'
 import type { Identity } from './identity.ts'
 
@@ -46,7 +46,10 @@ export class Dialler {
         return
       }
       if (!error) this.#watchForRefusal(socket, address)
-      else if (!isOfNetwork(error)) this.#logFailure(address, error)
+      else if (!isOfNetwork(error)) {
+        this.#logFailure(address, error)
+        Object.assign(error, explained(error))
+      }
       then(...result)
     }
     let giveUp = open(address, (...[error, socket, dialled = address.host]) => {
@@ -92,6 +95,12 @@ export class Dialler {
       this.#options.logger.warn({ ...fields, held }, 'an encrypted connection to another process did not come about')
     )
   }
+}
+
+function explained(error: NodeJS.ErrnoException): Explained {
+  if (error.code === IS_PLAIN) return { explanation: 'TLS is required here, but it has no tlsCert' }
+  // A timeout has no code.
+  return error.code ? { explanation: `TLS fails: ${reasonOf(error)}. Compare the certificates and tlsCa` } : {}
 }
 
 /** Such errors have nothing to do with encryption, and whoever dials copes with them. */

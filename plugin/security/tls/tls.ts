@@ -7,6 +7,7 @@ import { DialledStream } from '../../../tc-core/base/dialled-stream.ts'
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
 import { type OpenSocket, openTcp } from '../../../tc-core/base/open-socket.ts'
 import { type ByteStream, type Runtime, systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { Attempts } from '../../../tc-core/telemetry/attempts.ts'
 import type { Config } from '../../config/config.ts'
 import { invalid } from '../../system/invalid.ts'
 import { limitUnfinished } from '../../system/open-files.ts'
@@ -33,7 +34,13 @@ const HTTP_ANSWER = [
   NEEDS_HTTPS
 ].join('\r\n')
 
+const SEATA_FIRST_BYTE = 0xda
+/** Alerts name it like a type of request. */
+const CONNECT = 'Connect'
+
 export class Tls {
+  /** Of clients to connect. */
+  readonly attempts = new Attempts()
   readonly #mode: string
   readonly #identity: WatchedFiles<Identity>
   readonly #expiry: ExpiryWatch
@@ -107,14 +114,20 @@ export class Tls {
     options: Omit<AcceptorOptions, 'logger' | 'refused' | 'places' | 'placesInRush'>,
     accept: (stream: ByteStream & Socket) => void
   ): Acceptor {
-    const refused = (from: string, reason: string) => {
+    const refused = (from: string, reason: string, first?: Buffer) => {
+      // Probes and scanners use the port too.
+      if (port === 'clients' && (!first || first[0] === SEATA_FIRST_BYTE))
+        this.attempts.count(CONNECT, 'refusals', `the connection from ${from}: ${reason}`)
       this.#audit.record({ result: 'refused', action: 'connect', subject: port, who: '', from, reason })
       this.#refusedLog.pass(performance.now(), (held) =>
         this.#logger.warn({ port, from, reason, held }, 'a connection was refused')
       )
     }
     const all = { ...options, ...limitUnfinished(), logger: this.#logger, refused }
-    const acceptor = new Acceptor(this.#identity.content, all, accept)
+    const acceptor = new Acceptor(this.#identity.content, all, (socket) => {
+      if (port === 'clients') this.attempts.count(CONNECT)
+      accept(socket)
+    })
     this.#acceptors.push(acceptor)
     return acceptor
   }

@@ -127,6 +127,10 @@ export class Peer {
     return this.#link.address
   }
 
+  get trouble(): DialledLink['trouble'] {
+    return this.#link.trouble
+  }
+
   get isUp(): boolean {
     return this.#link.isUp
   }

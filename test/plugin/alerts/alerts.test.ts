@@ -1,6 +1,5 @@
 // Alerts of a coordinator in one process, as their receiver sees them.
 import test from 'ava'
-import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { startApp } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
 import { Receiver } from './receiver.ts'
@@ -44,20 +43,4 @@ test('people are told when there is hardly room for transactions, and when there
   t.is(solved!.title, 'Solved: There is hardly room for more transactions')
   t.regex(solved!.text!, /^It lasted \d+ s\.$/)
   t.not(solved!.id, id)
-})
-
-test('people are told of a transaction that needs action', async (t) => {
-  const receiver = await Receiver.start(t)
-  const { client } = await startApp(t, { alertUrl: receiver.url })
-  const [tm, rm] = [await client(), await client()]
-  await tm.registerTM()
-  await rm.registerRM('stock')
-  rm.onBranch = () => BranchStatus.PhaseTwo_RollbackFailed_Unretryable
-  const { xid } = await tm.begin()
-  await rm.register(xid!, 'stock', BranchType.AT, 't:1')
-  await tm.rollback(xid!)
-  await eventually(() => receiver.received.length === 1, 'the alert')
-  const { title, text } = receiver.received[0]!.message
-  t.is(title, `Transaction ${xid} needs action`)
-  t.regex(text!, /RollbackFailed/)
 })

@@ -119,6 +119,8 @@ export const names = {
   'alert.upstream': 'Java servers unavailable',
   'alert.overdue': 'Transaction overdue',
   'alert.node-lost': 'Node down',
+  'alert.upstream-missing': 'Gateway without Java servers',
+  'alert.registry': 'Not registered',
   'alert.store-unshared': 'Store not shared',
   'alert.store-repaired': 'Lost writes restored',
   'alert.store-unsafe': 'Store can lose data',

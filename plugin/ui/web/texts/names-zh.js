@@ -120,6 +120,8 @@ export const names = {
   'alert.upstream': '无法使用 Java 服务端',
   'alert.overdue': '事务早已超时却未回滚',
   'alert.node-lost': '节点没有响应',
+  'alert.upstream-missing': '网关缺少 Java 服务端',
+  'alert.registry': '无法注册到注册中心',
   'alert.store-unshared': '存储未与其他服务器共享',
   'alert.store-repaired': '丢失的写入已补回',
   'alert.store-unsafe': '存储可能丢失已确认的数据',

@@ -27,7 +27,15 @@ export const PROBLEMS_ZH = {
     '比 {other} 快 {seconds} 秒。',
     '主节点切换后，事务可能过早或过晚超时。请同步各机器的时钟，然后重启时钟偏快的进程。'
   ],
-  'node-lost': ['', '请重新启动它，或检查它的网络。如果它不再恢复，请将其移除。'],
+  'upstream-missing': [
+    '',
+    '在那里开始的事务看不到 Java 服务端的锁，两个事务可能持有同一行。请为所有网关设置相同的 upstream 选项。'
+  ],
+  registry: [
+    '{registry}：{reason}',
+    '通过注册中心查找的服务可能找不到协调者。请检查注册中心，以及 registry 选项中的地址和登录信息。'
+  ],
+  'node-lost': ['{reason}', '请重新启动它，或检查它的网络。如果它不再恢复，请将其移除。'],
   'store-unshared': [
     'Seata 的配置要求共享存储，但事务保存在 {folder} 中。',
     '两台服务器可能授予同一行的锁。请等待未完成的事务结束，再为所有服务器设置相同的 kv 选项。如果只有这一台，请把 kv 设为它的目录。'
@@ -103,5 +111,10 @@ export const ADVICE_ZH = {
   java: 'Java 服务端上的二阶段未能成功，行可能一直被锁定。请在服务的日志中查找该 XID，并在 Seata 自己的控制台中处理。',
   'java-console':
     '在此期间，Java 服务端上卡住的事务不会触发告警。请检查 Seata 的控制台，以及 upstream 选项中的登录信息和 HTTP 端口。',
+  doubt: '这可能是存储的短暂抖动，也可能是故障的开始。请几秒后再查看。',
+  link: '它的地址上有进程在监听，但无法建立连接。请更正最近改动过的进程的选项或证书。',
+  'java-left':
+    '尚未从这些 Java 服务端迁出的分组无法得到服务。请启动这些服务端，或检查网络和 upstream 选项。永久停止它们之前，请用它们的 URL 运行 fastify-seata move。',
+  tls: 'Seata 的 Java 和 Go 客户端需要 TLS 隧道。请为服务配置隧道（验证客户端时还需要证书），或把 tlsClients 设为 optional。',
   'java-rows': '服务的日志会指出是哪些行。请缩短持有这些行的事务，或使用 loadControl 选项。'
 }
