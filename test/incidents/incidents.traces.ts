@@ -1,4 +1,5 @@
 // In each incident, status, the console, health, alerts, the rules of Prometheus and the dashboards tell the truth.
+import { mock } from 'node:test'
 import test from 'ava'
 import { temporaryDirectory } from '../support/directory.ts'
 import { longTest } from '../support/long-test.ts'
@@ -7,11 +8,13 @@ import { loadProduct } from './load.ts'
 import type { Deployment } from './site.ts'
 
 await loadProduct()
+const { Stores } = await import('../../tc-core/cluster/stores/stores.ts')
+const { StallLimit } = await import('../../tc-core/replica/leader/stall-limit.ts')
 const { violationsIn } = await import('./judge.ts')
 const { RULES, violationsInPrometheus } = await import('./promtool.ts')
 const { record } = await import('./record.ts')
 const { DEPLOYMENTS } = await import('./site.ts')
-const { INCIDENTS } = await import('./table.ts')
+const { INCIDENTS, UNEVEN_STORE } = await import('./table.ts')
 const { removeFiles } = await import('./procedures.ts')
 
 test.after.always(removeFiles)
@@ -32,6 +35,26 @@ for (const [i, incident] of INCIDENTS.entries())
       t.deepEqual([...violationsIn(recording), ...violationsInPrometheus(recording, temporaryDirectory(t))], [])
     })
   }
+
+const PLANTED_BUGS = [
+  [
+    'leaders never wait longer for a slow store',
+    () => mock.method(StallLimit.prototype, 'confirmed', () => {}),
+    /no leader/
+  ],
+  [
+    'followers have no patience with a slow store',
+    () => mock.method(Stores.prototype, 'callMs', () => 0),
+    /leaders have changed/
+  ]
+] as const
+
+for (const [bug, plant, violation] of PLANTED_BUGS)
+  longTest(`the judge finds the planted bug that ${bug}`, async (t) => {
+    plant()
+    t.teardown(() => mock.reset())
+    t.regex(violationsIn(await record(UNEVEN_STORE, 'peers')).join(), violation)
+  })
 
 test('each rule fires in some incident', (t) => {
   const fired = new Set(INCIDENTS.flatMap(({ rules = [], isLong }) => (isLong ? [] : rules)))

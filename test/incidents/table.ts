@@ -85,9 +85,21 @@ const QUIET: readonly Incident[] = [
 
 const SLOW = { on: OWN, keepsLeaders: true }
 
+export const UNEVEN_STORE: Incident = {
+  ...SLOW,
+  title: 'the store is slow, and its times vary',
+  isLong: true,
+  on: ['peers'],
+  seconds: 30,
+  options: { node: { fragments: 6 } },
+  cause: both(store({ writeMs: 300, jitterMs: 400 }), callers({ perSecond: 10 })),
+  first: /^store-slow/
+}
+
 const OF_STORES: readonly Incident[] = [
   { ...SLOW, title: 'the store is slow', cause: store({ readMs: 500, writeMs: 500 }), first: /^store-slow.* 5\d\d ms/ },
   { ...SLOW, title: 'the store flushes slowly', cause: store({ writeMs: 900 }), first: /^store-slow.* 9\d\d ms/ },
+  UNEVEN_STORE,
   {
     title: 'the store is slow for one process',
     on: SEVERAL,
