@@ -19,11 +19,15 @@ const { removeFiles } = await import('./procedures.ts')
 
 test.after.always(removeFiles)
 
-/** Our own deployments share most of their code, so they take turns. A single process costs least, and has most turns. */
-function isSpared({ on = DEPLOYMENTS, keepsLeaders, first }: Incident, turn: number, deployment: Deployment): boolean {
+/** Our own deployments share most of their code, so one is enough: the cheapest, unless leaders matter. */
+function isSpared(
+  { on = DEPLOYMENTS, keepsLeaders, hidesFailure, first }: Incident,
+  turn: number,
+  deployment: Deployment
+): boolean {
   const several = on.filter((one) => one === 'peers' || one === 'cluster')
   if (deployment === 'java' || several.length === 0) return false
-  const isSingle = on.includes('single') && !(keepsLeaders && first) && turn % 7 !== 0
+  const isSingle = on.includes('single') && !(keepsLeaders && first) && !hidesFailure
   return deployment !== (isSingle ? 'single' : several[turn % several.length])
 }
 

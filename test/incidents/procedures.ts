@@ -145,6 +145,7 @@ const OF_KUBERNETES: readonly Incident[] = [
   {
     ...LOST,
     title: 'a new pod reads a changed Secret, which names an empty store',
+    isLong: true,
     on: ['cluster'],
     seconds: 20,
     cause: ({ victim, store }) => restartWith(victim, { kv: store.otherUrl }),
@@ -154,7 +155,7 @@ const OF_KUBERNETES: readonly Incident[] = [
     ...OUTAGE,
     title: 'a NetworkPolicy keeps the gateways from the nodes',
     on: ['cluster'],
-    isLong: true,
+    seconds: 30,
     cause: (site) => {
       const doors = site.doors.map(({ address }) => address)
       return both(

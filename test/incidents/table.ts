@@ -320,6 +320,7 @@ const SLIPS: readonly Incident[] = [
   {
     ...LOST,
     title: 'only the asked process gets the new cluster key',
+    isLong: true,
     cause: ({ doors }) => restartWith(doors[0]!, NEW_KEY),
     seconds: 70,
     first: /key/i
@@ -327,6 +328,7 @@ const SLIPS: readonly Incident[] = [
   {
     ...LOST,
     title: 'a gateway gets the wrong name of the cluster',
+    isLong: true,
     on: ['cluster'],
     cause: ({ doors }) => restartWith(doors[0]!, { cluster: 'staging' }),
     first: /^no-nodes.*cluster/
