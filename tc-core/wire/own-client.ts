@@ -26,5 +26,7 @@ export const ONLY_BRANCHES = 'only-branches='
 /** As the exception code of a successful status result, these tell whether an open transaction has such a branch. */
 export const FOREIGN_BRANCH = {
   none: EXCEPTIONS.indexOf('BranchTransactionNotExist'),
+  /** All of them are XA branches, which are registered before their first statement and may have changed nothing. */
+  unclear: EXCEPTIONS.indexOf('BranchReportFailed'),
   found: EXCEPTIONS.indexOf('FailedToAddBranch')
 } as const

@@ -4,7 +4,7 @@ import { hasSubscribers, subscribe, unsubscribe } from 'node:diagnostics_channel
 import { Running } from '../common/running.ts'
 import type { Finding } from '../transactions/foreign-branches.ts'
 import { type Call, IS_ROLLBACK_ONLY } from './call.ts'
-import { ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS } from './headers.ts'
+import { HAS_WORKED_HEADER, ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS } from './headers.ts'
 
 /** Names the call on its way through the dispatcher, and is removed before the request is sent. */
 export const CALL_HEADER = 'seata-call'
@@ -68,8 +68,9 @@ export class Attempts {
     this.#isRedirected ||= isRedirect
     if (isRedirect || LOGIN_STATUSES.includes(statusCode)) this.#last = undefined
     else if (statusCode >= 400 && statusCode < 500) this.#last = 'refused'
+    if (this.#last === 'refused' && has(headers, HAS_WORKED_HEADER)) this.#finding = Promise.resolve('found')
     // A retry is likely, and its own branch must not overtake the question.
-    if (statusCode === 429) this.#finding = this.#findBranches()
+    if (statusCode === 429) this.#finding ??= this.#findBranches()
   }
 
   /** The work before a redirect is meant to stand. */
@@ -79,8 +80,7 @@ export class Attempts {
   }
 
   checkHeaders(headers: Message['response']['headers']): void {
-    const names = Array.isArray(headers) ? pairsOf(headers).map(([name]) => name) : Object.keys(headers)
-    if (names.some((name) => name.toLowerCase() === ROLLBACK_ONLY_HEADER)) this.#call.forbidCommit(IS_ROLLBACK_ONLY)
+    if (has(headers, ROLLBACK_ONLY_HEADER)) this.#call.forbidCommit(IS_ROLLBACK_ONLY)
   }
 
   get isRead(): boolean {
@@ -109,6 +109,11 @@ export function marksForward(name: string, value: unknown): boolean {
 
 export function pairsOf(headers: readonly unknown[]): [name: string, value: unknown][] {
   return headers.flatMap((name, i): [string, unknown][] => (i % 2 === 0 ? [[String(name), headers[i + 1]]] : []))
+}
+
+function has(headers: Message['response']['headers'], header: string): boolean {
+  const names = Array.isArray(headers) ? pairsOf(headers).map(([name]) => name) : Object.keys(headers)
+  return names.some((name) => name.toLowerCase() === header)
 }
 
 function onCreate(message: unknown): void {

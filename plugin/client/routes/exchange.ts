@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
 import { orStatus, withReason } from '../common/reasons.ts'
-import { ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
+import { HAS_WORKED_HEADER, ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
 import type { Handler, ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { inviteRetry, isPermanent, isTemporary } from './busy.ts'
 import { Checkpoint } from './checkpoint.ts'
@@ -383,10 +383,13 @@ export class Exchange implements Handler {
   /** Keeps the status and headers from telling the caller a wrong outcome. */
   #correctHead(): void {
     const { statusCode } = this.#reply
-    const { isLauncher, isRollbackOnly, forbidsCommit, outcome } = this.transaction
+    const { isLauncher, isRollbackOnly, forbidsCommit, hasWorked, outcome } = this.transaction
     this.#checkpoint.afterHooks()
     if (!isLauncher && forbidsCommit) this.#reply.header(ROLLBACK_ONLY_HEADER, 'true')
+    if (!isLauncher && hasWorked && statusCode >= 400 && statusCode < 500) this.#reply.header(HAS_WORKED_HEADER, 'true')
     if (isLauncher) {
+      // An upstream's work in this transaction is no part of the caller's.
+      if (statusCode >= 400) removeHeader(this.#reply, HAS_WORKED_HEADER)
       // 503 invites the caller to repeat the request.
       const isStuck = hasCode(this.#error ?? this.#commitError, 'SEATA_NEEDS_OPERATOR')
       if (statusCode === 503 && (outcome !== 'rolledBack' || isStuck)) this.#reply.code(500)

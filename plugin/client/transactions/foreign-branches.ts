@@ -1,11 +1,11 @@
 // The branches that other services add to a transaction. Only the coordinator knows whether a failed call has left any.
 import { ONLY_BRANCHES } from '../../../tc-core/wire/own-client.ts'
 
-/** `found`: the transaction's only call has left a branch. `unclear`: other work may have. `untold`: no answer says. */
+/** `found`: the call has left work. `unclear`: a branch exists, but may be empty or another's. `untold`: no answer. */
 export type Finding = 'none' | 'found' | 'unclear' | 'untold'
 
 interface Coordinator {
-  hasForeignBranch(xid: string, list: string): Promise<boolean | undefined>
+  findForeignBranch(xid: string, list: string): Promise<Finding>
 }
 
 /** So many ids fit into a request. Further branches count as foreign. */
@@ -55,8 +55,8 @@ export class ForeignBranches {
   async find(): Promise<Finding> {
     const { xid, isLauncher } = this.#owner
     const listed = Math.min(this.#own.length, MAX_LISTED)
-    const exists = await this.#coordinator.hasForeignBranch(xid, this.#list)
-    if (!exists) return exists === false ? 'none' : 'untold'
+    const finding = await this.#coordinator.findForeignBranch(xid, this.#list)
+    if (finding !== 'found') return finding
     return isLauncher && this.calls === 1 && listed === this.#own.length + this.#registering ? 'found' : 'unclear'
   }
 }

@@ -76,7 +76,9 @@ export class Launcher extends Scope {
       return this.#end(this.#unknown(cause))
     }
     if (verdict.outcome === 'committed' && !verdict.needsOperator) return this.#end(COMMITTED)
-    const cause = new Error(`the coordinator answered ${statusName(verdict.status)}`)
+    const mayBeRefused = foreignBranches.areForbidden && verdict.outcome === 'rolledBack'
+    const hint = mayBeRefused ? ', as it also does if a failed call has registered a late branch' : ''
+    const cause = new Error(`the coordinator answered ${statusName(verdict.status)}${hint}`)
     if (verdict.outcome === 'committed') return this.#end(this.#needsOperator('committed', cause))
     if (verdict.outcome !== 'rolledBack') return this.#end(this.#unknown(cause))
     return this.#awaitRollback(this.#resultOfRollback(verdict, cause), cause)

@@ -42,6 +42,7 @@ export abstract class Scope implements ManagedTransaction {
   outcome: Outcome | undefined
   route: string | undefined
   handler: Handler | undefined
+  hasWorked = false
   /** See `Worker`. */
   readonly begunAt: number
   writes = 0
@@ -167,7 +168,8 @@ export abstract class Scope implements ManagedTransaction {
     return this.#activity.isBusy
   }
 
-  noteBranch(): void {
+  noteBranch(hasWorked = false): void {
+    this.hasWorked ||= hasWorked
     this.#hasBranches = true
   }
 

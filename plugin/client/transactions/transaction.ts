@@ -72,6 +72,8 @@ export interface ManagedTransaction extends Transaction {
   /** It was made rollback-only, and may have branches. The launcher must learn that, even if it tolerates a failed call. */
   readonly forbidsCommit: boolean
   readonly isRollbackOnly: boolean
+  /** A branch of its own is known to have changed a row, or prepared an action. */
+  readonly hasWorked: boolean
   /** Nested transactions share them. */
   readonly foreignBranches: ForeignBranches
   /** Until its timeout, in ms. Infinite if another process has begun it. */
@@ -96,7 +98,7 @@ export interface ManagedTransaction extends Transaction {
   /** Calls `listener` when the work has returned, and the decision waits for what is tracked. Returns a function that removes it. */
   onWait(listener: () => void): () => void
   /** The work may have added a branch that a commit would make final, here or in a callee. */
-  noteBranch(): void
+  noteBranch(hasWorked?: boolean): void
   /** The one branch with this key, which nested transactions share. `create` gets the outermost transaction. */
   openBranch<T extends OpenBranch>(key: object, create: (owner: ManagedTransaction) => T): T
   /** The calling code waits for the decision. So the nested transactions in which it runs end now. */

@@ -13,6 +13,7 @@ import { type Send, unsupported } from '../wrapping/mode.ts'
 import { hasRow, isLookUpByKey, isSelfContained, NEEDS_BRANCH, readAside } from './aside.ts'
 import { type Begun, type Engine, isStronger, type Level, type Link } from './engine.ts'
 import { InitialSettings } from './initial-settings.ts'
+import { KeptWrites } from './kept-writes.ts'
 import { Savepoints } from './savepoints.ts'
 import type { SecondCalls } from './second-calls.ts'
 import { isAffected } from './session-state.ts'
@@ -79,6 +80,7 @@ export class XaBranch implements OpenBranch {
   mayBePrepared = false
   readonly #home: Home
   readonly #turns: Turns
+  readonly #writes = new KeptWrites()
   #connection: SharedConnection | undefined
   #letGo: (() => void) | undefined
   #link: Link | undefined
@@ -121,6 +123,7 @@ export class XaBranch implements OpenBranch {
   async endLocal(local: Local, isCommit: boolean): Promise<void> {
     try {
       await this.#inTurn({ sender: local }, async () => this.#open?.savepoints.end(local, isCommit))
+      this.#writes.end(local, isCommit)
     } catch (error) {
       // Knex ignores the error of a COMMIT. A ROLLBACK has succeeded, because the whole branch is undone now.
       this.lose(error)
@@ -244,7 +247,9 @@ export class XaBranch implements OpenBranch {
     const refusal = begun.conflictOf(sql, local?.level) ?? begun.refusalOf?.(sql)
     if (refusal) throw this.#refuse(refusal)
     try {
-      return await (local ? savepoints.within(local, sql, effects, send) : savepoints.alone(sql, effects, send))
+      const result = await (local ? savepoints.within(local, sql, effects, send) : savepoints.alone(sql, effects, send))
+      this.#writes.note(statement, result)
+      return result
     } catch (error) {
       explainConflict(error)
       throw engine.isFatal(error) ? this.#fail(error) : error
@@ -308,7 +313,7 @@ export class XaBranch implements OpenBranch {
     if (!this.#open) return this.#leaveConnection()
     const link = this.#link!
     this.mayBePrepared = true
-    this.transaction.noteBranch()
+    this.transaction.noteBranch(this.#writes.exist)
     try {
       await answeredWithin(PREPARE_TIMEOUT_MS, link, this.#open.begun.prepare())
     } catch (error) {

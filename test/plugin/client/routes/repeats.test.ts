@@ -77,7 +77,7 @@ for (const transport of [undefined, { http: { requestOptions: { timeout: HOUR_MS
     const { expect } = await start(t, server(), transport)
     await expect(['GET /: 500', 'GET /: lost', 'GET /: 503, 200', 'GET /optional: work 503'])
     await expect(['GET /: work 500', 'GET /: work lost', 'GET /: work 503, work 200'], /notSupported/)
-    await expect(['GET /late: 504'], /the coordinator answered TimeoutRollbacking/)
+    await expect(['GET /late: 504'], /the coordinator answered TimeoutRollbacking.*late branch/)
     await expect(['DELETE /: 500'], /mayFail/)
   })
 
@@ -99,12 +99,36 @@ test('with a server that does not tell of branches, only a plain call keeps its 
   for (const line of ['GET /call: 429', 'GET /outside: 503, 500']) t.is((await send(line)).statusCode, 200)
 })
 
+test('our own service tells of work before a 4xx, so a later call does not commit it twice', async (t) => {
+  const back = await createService(t, server(), { trust: () => true })
+  const seen = new Set<string>()
+  back.app.get('/*', TRANSACTIONAL, async ({ url }, reply) => {
+    if (url.startsWith('/works') || seen.has(url)) await back.app.seata.transaction({}, back.work)
+    reply.code(seen.has(url) ? 200 : 429)
+    seen.add(url)
+  })
+  const origin = await back.listen()
+  const { app } = await createService(t, server(), { propagateTo: [origin] })
+  await app.register(from, { base: origin })
+  await app.get('/*', TRANSACTIONAL, ({ url }, reply) => reply.from(url)).ready()
+  const dispatcher = new RetryAgent(new Agent(), { minTimeout: 1 }).compose(app.seata.interceptor)
+  const call = (...paths: string[]) =>
+    app.seata.transaction({}, async () => {
+      for (const path of paths) await request(origin + path, { dispatcher })
+    })
+  await call('/first', '/second')
+  await t.throwsAsync(call('/first', '/works'), { message: /twice/ })
+  t.deepEqual([await back.fate(1), await back.fate(3)], ['committed', 'rolled back'])
+  const { statusCode, headers } = await app.inject('/works-behind-a-launcher')
+  t.deepEqual([statusCode, headers['seata-has-worked']], [429, undefined])
+})
+
 test('a call is not blamed for an own branch that the question could not list', async (t) => {
   for (const [count, expected] of [
     [MAX_LISTED, 'found'],
     [MAX_LISTED + 1, 'unclear']
   ] as const) {
-    const branches = new ForeignBranches({ xid: 'x', isLauncher: true }, { hasForeignBranch: async () => true })
+    const branches = new ForeignBranches({ xid: 'x', isLauncher: true }, { findForeignBranch: async () => 'found' })
     branches.calls = 1
     for (let id = 0n; id < count; id++) await branches.except(Promise.resolve(id))
     t.is(await branches.find(), expected)

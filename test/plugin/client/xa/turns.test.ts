@@ -95,6 +95,8 @@ const SCRIPTS: Record<string, string[][]> = {
     [SAVE, `a: ${SAVE}`, 'SELECT count(*) FROM stock WHERE id = 1'],
     [SAVE, `a: ${SAVE}`, 'SELECT 1 FROM stock WHERE id = 1 GROUP BY () HAVING count(*) = 0'],
     [`${SAVE} ON CONFLICT (id) DO UPDATE SET free = 2`, `a: ${SAVE}`, look(1)],
+    ['REPLACE INTO stock VALUES (1, 1)', `a: ${SAVE}`, look(1)],
+    ['a: DELETE FROM stock', `a: ${SAVE}`, 'a: COMMIT', `b: ${SAVE}`, look(1)],
     [DYNAMIC, `a: ${SAVE}`, look(1)],
     [take(2), `a: ${take(1)}`, ALL],
     [`a: ${take(1)}`, 'a: COMMIT', `b: ${take(1)}`, look(1)],

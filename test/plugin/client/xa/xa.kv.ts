@@ -2,6 +2,7 @@
 import './setup-cases.ts'
 import './local-cases.ts'
 import './aside-cases.ts'
+import './retry-cases.ts'
 import './connection-cases.ts'
 import './wait-cases.ts'
 import './recovery-cases.ts'
