@@ -18,7 +18,7 @@ import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import { isTraced } from '../../tc-core/wire/xid.ts'
 import { connect } from '../support/app.ts'
 import { TestClock } from '../support/clock.ts'
-import { type Message, NodeHarness } from '../support/coordinator.ts'
+import { NodeHarness } from '../support/coordinator.ts'
 import { eventually } from '../support/eventually.ts'
 import { recordingLog } from '../support/log.ts'
 import { controlled } from '../support/storage.ts'
@@ -239,13 +239,15 @@ test('the call that waits for a failing store has an event for it', async (t) =>
 
 test('each call to an RM is a span, with its attempt and its outcome', async (t) => {
   const { tracing, named } = sdk()
-  const runtime = TestClock.automatic(5)
+  const runtime = new TestClock()
   const settings = { retryPeriod: 50, rpcTcRequestTimeout: 200 }
   const h = new NodeHarness({ storage: openMemory(), tracing, runtime, settings })
-  t.teardown(() => h.node.stop(0))
-  await h.node.start()
-  const { xid } = (await h.request({ type: 1, timeout: 60_000, transactionName: 'tx' }, { trace: CLIENT })) as Message
-  await h.request({ type: 11, xid, branchType: 1, resourceId: 'db', lockKey: '', applicationData: '' })
+  t.teardown(() => runtime.run(h.node.stop(0)))
+  await runtime.run(h.node.start())
+  // Only odd XIDs are traced, and those of the harness depend on what other tests do.
+  const xid = '127.0.0.1:8091:1'
+  await runtime.run(h.request({ type: 1, timeout: 60_000, transactionName: 'tx' }, { xid, trace: CLIENT }))
+  await runtime.run(h.request({ type: 11, xid, branchType: 1, resourceId: 'db', lockKey: '', applicationData: '' }))
   void h.request({ type: 7, xid, extraData: '' })
   // The first call gets no answer.
   const answers = [BranchStatus.PhaseTwo_CommitFailed_Retryable, BranchStatus.PhaseTwo_Committed]
