@@ -134,6 +134,26 @@ tests:
             exp_annotations: { summary: "A database has two resource ids, so a rollback can undo committed changes. Run fastify-seata status" }
       - { eval_time: 3m, alertname: SeataAtRisk }
 
+  - name: lost Java servers are only a risk while requests arrive and all of them succeed
+    interval: 15s
+    input_series:
+      - { series: 'seata_open_problems{job="seata",kind="upstream"}', values: 1x60 }
+      - { series: 'seata_gateway_requests_total{job="seata",outcome="ok"}', values: 0+100x40 4000x19 }
+      - { series: 'seata_gateway_requests_total{job="seata",outcome="failed"}', values: 0x20 1+1x19 20x19 }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: SeataUnavailable }
+      - eval_time: 4m
+        alertname: SeataAtRisk
+        exp_alerts:
+          - exp_labels: { job: seata, kind: upstream, severity: warning }
+            exp_annotations: { summary: "The cluster works, but is at risk: upstream. Run fastify-seata status" }
+      - eval_time: 8m
+        alertname: SeataUnavailable
+        exp_alerts: &unavailable
+          - exp_labels: { job: seata, kind: upstream, severity: critical }
+            exp_annotations: { summary: "Transactions cannot begin or end: upstream. Run fastify-seata status" }
+      - { eval_time: 14m, alertname: SeataUnavailable, exp_alerts: *unavailable }
+
   - name: failures count over all gateways
     interval: 1m
     input_series:

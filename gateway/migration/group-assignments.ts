@@ -49,6 +49,8 @@ export class GroupAssignments {
   #stopReading: () => void = () => {}
   #stopCancelTimer: () => void = () => {}
   #isClosed = false
+  /** The last periodic read has failed. */
+  #isStale = false
 
   constructor(options: GroupAssignmentsOptions) {
     this.#options = options
@@ -67,7 +69,10 @@ export class GroupAssignments {
 
   /** Reads the record, because an update may have been missed. It also registers this gateway again, in case a move has removed it as dead. */
   async #read(): Promise<void> {
-    await this.#change({ kind: 'gateway-started', gateway: this.#self! }).catch(() => {})
+    this.#isStale = await this.#change({ kind: 'gateway-started', gateway: this.#self! }).then(
+      () => false,
+      () => true
+    )
   }
 
   /** Repeats a change until it is known whether it was made, or the gateway is closed. */
@@ -159,6 +164,11 @@ export class GroupAssignments {
 
   get state(): GroupState | null {
     return this.#state
+  }
+
+  /** Those that have Java servers; null while that is not known. */
+  get gateways(): readonly MovingGateway[] | null {
+    return this.#isStale ? null : (this.#state?.gateways ?? null)
   }
 
   /** Begins that wait. */

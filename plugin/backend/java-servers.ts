@@ -84,9 +84,10 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     troubles,
     upstreamTroubles,
     withoutUpstream() {
-      const { state, trouble } = upstreams.assignments
-      if (!state || trouble !== '' || upstreams.javaInUse.length === 0) return []
-      const known = [own?.name, ...state.gateways.map(({ name }) => name)]
+      const recorded = upstreams.assignments.gateways
+      // A gateway that starts during an outage cannot add itself to the record.
+      if (!recorded || own?.troubles().length || upstreams.javaInUse.length === 0) return []
+      const known = [own?.name, ...recorded.map(({ name }) => name)]
       return gateways().flatMap(({ name }) => (known.includes(name) ? [] : name))
     },
     isDegraded: () => own?.isDegraded?.() === true && troubles().length === own.troubles().length,

@@ -54,7 +54,8 @@ export interface AttemptHandler {
   closed(reason: string): void
 }
 
-const HANGS_UP = 'it closes the connection at once, as it does if it needs TLS or refuses our certificate: see its log'
+const HANGS_UP =
+  'it closes the connection at once, as it does if it needs TLS, refuses our certificate, or is down behind a proxy'
 
 export class Attempt {
   readonly relay: string | undefined

@@ -64,6 +64,7 @@ function* fitsTheDeployment(recording: Recording): Iterable<string> {
     const codes = status?.details.map(({ code }) => code) ?? []
     const isStore = /^store-(outage|slow)/.test(codes[0] ?? '')
     if (isStore && /^store +healthy/m.test(screen)) yield 'status calls the store healthy'
+    if (isStore && codes.includes('upstream-missing')) yield 'status blames the options of a gateway'
     if (codes.filter((code) => /^store-(outage|slow|space)/.test(code)).length > 1) yield `one cause, but ${codes}`
     if (codes[0] === 'store-outage' && recording.incident.fails && /sufficient/.test(screen))
       yield 'status calls the capacity sufficient'

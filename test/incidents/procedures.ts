@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { NEWEST_PROTOCOL } from '../../tc-core/link/protocol.ts'
 import { type CertificateOptions, createCertificate } from '../plugin/security/tls/certificates.ts'
-import { both, type Cause, doorsWith, type Incident, LOST, OUTAGE, restartWith } from './incident.ts'
+import { both, type Cause, doorsWith, type Incident, LOST, OUTAGE, restartWith, store } from './incident.ts'
 import { JAVA_HOST } from './java.ts'
 import type { Server } from './server.ts'
 import type { Site } from './site.ts'
@@ -228,6 +228,15 @@ const OF_MIGRATIONS: readonly Incident[] = [
     title: 'one gateway loses the option upstream before the move',
     cause: ({ doors }) => restartWith(doors[1]!, { upstream: '' }),
     first: /^upstream-missing.*[gp]2/
+  },
+  {
+    ...MIGRATION,
+    ...OUTAGE,
+    title: 'a gateway with the right Java servers is replaced while the store is away',
+    on: ['cluster'],
+    isLong: true,
+    cause: both(store({ fault: 'away' }), ({ doors }) => restartWith(doors[1]!, { name: 'g3' })),
+    first: /^store-outage/
   },
   {
     ...MIGRATION,

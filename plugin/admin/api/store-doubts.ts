@@ -9,7 +9,8 @@ export function storeDoubts({ stores = [], members, fragments }: ClusterAnswer):
   const doubts = new Map<number, string>()
   const leaderless = new Set(fragments.flatMap(({ fragment, leader }) => (leader === null ? fragment : [])))
   const doubt = (store: ClusterAnswer['stores'][number] | undefined, reason: string | undefined) => {
-    if (store?.trouble === null && reason) doubts.set(store.store, reason)
+    // Lost data is certain, and does not pass.
+    if (store?.trouble === null && reason && outageOf(reason) !== 'data') doubts.set(store.store, reason)
   }
   for (const { up, linkTrouble, trouble: ofNode, replicas } of members) {
     if (!up || linkTrouble) continue

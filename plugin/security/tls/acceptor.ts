@@ -14,8 +14,10 @@ export interface AcceptorOptions {
   /** Whether the other end is asked for a certificate, and whether it needs one that is signed by a trusted authority. */
   readonly certificate: 'ignored' | 'welcome' | 'required'
   readonly logger: Logger
-  /** Called for each connection that is refused for what it is, with its first bytes if it is plain. */
-  refused(from: string, reason: string, first?: Buffer): void
+  /** Called for each connection that is refused for what it is. */
+  refused(from: string, reason: string): void
+  /** Called after that with the first bytes of the connection, if it sends any. */
+  keptOut?(from: string, reason: string, first: Buffer): void
   /** The answer to a plain connection that is refused; empty if there is none. */
   readonly plainAnswer?: string
   /** Maximum number of unfinished connections. */
@@ -29,6 +31,7 @@ const UNFINISHED_MS = 10_000
 const RUSH_MS = 2_000
 /** The first byte of an encrypted connection: a record of the kind "handshake". No other protocol of our ports begins with it. */
 const HANDSHAKE = 0x16
+const NOT_ENCRYPTED = 'it is not encrypted'
 
 interface Unfinished {
   readonly socket: Socket
@@ -108,7 +111,8 @@ export class Acceptor {
 
   #plain(socket: Socket, first: Buffer): void {
     if (!this.#options.plain) {
-      this.#options.refused(addressOf(socket), 'it is not encrypted', first)
+      this.#options.refused(addressOf(socket), NOT_ENCRYPTED)
+      this.#options.keptOut?.(addressOf(socket), NOT_ENCRYPTED, first)
       socket.on('error', () => {})
       return void socket.end(this.#options.plainAnswer ?? '', () => socket.destroy())
     }
@@ -117,13 +121,22 @@ export class Acceptor {
   }
 
   #secure(socket: TLSSocket): void {
-    this.#leave(placeOf(socket))
+    const [place, from] = [placeOf(socket), addressOf(socket)]
     // Node.js leaves a connection open that can no longer be decrypted.
     socket.on('error', () => socket.destroy())
     const refusal = this.#options.certificate === 'required' ? refusalOf(socket) : null
-    if (refusal === null) return this.#accept(socket)
-    this.#options.refused(addressOf(socket), refusal)
-    socket.destroy()
+    if (refusal === null) {
+      this.#leave(place)
+      return this.#accept(socket)
+    }
+    const { refused, keptOut } = this.#options
+    refused(from, refusal)
+    if (!keptOut || !this.#unfinished.has(place)) return void socket.destroy()
+    // Its first bytes tell who it is. Until then it stays unfinished, with the limits of such connections.
+    socket.once('data', (first: Buffer) => {
+      keptOut(from, refusal, first)
+      socket.destroy()
+    })
   }
 
   #failed(socket: TLSSocket, error: Error): void {

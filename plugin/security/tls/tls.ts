@@ -79,7 +79,12 @@ export class Tls {
   clientsOver(server: Runtime['server']): Runtime {
     const plain = this.#clientsMode === 'optional'
     const certificate = this.#clientsMode === 'verified' ? 'required' : 'welcome'
-    return this.#runtime('clients', { plain, certificate }, server, openTcp)
+    const keptOut = (from: string, reason: string, first: Buffer) => {
+      // Health checks and scanners use the port too.
+      if (first[0] === SEATA_FIRST_BYTE)
+        this.attempts.count(CONNECT, 'refusals', `the connection from ${from}: ${reason}`)
+    }
+    return this.#runtime('clients', { plain, certificate, keptOut }, server, openTcp)
   }
 
   /** Like `links`, for these connections. */
@@ -89,7 +94,7 @@ export class Tls {
 
   #runtime(
     port: string,
-    options: Pick<AcceptorOptions, 'plain' | 'certificate'>,
+    options: Pick<AcceptorOptions, 'plain' | 'certificate' | 'keptOut'>,
     plainServer: Runtime['server'],
     open: OpenSocket
   ): Runtime {
@@ -114,10 +119,7 @@ export class Tls {
     options: Omit<AcceptorOptions, 'logger' | 'refused' | 'places' | 'placesInRush'>,
     accept: (stream: ByteStream & Socket) => void
   ): Acceptor {
-    const refused = (from: string, reason: string, first?: Buffer) => {
-      // Probes and scanners use the port too.
-      if (port === 'clients' && (!first || first[0] === SEATA_FIRST_BYTE))
-        this.attempts.count(CONNECT, 'refusals', `the connection from ${from}: ${reason}`)
+    const refused = (from: string, reason: string) => {
       this.#audit.record({ result: 'refused', action: 'connect', subject: port, who: '', from, reason })
       this.#refusedLog.pass(performance.now(), (held) =>
         this.#logger.warn({ port, from, reason, held }, 'a connection was refused')

@@ -40,6 +40,13 @@ test('a quiet shop must fail three times in a row, and is forgotten after three 
   )
 })
 
+test('in a quiet shop, a success ends the row of failures even if it follows at once', (t) => {
+  const pause = '.'.repeat(300)
+  t.is(detailAfter(`90${pause}90${pause}9`), undefined)
+  t.truthy(detailAfter(`9${pause}9${pause}9.....`))
+  t.is(detailAfter(`9${pause}9${pause}90.....`), undefined)
+})
+
 test('limit: the subjects that have failed last are remembered', (t) => {
   const foundAmong = (others: number) => {
     const [attempts, callers] = [new Attempts(), new FailingCallers()]

@@ -114,6 +114,36 @@ test('alerts of other versions are problems too, and so is a process that cannot
   )
 })
 
+test('a doubt about the store does not pass lost data off as a hiccup', (t) => {
+  const codesWith = (trouble: string) => {
+    const store = {
+      store: 0,
+      url: '',
+      fragments: [0],
+      trouble: null,
+      members: [],
+      spare: null,
+      usedBytes: null,
+      quotaBytes: null
+    }
+    const replicas = [{ fragment: 0, role: 'follower', trouble }]
+    const members = [{ name: 'n1', address: 'n1:1', up: true, trouble: null, replicas }]
+    const cluster = { stores: [store], members, fragments: [{ fragment: 0, leader: null }], troubles: [], gateways: [] }
+    const answers = {
+      cluster: cluster as never,
+      status: statusOf([{ name: 'n1', role: 'node', cpu: 0, memory: 0, transactions: 0, alerts: [] }], []),
+      overview: null,
+      conflicts: null,
+      errors: {}
+    }
+    return problemsOf(answers, 9)
+      .map(({ code }) => code)
+      .sort()
+  }
+  t.deepEqual(codesWith('ECONNRESET'), ['unknown'])
+  t.deepEqual(codesWith(errorText('SEATA_STORE_LOST_DATA', 'node n2 has more')), ['no-leader', 'node-failing'])
+})
+
 test('the manual explains every kind, in both languages', (t) => {
   for (const name of ['reference/alerts.md', 'zh-CN/alerts.md']) {
     const page = readFileSync(new URL(`../../../docs/${name}`, import.meta.url), 'utf8')

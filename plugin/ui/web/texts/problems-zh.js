@@ -112,7 +112,7 @@ export const ADVICE_ZH = {
   'java-console':
     '在此期间，Java 服务端上卡住的事务不会触发告警。请检查 Seata 的控制台，以及 upstream 选项中的登录信息和 HTTP 端口。',
   doubt: '这可能是存储的短暂抖动，也可能是故障的开始。请几秒后再查看。',
-  link: '它的地址上有进程在监听，但无法建立连接。请更正最近改动过的进程的选项或证书。',
+  link: '它的地址上有进程在监听，但无法建立连接。如果它已停止，请启动它；否则请查看它的日志，并更正最近改动过的进程的选项或证书。',
   'java-left':
     '尚未从这些 Java 服务端迁出的分组无法得到服务。请启动这些服务端，或检查网络和 upstream 选项。永久停止它们之前，请用它们的 URL 运行 fastify-seata move。',
   tls: 'Seata 的 Java 和 Go 客户端需要 TLS 隧道。请为服务配置隧道（验证客户端时还需要证书），或把 tlsClients 设为 optional。',

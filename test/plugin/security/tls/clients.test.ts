@@ -22,11 +22,13 @@ const { cert, key } = createCertificate()
 const request = (id: number) => frameOf({ type: 1, timeout: 60_000, transactionName: 'tx' }, { id })
 
 /** The Seata port, and the ids of the requests that it has read. */
-async function start(t: ExecutionContext, maxUnread = 1024 * MIB) {
+async function start(t: ExecutionContext, maxUnread = 1024 * MIB, tlsClients: '' | 'verified' = '') {
   const file = join(temporaryDirectory(t), 'seata.pem')
   writeFileSync(file, cert + key)
   const logger = recordingLog()
-  const tls = new Tls({ tls: 'required', tlsCert: file, tlsKey: '', tlsCa: '' }, logger, { record() {} })
+  const tls = new Tls({ tls: 'required', tlsClients, tlsCert: file, tlsKey: '', tlsCa: tlsClients && file }, logger, {
+    record() {}
+  })
   const ids: number[] = []
   const listener = new Listener({
     maxClients: 100,
@@ -55,7 +57,7 @@ async function start(t: ExecutionContext, maxUnread = 1024 * MIB) {
     await eventually(() => listener.sessions.size === known.size + 1, 'the session')
     return { socket, session: [...listener.sessions].find((session) => !known.has(session))! }
   }
-  return { listener, logger, port, client, ids }
+  return { listener, logger, port, client, ids, tls }
 }
 
 /** Hands connections on to `port`, in pieces that are smaller than records. */
@@ -115,4 +117,19 @@ test('limit: of clients that do not read their answers, the one with most is clo
   await eventually(() => listener.sessions.size === 1, 'the end of a connection')
   t.deepEqual([some.session.closed, most.session.closed], [false, true])
   t.true(logger.lines.some(({ level, text }) => level === 'warn' && text.includes('bytes of unread answers')))
+})
+
+test('services that are kept out count for the alerts, but health checks and scanners do not', async (t) => {
+  const { port, tls, ids } = await start(t, MIB, 'verified')
+  const counted: string[] = []
+  tls.attempts.count = (_subject, _failure, example = '') => void counted.push(example.replace(/.*: /, ''))
+  for (const first of ['', 'GET / HTTP/1.1\r\n\r\n', request(1)])
+    for (const open of [() => connect(port, '127.0.0.1'), () => connectTls({ port, host: '127.0.0.1', ca: cert })]) {
+      const socket = open().on('error', () => {})
+      socket.resume().end(first)
+      await eventually(() => socket.closed, 'the end of the connection')
+    }
+  await eventually(() => counted.length >= 2, 'both services')
+  t.deepEqual(counted, ['it is not encrypted', 'it has no certificate'])
+  t.deepEqual(ids, [])
 })

@@ -190,3 +190,20 @@ test('connections from now on get the new certificate, and open ones stay', asyn
   )
   t.is(await echo(before, 'still here'), 'still here')
 })
+
+test('limit: a refused connection that says nothing keeps only its place among the unfinished ones', async (t) => {
+  const { port, listener, refusals } = await open(t, {
+    certificate: 'required',
+    places: 1,
+    placesInRush: 1,
+    keptOut() {}
+  })
+  const connected = once(listener, 'connection')
+  await encrypted(t, port)
+  const [socket] = (await connected) as [Socket]
+  await eventually(() => refusals.length === 1, 'the refusal')
+  const next = once(listener, 'connection')
+  await plain(t, port)
+  await next
+  t.true(socket.destroyed)
+})
