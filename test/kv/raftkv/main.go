@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	bolt "github.com/hashicorp/raft-boltdb/v2"
+	wal "github.com/hashicorp/raft-wal"
 	"github.com/tidwall/redcon"
 )
 
@@ -132,6 +133,20 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+type logStore interface {
+	raft.LogStore
+	raft.StableStore
+}
+
+// A write-ahead log flushes once for each append, and Bolt twice. A folder that already has a Bolt file keeps it.
+func openLog(dir string) (logStore, error) {
+	path := filepath.Join(dir, "raft.db")
+	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+		return wal.Open(dir, wal.WithSegmentSize(8<<20))
+	}
+	return bolt.NewBoltStore(path)
+}
+
 func main() {
 	dir, id := flag.String("dir", "", "folder for the data"), flag.Int("id", 0, "place in -members")
 	members := flag.String("members", "", "PORT:RAFTPORT,…")
@@ -144,7 +159,7 @@ func main() {
 	me, config := servers[*id], raft.DefaultConfig()
 	config.LocalID, config.LogLevel, config.BatchApplyCh = me.ID, "WARN", true
 	must(0, os.MkdirAll(*dir, 0o700))
-	logs := must(bolt.NewBoltStore(filepath.Join(*dir, "raft.db")))
+	logs := must(openLog(*dir))
 	snapshots := must(raft.NewFileSnapshotStore(*dir, 2, os.Stderr))
 	transport := must(raft.NewTCPTransport(string(me.Address), nil, 3, 5*time.Second, os.Stderr))
 	m := &machine{values: map[string][]byte{}}
