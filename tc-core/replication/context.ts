@@ -73,7 +73,7 @@ export interface Position {
 export interface LogAccess extends SlotOptions {
   readonly keys: Keys
   /** Default: a store on the network whose reads may be stale. */
-  readonly storage?: Pick<Storage, 'linearizableReads' | 'embedded' | 'primary'> | undefined
+  readonly storage?: Pick<Storage, 'linearizableReads' | 'quorumWrites' | 'embedded' | 'primary'> | undefined
   /** The store has certainly lost what it had confirmed: see anchor.ts. */
   readonly onLoss?: ((error: StorageError) => void) | undefined
   /** Is told what the store has confirmed, and when it seems to lack some of that. */

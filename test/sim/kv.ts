@@ -79,6 +79,7 @@ export class Kv {
   readonly #time: Time
   readonly #network: Network
   readonly #random: Random
+  quorumWrites = false
   readonly #linearizable: boolean
   /** Called when a key is written for the first time. */
   readonly #first: (key: string, value: Buffer) => void
@@ -195,6 +196,7 @@ export class Kv {
     return {
       url: 'sim:',
       linearizableReads: this.#linearizable,
+      quorumWrites: this.quorumWrites,
       maxValueBytes: SIZES.value,
       embedded: this.embedded,
       lane: () => this.#lane(machine),

@@ -233,6 +233,7 @@ class World implements Stage {
     const { homes } = cluster
     this.#repairs = operated ? new Repairs({ cluster, homes, judges, random: chance(15), trace }) : null
     // Failed transactions would never end in the restored cluster, and a backup needs fresh reads.
+    this.kv.quorumWrites = isLinearizable && !this.#loss
     const isBackedUp = this.#situation.backedUp && !operated && !this.#loss && isLinearizable
     this.#backups = isBackedUp ? new Backups(this, judges, chance(15)) : null
   }

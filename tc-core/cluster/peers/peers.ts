@@ -8,7 +8,6 @@ import type { LinkIdentity } from '../../link/link-attempt.ts'
 import { type DialHandler, DialledLink } from '../../link/link-dial.ts'
 import * as f from '../../link/link-frames.ts'
 import { isKeyRefusal } from '../../link/link-key.ts'
-import { BATCH_DELAY_MS } from '../../link/protocol.ts'
 import { furthest, type LogEnd, NO_RECORDS } from '../../replication/log-end.ts'
 import type { MemoryUse } from '../../telemetry/memory.ts'
 import type { Member } from '../metadata/cluster-state.ts'
@@ -264,9 +263,9 @@ export class Peers {
    * Sends a frame to the nodes of a fragment, without urgency: to `names`, and to those that keep their replica for a while after it was placed
    * elsewhere.
    */
-  sendHolders(fragment: number, names: readonly string[], frame: f.LinkFrame): void {
+  sendHolders(fragment: number, names: readonly string[], frame: f.LinkFrame, waitMs: number): void {
     for (const peer of this.#peers.values())
-      if (names.includes(peer.name) || peer.follows.has(fragment)) peer.send(frame, BATCH_DELAY_MS)
+      if (names.includes(peer.name) || peer.follows.has(fragment)) peer.send(frame, waitMs)
   }
 
   /** A peer has dialled this node. Returns the function to call when that link is down. */

@@ -7,7 +7,7 @@ import { Delta, NewBase } from '../../core/snapshot/reuse.ts'
 import { Snapshot } from '../../core/snapshot/snapshot.ts'
 import type { State } from '../../core/state/state.ts'
 import type { Recorder } from '../../history/recorder.ts'
-import { BATCH_DELAY_MS, DELTA_PROTOCOL, type Protocol } from '../../link/protocol.ts'
+import { BATCH_DELAY_MS, DELTA_PROTOCOL, type Protocol, recordDelay } from '../../link/protocol.ts'
 import { findLeads, type SnapshotSource, saveSnapshot, trim } from '../../replication/barrier.ts'
 import { searchLeftovers } from '../../replication/chunk-sweep.ts'
 import type { LogContext } from '../../replication/context.ts'
@@ -143,7 +143,7 @@ export class Snapshotter {
     for (const index = requestRecord(); log.position.index < index; await log.sleep(POLL_MS))
       if (log.abandoned()) throw new Abandoned()
     // Followers get records in batches, and only one that has this record can miss it.
-    await log.sleep(2 * BATCH_DELAY_MS)
+    await log.sleep(recordDelay(log.storage) + BATCH_DELAY_MS)
   }
 
   /** Finishes a trim that an earlier process did not complete, and looks for chunks that earlier versions left behind. */

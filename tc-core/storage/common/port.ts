@@ -70,6 +70,8 @@ export interface Storage {
   readonly url: string
   /** A read that starts after a write was confirmed sees that write, also from another process and after a failover. */
   readonly linearizableReads: boolean
+  /** A majority of its servers flushes each write, so no crash or failover loses one. Undefined: that is not known. */
+  readonly quorumWrites?: boolean
   /** The largest value that can be written (bytes). Larger ones are rejected with {@link ValueTooLarge}. */
   readonly maxValueBytes: number
   /** The engine runs in this process, so an append costs CPU time that requests need. Undefined: the store is reached over a network. */
@@ -102,6 +104,10 @@ export abstract class StorageWrapper implements Storage {
 
   get linearizableReads(): boolean {
     return this.inner.linearizableReads
+  }
+
+  get quorumWrites(): boolean {
+    return this.inner.quorumWrites ?? false
   }
 
   get maxValueBytes(): number {

@@ -59,6 +59,7 @@ function mayAnswerLater(error: unknown): boolean {
 class EtcdStorage implements Storage {
   readonly url: string
   readonly linearizableReads = true
+  readonly quorumWrites = true
   readonly maxValueBytes = SIZES.value
   readonly #cluster: EtcdCluster
   readonly #groups: EtcdGroups
