@@ -2,8 +2,11 @@
 import { EtcdServers } from '../kv/etcd.ts'
 import { buildRaftkv, RaftkvServers } from '../kv/raftkv-servers.ts'
 import { type Server, type Side, startGateway, startNode } from './servers.ts'
+import { pausable } from './turns.ts'
 
 const NODES = 3
+/** After a pause, the store may elect a leader, and fragments return to their nodes. */
+const RESUME_SECONDS = 8
 const NODE = ['plugin/cli.ts', 'node', '--link', '127.0.0.1:0', '--http-port', '0']
 
 async function startRaftkv(cwd?: string) {
@@ -32,12 +35,16 @@ export function ourCluster(store: 'etcd' | 'raftkv', cwd?: string): Side {
       const links = started.map(({ host, port }) => `${host}:${port}`).join(',')
       const front = await startGateway(['--nodes', links], cwd)
       const nodePids = started.flatMap(({ pids }) => pids)
+      const pids = [...kv.pids, ...nodePids, ...front.pids]
+      for (const pid of pids) pausable.add(pid)
       return {
         ...front,
+        resumeSeconds: RESUME_SECONDS,
         healthPorts: [...front.healthPorts, ...started.flatMap(({ healthPorts }) => healthPorts)],
-        pids: [...kv.pids, ...nodePids, ...front.pids],
+        pids,
         roles: { gateway: front.pids, nodes: nodePids, store: kv.pids },
         async stop() {
+          for (const pid of pids) pausable.delete(pid)
           await front.stop()
           await Promise.all(started.map((node) => node.stop()))
           await kv.stop()

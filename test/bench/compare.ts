@@ -2,13 +2,13 @@
 import { parseArgs } from 'node:util'
 import { namesOf, positive } from './arguments.ts'
 import { javaVersion } from './java-server/peer.ts'
-import { giveTurn } from './peer-side.ts'
 import { describeMachine, sampleProcesses } from './proc.ts'
 import { table } from './report.ts'
 import { type WorkloadResult, writeResult } from './results.ts'
 import { type Round, runRound } from './round.ts'
 import { DATA, type Server } from './servers.ts'
 import { COMPARISONS, SIDES } from './sides.ts'
+import { giveTurn } from './turns.ts'
 import { checkPublishable, warmUp } from './warm-up.ts'
 import { WORKLOADS } from './workloads.ts'
 
@@ -16,7 +16,7 @@ import { WORKLOADS } from './workloads.ts'
 const LEAD_SECONDS = 0.7
 /** Whole seconds, because Seata's server does phase two of AT once a second. */
 const PERIOD_SECONDS = 2
-/** A JVM's cost falls in steps, and looks level between them. So its first warm-up takes at least this long. */
+/** A JVM's cost falls in steps, and looks level between them. So its first warm-up takes at least this long for each JVM. */
 const NEW_JVM_SECONDS = 120
 
 const warmed = new Set<number>()
@@ -61,8 +61,8 @@ export async function run(
   rate: number | null = null
 ) {
   const load = { workload, callers, connections: null, merge: WORKLOADS[workload]!.mergeRm, rate }
-  giveTurn(server)
-  const round = await runRound(server, { ...load, warmup: LEAD_SECONDS, seconds }, number)
+  const warmup = LEAD_SECONDS + (giveTurn(server) ? (server.resumeSeconds ?? 0) : 0)
+  const round = await runRound(server, { ...load, warmup, seconds }, number)
   if (round.errors > 0) throw new Error(`${server.name}: ${JSON.stringify(round.errorTexts)}`)
   if (round.owedForEver > 0) throw new Error(`${server.name}: ${round.owedForEver} branches got no phase two`)
   return round
@@ -73,9 +73,9 @@ export async function warmServer(server: Server, workload: string, maxSeconds: n
     const { transactions, serverCpuSeconds, compilerSeconds } = await run(server, workload, callers, PERIOD_SECONDS)
     return { transactions, cpuSeconds: serverCpuSeconds!, compilerSeconds: compilerSeconds ?? 0 }
   }
-  const isNewJvm = server.pids.some((pid) => !warmed.has(pid) && sampleProcesses([pid])!.compilerSeconds > 0)
+  const newJvms = server.pids.filter((pid) => !warmed.has(pid) && sampleProcesses([pid])!.compilerSeconds > 0)
   for (const pid of server.pids) warmed.add(pid)
-  const result = await warmUp(server.name, maxSeconds, period, isNewJvm ? NEW_JVM_SECONDS : 0)
+  const result = await warmUp(server.name, maxSeconds, period, newJvms.length * NEW_JVM_SECONDS)
   giveTurn(null)
   return { name: server.name, ...result }
 }

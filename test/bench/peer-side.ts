@@ -4,7 +4,8 @@ import { Processes } from '../interop/processes.ts'
 import { startSeataDatabase } from './java-server/database.ts'
 import { type Installed, installedAt } from './java-server/installed.ts'
 import { type PeerOptions, startPeer } from './java-server/peer.ts'
-import { makeDir, removeDir, type Server, type Side, started, startGateway, stop } from './servers.ts'
+import { makeDir, removeDir, type Side, started, startGateway, stop } from './servers.ts'
+import { pausable } from './turns.ts'
 
 interface Store {
   readonly port: number
@@ -43,17 +44,10 @@ export const DIRECTLY: WayToStore = async (port) => port
 const TUNING = ['-Dseata.server.enable-parallel-request-handle=false']
 
 let installed: Installed | undefined
-/** A raft group is not among them: after a pause it would elect another leader, whose code is not warm. */
-const pausable = new Set<ChildProcess>()
 
 /** All benchmarks run the server at this folder or class path, instead of 2.0.0. */
 export function useSeata(place: string): void {
   installed = installedAt(place)
-}
-
-/** Pauses the Java servers that are no part of this server, because their background work would slow it. Null resumes all. */
-export function giveTurn(server: Server | null): void {
-  for (const child of pausable) child.kill(!server || server.pids.includes(child.pid!) ? 'SIGCONT' : 'SIGSTOP')
 }
 
 /** @param java in file mode */
@@ -84,7 +78,8 @@ export function seata(root: string, mode: keyof typeof MODES, way = DIRECTLY): S
       const onSpawn = (child: ChildProcess) => {
         started.add(child.pid!)
         servers.push(child)
-        if (mode !== 'raft') pausable.add(child)
+        if (mode !== 'raft') pausable.add(child.pid!)
+        child.once('exit', () => pausable.delete(child.pid!))
       }
       const { host, port } = await startPeer({ ...options, dir }, onSpawn, store && (await way(store.port)))
       const pids = servers.map(({ pid }) => pid!)

@@ -14,6 +14,8 @@ export interface Server {
   readonly pids: readonly number[]
   /** The same by what they are, where there are several kinds. */
   readonly roles?: Readonly<Record<string, readonly number[]>>
+  /** How long it needs to recover from a pause. */
+  readonly resumeSeconds?: number
   stop(): Promise<void>
 }
 
