@@ -62,13 +62,19 @@ export class RaftkvServers {
     return `redis://${this.nodes.join(',')}?reads=linearizable`
   }
 
-  /** Starts the members that are not running. */
-  startAll(): void {
+  folderOf(id: number): string {
+    return join(this.#folder, String(id))
+  }
+
+  startMember(id: number, program = this.#program): void {
     const members = this.#ports.map((ports) => ports.join(':')).join(',')
-    for (const id of this.#ports.keys()) {
-      const args = ['-dir', join(this.#folder, String(id)), '-id', String(id), '-members', members]
-      if (!this.#children.has(id)) this.#children.set(id, spawn(this.#program, args, { stdio: 'ignore' }))
-    }
+    const args = ['-dir', this.folderOf(id), '-id', String(id), '-members', members]
+    this.#children.set(id, spawn(program, args, { stdio: 'ignore' }))
+  }
+
+  /** Starts the members that are not running. */
+  startAll(program = this.#program): void {
+    for (const id of this.#ports.keys()) if (!this.#children.has(id)) this.startMember(id, program)
   }
 
   /** Only the leader answers a read. */

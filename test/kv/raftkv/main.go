@@ -12,14 +12,11 @@ import (
 	"log"
 	"maps"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
-	bolt "github.com/hashicorp/raft-boltdb/v2"
-	wal "github.com/hashicorp/raft-wal"
 	"github.com/tidwall/redcon"
 )
 
@@ -131,20 +128,6 @@ func must[T any](value T, err error) T {
 		log.Fatal(err)
 	}
 	return value
-}
-
-type logStore interface {
-	raft.LogStore
-	raft.StableStore
-}
-
-// A write-ahead log flushes once for each append, and Bolt twice. A folder that already has a Bolt file keeps it.
-func openLog(dir string) (logStore, error) {
-	path := filepath.Join(dir, "raft.db")
-	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return wal.Open(dir, wal.WithSegmentSize(8<<20))
-	}
-	return bolt.NewBoltStore(path)
 }
 
 func main() {
