@@ -33,6 +33,8 @@ export const Answer = {
 export interface Hello {
   readonly url: string
   readonly linearizableReads: boolean
+  /** Missing before 0.8. */
+  readonly quorumWrites?: boolean
   readonly maxValueBytes: number
   readonly embedded: boolean
   readonly flushes: number | null

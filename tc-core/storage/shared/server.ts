@@ -56,10 +56,11 @@ class Client {
       drained: () => this.#regulate(),
       closed: onClosed
     })
-    const { url, linearizableReads, maxValueBytes, embedded = false, flushes = null } = storage
+    const { url, linearizableReads, quorumWrites = false, maxValueBytes, embedded = false, flushes = null } = storage
     const hello: Hello = {
       url,
       linearizableReads,
+      quorumWrites,
       maxValueBytes,
       embedded,
       flushes,

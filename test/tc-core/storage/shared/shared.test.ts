@@ -50,3 +50,14 @@ test('a frame is intact wherever it begins in the memory for the frames of one t
     await storage.close()
   }
 })
+
+test('the other processes learn whether the store writes to a quorum', async (t) => {
+  for (const quorumWrites of [true, false]) {
+    const path = join(directory, `quorum-${quorumWrites}`)
+    const server = await serveStorage({ ...(await openStorage('memory:')), quorumWrites }, path)
+    const storage = await openStorage(`shared:${path}`)
+    t.is(storage.quorumWrites, quorumWrites)
+    await storage.close()
+    await server.close()
+  }
+})
