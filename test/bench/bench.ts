@@ -43,7 +43,7 @@ async function measureAll(options: string[]): Promise<void> {
   await measureStock(options)
 }
 
-const args = process.argv.slice(2)
+const args = process.argv.slice(2).flatMap((arg) => arg.split(/(?<=^--seata)=/))
 try {
   mkdirSync(DATA, { recursive: true })
   if (args.includes('--seata')) useSeata(args.splice(args.indexOf('--seata'), 2)[1] ?? '')

@@ -12,9 +12,10 @@ const NODE = ['plugin/cli.ts', 'node', '--link', '127.0.0.1:0', '--http-port', '
 async function startRaftkv(cwd?: string) {
   const ends: (() => unknown)[] = []
   const t = { teardown: (end: () => unknown) => void ends.unshift(end) }
+  process.once('exit', () => ends.forEach((end) => void end()))
   const { url, pids } = await RaftkvServers.start(t, buildRaftkv(t, cwd))
   const stop = async () => {
-    for (const end of ends) await end()
+    for (const end of ends.splice(0)) await end()
   }
   return { url, pids, stop }
 }

@@ -49,7 +49,8 @@ process.on('exit', () => {
   }
   for (const dir of dirs) rmSync(dir, { recursive: true, force: true })
 })
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(130))
+// Not `once`: npm passes Ctrl-C on, and that second signal would cut the cleanup short.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => process.exit(130))
 
 export function makeDir(root: string, name: string): string {
   const dir = mkdtempSync(join(root, `${name}-`))

@@ -28,4 +28,5 @@ test('a server is found by its folder or its class path, and started as its vers
     hasOnePort: false
   })
   t.throws(() => installedAt(join(folder, 'missing')), { message: /has no Seata server/ })
+  for (const place of ['', '--publish']) t.throws(() => installedAt(place), { message: /needs a folder/ })
 })

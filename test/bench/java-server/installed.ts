@@ -16,6 +16,7 @@ const IN_FOLDER = ['{,seata-server/}{,target/,lib/,libs/,lib/jdbc/}*.jar', 'clas
 
 /** @param place a folder, or a class path */
 export function installedAt(place: string): Installed {
+  if (place === '' || place.startsWith('--')) throw new Error('--seata needs a folder or a class path')
   const parts = place.split(delimiter).map((part) => resolve(part))
   const isFolder = parts.length === 1 && !/(\*|\.jar)$/.test(place)
   const entries = isFolder
