@@ -47,7 +47,7 @@ const TEXTS = {
     ],
     workloads: { at: '一个 AT 分支', tcc: '一个 TCC 分支', unmerged: 'AT，请求不合并', empty: '无分支' },
     sides: { raftkv: 'raft，对比使用试用存储 `raftkv` 的节点', 'seata-gateway': 'file，对比加上网关的同一服务器' },
-    weakest: '（优势最小）'
+    weakest: '（比值最低）'
   }
 }
 
