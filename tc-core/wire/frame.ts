@@ -13,6 +13,8 @@ export const MAX_FRAME_BYTES = 8 * 1024 * 1024
 export const HEADER_BYTES = 16
 const V0_HEADER_BYTES = 14
 const MAGIC = 0xdada
+/** A frame begins with this byte twice. */
+export const MAGIC_BYTE = 0xda
 
 const V0_REQUEST = 0x80
 const V0_ASYNC = 0x40
@@ -133,7 +135,8 @@ export class FrameReader {
   /** Emits the frame at `pos` and returns where the next one begins, or -1 if the frame is incomplete. */
   #readFrame(b: Buffer, pos: number, end: number): number {
     const left = end - pos
-    if (b[pos] !== 0xda || (left > 1 && b[pos + 1] !== 0xda)) throw new FrameError('a frame must begin with 0xdada')
+    if (b[pos] !== MAGIC_BYTE || (left > 1 && b[pos + 1] !== MAGIC_BYTE))
+      throw new FrameError('a frame must begin with 0xdada')
     if (left < 3) return -1
     return b[pos + 2] === 0 ? this.#readV0(b, pos, end) : this.#readV1(b, pos, end)
   }

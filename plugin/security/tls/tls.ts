@@ -8,6 +8,7 @@ import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
 import { type OpenSocket, openTcp } from '../../../tc-core/base/open-socket.ts'
 import { type ByteStream, type Runtime, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { Attempts } from '../../../tc-core/telemetry/attempts.ts'
+import { MAGIC_BYTE } from '../../../tc-core/wire/frame.ts'
 import type { Config } from '../../config/config.ts'
 import { invalid } from '../../system/invalid.ts'
 import { limitUnfinished } from '../../system/open-files.ts'
@@ -34,7 +35,6 @@ const HTTP_ANSWER = [
   NEEDS_HTTPS
 ].join('\r\n')
 
-const SEATA_FIRST_BYTE = 0xda
 /** Alerts name it like a type of request. */
 const CONNECT = 'Connect'
 
@@ -81,8 +81,7 @@ export class Tls {
     const certificate = this.#clientsMode === 'verified' ? 'required' : 'welcome'
     const keptOut = (from: string, reason: string, first: Buffer) => {
       // Health checks and scanners use the port too.
-      if (first[0] === SEATA_FIRST_BYTE)
-        this.attempts.count(CONNECT, 'refusals', `the connection from ${from}: ${reason}`)
+      if (first[0] === MAGIC_BYTE) this.attempts.count(CONNECT, 'refusals', `the connection from ${from}: ${reason}`)
     }
     return this.#runtime('clients', { plain, certificate, keptOut }, server, openTcp)
   }
