@@ -134,6 +134,25 @@ tests:
             exp_annotations: { summary: "A database has two resource ids, so a rollback can undo committed changes. Run fastify-seata status" }
       - { eval_time: 3m, alertname: SeataAtRisk }
 
+  - name: a problem that endangers data is critical, although no request fails
+    interval: 1m
+    input_series:
+      - { series: 'seata_open_problems{job="seata",kind="upstream-missing"}', values: 1x4 0 }
+      - { series: 'seata_open_problems{job="seata",kind="store-unshared"}', values: 1x4 0 }
+      - { series: 'seata_open_problems{job="seata",kind="store-repaired"}', values: 1x4 0 }
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: SeataDataInDanger
+        exp_alerts:
+          - exp_labels: { job: seata, kind: upstream-missing, severity: critical }
+            exp_annotations: { summary: "Your services' data may be wrong: upstream-missing. Run fastify-seata status" }
+          - exp_labels: { job: seata, kind: store-unshared, severity: critical }
+            exp_annotations: { summary: "Your services' data may be wrong: store-unshared. Run fastify-seata status" }
+          - exp_labels: { job: seata, kind: store-repaired, severity: critical }
+            exp_annotations: { summary: "Your services' data may be wrong: store-repaired. Run fastify-seata status" }
+      - { eval_time: 3m, alertname: SeataAtRisk }
+      - { eval_time: 5m, alertname: SeataDataInDanger }
+
   - name: lost Java servers are only a risk while requests arrive and all of them succeed
     interval: 15s
     input_series:

@@ -227,7 +227,8 @@ const OF_MIGRATIONS: readonly Incident[] = [
     ...LOST,
     title: 'one gateway loses the option upstream before the move',
     cause: ({ doors }) => restartWith(doors[1]!, { upstream: '' }),
-    first: /^upstream-missing.*[gp]2/
+    first: /^upstream-missing.*[gp]2/,
+    rules: ['SeataDataInDanger']
   },
   {
     ...MIGRATION,

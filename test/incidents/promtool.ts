@@ -17,7 +17,7 @@ function* objections(recording: Recording, seconds: number): Iterable<string> {
   const fired = (names: string) => `max_over_time(ALERTS{alertstate="firing",alertname=~"${names}"}[${range}])`
   for (const rule of incident.rules ?? []) yield `absent(${fired(rule)})`
   if (!incident.fails) yield fired(expectedOf(recording) || incident.rules ? CLAIM_FAILURE : '.+')
-  yield 'ALERTS{alertname=~"SeataUnavailable|SeataAtRisk|SeataCallersFailing|Seata.*Down"}'
+  yield 'ALERTS{alertname=~"SeataUnavailable|SeataAtRisk|SeataDataInDanger|SeataCallersFailing|Seata.*Down"}'
   yield* wrongFigures(recording, seconds)
 }
 
