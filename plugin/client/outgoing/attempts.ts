@@ -3,8 +3,8 @@ import { randomUUID } from 'node:crypto'
 import { hasSubscribers, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { Running } from '../common/running.ts'
 import type { Finding } from '../transactions/foreign-branches.ts'
-import { type Call, IS_ROLLBACK_ONLY } from './call.ts'
-import { HAS_WORKED_HEADER, ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS } from './headers.ts'
+import type { Call } from './call.ts'
+import { HAS_WORKED_HEADER, traceHeaders, XID_SPELLINGS } from './headers.ts'
 
 /** Names the call on its way through the dispatcher, and is removed before the request is sent. */
 export const CALL_HEADER = 'seata-call'
@@ -80,7 +80,7 @@ export class Attempts {
   }
 
   checkHeaders(headers: Message['response']['headers']): void {
-    if (has(headers, ROLLBACK_ONLY_HEADER)) this.#call.forbidCommit(IS_ROLLBACK_ONLY)
+    this.#call.checkHeaders((name) => has(headers, name))
   }
 
   get isRead(): boolean {

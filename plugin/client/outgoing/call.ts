@@ -3,11 +3,12 @@ import { SeataError } from '../common/errors.ts'
 import { withReason } from '../common/reasons.ts'
 import type { Finding } from '../transactions/foreign-branches.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
+import { HAS_WORKED_HEADER, ROLLBACK_ONLY_HEADER } from './headers.ts'
 
 /** A `forward` is a request of `reply.from`. So is a `read`, which may fail or be repeated if it leaves no branch. */
 export type CallKind = 'call' | 'forward' | 'read'
 
-export const IS_ROLLBACK_ONLY = 'has made the transaction rollback-only'
+const IS_ROLLBACK_ONLY = 'has made the transaction rollback-only'
 const IS_REPEATED = 'got a request again, and may have done its work twice'
 const NO_RETRIES = 'turn off the retries of this request, and repeat the whole transaction instead'
 const NO_XID = "forward a read without the XID, inside seata.transaction({ propagation: 'notSupported' }, work)"
@@ -55,8 +56,15 @@ export class Call {
     release()
   }
 
+  /** Takes over what the callee says about its work. @param has tells whether its answer has a header */
+  checkHeaders(has: (name: string) => boolean): void {
+    if (has(ROLLBACK_ONLY_HEADER)) this.#forbidCommit(IS_ROLLBACK_ONLY)
+    // If our own caller repeats its request, this call is made again too.
+    if (has(HAS_WORKED_HEADER)) this.#transaction.noteBranch(true)
+  }
+
   /** Makes the transaction roll back, even if the call may fail. @param reason follows the callee's origin */
-  forbidCommit(reason: string, remedy?: string): void {
+  #forbidCommit(reason: string, remedy?: string): void {
     this.#transaction.noteBranch()
     this.#transaction.setRollbackOnly(this.#error(reason, remedy && `: ${remedy}`))
   }
@@ -77,7 +85,7 @@ export class Call {
     if (this.kind === 'read') return this.#forbidBranches(IS_REPEATED)
     // A streamed answer can break off while the decision is under way, when only this still has an effect.
     this.#transaction.foreignBranches.areForbidden = true
-    this.forbidCommit(IS_REPEATED, NO_RETRIES)
+    this.#forbidCommit(IS_REPEATED, NO_RETRIES)
   }
 
   /** The failed attempt may still run, as after a load balancer's 504. So any later branch could be its work. */
@@ -89,7 +97,7 @@ export class Call {
 
   /** The check votes on the commit as a branch does. @param key equal checks run once */
   #checkBeforeCommit(key: object, find: () => Promise<Finding>, reason: string, remedy: string): void {
-    if (this.#transaction.isEnded) return this.forbidCommit(reason, remedy)
+    if (this.#transaction.isEnded) return this.#forbidCommit(reason, remedy)
     this.#transaction.openBranch(key, (owner) => ({
       prepare: async () => {
         const finding = await owner.withinTimeout(find())

@@ -7,7 +7,7 @@ export const XID_SPELLINGS: readonly string[] = ['tx_xid', 'seata-xid', 'tx-xid'
 
 /** In the answer of a participant whose branches must not be committed. */
 export const ROLLBACK_ONLY_HEADER = 'seata-rollback-only'
-/** In a 4xx of a participant that has worked before it. The coordinator cannot tell which call a branch belongs to. */
+/** In the answer of a participant that has changed data. The coordinator cannot tell which call a branch belongs to. */
 export const HAS_WORKED_HEADER = 'seata-has-worked'
 
 export function xidHeaders(xid: string): Record<string, string> {

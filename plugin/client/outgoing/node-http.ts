@@ -5,9 +5,9 @@ import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { FORWARD_HEADER, marksForward } from './attempts.ts'
-import { type Call, IS_ROLLBACK_ONLY } from './call.ts'
+import type { Call } from './call.ts'
 import type { Calls } from './calls.ts'
-import { ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS, xidHeaders } from './headers.ts'
+import { traceHeaders, XID_SPELLINGS, xidHeaders } from './headers.ts'
 
 /** Newer versions of Node.js keep the real host and port of a request under a symbol of this name. */
 const AUTHORITY = 'kAuthority'
@@ -59,7 +59,7 @@ export function watchNodeHttp(calls: Calls): () => void {
   function onResponse(message: unknown): void {
     const { request, response } = message as { request: ClientRequest; response: IncomingMessage }
     const call = running.get(request)
-    if (response.headers[ROLLBACK_ONLY_HEADER]) call?.forbidCommit(IS_ROLLBACK_ONLY)
+    call?.checkHeaders((name) => Boolean(response.headers[name]))
     call?.end(response.statusCode!)
   }
 

@@ -386,10 +386,10 @@ export class Exchange implements Handler {
     const { isLauncher, isRollbackOnly, forbidsCommit, hasWorked, outcome } = this.transaction
     this.#checkpoint.afterHooks()
     if (!isLauncher && forbidsCommit) this.#reply.header(ROLLBACK_ONLY_HEADER, 'true')
-    if (!isLauncher && hasWorked && statusCode >= 400 && statusCode < 500) this.#reply.header(HAS_WORKED_HEADER, 'true')
+    if (!isLauncher && hasWorked) this.#reply.header(HAS_WORKED_HEADER, 'true')
     if (isLauncher) {
       // An upstream's work in this transaction is no part of the caller's.
-      if (statusCode >= 400) removeHeader(this.#reply, HAS_WORKED_HEADER)
+      removeHeader(this.#reply, HAS_WORKED_HEADER)
       // 503 invites the caller to repeat the request.
       const isStuck = hasCode(this.#error ?? this.#commitError, 'SEATA_NEEDS_OPERATOR')
       if (statusCode === 503 && (outcome !== 'rolledBack' || isStuck)) this.#reply.code(500)

@@ -8,6 +8,7 @@ import { type Claim, keyInUse, type RequestKeys } from '../branches/request-keys
 import { invalidOption, SeataError } from '../common/errors.ts'
 import { checkKeys } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
+import { HAS_WORKED_HEADER } from '../outgoing/headers.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type AnswerOptions, DEFAULT_BUFFER_LIMIT, readBody, type UpstreamAnswer } from './commit-if.ts'
 import type { ExchangeOptions } from './exchange.ts'
@@ -29,7 +30,8 @@ type Stored = Omit<UpstreamAnswer, 'body'> & { readonly body: string }
 const DEFAULT_RETENTION_MS = 24 * 3_600_000
 const KEY = /^[ -~]{1,255}$/
 const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS']
-const NOT_STORED = ['set-cookie', 'date', 'connection', 'keep-alive', 'transfer-encoding', 'content-length', 'trailer']
+const ABOUT_TRANSPORT = ['connection', 'keep-alive', 'transfer-encoding', 'content-length', 'trailer']
+const NOT_STORED = ['set-cookie', 'date', HAS_WORKED_HEADER, ...ABOUT_TRANSPORT]
 const ABOUT_BODY = ['content-type', 'content-length', 'content-encoding', 'etag']
 
 /** Of one route. */

@@ -72,7 +72,7 @@ export interface ManagedTransaction extends Transaction {
   /** It was made rollback-only, and may have branches. The launcher must learn that, even if it tolerates a failed call. */
   readonly forbidsCommit: boolean
   readonly isRollbackOnly: boolean
-  /** A branch of its own is known to have changed a row, or prepared an action. */
+  /** A branch of its own or of a callee is known to have changed a row, or prepared an action. */
   readonly hasWorked: boolean
   /** Nested transactions share them. */
   readonly foreignBranches: ForeignBranches

@@ -135,7 +135,7 @@ databaseTest(
     app.post('/', { config: { transaction: { idempotency } } }, async (_, reply) =>
       reply
         .code(201)
-        .headers({ location: `/${++orders}`, 'set-cookie': 'a=1' })
+        .headers({ location: `/${++orders}`, 'set-cookie': 'a=1', 'seata-has-worked': 'true' })
         .send({ TEXT })
     )
     const [first, again] = [await post('one', { a: 1, b: 2 }), await post('"one"', { b: 2, a: 1 })]
@@ -146,7 +146,8 @@ databaseTest(
         location: '/1',
         'content-type': first.headers['content-type'],
         'idempotent-replayed': 'true',
-        'set-cookie': undefined
+        'set-cookie': undefined,
+        'seata-has-worked': undefined
       }
     })
     const others = [await post('one', { a: 2 }), await post(''), await post('x'.repeat(256)), await post('two', {}, {})]

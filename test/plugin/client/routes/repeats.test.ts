@@ -1,4 +1,6 @@
 // Retries and fallbacks in front of a service that does not say whether it has worked.
+import { once } from 'node:events'
+import { get } from 'node:http'
 import from from '@fastify/reply-from'
 import test, { type ExecutionContext } from 'ava'
 import { Agent, RetryAgent, request } from 'undici'
@@ -122,6 +124,41 @@ test('our own service tells of work before a 4xx, so a later call does not commi
   const { statusCode, headers } = await app.inject('/works-behind-a-launcher')
   t.deepEqual([statusCode, headers['seata-has-worked']], [429, undefined])
 })
+
+for (const way of ['fetch', 'node:http', 'reply.from', 'reply.from over node:http'])
+  test(`a service tells of the work of a service that it has called with ${way}`, async (t) => {
+    const back = await createService(t, server(), { trust: () => true })
+    back.app.get('/works', TRANSACTIONAL, async () => void (await back.work()))
+    back.app.get('/reads', TRANSACTIONAL, async () => {})
+    const base = await back.listen()
+    const middle = await createService(t, server(), { trust: () => true, propagateTo: [base] })
+    const http = way.endsWith('node:http') && { http: { requestOptions: { timeout: HOUR_MS } } }
+    await middle.app.register(from, { base, ...http })
+    let requests = 0
+    middle.app.get('/*', TRANSACTIONAL, async ({ url }, reply) => {
+      const answer = () => reply.code(++requests % 2 ? 429 : 200).send()
+      if (way === 'fetch') await fetch(base + url)
+      else if (way === 'node:http') (await once(get(base + url), 'response'))[0].resume()
+      else return reply.from(url, { rewriteHeaders: () => ({}), onResponse: answer })
+      return answer()
+    })
+    const origin = await middle.listen()
+    const { app } = await createService(t, server(), { propagateTo: [base, origin] })
+    await app.register(from, { base })
+    await app.get('/works', TRANSACTIONAL, (_, reply) => reply.from()).ready()
+    const dispatcher = new RetryAgent(new Agent(), { minTimeout: 1 }).compose(app.seata.interceptor)
+    const call = (path: string) =>
+      app.seata.transaction({}, async () => {
+        // After this call, the coordinator cannot tell whose branch it has.
+        await request(`${base}/works`, { dispatcher })
+        await request(origin + path, { dispatcher })
+      })
+    await call('/reads')
+    await t.throwsAsync(call('/works'), { message: /twice/ })
+    t.deepEqual([await back.fate(0), await back.fate(2), requests], ['committed', 'rolled back', 4])
+    const { statusCode, headers } = await app.inject('/works')
+    t.deepEqual([statusCode, headers['seata-has-worked']], [200, undefined])
+  })
 
 test('a call is not blamed for an own branch that the question could not list', async (t) => {
   for (const [count, expected] of [
