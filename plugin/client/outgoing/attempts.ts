@@ -18,6 +18,8 @@ const CREATE = 'undici:request:create'
 interface Request {
   readonly origin: string | URL
   readonly host: string | null
+  readonly method: string
+  readonly path: string
   /** Names and values in turn. A text before undici 6. */
   headers: unknown[] | string
 }
@@ -40,6 +42,8 @@ export class Attempts {
   /** What the refused request has left. */
   #finding: Promise<Finding> | undefined
   #isRedirected = false
+  /** The requests that have changed data and then redirected. A retry may start over from one of them. */
+  readonly #workedHops: string[] = []
 
   /** @param origins get the XID after a redirect */
   constructor(call: Call, origins: ReadonlySet<string> | 'any') {
@@ -55,17 +59,20 @@ export class Attempts {
     return this.#origins.has(url?.origin ?? '') || this.#origins.has(`${url?.protocol}//${host}`)
   }
 
-  sent(): void {
+  sent(request: Request): void {
+    if (this.#workedHops.includes(hopOf(request))) this.#finding = Promise.resolve('found')
     if (this.#last === 'sent') this.#call.repeatAfterFailure()
     if (this.#last === 'refused') this.#call.repeatAfterRefusal(this.#finding ?? this.#findBranches())
     this.#last = 'sent'
     this.#finding = undefined
   }
 
-  answered({ statusCode, headers }: Message['response']): void {
-    this.checkHeaders(headers)
+  answered({ request, response }: Message): void {
+    const { statusCode, headers } = response
+    this.checkAnswer(response)
     const isRedirect = statusCode >= 300 && statusCode < 400
     this.#isRedirected ||= isRedirect
+    if (isRedirect && has(headers, HAS_WORKED_HEADER)) this.#workedHops.push(hopOf(request))
     if (isRedirect || LOGIN_STATUSES.includes(statusCode)) this.#last = undefined
     else if (statusCode >= 400 && statusCode < 500) this.#last = 'refused'
     if (this.#last === 'refused' && has(headers, HAS_WORKED_HEADER)) this.#finding = Promise.resolve('found')
@@ -79,8 +86,8 @@ export class Attempts {
     return this.#call.findBranches().then((finding) => (finding === 'found' && isRedirected ? 'unclear' : finding))
   }
 
-  checkHeaders(headers: Message['response']['headers']): void {
-    this.#call.checkHeaders((name) => has(headers, name))
+  checkAnswer({ statusCode, headers }: Message['response']): void {
+    this.#call.checkAnswer(statusCode, (name) => has(headers, name))
   }
 
   get isRead(): boolean {
@@ -111,6 +118,9 @@ export function pairsOf(headers: readonly unknown[]): [name: string, value: unkn
   return headers.flatMap((name, i): [string, unknown][] => (i % 2 === 0 ? [[String(name), headers[i + 1]]] : []))
 }
 
+/** Without the origin, because a dispatcher may send the retry to another address. */
+const hopOf = ({ method, path }: Request): string => `${method} ${path}`
+
 function has(headers: Message['response']['headers'], header: string): boolean {
   const names = Array.isArray(headers) ? pairsOf(headers).map(([name]) => name) : Object.keys(headers)
   return names.some((name) => name.toLowerCase() === header)
@@ -136,8 +146,8 @@ function onCreate(message: unknown): void {
 
 const CHANNELS = Object.entries({
   [CREATE]: onCreate,
-  'undici:client:sendHeaders': ({ request }: Message) => byRequest.get(request)?.sent(),
-  'undici:request:headers': ({ request, response }: Message) => byRequest.get(request)?.answered(response)
+  'undici:client:sendHeaders': ({ request }: Message) => byRequest.get(request)?.sent(request),
+  'undici:request:headers': (message: Message) => byRequest.get(message.request)?.answered(message)
 }) as [string, (message: unknown) => void][]
 
 /** Returns a function that undoes it. @param withoutXid is told of each request that carries no XID */

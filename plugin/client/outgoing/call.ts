@@ -27,6 +27,7 @@ export class Call {
   readonly #origin: string
   readonly #mayFail: boolean
   #release: (() => void) | undefined
+  #target: string | undefined
 
   /** Makes the commit wait for the call. Throws SEATA_TRANSACTION_ENDED. */
   constructor(transaction: ManagedTransaction, origin: string, kind: CallKind, mayFail: boolean) {
@@ -56,11 +57,23 @@ export class Call {
     release()
   }
 
+  /**
+   * A retry by the app or by a library such as got looks like a new call, so only its method and URL show what it is.
+   * After a status other than 429, such a call is as likely a new one, such as a payment with another card.
+   */
+  setTarget(method: string, path: string): this {
+    this.#target = `${method} ${this.#origin}${path}`
+    if (this.#transaction.foreignBranches.unsafeToRepeat.has(this.#target)) this.#forbidCommit(IS_REPEATED, NO_RETRIES)
+    return this
+  }
+
   /** Takes over what the callee says about its work. @param has tells whether its answer has a header */
-  checkHeaders(has: (name: string) => boolean): void {
+  checkAnswer(status: number, has: (name: string) => boolean): void {
     if (has(ROLLBACK_ONLY_HEADER)) this.#forbidCommit(IS_ROLLBACK_ONLY)
+    if (!has(HAS_WORKED_HEADER)) return
     // If our own caller repeats its request, this call is made again too.
-    if (has(HAS_WORKED_HEADER)) this.#transaction.noteBranch(true)
+    this.#transaction.noteCalleeWork()
+    if (status === 429 && this.#target) this.#transaction.foreignBranches.unsafeToRepeat.add(this.#target)
   }
 
   /** Makes the transaction roll back, even if the call may fail. @param reason follows the callee's origin */

@@ -45,7 +45,7 @@ export function watchNodeHttp(calls: Calls): () => void {
       transaction.assertOpen()
       if (request.headersSent) throw refuse(transaction, `a call to ${origin} has Expect, or its headers as an array`)
       setHeaders(request, transaction.xid)
-      const call = calls.begin(transaction, origin)
+      const call = calls.begin(transaction, origin).setTarget(request.method, request.path)
       running.set(request, call)
       // Listeners of 'response' or 'error' would change what Node.js does if the caller has none.
       request.once(errorMonitor, call.end)
@@ -59,7 +59,7 @@ export function watchNodeHttp(calls: Calls): () => void {
   function onResponse(message: unknown): void {
     const { request, response } = message as { request: ClientRequest; response: IncomingMessage }
     const call = running.get(request)
-    call?.checkHeaders((name) => Boolean(response.headers[name]))
+    call?.checkAnswer(response.statusCode!, (name) => Boolean(response.headers[name]))
     call?.end(response.statusCode!)
   }
 

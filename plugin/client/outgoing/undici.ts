@@ -7,6 +7,8 @@ import { XID_SPELLINGS, xidHeaders } from './headers.ts'
 
 interface DispatchOptions {
   readonly origin?: string | URL | undefined
+  readonly method: string
+  readonly path: string
   readonly headers?: unknown
 }
 type Dispatch = (options: DispatchOptions, handler: object) => boolean
@@ -65,7 +67,8 @@ export function createInterceptor(calls: Calls): Interceptor {
         return true
       }
       const headers = isListed && toObject(withXid(options.headers, transaction.xid))
-      const attempts = isListed ? new Attempts(calls.begin(transaction, origin), calls.origins) : undefined
+      const call = isListed && calls.begin(transaction, origin).setTarget(options.method, options.path)
+      const attempts = call ? new Attempts(call, calls.origins) : undefined
       const sent = attempts
         ? { ...options, [carries]: true, headers: { ...headers, [CALL_HEADER]: attempts.id } }
         : options

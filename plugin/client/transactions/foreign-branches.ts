@@ -16,6 +16,8 @@ export class ForeignBranches {
   calls = 0
   /** The commit must fail if there is one, however late it comes. Only a launcher can ask for that. */
   areForbidden = false
+  /** The method and URL of each call that has changed data and then answered 429. */
+  readonly unsafeToRepeat = new Set<string>()
   readonly #owner: { readonly xid: string; readonly isLauncher: boolean }
   readonly #coordinator: Coordinator
   readonly #own: bigint[] = []

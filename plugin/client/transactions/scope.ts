@@ -168,6 +168,10 @@ export abstract class Scope implements ManagedTransaction {
     return this.#activity.isBusy
   }
 
+  noteCalleeWork(): void {
+    this.outermost.hasWorked = true
+  }
+
   noteBranch(hasWorked = false): void {
     this.hasWorked ||= hasWorked
     this.#hasBranches = true

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { get } from 'node:http'
 import from from '@fastify/reply-from'
 import test, { type ExecutionContext } from 'ava'
-import { Agent, RetryAgent, request } from 'undici'
+import { Agent, interceptors, RetryAgent, request } from 'undici'
 import { ForeignBranches, MAX_LISTED } from '../../../../plugin/client/transactions/foreign-branches.ts'
 import type { ManagedTransaction } from '../../../../plugin/client/transactions/transaction.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
@@ -159,6 +159,74 @@ for (const way of ['fetch', 'node:http', 'reply.from', 'reply.from over node:htt
     const { statusCode, headers } = await app.inject('/works')
     t.deepEqual([statusCode, headers['seata-has-worked']], [200, undefined])
   })
+
+test('mayFail accepts the work that a failed chain of services has left', async (t) => {
+  const back = await createService(t, server(), { trust: () => true })
+  back.app.get('/', TRANSACTIONAL, (_, reply) => back.work().then(() => void reply.code(500)))
+  const base = await back.listen()
+  const middle = await createService(t, server(), { trust: () => true, propagateTo: [base] })
+  middle.app.get('/', TRANSACTIONAL, async () => void (await fetch(base)))
+  const origin = await middle.listen()
+  const { app } = await createService(t, server(), { propagateTo: [origin] })
+  await app.ready()
+  const { status } = await app.seata.transaction({}, () => app.seata.mayFail(() => fetch(origin)))
+  t.deepEqual([status, await back.fate()], [500, 'committed'])
+})
+
+/** `run` makes a transaction, in which the service takes one step for each request. It says when it has worked. */
+async function startTelling(t: ExecutionContext) {
+  const back = await createService(t, server(), { trust: () => true })
+  let script: string[] = []
+  back.app.all('/*', TRANSACTIONAL, async (_, reply) => {
+    const step = script.shift()!
+    if (step.startsWith('work')) await back.work()
+    reply.code(Number(step.slice(-3))).header('location', '/next')
+  })
+  const origin = await back.listen()
+  const { app } = await createService(t, server(), { propagateTo: [origin] })
+  await app.ready()
+  async function run(steps: string, work: () => Promise<unknown>) {
+    script = steps.split(', ')
+    await app.seata.transaction({}, work).catch(({ message }) => t.regex(message, /twice.*turn off the retries/))
+    t.deepEqual(script, [])
+    return back.fate(back.xids.length - 1)
+  }
+  return { run, origin, seata: app.seata }
+}
+
+test('work before a 429 does not commit twice if the retry looks like a new call', async (t) => {
+  const { run, origin, seata } = await startTelling(t)
+  const inner = new Agent().compose(seata.interceptor)
+  const twice = (call: () => Promise<unknown>) => () => call().then(call)
+  const ways = {
+    fetch: twice(() => fetch(origin)),
+    nested: twice(() => seata.transaction({}, () => seata.mayFail(() => fetch(origin)))),
+    'node:http': twice(async () => (await once(get(origin), 'response'))[0].resume()),
+    RetryAgent: () => request(origin, { dispatcher: new RetryAgent(inner, { minTimeout: 1 }) }),
+    interceptor: () => request(origin, { dispatcher: inner.compose(interceptors.retry({ minTimeout: 1 })) })
+  }
+  for (const [name, way] of Object.entries(ways)) {
+    t.is(await run('work 429, work 200', way), 'rolled back', name)
+    t.is(await run('429, work 200', way), 'committed', name)
+  }
+})
+
+test('a call with another method or URL is no retry, and neither is one after another status', async (t) => {
+  const { run, origin } = await startTelling(t)
+  const thenCall = (method: string, path: string) => () => fetch(origin).then(() => fetch(origin + path, { method }))
+  t.is(await run('work 429, work 200', thenCall('GET', '/?other')), 'committed')
+  t.is(await run('work 429, work 200', thenCall('DELETE', '/')), 'committed')
+  t.is(await run('work 402, work 200', thenCall('GET', '/')), 'committed')
+})
+
+test('work before a redirect commits only if the retry does not go back to it', async (t) => {
+  const { run, origin, seata } = await startTelling(t)
+  const [retry, redirect] = [interceptors.retry({ minTimeout: 1 }), interceptors.redirect({ maxRedirections: 1 })]
+  const through = (order: (typeof retry)[]) => () =>
+    request(origin, { dispatcher: new Agent().compose(...order, seata.interceptor) })
+  t.is(await run('work 303, 429, work 303, 200', through([redirect, retry])), 'rolled back')
+  t.is(await run('work 303, 429, 200', through([retry, redirect])), 'committed')
+})
 
 test('a call is not blamed for an own branch that the question could not list', async (t) => {
   for (const [count, expected] of [
