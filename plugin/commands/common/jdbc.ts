@@ -7,7 +7,7 @@ import { parseSqlUrl } from '../../../tc-core/storage/sql/url.ts'
 /** The options to try, in order: JDBC's drivers connect without TLS if it is only preferred and the server has none. */
 export function jdbcOptions(url: string, isPostgres: boolean): { readonly password: string }[] {
   const address = parseSqlUrl(withoutJdbc(url), isPostgres ? 5432 : 3306)
-  const { servers, user, password, database, tlsMode, tlsFiles } = address
+  const { servers, user, password, database, tlsMode, tlsFiles, allowPublicKeyRetrieval } = address
   if (servers.length > 1) throw new Error('name only the primary server in the URL')
   const schema = new URLSearchParams(url.split('?')[1]).get('currentSchema')
   const searchPath = schema ? ` -c search_path=${schema.replace(/[\s\\]/g, '\\$&')}` : ''
@@ -18,7 +18,7 @@ export function jdbcOptions(url: string, isPostgres: boolean): { readonly passwo
     database,
     ...(isPostgres && { options: address.options + searchPath })
   }
-  const plain = { ...login, ssl: false }
+  const plain = { ...login, ssl: false, ...(allowPublicKeyRetrieval && { allowPublicKeyRetrieval }) }
   if (tlsMode === 'disable') return [plain]
   const identity =
     tlsMode === 'verify-full' ? { host: login.host, verifyIdentity: true } : { checkServerIdentity: () => undefined }

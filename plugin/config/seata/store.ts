@@ -62,8 +62,9 @@ function warning(settings: Settings, reader: Reader): Warning {
   return [FOLDER, 'is not taken from Nacos, because the store must be the same when Nacos fails: set the option kv']
 }
 
-/** Those that choose the mode. Others may hold secrets. */
-const TLS_PARAMETERS = /(?<=[?&])(ssl(mode|factory)?|(use|require)SSL|(verify|trust)ServerCertificate)=[\w.-]+/gi
+/** Those that choose the mode, or allow a login without TLS. Others may hold secrets. */
+const TLS_PARAMETERS =
+  /(?<=[?&])(ssl(mode|factory)?|(use|require)SSL|(verify|trust)ServerCertificate|allowPublicKeyRetrieval)=[\w.-]+/gi
 
 function adviceFor(settings: Settings): string {
   const jdbc = /^jdbc:(mysql|mariadb|postgresql):\/\/(?:.*@)?([^/?@]+\/[^?;]+)/.exec(

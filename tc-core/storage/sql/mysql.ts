@@ -20,6 +20,8 @@ const DUPLICATE_KEY = 1062
 const NO_SUCH_TABLE = 1146
 /** For an unknown user, MySQL picks a login plugin at random, even one that is turned off. */
 const NO_LOGIN_PLUGIN = 1524
+/** MySQL 8 needs the password itself, unless it matches that of a login since the server's start. */
+const NO_PUBLIC_KEY = 'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED'
 const NO_PRIVILEGE = [1044, 1142, 1143]
 /** A wrong login, host or database, an expired password, required encryption, and a binary log of statements. */
 const MISTAKES = [1045, 1049, 1130, 1251, 1698, 1820, 1862, 3159, 1665, NO_LOGIN_PLUGIN]
@@ -31,7 +33,8 @@ export async function mysql(): Promise<Dialect> {
   const { default: driver } = await import('mysql2').catch(missingDriver('mysql2'))
   return {
     port: 3306,
-    async connect(socket, { host, port }, { user, password, database, tlsMode, tlsFiles }, isEncrypted) {
+    async connect(socket, { host, port }, address, isEncrypted) {
+      const { user, password, database, tlsMode, tlsFiles, allowPublicKeyRetrieval } = address
       const stream = socket.connect(host.startsWith('/') ? { path: host } : { host, port }).setNoDelay()
       // For an IP address, the driver gives TLS no name, and the certificate would be compared with `localhost`.
       Object.assign(stream, { _host: host })
@@ -39,12 +42,16 @@ export async function mysql(): Promise<Dialect> {
       const usesTls = isEncrypted && (tlsMode !== 'prefer' || (await offersTls(stream)))
       const tls = usesTls && { ssl: { ...readTlsFiles(tlsFiles), ...checks } }
       const login = { user, password: password || process.env.MYSQL_PWD || '', database }
+      // The driver trusts a Unix socket with the password, but cannot tell from the stream that it is one.
+      const plain = host.startsWith('/') ? { socketPath: host } : allowPublicKeyRetrieval && { allowPublicKeyRetrieval }
       // A failed login can emit several errors, and mysql2/promise listens only for the first.
-      const core = driver.createConnection({ stream, host, ...login, ...tls }).on('error', () => {})
+      const core = driver.createConnection({ stream, host, ...login, ...(tls || plain) }).on('error', () => {})
       stream.resume()
       await once(core, 'connect').catch((error: QueryError) => {
         if (error.errno === NO_LOGIN_PLUGIN)
           error.message = `the user ${user} does not exist, or cannot log in: ${error.message}`
+        if (error.code === NO_PUBLIC_KEY)
+          error.message = `the password of ${user} is wrong, or MySQL needs it encrypted: use TLS, or in a trusted network add allowPublicKeyRetrieval=true to the URL`
         throw error
       })
       const client = core.promise()
@@ -59,6 +66,7 @@ export async function mysql(): Promise<Dialect> {
     kindOf(error) {
       const { code, errno = 0 } = error as QueryError
       if (code === 'HANDSHAKE_NO_SSL_SUPPORT') return 'no-tls'
+      if (code === NO_PUBLIC_KEY) return 'mistake'
       return NO_PRIVILEGE.includes(errno) ? 'privilege' : MISTAKES.includes(errno) ? 'mistake' : null
     }
   }

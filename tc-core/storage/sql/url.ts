@@ -22,6 +22,8 @@ export interface SqlAddress {
   readonly database: string
   readonly tlsMode: TlsMode
   readonly tlsFiles: TlsFiles
+  /** Without TLS, a login may ask MySQL for the key that encrypts the password. */
+  readonly allowPublicKeyRetrieval: boolean
   /** PostgreSQL's parameter of that name, by which some providers find the server. */
   readonly options: string
   /** JDBC's `currentSchema`: where a user who may not create schemas gets the table. */
@@ -31,6 +33,7 @@ export interface SqlAddress {
 
 const plain = (name: string) => name.toLowerCase().replace(/[-_\s"]/g, '')
 
+const ON = /^(true|yes|1)$/i
 /** Parameters that name the mode, the most exact first. */
 const MODE_NAMES = ['sslmode', 'sslaccept', 'ssl', 'tls', 'usessl']
 const MODES: Readonly<Record<TlsMode, readonly string[]>> = {
@@ -90,6 +93,7 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
     // Prisma asks for the check of the certificate with a parameter of its own.
     tlsMode: mode !== 'disable' && first('sslaccept') === 'strict' ? 'verify-full' : mode,
     tlsFiles: tlsFilesIn(files),
+    allowPublicKeyRetrieval: ON.test(first('allowpublickeyretrieval') ?? ''),
     options: first('options') ?? '',
     searchPath: first('currentschema') ?? '',
     linearizableReads: reads === 'linearizable'
@@ -100,7 +104,7 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
 function writtenMode(scheme: string, given: ReadonlyMap<string, string>): string | undefined {
   const name = MODE_NAMES.find((name) => given.has(name))
   const written = name && given.get(name)
-  const isOn = (name: string) => /^(true|yes|1)$/i.test(given.get(name) ?? '')
+  const isOn = (name: string) => ON.test(given.get(name) ?? '')
   const factory = given.get('sslfactory')
   if (factory && !/^org\.postgresql\.ssl\.(NonValidating|LibPQ|DefaultJavaSSL)Factory$/.test(factory))
     throw new Error('this sslfactory is not supported: use sslmode, ca, cert and key')
