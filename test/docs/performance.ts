@@ -35,7 +35,8 @@ const TEXTS = {
     weakest: ' (smallest speed-up)'
   },
   zh: {
-    intro: (cores: number, seata: string) => `从充分预热的 ${seata} 换成 fastify-seata（${cores} 核）：`,
+    intro: (cores: number, seata: string) =>
+      `从充分预热的 ${seata} 换成 fastify-seata（${cores} 核，各数值为多轮测试的中位数）：`,
     head: [
       'Seata 的存储模式',
       '事务',
