@@ -8,8 +8,9 @@ import { checkout } from './released.ts'
 const PIECES = [...'@@/??#%:=&,+ ;.-', 'a', 'b=', '12', '%40', 'é']
 const HOSTS = ['h', 'h:1', 'a:1,b:2', 'a:1, b:2', '[::1]:2', '::1:8091', 'fe80::1:8091', '%2Ftmp']
 
-/** An option that 0.6 lacked changes nothing while it is empty. */
-const withoutNewDefaults = (key: string, value: unknown) => (key === 'fallbackPath' && value === '' ? undefined : value)
+/** An option that 0.6 lacked changes nothing while it has its default. */
+const NEW_DEFAULTS: Record<string, unknown> = { fallbackPath: '', allowPublicKeyRetrieval: false }
+const withoutNewDefaults = (key: string, value: unknown) => (value === NEW_DEFAULTS[key] ? undefined : value)
 
 test('generated URLs that 0.6 has read with the intended password give the same result', async (t) => {
   const [released, ours] = [await urlReadersOf(checkout('643f1b9')), await urlReadersOf()]
