@@ -12,6 +12,7 @@ import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
+import { runs } from '../../support/runs.ts'
 import { controlled } from '../../support/storage.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 import { statesIn } from './restored.ts'
@@ -31,7 +32,7 @@ test('a file is refused if it is cut anywhere, has any wrong byte, or goes on be
   t.throws(() => new BackupWriter(path), { message: /exists, and is not overwritten/ })
   const intact = readFileSync(path)
   const damaged = [Buffer.concat([intact, Buffer.of(0)])]
-  for (let at = 0; at < intact.length; at += 5)
+  for (let at = 0; at < intact.length; at += runs(19, 5))
     damaged.push(intact.subarray(0, at), Buffer.from(intact.with(at, intact[at]! ^ 0x10)))
   for (const bytes of damaged) {
     writeFileSync(path, bytes)
