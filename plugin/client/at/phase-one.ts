@@ -130,7 +130,8 @@ export class PhaseOne implements Branches {
       const branch = { xid, branchType: BranchType.AT, resourceId, lockKeys, applicationData }
       const { branchId, needs } = await this.#checkAndRegister(transaction, branch, locks)
       transactions.extending(xid)
-      transaction.noteBranch(true)
+      transaction.noteBranch()
+      transaction.noteWork()
       return { xid, branchId, changes: needs ? encodeChanges(captured.changes, needs) : changes }
     } catch (error) {
       if (hasCode(error, 'SEATA_LOCK_CONFLICT'))

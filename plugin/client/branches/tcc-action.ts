@@ -101,7 +101,8 @@ export class TccAction implements Resource {
       // The rollback may have run already, and without a fence nothing would undo the prepare.
       if (transaction.signal.aborted) transaction.assertOpen()
       const result = await this.#prepare(attempt, input)
-      transaction.noteBranch(true)
+      transaction.noteBranch()
+      transaction.noteWork()
       if (handlers.hasEmptyCommit) fence?.noteStep(branch)
       return result
     } catch (error) {

@@ -72,7 +72,7 @@ export class Call {
     if (has(ROLLBACK_ONLY_HEADER)) this.#forbidCommit(IS_ROLLBACK_ONLY)
     if (!has(HAS_WORKED_HEADER)) return
     // If our own caller repeats its request, this call is made again too.
-    this.#transaction.noteCalleeWork()
+    this.#transaction.noteWork()
     if (status === 429 && this.#target) this.#transaction.foreignBranches.unsafeToRepeat.add(this.#target)
   }
 

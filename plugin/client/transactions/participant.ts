@@ -121,8 +121,8 @@ export class NestedParticipant extends Participant {
     this.#outer.noteLateWork()
   }
 
-  override noteBranch(hasWorked?: boolean): void {
-    this.#outer.noteBranch(hasWorked)
+  override noteBranch(): void {
+    this.#outer.noteBranch()
   }
 
   override openBranch<T extends OpenBranch>(key: object, create: (owner: ManagedTransaction) => T): T {

@@ -168,12 +168,11 @@ export abstract class Scope implements ManagedTransaction {
     return this.#activity.isBusy
   }
 
-  noteCalleeWork(): void {
+  noteWork(): void {
     this.outermost.hasWorked = true
   }
 
-  noteBranch(hasWorked = false): void {
-    this.hasWorked ||= hasWorked
+  noteBranch(): void {
     this.#hasBranches = true
   }
 

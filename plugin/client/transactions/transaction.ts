@@ -98,9 +98,9 @@ export interface ManagedTransaction extends Transaction {
   /** Calls `listener` when the work has returned, and the decision waits for what is tracked. Returns a function that removes it. */
   onWait(listener: () => void): () => void
   /** The work may have added a branch that a commit would make final, here or in a callee. */
-  noteBranch(hasWorked?: boolean): void
-  /** Sets only `hasWorked`: a caller with mayFail still accepts what a failed callee has left. */
-  noteCalleeWork(): void
+  noteBranch(): void
+  /** Sets `hasWorked`. Unlike `noteBranch`, it has no effect on what a caller with mayFail may commit. */
+  noteWork(): void
   /** The one branch with this key, which nested transactions share. `create` gets the outermost transaction. */
   openBranch<T extends OpenBranch>(key: object, create: (owner: ManagedTransaction) => T): T
   /** The calling code waits for the decision. So the nested transactions in which it runs end now. */

@@ -313,7 +313,8 @@ export class XaBranch implements OpenBranch {
     if (!this.#open) return this.#leaveConnection()
     const link = this.#link!
     this.mayBePrepared = true
-    this.transaction.noteBranch(this.#writes.exist)
+    this.transaction.noteBranch()
+    if (this.#writes.exist) this.transaction.noteWork()
     try {
       await answeredWithin(PREPARE_TIMEOUT_MS, link, this.#open.begun.prepare())
     } catch (error) {
