@@ -19,7 +19,16 @@ import { runs } from '../support/runs.ts'
 const root = join(import.meta.dirname, '../..')
 
 /** Every commit that users run: what it stored has to open, and its processes have to work beside ours. */
-export const RELEASED = ['b8c4942', '73d68de', '355affa', '7acf17e', '0b6f014', '643f1b9', '6fe744f'] as const
+export const RELEASED = [
+  'b8c4942',
+  '73d68de',
+  '355affa',
+  '7acf17e',
+  '0b6f014',
+  '643f1b9',
+  '6fe744f',
+  '1959ea5'
+] as const
 /** The releases that the tests run: the last one, and all of them with LONG_TESTS=1. */
 export const TESTED = RELEASED.slice(-runs(1, RELEASED.length))
 /** Those of them that have peers and SQL stores. */
@@ -41,7 +50,8 @@ const MODULES = {
   '7acf17e': LAYERED,
   '0b6f014': LAYERED,
   '643f1b9': LAYERED,
-  '6fe744f': LAYERED
+  '6fe744f': LAYERED,
+  '1959ea5': LAYERED
 }
 
 /** All exports of one part of a release. @param folder its checkout */
