@@ -20,7 +20,8 @@ const LISTED: Record<Version, readonly RegExp[]> = {
     // 0.6 refused it too, but a program could catch that error.
     /^SEATA_ROLL\w+ < .*the isolation level .* cannot be honored/
   ],
-  '0.7': []
+  '0.7': [],
+  '0.8': []
 }
 
 /** Returns a function that finds the releases in which a refused program worked. */
