@@ -24,6 +24,8 @@ export const COUNTER_STILL_MS = 3 * COUNTER_BEAT_MS
 
 // The store confirms nothing.
 
+/** From this time of a write on, it matters whether the other nodes write more quickly. */
+export const SLOW_WRITE_MS = 50
 /** A leader accepts no requests while one has waited this long for the store. */
 export const STALL_MS = 400
 /** After this further time, it no longer counts as a leader, so that a node with a better way to the store takes over. */

@@ -256,7 +256,10 @@ export interface FragmentLoad {
 /** See cluster/peers/notices.ts. Sent since AUTOMATION_PROTOCOL, to nodes. */
 export const Notice = schema(25, 'notice', { json: str32 })
 
-/** What a node can do with each store, as JSON: see StoresSeen. Sent since STORES_PROTOCOL, to nodes, if there is more than the first store. */
+/**
+ * What a node can do with each store, as JSON: see StoresSeen. Sent since STORES_PROTOCOL, to nodes, if there is more
+ * than the first store, or a node is slow.
+ */
 export const Stores = schema(30, 'stores', { json: str32 })
 
 /** @see Stores */
@@ -265,6 +268,16 @@ export interface StoresSeen {
   readonly reached: readonly string[]
   /** The numbers of the stores whose fragments it could not lead now. */
   readonly unready: readonly number[]
+  /** For the stores that are slow for some node. Nodes before version 0.9 neither send nor read it. */
+  readonly latencies?: readonly WriteLatency[]
+}
+
+/** How long the writes of a node take. See WriteTimes. */
+export interface WriteLatency {
+  readonly store: number
+  readonly meanMs: number
+  /** Null until the node has measured for some seconds. */
+  readonly worstMs: number | null
 }
 
 export const linkFrames = new Registry([

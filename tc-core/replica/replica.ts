@@ -367,11 +367,11 @@ export class Replica {
   /** This replica leads, and the store confirms its appends. */
   get leading(): boolean {
     const leader = leaderOf(this.#phase)
-    return leader !== null && this.#trouble === null && this.#waitedMs < leader.stallLimit.ms
+    return leader !== null && this.#trouble === null && this.waitedMs < leader.stallLimit.ms
   }
 
   /** How long the leader has been waiting for the store. */
-  get #waitedMs(): number {
+  get waitedMs(): number {
     const leader = leaderOf(this.#phase)
     return leader ? this.#options.clock.now() - leader.waitingSince : 0
   }
@@ -451,7 +451,7 @@ export class Replica {
   }
 
   get health(): FragmentHealth {
-    return healthOf(this.#phase, this.#options, this.#trouble, this.#waitedMs < LONG_STALL_MS)
+    return healthOf(this.#phase, this.#options, this.#trouble, this.waitedMs < LONG_STALL_MS)
   }
 
   #view(previous?: LogView): LogView {

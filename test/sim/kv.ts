@@ -20,8 +20,6 @@ import type { Event, Time } from './time.ts'
 
 /** The host name of the store in the simulated network. */
 export const KV_HOST = 'kv'
-/** The timeout of a call (ms). */
-const CALL_MS = 400
 
 /** Probabilities of failures, and other conditions. */
 export interface KvConditions {
@@ -76,6 +74,10 @@ export class Kv {
   /** Deleted keys that reappeared. The product does not have to delete them again. */
   readonly restored = new Set<string>()
   conditions: KvConditions = NORMAL
+  /** The timeout of a call (ms). */
+  callMs = 400
+  /** How much longer a call takes on its way (ms). */
+  lateMs: (from: Machine, isWrite: boolean) => number = () => 0
   readonly #time: Time
   readonly #network: Network
   readonly #random: Random
@@ -270,7 +272,7 @@ export class Kv {
     this.calls++
     this.#time.mix(crc32(key))
     return new Promise<T>((resolve, reject) => {
-      const timeout = this.#time.after(CALL_MS, () => this.#timeOut(call))
+      const timeout = this.#time.after(this.callMs, () => this.#timeOut(call))
       const call: Call = {
         era: this.#era,
         machine,
@@ -292,7 +294,7 @@ export class Kv {
 
   #send(call: Call): void {
     const { lane, machine } = call
-    const ms = this.#network.delay(machine.host, KV_HOST)
+    const ms = this.#network.delay(machine.host, KV_HOST) + this.lateMs(machine, call.isWrite)
     // The call waits in the socket until the route is restored, or the caller gives up.
     const isBlocked = (this.blocked !== '' && call.key.startsWith(this.blocked)) || this.isLost(call.machine, call.key)
     if (ms === Number.POSITIVE_INFINITY || this.conditions.silent || isBlocked) {
@@ -369,7 +371,7 @@ export class Kv {
     const ms = this.#network.delay(KV_HOST, machine.host)
     const isCut = ms === Number.POSITIVE_INFINITY
     // If the route is cut, the answer is lost and the engine sees a broken connection.
-    lane.lastAnswer = Math.max(lane.lastAnswer, this.#time.now + (isCut ? CALL_MS : ms))
+    lane.lastAnswer = Math.max(lane.lastAnswer, this.#time.now + (isCut ? this.callMs : ms))
     this.#time.at(lane.lastAnswer, () => machine.enter(isCut ? () => reject(new StorageError('no answer')) : then))
   }
 

@@ -1,9 +1,9 @@
 // Decides whether a node should lead a fragment: a pure function of what the node knows. A wrong decision costs time, never safety: the log ensures
 // that.
-import { ELECTION_STEP_MS, UNHEARD_MS } from '../../link/failover-times.ts'
+import { ELECTION_STEP_MS, SLOW_WRITE_MS, UNHEARD_MS } from '../../link/failover-times.ts'
 
-/** From this time of a call on, a living leader may stall for so many calls, up to a limit. */
-const SLOW_STORE = { callMs: 50, calls: 8, maxMs: 3_000 }
+/** On a slow store, a living leader may stall for so many calls, up to a limit. */
+const SLOW_STORE = { calls: 8, maxMs: 3_000 }
 
 export interface ElectionView {
   readonly now: number
@@ -18,7 +18,7 @@ export interface ElectionView {
   readonly leaderlessSince: number
   /** Until when the lead is reserved for another node (ms). */
   readonly reservedUntil: number
-  /** How long this node's own calls of the store take (ms). To find out costs a write. */
+  /** How long this node's own calls of the store take (ms). To find out costs some writes. */
   storeMs(): number
   alive(name: string): boolean
   /** The node is alive and could lead, because its store answers. */
@@ -48,5 +48,5 @@ export function shouldLead(view: ElectionView): boolean {
 /** On a store that is slow for this node too, it would do no better, and its claims would slow down its other leads. */
 function patienceOf({ me, lastLeader, alive, storeMs }: ElectionView): number {
   const ms = lastLeader !== me && alive(lastLeader) ? storeMs() : 0
-  return ms >= SLOW_STORE.callMs ? Math.min(SLOW_STORE.calls * ms, SLOW_STORE.maxMs) : 0
+  return ms >= SLOW_WRITE_MS ? Math.min(SLOW_STORE.calls * ms, SLOW_STORE.maxMs) : 0
 }

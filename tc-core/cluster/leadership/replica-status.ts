@@ -24,6 +24,8 @@ export class ReplicaStatus {
   readAt: number
   /** Since when the preferred leader could take the fragment back (ms); 0: it cannot. */
   returnableSince = 0
+  /** Since when another node writes much more quickly than this leader (ms); 0: none does. */
+  slowerSince = 0
   /** Since when this replica, which is placed elsewhere now, is no longer needed (ms); 0: it is needed. */
   freeSince = 0
   /** Another node knows records that this replica cannot find in the store, and since when (ms). */
@@ -65,7 +67,7 @@ export class ReplicaStatus {
     if (isNews && lastLeader !== '') this.reserve(lastLeader, now)
     this.followedIn = term
     this.ledIn = 0
-    this.returnableSince = 0
+    this.returnableSince = this.slowerSince = 0
     if (isLed) this.behind = null
     if (isLed) this.leaderlessSince = this.reservedUntil = 0
     else this.leaderlessSince ||= now

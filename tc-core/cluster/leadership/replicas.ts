@@ -1,9 +1,17 @@
 // The replicas of one node: decides which fragments it follows, when it claims a lead, and when it transfers one.
 
 import { errorText } from '../../base/errors.ts'
+import type { Logger } from '../../base/logger.ts'
 import type { Clock } from '../../base/runtime.ts'
 import type { LinkRequest } from '../../link/contract.ts'
-import { CLAIM_MS, MEET_MS, PEER_SILENT_MS, RESERVATION_MS, TROUBLE_MS } from '../../link/failover-times.ts'
+import {
+  CLAIM_MS,
+  MEET_MS,
+  PEER_SILENT_MS,
+  RESERVATION_MS,
+  SLOW_WRITE_MS,
+  TROUBLE_MS
+} from '../../link/failover-times.ts'
 import * as f from '../../link/link-frames.ts'
 import type { FragmentHealth } from '../../replica/common/fragment-health.ts'
 import type { Replica } from '../../replica/replica.ts'
@@ -15,11 +23,14 @@ import type { Stores } from '../stores/stores.ts'
 import { type ElectionView, inDoubt, shouldLead } from './election.ts'
 import { Holders, type HoldersOptions } from './holders.ts'
 import { ReplicaStatus } from './replica-status.ts'
+import type { StorePaths } from './store-paths.ts'
 
 export interface ReplicasOptions extends Omit<HoldersOptions, 'own'> {
   readonly clock: Clock
   readonly reachability: Reachability
   readonly stores: Stores
+  readonly paths: StorePaths
+  readonly logger: Logger
   create(fragment: number): Replica
 }
 
@@ -31,6 +42,8 @@ const TRANSFER_MS = 1_000
 const SETTLED_MS = 500
 /** Time between two fragments that a node gets back (ms): a new process is slow at first, and this way only one fragment's clients wait for it. */
 const RETURN_GAP_MS = 150
+/** For how long another node must be known to write much more quickly before it gets the lead (ms). */
+const GIVE_WAY_MS = 2_000
 
 export class Replicas {
   readonly holders: Holders
@@ -215,10 +228,12 @@ export class Replicas {
 
   /** A follower claims the lead when it is its turn, and reads the log when it may have missed records. */
   #decideFollower(fragment: number, status: ReplicaStatus): void {
-    const { clock, peers } = this.#options
+    const { clock, cluster, name, paths, peers } = this.#options
     const now = clock.steady()
     const leader = peers.leaderOf(fragment)
     const isLed = leader?.peer.alive === true && leader.term >= status.replica.term
+    // The leader must know whether this node is slow before it hands the fragment back.
+    if (isLed && cluster.candidatesOf(fragment)[0] === name) paths.measure(cluster.stores.of(fragment))
     this.#noticeSuccessor(status)
     status.observeLeader(isLed, now)
     const recorded = leader?.peer.loads.find((load) => load.fragment === fragment)?.recorded
@@ -318,12 +333,13 @@ export class Replicas {
   #decideLeader(fragment: number, status: ReplicaStatus): void {
     status.ledIn = status.replica.term
     status.behind = null
-    if (status.moving || this.#isOutdated(fragment, status)) return
-    const { clock, cluster, peers } = this.#options
+    if (status.moving || this.#isOutdated(fragment, status) || this.#givesWay(fragment, status)) return
+    const { clock, cluster, paths, peers } = this.#options
     const now = clock.steady()
     const [first = ''] = cluster.candidatesOf(fragment)
     if (
       !this.holders.hasCaughtUp(first, fragment, status.replica) ||
+      paths.isSlower(first, cluster.stores.of(fragment)) ||
       peers.get(first)!.lives.isCrashLoop(now, cluster.settings)
     ) {
       status.returnableSince = 0
@@ -333,6 +349,21 @@ export class Replicas {
     const settled = now - status.returnableSince - SETTLED_MS
     if (settled < 0 || settled < this.#turnOf(fragment, first) * RETURN_GAP_MS) return
     void this.#transferLead(fragment, status, first)
+  }
+
+  /** Transfers the lead if another node has written much more quickly for a while. */
+  #givesWay(fragment: number, status: ReplicaStatus): boolean {
+    const { clock, cluster, logger, paths } = this.#options
+    const store = cluster.stores.of(fragment)
+    if (status.replica.waitedMs >= SLOW_WRITE_MS) paths.measure(store)
+    const successor = cluster
+      .candidatesOf(fragment)
+      .find((node) => paths.isMuchQuicker(node, store) && this.holders.hasCaughtUp(node, fragment, status.replica))
+    status.slowerSince = successor === undefined ? 0 : status.slowerSince || clock.steady()
+    if (successor === undefined || clock.steady() - status.slowerSince < GIVE_WAY_MS) return false
+    logger.warn({ fragment, successor }, 'another node writes to the store much more quickly, and gets the lead')
+    void this.#transferLead(fragment, status, successor)
+    return true
   }
 
   /** An idle leader appends nothing and would never meet another leader's records. So look for them. True: another node says that it leads. */
@@ -359,13 +390,14 @@ export class Replicas {
     return turn
   }
 
-  /** The next node in order that is ready and follows the fragment; otherwise the next one that is ready. */
+  /** The next node in order that is ready, if possible one that follows the fragment and is not slow. */
   #transferTarget(fragment: number): string | undefined {
-    const { cluster, name, peers } = this.#options
+    const { cluster, name, paths, peers } = this.#options
     const follows = (node: string) => peers.get(node)?.follows.get(fragment)
     const store = cluster.stores.of(fragment)
     const living = cluster.candidatesOf(fragment).filter((node) => node !== name && peers.get(node)?.isReady(store))
-    return living.find((node) => follows(node) !== undefined) ?? living[0]
+    const following = living.filter((node) => follows(node) !== undefined)
+    return following.find((node) => !paths.isSlower(node, store)) ?? following[0] ?? living[0]
   }
 
   async #transferLead(fragment: number, status: ReplicaStatus, to: string | undefined): Promise<void> {

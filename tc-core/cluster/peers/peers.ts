@@ -191,6 +191,11 @@ export class Peer {
     return this.alive && this.#state.ready && !this.#state.stores?.unready.includes(store)
   }
 
+  /** Undefined unless the peer is alive and measures it. */
+  latency(store: number): f.WriteLatency | undefined {
+    return this.alive ? this.#state.stores?.latencies?.find((one) => one.store === store) : undefined
+  }
+
   /** The peer is alive, and the further store with this id answers it. */
   reaches(id: string): boolean {
     return this.alive && this.#state.stores?.reached.includes(id) === true

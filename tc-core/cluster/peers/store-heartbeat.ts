@@ -3,9 +3,10 @@
 // when: the log keeps two leaders safe.
 
 import type { Clock } from '../../base/runtime.ts'
-import { COUNTER_BEAT_MS, COUNTER_LOOK_MS, COUNTER_STILL_MS } from '../../link/failover-times.ts'
+import { COUNTER_BEAT_MS, COUNTER_LOOK_MS, COUNTER_STILL_MS, SLOW_WRITE_MS } from '../../link/failover-times.ts'
 import type { Lane } from '../../storage/common/port.ts'
 import { isTransient } from '../metadata/transient.ts'
+import { WriteTimes } from './write-times.ts'
 
 /** A transient node that has stepped aside must not be removed: it would join again and again (ms). */
 const MUTED_BEAT_MS = 4_000
@@ -13,6 +14,8 @@ const MUTED_BEAT_MS = 4_000
 const KEEP_MS = 5_000
 /** A slow store answers less often than in COUNTER_STILL_MS. There, a counter is still after five equal answers. */
 const SLOW_STILL_MS = 5 * COUNTER_STILL_MS
+/** If the times of a store vary, a single write may be quick by chance. */
+const TIMED_WRITES = 8
 
 /** `unknown`: the counter was not watched for long enough, or the store does not answer. */
 export type HeartbeatState = 'moving' | 'still' | 'unknown'
@@ -46,6 +49,7 @@ export class StoreHeartbeat {
   isMuted = false
   /** Is published with the counter: see reachability.ts. */
   rank: readonly number[] = []
+  readonly times: WriteTimes
   readonly #lane: Lane
   readonly #clock: Clock
   readonly #cluster: string
@@ -55,9 +59,6 @@ export class StoreHeartbeat {
   readonly #standing = new Map<string, Standing>()
   #beats = 0
   #beatAt = 0
-  #busy = false
-  /** The last write that has ended. */
-  #written = { at: 0, ms: 0 }
   #measured: (() => void) | null = null
   #lookedAt = 0
   #isLooking = false
@@ -66,6 +67,7 @@ export class StoreHeartbeat {
   #timer: (() => void) | null = null
 
   constructor(options: { lane: Lane; clock: Clock; cluster: string; name: string; writer: bigint }) {
+    this.times = new WriteTimes(options.clock)
     this.#lane = options.lane
     this.#clock = options.clock
     this.#cluster = options.cluster
@@ -85,28 +87,35 @@ export class StoreHeartbeat {
 
   #beat(): void {
     this.#timer = this.#clock.steady() < this.#until ? this.#clock.timer(COUNTER_BEAT_MS, () => this.#beat()) : null
+    this.write()
+  }
+
+  /** Increments the counter once, unless a write is pending. */
+  write(): void {
     const now = this.#clock.steady()
     const isDue = !this.isMuted || (isTransient(this.#name) && now - this.#beatAt >= MUTED_BEAT_MS)
-    if (this.#busy || !isDue) return
+    if (this.times.isPending || !isDue || this.#isStopped) return
     this.#beatAt = now
-    this.#busy = true
-    const done = () => {
-      const [at, measured] = [this.#clock.steady(), this.#measured]
-      this.#busy = false
-      this.#written = { at, ms: at - now }
+    this.times.began()
+    const written = () => {
+      const measured = this.#measured
+      this.times.ended(true)
       this.#measured = null
       measured?.()
     }
     this.#lane
       .set(this.#key(this.#name), Buffer.from([this.#writer, ++this.#beats, ...this.rank].join(':')))
-      .then(done, done)
+      .then(written, () => this.times.ended(false))
   }
 
-  /** How long a write takes now (ms). Without a recent one, it is infinite until a beat has ended and called `measured`. */
+  /** How long a write may take now (ms). Without enough recent ones, it is infinite until `measured` is called. */
   writeMs(measured: () => void): number {
-    if (this.#clock.steady() - this.#written.at < COUNTER_STILL_MS) return this.#written.ms
+    const { latest, worstMs, idleMs, isPending } = this.times
+    const ms = Math.max(worstMs, ...latest.slice(-TIMED_WRITES))
+    const isKnown = ms >= SLOW_WRITE_MS || (latest.length >= TIMED_WRITES && !isPending)
+    if (isKnown && idleMs < COUNTER_BEAT_MS) return ms
     this.#measured = measured
-    this.beat(0)
+    this.write()
     return Number.POSITIVE_INFINITY
   }
 

@@ -4,13 +4,13 @@ import { LONG_STALL_MS, STALL_MS } from '../../../tc-core/link/failover-times.ts
 import { StoreLatency } from '../../../tc-core/replica/common/store-latency.ts'
 import { StallLimit } from '../../../tc-core/replica/leader/stall-limit.ts'
 
-test('a leader waits longer only while the store is slow, and after others could have taken over', (t) => {
+test('a leader waits longer only while the store is slow', (t) => {
   const limit = new StallLimit()
   const after = (at: number, ms: number) => {
     limit.confirmed(at, at + ms)
     return limit.ms
   }
-  t.deepEqual([after(0, 500), after(1_000, 9_000)], [STALL_MS, STALL_MS])
+  t.deepEqual([after(0, 300), after(1_000, 9_000)], [STALL_MS, STALL_MS])
   t.deepEqual([after(10_000, 900), after(11_000, 1), after(16_000, 1)], [LONG_STALL_MS, LONG_STALL_MS, STALL_MS])
 })
 
