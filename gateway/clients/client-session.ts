@@ -3,13 +3,14 @@
 import { SlotMap } from '../../tc-core/base/collections.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { MAX_UNSENT_BYTES, MAX_UNSENT_BYTES_HARD } from '../../tc-core/base/limits.ts'
-import { type ByteStream, exactNow } from '../../tc-core/base/runtime.ts'
+import { exactNow } from '../../tc-core/base/runtime.ts'
 import { WriteBuffer } from '../../tc-core/base/write-buffer.ts'
 import type { Client } from '../../tc-core/link/contract.ts'
-import { type Frame, FrameError, FrameReader, type Header, writeFrame } from '../../tc-core/wire/frame.ts'
+import { type Frame, FrameReader, type Header, writeFrame } from '../../tc-core/wire/frame.ts'
 import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { fromSeata, newContext } from '../../tc-core/wire/serializers/serializer.ts'
+import { type ClientStream, type ClientTransport, TCP } from './client-stream.ts'
 import type { Traffic } from './metrics.ts'
 import { followsOwnRollback } from './misread-answers.ts'
 import { type Workarounds, workaroundsFor } from './workarounds.ts'
@@ -19,14 +20,13 @@ export interface SessionOwner {
   now(): number
   /** Runs `then` after the input of this turn of the event loop has been read. */
   defer(then: () => void): void
-  /** Gets the first bytes of the connection. True: they are not Seata's protocol, and somebody else has the connection now. */
+  /** Gets the first bytes of the connection. True: they are not Seata's frames, and the owner has taken them. */
   handOver(session: ClientSession, first: Buffer): boolean
   /** A complete frame; valid only during the call. */
   frame(session: ClientSession, frame: Frame): void
   /** A response arrived with a header but no body. Its call will get no other answer. */
   headerWithoutBody(session: ClientSession, id: number): void
-  invalidFrame(session: ClientSession, error: FrameError): void
-  /** A frame could not be handled, because of a fault of ours. */
+  /** A frame could not be handled, because it is invalid (FrameError) or because of a fault of ours. */
   failed(session: ClientSession, error: unknown): void
   /** The number of bytes held of unfinished frames changed by `bytes`. */
   heldChanged(bytes: number): void
@@ -54,7 +54,8 @@ const BEFORE_RESET_MS = 50
 const OUT_BYTES_KEPT = 64 * 1024
 
 export class ClientSession {
-  readonly stream: ByteStream
+  readonly stream: ClientStream
+  readonly transport: ClientTransport
   readonly ip: string
   readonly port: number
   /** When the connection was accepted (ms). */
@@ -86,6 +87,8 @@ export class ClientSession {
   isOwnClient = false
   goodbye: 'none' | 'sent' | 'heard' = 'none'
   readonly resources = new ResourceList()
+  /** Of the branches that it has registered, if the size of its calls is limited. See call-size.ts. */
+  longestResourceBytes = 0
   /** Dialect and serializer of the registration. Calls to the client use the same. */
   dialect: Dialect = { version: 1, shortMsg: false }
   codec: number = Codec.Seata
@@ -110,8 +113,9 @@ export class ClientSession {
   /** Its unanswered begins that may be waiting for their turn under load control. */
   readonly queued = new Set<object>()
 
-  constructor(stream: ByteStream, owner: SessionOwner) {
+  constructor(stream: ClientStream, owner: SessionOwner) {
     this.stream = stream
+    this.transport = stream.transport ?? TCP
     this.#out = new WriteBuffer(stream, OUT_BYTES_KEPT)
     this.#owner = owner
     // For an IPv4 client on a dual-stack socket, show the same address as Java.
@@ -188,7 +192,10 @@ export class ClientSession {
   /** To be called when the client has shown who it is. */
   speaks(dialect: Dialect, isTm: boolean): void {
     this.dialect = dialect
-    this.workarounds = workaroundsFor(this.client!.version, dialect, isTm, this.isOwnClient)
+    this.workarounds = {
+      ...workaroundsFor(this.client!.version, dialect, isTm, this.isOwnClient),
+      ...this.transport.workarounds
+    }
   }
 
   warn(kind: string, text: string): void {
@@ -201,6 +208,7 @@ export class ClientSession {
   }
 
   #onData(chunk: Buffer): void {
+    if (this.closed) return
     this.#owner.traffic.bytesIn += chunk.length
     if (this.#postponed) this.#postponed = Buffer.concat([this.#postponed, chunk])
     else this.#read(chunk)
@@ -214,7 +222,7 @@ export class ClientSession {
     this.receivedAtExact = exactNow()
     // A large frame costs little until it is complete.
     const turn = this.#inFlight < MANY_IN_FLIGHT ? TURN_BYTES : TURN_BYTES / 4
-    const isMuch = chunk.length > turn && this.held < TURN_BYTES
+    const isMuch = chunk.length > turn && this.#reader.bufferedBytes < TURN_BYTES
     this.#work = 0
     this.#push(isMuch ? chunk.subarray(0, turn) : chunk)
     this.#postponed = isMuch ? chunk.subarray(turn) : this.#reader.paused ? NO_BYTES : null
@@ -247,10 +255,10 @@ export class ClientSession {
     try {
       this.#reader.push(chunk)
     } catch (error) {
-      return error instanceof FrameError ? this.#owner.invalidFrame(this, error) : this.#owner.failed(this, error)
+      return this.#owner.failed(this, error)
     } finally {
       this.#isReading = false
-      this.#setHeld(this.#reader.bufferedBytes)
+      this.#setHeld(this.#reader.bufferedBytes + (this.stream.heldBytes ?? 0))
     }
     this.headerOnlySince = this.#reader.headerOnly >= 0 ? this.receivedAt : 0
   }

@@ -126,7 +126,8 @@ export class Intake {
       bytes.copy(body, 2, bodyStart, bodyEnd)
       return { bytes: body, start: 0, end: body.length }
     }
-    if (!isKnownCodec(codec)) return this.#unknownSerializer(session, frame, dialect)
+    if (!isKnownCodec(codec) && codec !== session.transport.codec)
+      return this.#unknownSerializer(session, frame, dialect)
     if (!isKnownCompressor(compressor))
       return this.#noBody(session, frame, dialect, 'SEATA_COMPRESSOR_UNKNOWN', compressor)
     let body: Body = { bytes, start: bodyStart, end: bodyEnd }

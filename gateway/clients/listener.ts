@@ -2,11 +2,15 @@
 
 import type { AddressInfo } from 'node:net'
 import { type ErrorCode, errorText } from '../../tc-core/base/errors.ts'
+import { lazy } from '../../tc-core/base/lazy.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import { type ByteServer, type ByteStream, every, type Runtime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
-import type { Frame, FrameError } from '../../tc-core/wire/frame.ts'
+import { type Frame, FrameError } from '../../tc-core/wire/frame.ts'
 import { ClientSession, type SessionOwner } from './client-session.ts'
+import { type ClientStream, TCP } from './client-stream.ts'
+import { protocolOf } from './first-bytes.ts'
+import type { GrpcConnection } from './grpc/connection.ts'
 import type { Traffic } from './metrics.ts'
 
 export interface ListenerOptions {
@@ -26,14 +30,11 @@ export interface ListenerOptions {
   closed(session: ClientSession): void
 }
 
-/** A connection without input for this long is closed (ms). Java has the same limit, and its clients are never silent for more than 10 s. */
-const IDLE_MS = 15_000
+const grpc = lazy<typeof import('./grpc/connection.ts')>(import.meta, './grpc/connection.ts')
+
 /** If a response's header is not followed by its body within this time (ms), the RM failed while it wrote the response. */
 const HEADER_ONLY_MS = 1_000
 const SWEEP_MS = 500
-const HTTP2_PREFACE = 'PRI * HTTP/2'
-/** How requests of HTTP/1 begin. */
-const HTTP_METHODS = ['GET ', 'HEAD ', 'POST ', 'PUT ', 'PATCH ', 'DELETE ', 'OPTIONS ']
 const LATE_MS = 4 * SWEEP_MS
 
 export class Listener implements SessionOwner {
@@ -43,6 +44,12 @@ export class Listener implements SessionOwner {
   readonly #options: ListenerOptions
   readonly #server: ByteServer
   readonly #sessions = new Set<ClientSession>()
+  readonly #grpc = new Set<GrpcConnection>()
+  /** gRPC connections without a stream, and since when (ms). Each counts as a client. */
+  readonly #unused = new Map<GrpcConnection, number>()
+  /** First bytes that do not tell the protocol yet. */
+  readonly #undecided = new WeakMap<ClientSession, Buffer>()
+  #isAccepting = true
   /** Clients can cause these log lines, so each kind has its own rate limit. */
   readonly #logLimits = new Map<string, RateLimited>()
   #stopSweeps: () => void = () => {}
@@ -97,24 +104,61 @@ export class Listener implements SessionOwner {
   }
 
   #accept(stream: ByteStream): void {
-    const { maxClients } = this.#options
-    if (this.#sessions.size < maxClients) return void this.#sessions.add(new ClientSession(stream, this))
-    stream.destroy()
-    const code = 'SEATA_TOO_MANY_CLIENTS'
-    this.#log(code, 'warn', { code }, errorText(code, maxClients))
+    if (this.#whyFull() === null) this.#add(stream)
+    else stream.destroy()
   }
 
-  handOver(session: ClientSession, first: Buffer): boolean {
+  #add(stream: ClientStream): void {
+    this.#sessions.add(new ClientSession(stream, this))
+  }
+
+  /** Null if there is room for one more client. Otherwise the reason is also logged. */
+  #whyFull(): string | null {
+    const { maxClients } = this.#options
+    if (this.#sessions.size + this.#unused.size < maxClients) return null
+    const code = 'SEATA_TOO_MANY_CLIENTS'
+    const text = errorText(code, maxClients)
+    this.#log(code, 'warn', { code }, text)
+    return text
+  }
+
+  handOver(session: ClientSession, chunk: Buffer): boolean {
+    if (session.transport !== TCP) return false
+    const before = this.#undecided.get(session)
+    const first = before ? Buffer.concat([before, chunk]) : chunk
+    const protocol = protocolOf(first)
     const { http } = this.#options
-    if (first.toString('latin1', 0, HTTP2_PREFACE.length) === HTTP2_PREFACE) {
-      this.#reject(session, 'SEATA_TRANSPORT_UNKNOWN')
-      return true
-    }
-    if (!http || !isHttp(first)) return false
+    if (protocol === 'seata') return false
+    if (protocol === 'undecided') this.#undecided.set(session, first)
+    else if (protocol === 'grpc') session.handle(() => this.#serveGrpc(session, first))
+    else if (protocol === 'http' && http) http(this.#release(session), first)
+    else this.failed(session, new FrameError('a frame must begin with 0xdada'))
+    return true
+  }
+
+  /** Ends the session, but leaves its connection open. */
+  #release(session: ClientSession): ByteStream {
     session.closed = true
     this.closed(session)
-    http(session.stream, first)
-    return true
+    return session.stream
+  }
+
+  #serveGrpc(session: ClientSession, first: Buffer): void {
+    const connection = new (grpc().GrpcConnection)(this.#release(session), first, {
+      refusal: (it) => (!this.#isAccepting ? 'the server is stopping' : this.#unused.has(it) ? null : this.#whyFull()),
+      accept: (stream) => this.#add(stream),
+      used: (it, isUsed) => {
+        if (isUsed) this.#unused.delete(it)
+        else if (this.#grpc.has(it)) this.#unused.set(it, this.now())
+      },
+      failed: (error) => this.#logFailure(session.address, error)
+    })
+    this.#grpc.add(connection)
+    this.#unused.set(connection, this.now())
+    connection.socket.on('close', () => {
+      this.#grpc.delete(connection)
+      this.#unused.delete(connection)
+    })
   }
 
   frame(session: ClientSession, frame: Frame): void {
@@ -128,15 +172,17 @@ export class Listener implements SessionOwner {
     this.#options.lost(session, id)
   }
 
-  invalidFrame(session: ClientSession, error: FrameError): void {
-    this.#reject(session, 'SEATA_FRAME_INVALID', error.message)
-  }
-
   /** The fault ends this connection and not the process, which serves others. */
   failed(session: ClientSession, error: unknown): void {
     session.destroy()
-    const fields = { err: error, client: session.address }
-    this.#log('fault', 'error', fields, 'a frame could not be handled, so its connection was closed')
+    this.#logFailure(session.address, error)
+  }
+
+  #logFailure(client: string, error: unknown): void {
+    const code = 'SEATA_FRAME_INVALID'
+    if (error instanceof FrameError) this.#log(code, 'warn', { code, client }, errorText(code, error.message))
+    else
+      this.#log('fault', 'error', { err: error, client }, 'a frame could not be handled, so its connection was closed')
   }
 
   heldChanged(bytes: number): void {
@@ -161,9 +207,11 @@ export class Listener implements SessionOwner {
     this.#sweptAt = now
     // After the process was suspended, timers run first, while the clients' bytes still wait in the sockets.
     if (late) return
+    for (const [{ socket }, since] of this.#unused) if (now - since >= TCP.idleMs) socket.destroy()
     for (const session of this.#sessions) {
       session.keepAlive(now)
-      if (now - session.receivedAt >= IDLE_MS && !session.paused) this.#closeIdle(session)
+      if (now - session.receivedAt >= session.transport.idleMs && !session.paused) this.#closeIdle(session)
+      else if (session.stream.isHalfClosed && session.inFlight === 0 && !session.paused) session.end()
       else if (session.headerOnlySince > 0 && now - session.headerOnlySince >= HEADER_ONLY_MS) {
         // If the body still arrives, the frame is complete. If another frame begins instead, the reader notices it.
         session.headerOnlySince = 0
@@ -187,10 +235,11 @@ export class Listener implements SessionOwner {
 
   #closeIdle(session: ClientSession): void {
     session.destroy()
-    this.#log('idle', 'info', { client: session.address }, errorText('SEATA_IDLE', IDLE_MS))
+    this.#log('idle', 'info', { client: session.address }, errorText('SEATA_IDLE', session.transport.idleMs))
   }
 
   stopAccepting(): void {
+    this.#isAccepting = false
     this.#server.close()
   }
 
@@ -202,19 +251,15 @@ export class Listener implements SessionOwner {
 
   /** Sends what is left, for at most `ms`, and closes every connection. */
   async close(ms: number): Promise<void> {
-    this.#server.close()
+    this.stopAccepting()
     this.#stopSweeps()
-    const ends = [...this.#sessions].map((session) => {
-      session.end()
-      // Not events.once, which rejects if the client is already gone.
-      return new Promise<void>((resolve) => session.stream.on('close', resolve))
-    })
+    for (const open of [...this.#sessions, ...this.#grpc]) open.end()
+    const sockets = [...this.#grpc].map(({ socket }) => socket)
+    const streams = [...this.#sessions].map(({ stream }) => stream)
+    // Not events.once, which rejects if the client is already gone.
+    const ends = [...streams, ...sockets].map((stream) => new Promise<void>((resolve) => stream.on('close', resolve)))
     await withDeadline(this.#options.runtime, ms, Promise.all(ends))
     for (const session of this.#sessions) session.destroy()
+    for (const socket of sockets) socket.destroy()
   }
-}
-
-/** The bytes may end within the method: what follows is checked by the HTTP server. */
-function isHttp(first: Buffer): boolean {
-  return HTTP_METHODS.some((method) => method.startsWith(first.toString('latin1', 0, method.length)))
 }

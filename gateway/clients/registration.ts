@@ -1,6 +1,5 @@
 // Registrations (RegisterTM, RegisterRM, UnregisterRM): who a connection belongs to, and which resources it serves.
 
-import { originOf } from '../../tc-core/base/in-process.ts'
 import { MAX_ALL_RESOURCES_BYTES, MAX_RESOURCES_BYTES, MAX_TEXT_BYTES } from '../../tc-core/base/limits.ts'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
 import type { Client } from '../../tc-core/link/contract.ts'
@@ -101,7 +100,7 @@ function identify(
   shortMsg: boolean
 ): void {
   const { applicationId, transactionServiceGroup, version } = message
-  const { ip, port } = originOf(session.stream) ?? session
+  const { ip, port } = session.stream.origin ?? session
   const clientId = formatClientId(applicationId, ip, port)
   const client = { applicationId, transactionServiceGroup, clientId, version: parseVersion(version) }
   // A client that registers again with the same data keeps its object, because links number clients by object.

@@ -18,6 +18,7 @@ import {
   writeBody
 } from '../../tc-core/wire/messages/index.ts'
 import { shownMessage } from '../../tc-core/wire/shown-resource.ts'
+import { canRead } from './call-size.ts'
 import type { ClientSession } from './client-session.ts'
 
 /**
@@ -84,7 +85,7 @@ export class RmCalls {
   }
 
   call(call: BranchCall, done: CallDone): void {
-    const session = this.rms.find(call)
+    const session = this.rms.find(call, (rm) => canRead(rm, call))
     if (!session) {
       this.#owner.called(call, 'not-connected')
       return void done('not-connected')

@@ -22,6 +22,8 @@ export interface Workarounds {
   /** It takes the answers of a merged request only all at once. */
   readonly needsJointAnswers: boolean
   readonly deletesUndoLogs: boolean
+  /** It cannot read a phase-two call whose texts are larger. See call-size.ts. */
+  readonly maxCallBytes: number | null
 }
 
 /**
@@ -42,6 +44,7 @@ export function workaroundsFor(version: number, dialect: Dialect, isTm: boolean,
     hidesFailures: isGo,
     wantsCommitted: isGo || !isTm,
     needsJointAnswers: version < V2_3_0,
-    deletesUndoLogs: version >= V0_7_1 && dialect.version !== 0
+    deletesUndoLogs: version >= V0_7_1 && dialect.version !== 0,
+    maxCallBytes: null
   }
 }

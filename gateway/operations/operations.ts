@@ -68,7 +68,8 @@ const client = object(
     calls: whole('Phase-two calls that it has not answered'),
     since: time('When it connected')
   },
-  'A connected client. TM and RM of one process have a connection each'
+  'A connected client. TM and RM of one process have a connection each',
+  { transport: oneOf(['TCP', 'gRPC'], 'How it is connected. Gateways before 0.9 leave it out, and serve only TCP') }
 )
 export type ClientView = TypeOf<typeof client>
 

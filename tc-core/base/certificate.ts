@@ -12,6 +12,7 @@ const ALTERNATIVE_NAME = /([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/g
 
 /** Null without a certificate that was verified. */
 export function certificateOf(stream: ByteStream): PeerCertificate | null {
+  if (stream.carrier) return certificateOf(stream.carrier)
   if (!(stream instanceof TLSSocket) || !stream.authorized) return null
   // Null when the connection has just ended. Its last input may still be read then.
   const certificate = stream.getPeerCertificate() as PeerCertificateOfNode | null

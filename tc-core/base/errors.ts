@@ -106,6 +106,10 @@ export const ERRORS = {
     'FailedToAddBranch',
     'Failed to store branch xid = %s , lock key and applicationData of %s bytes are above the limit of %s'
   ),
+  SEATA_CALL_TOO_LARGE: transaction(
+    'FailedToAddBranch',
+    'Failed to store branch xid = %s , its XID, resource id and applicationData of %s bytes are above the limit of %s that Java can read over gRPC: pass less data, or set transport.protocol to seata'
+  ),
   SEATA_BRANCH_NAME_TOO_LONG: transaction(
     'FailedToAddBranch',
     'Failed to store branch xid = %s , %s of %s bytes is above the limit of %s'
@@ -189,10 +193,6 @@ export const ERRORS = {
 
   SEATA_FRAME_INVALID: { effect: 'connection closed', text: 'the client sent data that is not a valid frame: %s' },
   SEATA_NOT_REGISTERED: { effect: 'connection closed', text: 'register as TM or RM first' },
-  SEATA_TRANSPORT_UNKNOWN: {
-    effect: 'connection closed',
-    text: 'the client speaks gRPC or HTTP/2, which is not supported: set its transport.protocol to seata'
-  },
   SEATA_IDLE: { effect: 'connection closed', text: 'the client sent nothing for %s ms' },
   SEATA_TOO_MANY_CLIENTS: { effect: 'connection closed', text: 'there are %s connections and that is the limit' },
   SEATA_TOO_MUCH_HELD: {

@@ -51,14 +51,6 @@ export function isInProcess(stream: ByteStream): boolean {
   return stream instanceof End
 }
 
-/**
- * What takes the place of the address in the id of a client in this process; undefined for a socket. Its real address
- * is the same in all replicas of an app, and phase two has to tell them apart.
- */
-export function originOf(stream: ByteStream): End['origin'] {
-  return stream instanceof End ? stream.origin : undefined
-}
-
 function pair(clock: Clock): [End, End] {
   const near = new End(clock)
   const far = new End(clock)
@@ -73,7 +65,8 @@ type Listener = (value?: never) => void
 class End implements ByteStream {
   readonly remoteAddress = '127.0.0.1'
   readonly remotePort = 0
-  origin: { readonly ip: string; readonly port: number } | undefined
+  /** The real address is the same in all replicas of an app, and phase two has to tell them apart. */
+  origin: ByteStream['origin']
   other!: End
   isClosed = false
   readonly #clock: Clock

@@ -28,6 +28,10 @@ export interface Clock {
 export interface ByteStream {
   readonly remoteAddress?: string | undefined
   readonly remotePort?: number | undefined
+  /** Takes the place of the address in a client's id, if several clients have the same address. */
+  readonly origin?: { readonly ip: string; readonly port: number } | undefined
+  /** The connection that carries this stream, if it is not a connection itself. */
+  readonly carrier?: ByteStream
   readonly writableLength: number
   write(bytes: Uint8Array): unknown
   end(): unknown

@@ -85,17 +85,19 @@ export class RmSearch<T extends Rm> {
    * Searches in the same order as Seata's Java server: the connection that registered the branch; the same application at the same IP address; the
    * same application anywhere; and if `anyApplication` is set, any connection that serves the resource. Equal candidates are used in turn.
    */
-  find({
-    clientId,
-    resourceId,
-    anyApplication
-  }: Pick<BranchCall, 'clientId' | 'resourceId' | 'anyApplication'>): T | undefined {
-    return this.#find(clientId, resourceId, anyApplication) ?? this.#find(clientId, earlierResourcesOf(clientId), false)
+  find(
+    { clientId, resourceId, anyApplication }: Pick<BranchCall, 'clientId' | 'resourceId' | 'anyApplication'>,
+    fits?: (rm: T) => boolean
+  ): T | undefined {
+    return (
+      this.#find(clientId, resourceId, anyApplication, fits) ??
+      this.#find(clientId, earlierResourcesOf(clientId), false, fits)
+    )
   }
 
-  #find(clientId: string, resourceId: string, anyApplication: boolean): T | undefined {
+  #find(clientId: string, resourceId: string, anyApplication: boolean, fits?: (rm: T) => boolean): T | undefined {
     const isCurrent = (rm: T) => this.#byClientId.get(rm.clientId)!.findLast((one) => one.gateway === rm.gateway) === rm
-    const serves = (rm: T) => rm.usable && rm.resources.has(resourceId) && isCurrent(rm)
+    const serves = (rm: T) => rm.usable && rm.resources.has(resourceId) && isCurrent(rm) && (!fits || fits(rm))
     const exact = this.#byClientId.get(clientId)?.findLast(serves)
     if (exact) return exact
     const serving = this.#byResource.get(resourceId) ?? this.#byResource.get(splitResourceIds(resourceId).at(-1) ?? '')

@@ -248,6 +248,11 @@ export function writeFrame(w: Writer, h: Header, body: Uint8Array): void {
   const payload = body.length > 0 && h.compressor !== 0 ? compress(h.compressor, body) : body
   // Use no compression if this compressor can only unpack. For heartbeats the byte has no meaning and is returned unchanged.
   const compressor = body.length === 0 || canCompress(h.compressor) ? h.compressor : 0
+  writePackedFrame(w, compressor === h.compressor ? h : { ...h, compressor }, payload)
+}
+
+/** Appends a frame of v1 or v2 whose body is already compressed as the header says. */
+export function writePackedFrame(w: Writer, h: Header, payload: Uint8Array): void {
   const start = w.pos
   w.u16(MAGIC)
   w.u8(h.version)
@@ -255,7 +260,7 @@ export function writeFrame(w: Writer, h: Header, body: Uint8Array): void {
   w.u16(HEADER_BYTES)
   w.u8(h.messageType)
   w.u8(h.codec)
-  w.u8(compressor)
+  w.u8(h.compressor)
   w.i32(h.id)
   if (h.traceparent) {
     writeHeadMap(w, new Map([['traceparent', h.traceparent]]))

@@ -46,6 +46,10 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string | null, remedy:
     'The primary keys and the data of one branch together exceed a fixed limit.',
     'Split the work into several local transactions.'
   ],
+  SEATA_CALL_TOO_LARGE: [
+    'The client could not read the call that commits or rolls back this branch.',
+    'Pass an id instead of the data, or use TCP. See [gRPC](guides/java/grpc.md).'
+  ],
   SEATA_BRANCH_NAME_TOO_LONG: [null, 'Shorten the id or table name that the message mentions.'],
   SEATA_BRANCH_MEMORY_FULL: [
     null,
@@ -157,7 +161,6 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string | null, remedy:
     'A client sent a request before it had registered on this connection.',
     "Let the client reconnect. If the error repeats, look in the server's log for a refused registration."
   ],
-  SEATA_TRANSPORT_UNKNOWN: [null, "Set the client's `transport.protocol` to `seata`."],
   SEATA_IDLE: [
     null,
     "Check whether the client is frozen or has lost its network connection. Keep the client's setting `transport.heartbeat` on."

@@ -6,16 +6,19 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { FrameReader } from '../../tc-core/wire/frame.ts'
 import { SeataClient } from '../client/client.ts'
+import { envelopesIn, messageIn } from '../client/grpc.ts'
 import { type Decoded, decodeFrame, type Message } from '../golden/conversation.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { ServerProcess } from '../support/processes.ts'
 import type { Given, Seen } from './behaving.ts'
+import { sendDamagedGrpc } from './grpc.ts'
 import { Mutator, REGISTRATION } from './mutate.ts'
 
 /** What has happened so far. */
 export interface Progress {
   readonly answers: number
+  readonly grpcAnswers: number
   /** Transactions that the client that behaves has ended beside the frames. */
   readonly attacked: number
 }
@@ -41,6 +44,8 @@ export interface Report {
   /** Connections that the coordinator closed, for what came could not be framed. */
   readonly closed: number
   readonly answers: number
+  /** HTTP/2 frames that were sent beside the others, and the messages that came back. */
+  readonly grpc: { readonly frames: number; readonly answers: number }
   /** What came back and is no frame. */
   readonly unreadable: number
   /** Frames that the coordinator could not handle because of a fault of its own, as far as its log says. */
@@ -57,6 +62,7 @@ export interface Report {
 }
 
 const CONNECTIONS = 8
+const GRPC_CONNECTIONS = 3
 /**
  * Frames come evenly: what many at once do to the others is a matter of load, and not of damage. So a late tick is not made up for, and a connection
  * gets its next frame when the coordinator could answer the last one.
@@ -98,10 +104,27 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
     for (; attacking; await sleep(CLEAN_MS))
       for (const attacker of attackers) await endAll(janitor, attacker.begun.splice(0))
   })()
+  const grpc = { frames: 0, answers: 0 }
+  const overGrpc = Array.from({ length: GRPC_CONNECTIONS }, async (_, i) => {
+    for (const mutator = new Mutator(options.seed + i); attacking; ) {
+      const { sent, received } = await sendDamagedGrpc(port, mutator)
+      const plain = envelopesIn(received).filter(
+        ({ body, headMap }) => body.length > 0 && headMap['compress-type'] === '0'
+      )
+      const messages = plain.map(({ body }) => messageIn(body))
+      grpc.frames += sent
+      grpc.answers += messages.length
+      await endAll(
+        janitor,
+        messages.flatMap(({ type, xid }) => (type === BEGIN_RESULT && xid !== '' ? xid : []))
+      )
+    }
+  })
   const sum = (of: (attacker: Attacker) => number) => attackers.reduce((total, attacker) => total + of(attacker), 0)
   const answers = () => sum((attacker) => attacker.answers)
   const { enough = () => true, maxFrames = options.frames } = options
-  const isEnough = () => enough({ answers: answers(), attacked: client.ended - alone.times.length })
+  const isEnough = () =>
+    enough({ answers: answers(), grpcAnswers: grpc.answers, attacked: client.ended - alone.times.length })
   client.start()
   let sent = 0
   let last = performance.now()
@@ -116,7 +139,7 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
   const attacked = await client.stop()
   const afterAttack = await usageOf(server)
   attacking = false
-  await cleaning
+  await Promise.all([cleaning, ...overGrpc])
   await Promise.all(attackers.map((attacker) => attacker.close()))
   let end = Number.POSITIVE_INFINITY
   const settling = performance.now()
@@ -129,12 +152,14 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
     frames: sent,
     closed: sum((attacker) => attacker.closed),
     answers: answers(),
+    grpc,
     unreadable: sum((attacker) => attacker.unreadable),
     faults: server.stderr.split('a frame could not be handled').length - 1,
     failures: [...alone.failures, ...attacked.failures],
     transactions: { alone: alone.times.length, attacked: attacked.times.length },
     p99: { alone: percentile(alone.times), attacked: percentile(attacked.times) },
-    cpuPerFrame: (afterAttack.cpu - beforeAttack.cpu) / (sent + attacked.times.length * FRAMES_A_TRANSACTION),
+    cpuPerFrame:
+      (afterAttack.cpu - beforeAttack.cpu) / (sent + grpc.frames + attacked.times.length * FRAMES_A_TRANSACTION),
     memory: { early, end }
   }
 }

@@ -29,7 +29,7 @@ export class Mutator {
   }
 
   /** A number from 0 up to, not including, `n`. */
-  #draw(n: number): number {
+  draw(n: number): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0
     let t = this.#state
     t = Math.imul(t ^ (t >>> 15), t | 1)
@@ -39,35 +39,41 @@ export class Mutator {
 
   /** One frame with one to four changes. */
   next(): Buffer {
-    let frame = Buffer.from(sent[this.#draw(sent.length)]!)
-    for (let n = 1 + this.#draw(4); n > 0 && frame.length > 0; n--) frame = this.#change(frame)
-    return this.#draw(16) === 0 ? frame : withLength(frame)
+    const frame = this.damage(sent[this.draw(sent.length)]!)
+    return this.draw(16) === 0 ? frame : withLength(frame)
+  }
+
+  /** A copy with one to four changes. */
+  damage(bytes: Buffer): Buffer {
+    let copy = Buffer.from(bytes)
+    for (let n = 1 + this.draw(4); n > 0 && copy.length > 0; n--) copy = this.#change(copy)
+    return copy
   }
 
   #change(frame: Buffer<ArrayBuffer>): Buffer<ArrayBuffer> {
-    const at = this.#draw(frame.length)
-    switch (this.#draw(7)) {
+    const at = this.draw(frame.length)
+    switch (this.draw(7)) {
       case 0:
-        frame[at]! ^= 1 << this.#draw(8)
+        frame[at]! ^= 1 << this.draw(8)
         return frame
       case 1:
-        frame[at] = this.#draw(256)
+        frame[at] = this.draw(256)
         return frame
       case 2:
-        frame[DECIDING[this.#draw(DECIDING.length)]! % frame.length] = this.#draw(this.#draw(2) === 0 ? 9 : 256)
+        frame[DECIDING[this.draw(DECIDING.length)]! % frame.length] = this.draw(this.draw(2) === 0 ? 9 : 256)
         return frame
       case 3: {
-        const more = Buffer.alloc(1 + this.#draw(20), this.#draw(256))
+        const more = Buffer.alloc(1 + this.draw(20), this.draw(256))
         return Buffer.concat([frame.subarray(0, at), more, frame.subarray(at)])
       }
       case 4:
-        return Buffer.concat([frame.subarray(0, at), frame.subarray(at + 1 + this.#draw(20))])
+        return Buffer.concat([frame.subarray(0, at), frame.subarray(at + 1 + this.draw(20))])
       case 5: {
-        const other = sent[this.#draw(sent.length)]!
-        return Buffer.concat([frame.subarray(0, at), other.subarray(this.#draw(other.length))])
+        const other = sent[this.draw(sent.length)]!
+        return Buffer.concat([frame.subarray(0, at), other.subarray(this.draw(other.length))])
       }
       default:
-        if (frame.length >= at + 4) frame.writeInt32BE([0, -1, 0x7fff_ffff, 0x7fff][this.#draw(4)]!, at)
+        if (frame.length >= at + 4) frame.writeInt32BE([0, -1, 0x7fff_ffff, 0x7fff][this.draw(4)]!, at)
         return frame
     }
   }

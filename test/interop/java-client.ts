@@ -18,10 +18,11 @@ export function groupOf(version: string): string {
   return major > 2 || (major === 2 && minor >= 1) ? APACHE : BEFORE_APACHE
 }
 
-/** Whether the protobuf serializer is a separate jar: from 1.5 to 2.3.0, except 2.1.0. */
-function hasProtobufApart(version: string): boolean {
+/** The version of the separate jar with the protobuf serializer; null if seata-all has it. The last one is 2.3.0. */
+function protobufJarOf(version: string): string | null {
   const number = parseVersion(version)
-  return number >= V1_5_0 && number <= V2_3_0 && version !== '2.1.0'
+  if (number < V1_5_0 || version === '2.1.0') return null
+  return number > V2_3_0 ? '2.3.0' : version
 }
 
 export interface Round {
@@ -65,7 +66,8 @@ export class JavaClient {
       writeFileSync(path, this.#named(readFileSync(path, 'utf8')))
     }
     const properties = [`-Dseata.group=${group}`, `-Dseata.version=${this.version}`, '-Dstyle.color=never']
-    if (hasProtobufApart(this.version)) properties.push('-Pprotobuf')
+    const protobuf = protobufJarOf(this.version)
+    if (protobuf) properties.push('-Pprotobuf', `-Dseata.protobuf.version=${protobuf}`)
     const build = this.#processes.run(
       `build-${this.version}`,
       {

@@ -73,6 +73,14 @@ export const SETTINGS: readonly Setting[] = [
   compressor('7z', 'sevenz.SevenZ', 'sevenz')
 ]
 
+/** Every run tests it, with all versions that have it. */
+export const GRPC: Setting = {
+  feature: 'transport gRPC',
+  properties: { 'transport.protocol': 'grpc' },
+  scenarios: [...SETTING_SCENARIOS, 'parallel', 'lock'],
+  needs: 'org.apache.seata.core.rpc.netty.grpc.GrpcEncoder'
+}
+
 /** The settings to test with a version: all, or a share, so that the versions of a run together test all settings. */
 export function settingsOf(index: number, versions: number, all: boolean): readonly Setting[] {
   return all ? SETTINGS : SETTINGS.filter((_, i) => i % versions === index)

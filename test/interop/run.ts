@@ -23,6 +23,7 @@ import {
   allBut,
   CI_VERSIONS,
   CLUSTER_VERSIONS,
+  GRPC,
   SCENARIOS,
   SETTING_SCENARIOS,
   SETTINGS,
@@ -37,7 +38,7 @@ const USAGE = `node test/interop/run.ts [options]
   --versions A,B      versions of seata-all; default ${CI_VERSIONS.join()}
   --all               every version, every setting, and all of them through a cluster; writes test/interop/matrix.json
   --server HOST:PORT  a running coordinator; default: starts one, and then a cluster
-  --skip A,B          what to skip: ${SCENARIOS.join(', ')}, go, registries, cluster, keys, tunnel, settings, or some: ${SETTINGS.map(({ feature }) => feature).join(', ')}
+  --skip A,B          what to skip: ${SCENARIOS.join(', ')}, go, registries, cluster, keys, tunnel, settings, or some: ${[GRPC, ...SETTINGS].map(({ feature }) => feature).join(', ')}
   --logs DIR          keep the logs of all programs in this folder
 The slow parts need --all or LONG_TESTS=1.`
 
@@ -129,8 +130,8 @@ async function runVersion(
   if (SCENARIOS.some((scenario) => !skipped.includes(scenario))) {
     await runClient(client, stage, { name: 'one', coordinator: at.address, skipped }, { line })
   }
-  if (!runsLong('settings', options, stage.tally)) return
-  for (const { feature, properties, needs, scenarios } of settings) {
+  const more = runsLong('settings', options, stage.tally) ? settings : []
+  for (const { feature, properties, needs, scenarios } of [GRPC, ...more]) {
     if (skip.includes(feature)) continue
     console.log(`seata-all ${client.version}, ${feature}`)
     const name = feature.replaceAll(' ', '-')

@@ -185,11 +185,12 @@ export function eventTable(items: readonly RecentEvent[]): string[] {
 
 export function clientTable(items: readonly ClientView[], now: number): string[] {
   const rows = items.map(
-    ({ application, role, address, version, group, gateway, since, requests, calls, resources }) => [
+    ({ application, role, address, version, group, gateway, since, requests, calls, resources, transport }) => [
       short(application, 30),
       role,
       address,
       short(version, 20),
+      transport ?? 'TCP',
       short(group, 30),
       short(gateway, 30),
       duration(now - since),
@@ -203,6 +204,7 @@ export function clientTable(items: readonly ClientView[], now: number): string[]
     'ROLE',
     'ADDRESS',
     'VERSION',
+    'TRANSPORT',
     'GROUP',
     'GATEWAY',
     'SINCE',

@@ -227,7 +227,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     keys: ['transport.protocol'],
-    doc: 'clients have to use the protocol `seata`, not `grpc`'
+    doc: 'the port for clients always serves both `seata` and `grpc`'
   },
   {
     keys: ['transport.serialization', 'transport.compressor', 'transport.enableTcServerBatchSendResponse'],

@@ -13,6 +13,8 @@ export interface AcceptorOptions {
   readonly plain: boolean
   /** Whether the other end is asked for a certificate, and whether it needs one that is signed by a trusted authority. */
   readonly certificate: 'ignored' | 'welcome' | 'required'
+  /** For ALPN, the preferred one first. */
+  readonly protocols?: string[]
   readonly logger: Logger
   /** Called for each connection that is refused for what it is. */
   refused(from: string, reason: string): void
@@ -53,7 +55,12 @@ export class Acceptor {
     this.#accept = accept
     // Checked below instead of by the server, which would not tell the reason.
     const requestCert = options.certificate !== 'ignored'
-    this.#server = createServer({ ...identity.options, requestCert, rejectUnauthorized: false })
+    this.#server = createServer({
+      ...identity.options,
+      requestCert,
+      rejectUnauthorized: false,
+      ALPNProtocols: options.protocols
+    })
     this.#server.on('secureConnection', (socket) => this.#secure(socket))
     this.#server.on('tlsClientError', (error, socket) => this.#failed(socket, error))
   }

@@ -1,6 +1,7 @@
 // Encryption (TLS) of all ports of a process, and of its connections to other processes. It wraps the sockets, so that nobody else has to know of it.
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
+import { protocolOf } from '../../../gateway/clients/first-bytes.ts'
 import { connectPeersWith } from '../../../gateway/http/peer-fetch.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import { DialledStream } from '../../../tc-core/base/dialled-stream.ts'
@@ -8,7 +9,6 @@ import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
 import { type OpenSocket, openTcp } from '../../../tc-core/base/open-socket.ts'
 import { type ByteStream, type Runtime, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { Attempts } from '../../../tc-core/telemetry/attempts.ts'
-import { MAGIC_BYTE } from '../../../tc-core/wire/frame.ts'
 import type { Config } from '../../config/config.ts'
 import { invalid } from '../../system/invalid.ts'
 import { limitUnfinished } from '../../system/open-files.ts'
@@ -34,6 +34,9 @@ const HTTP_ANSWER = [
   '',
   NEEDS_HTTPS
 ].join('\r\n')
+
+/** gRPC clients insist on h2. Browsers offer it too, but HTTP/2 serves nothing else here, so it comes last. */
+const CLIENT_PROTOCOLS = ['http/1.1', 'http/1.0', 'h2']
 
 /** Alerts name it like a type of request. */
 const CONNECT = 'Connect'
@@ -81,9 +84,10 @@ export class Tls {
     const certificate = this.#clientsMode === 'verified' ? 'required' : 'welcome'
     const keptOut = (from: string, reason: string, first: Buffer) => {
       // Health checks and scanners use the port too.
-      if (first[0] === MAGIC_BYTE) this.attempts.count(CONNECT, 'refusals', `the connection from ${from}: ${reason}`)
+      if (['seata', 'grpc'].includes(protocolOf(first)))
+        this.attempts.count(CONNECT, 'refusals', `the connection from ${from}: ${reason}`)
     }
-    return this.#runtime('clients', { plain, certificate, keptOut }, server, openTcp)
+    return this.#runtime('clients', { plain, certificate, keptOut, protocols: CLIENT_PROTOCOLS }, server, openTcp)
   }
 
   /** Like `links`, for these connections. */
@@ -93,7 +97,7 @@ export class Tls {
 
   #runtime(
     port: string,
-    options: Pick<AcceptorOptions, 'plain' | 'certificate' | 'keptOut'>,
+    options: Pick<AcceptorOptions, 'plain' | 'certificate' | 'keptOut' | 'protocols'>,
     plainServer: Runtime['server'],
     open: OpenSocket
   ): Runtime {

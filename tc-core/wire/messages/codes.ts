@@ -62,8 +62,8 @@ export const ResultCode = { Failed: 0, Success: 1 } as const
  */
 export const MessageType = { Request: 0, Response: 1, OneWay: 2, Ping: 3, Pong: 4 } as const
 
-/** The serializer byte of a frame. */
-export const Codec = { Seata: 1, Protobuf: 2 } as const
+/** The serializer byte of a frame. Grpc is protobuf in an `Any`, and is served only over gRPC. */
+export const Codec = { Seata: 1, Protobuf: 2, Grpc: 40 } as const
 
 /** Serializers that only work in Java, because they write Java objects. They are listed only to name them in errors. */
 const JAVA_SERIALIZERS: Readonly<Record<number, string>> = {

@@ -14,11 +14,13 @@ import {
   int64,
   type Node,
   nest,
+  readAny,
   readNamed,
   type Shape,
   Shapes,
   text,
   typeCode,
+  writeAny,
   writeNamed
 } from './protobuf.ts'
 
@@ -164,4 +166,19 @@ export function readProtobuf(body: Buffer, context: Context): AnyMessage {
 /** Writes a message as a protobuf body. */
 export function writeProtobuf(message: AnyMessage, context: Context): Buffer {
   return writeNamed(shapes, message, context)
+}
+
+/** Reads the body of a gRPC message. Throws UnreadableMessage. */
+export function readGrpcBody(body: Buffer, context: Context): AnyMessage {
+  return readAny(shapes, body, context)
+}
+
+/** An error may quote long row keys, but Java reads at most 16 KiB over gRPC. A character takes up to three bytes. */
+const MAX_GRPC_ERROR_LENGTH = 4_000
+
+export function writeGrpcBody(message: AnyMessage, context: Context): Buffer {
+  const { msg = '' } = message as { msg?: string }
+  const isLong = msg.length > MAX_GRPC_ERROR_LENGTH
+  const short = isLong ? { ...message, msg: msg.slice(0, MAX_GRPC_ERROR_LENGTH).toWellFormed() } : message
+  return Buffer.from(writeAny(shapes, short, context).finish())
 }

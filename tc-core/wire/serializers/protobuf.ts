@@ -127,23 +127,39 @@ export function anys(name: string, shapes: Shapes): Node {
   return {
     wire: 2,
     read(r, values, context) {
-      const any = { url: '', value: new Uint8Array() }
-      readShape(ANY_SHAPE, r, r.uint32(), any, context)
-      const found = shapes.find(any.url.slice(any.url.lastIndexOf('/') + 1), context)
-      addTo(listOf<AnyMessage>(values, name), shapes.read(found, any.value, context))
+      addTo(listOf<AnyMessage>(values, name), readAny(shapes, r.bytes(), context))
     },
     write(w, tag, values, context) {
-      for (const message of (values[name] ?? []) as AnyMessage[]) {
-        const { name: inner, write } = shapes.of(message.type)
-        w.uint32(tag).fork().uint32(ANY.url).string(`${URL_PREFIX}${context.package}${inner}`).uint32(ANY.value).fork()
-        write(w, message as unknown as Values, context)
-        w.ldelim().ldelim()
-      }
+      for (const message of (values[name] ?? []) as AnyMessage[])
+        writeAny(shapes, message, context, w.uint32(tag).fork()).ldelim()
     }
   }
 }
 
 const ANY_SHAPE: Shape = { 1: text('url'), 2: blob('value') }
+
+/** Reads a google.protobuf.Any. Throws {@link UnreadableMessage}. */
+export function readAny(shapes: Shapes, bytes: Uint8Array, context: Context): AnyMessage {
+  try {
+    const any = { url: '', value: new Uint8Array() }
+    readShape(ANY_SHAPE, Reader.create(bytes), bytes.length, any, context)
+    return shapes.read(shapes.find(any.url.slice(any.url.lastIndexOf('/') + 1), context), any.value, context)
+  } catch (error) {
+    throw asUnreadable(error)
+  }
+}
+
+export function writeAny(shapes: Shapes, message: AnyMessage, context: Context, w = Writer.create()): PbWriter {
+  const { name, write } = shapes.of(message.type)
+  w.uint32(ANY.url).string(`${URL_PREFIX}${context.package}${name}`).uint32(ANY.value).fork()
+  write(w, message as unknown as Values, context)
+  return w.ldelim()
+}
+
+/** protobufjs has no error class of its own. */
+function asUnreadable(error: unknown): UnreadableMessage {
+  return error instanceof UnreadableMessage ? error : new UnreadableMessage((error as Error).message)
+}
 
 function listOf<T>(values: Values, name: string): T[] {
   return (values[name] ??= []) as T[]
@@ -235,8 +251,7 @@ export function readNamed(shapes: Shapes, body: Buffer, context: Context): AnyMe
   try {
     return shapes.read(entry, body.subarray(4 + length), context)
   } catch (error) {
-    // protobufjs has no error class of its own.
-    throw error instanceof UnreadableMessage ? error : new UnreadableMessage((error as Error).message)
+    throw asUnreadable(error)
   }
 }
 

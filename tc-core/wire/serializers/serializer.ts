@@ -15,9 +15,13 @@ export function isKnownCodec(codec: number): boolean {
   return codec === Codec.Seata || codec === Codec.Protobuf
 }
 
+function isProtobuf(codec: number): boolean {
+  return codec === Codec.Protobuf || codec === Codec.Grpc
+}
+
 /** The dialect of a body after its conversion to Seata's serializer. */
 export function dialectOf(codec: number, version: 0 | 1 | 2, shortMsg: boolean): Dialect {
-  return codec === Codec.Protobuf ? PROTOBUF_DIALECT : { version, shortMsg }
+  return isProtobuf(codec) ? PROTOBUF_DIALECT : { version, shortMsg }
 }
 
 /** What is assumed of a client until its first protobuf message. */
@@ -27,14 +31,16 @@ export function newContext(): Context {
 
 /** Converts a client's body to Seata's serializer. Throws what isBadBody recognises. */
 export function toSeata(codec: number, body: Buffer, context: Context): Buffer {
-  if (codec !== Codec.Protobuf) return body
+  if (!isProtobuf(codec)) return body
   const w = new Writer(body.length)
-  writeBody(w, protobuf().readProtobuf(body, context), PROTOBUF_DIALECT)
+  const read = codec === Codec.Grpc ? protobuf().readGrpcBody : protobuf().readProtobuf
+  writeBody(w, read(body, context), PROTOBUF_DIALECT)
   return w.written
 }
 
 /** Converts a body from Seata's serializer to the client's. */
 export function fromSeata(codec: number, body: Buffer, context: Context): Buffer {
-  if (codec !== Codec.Protobuf || body.length === 0) return body
-  return protobuf().writeProtobuf(readBody(new Reader(body), PROTOBUF_DIALECT), context)
+  if (!isProtobuf(codec) || body.length === 0) return body
+  const write = codec === Codec.Grpc ? protobuf().writeGrpcBody : protobuf().writeProtobuf
+  return write(readBody(new Reader(body), PROTOBUF_DIALECT), context)
 }

@@ -135,12 +135,9 @@ test('rollbackFailedXa rolls back for XA of clients 2.4 to 2.6 only', async (t) 
   t.like(await halfTransfer(server, '2.6.0', BranchType.TCC), { status: GlobalStatus.Committed })
 })
 
-test('the log names a client with another serializer or gRPC, and its setting', async (t) => {
+test('the log names a client with another serializer, and its setting', async (t) => {
   const { raw, logged } = await start(t)
-  const [hessian, grpc] = [await raw(), await raw()]
-  const [first, second] = [hessian, grpc].map(({ socket }) => ({ client: `127.0.0.1:${socket.localPort}` }))
+  const hessian = await raw()
   hessian.sendHex('dada01000000120010001600000000014330')
-  grpc.socket.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
-  t.like(await logged(/hessian.*transport.serialization/), first!)
-  t.like(await logged(/gRPC.*transport.protocol/), second!)
+  t.like(await logged(/hessian.*transport.serialization/), { client: `127.0.0.1:${hessian.socket.localPort}` })
 })

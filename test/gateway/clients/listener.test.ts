@@ -157,7 +157,7 @@ test('connections whose first bytes begin an HTTP request are handed over, and a
   const { listener, logger, client, frames } = await start(t, { http })
   const long = `POST / HTTP/1.1\r\n\r\n${'x'.repeat(40_000)}`
   // A method may arrive in parts.
-  for (const first of ['GET /health HTTP/1.1\r\n', 'OPTIONS * HTTP/1.1\r\n', long, 'G', 'P', 'DELET']) {
+  for (const first of ['GET /health HTTP/1.1\r\n', 'OPTIONS * HTTP/1.1\r\n', long, 'G', 'PO', 'DELET']) {
     const { socket } = await client()
     socket.write(first)
     await eventually(() => taken.length === 1, `the connection that begins with ${first.slice(0, 20)}`)
@@ -165,7 +165,7 @@ test('connections whose first bytes begin an HTTP request are handed over, and a
     t.is(listener.sessions.size, 0)
   }
   t.deepEqual(logger.lines, [])
-  for (const first of ['PRI * HTTP/2.0\r\n', 'get / HTTP/1.1\r\n', 'GETS', '\x16\x03\x01', ' ']) {
+  for (const first of ['PRI * HTTP/3', 'get / HTTP/1.1\r\n', 'GETS', '\x16\x03\x01', ' ']) {
     const { socket } = await client()
     socket.write(first)
     await eventually(() => listener.sessions.size === 0, `the end of the connection that begins with ${first}`)
@@ -176,5 +176,5 @@ test('connections whose first bytes begin an HTTP request are handed over, and a
   socket.write('GET /health HTTP/1.1\r\n')
   await eventually(() => listener.sessions.size === 0)
   t.deepEqual(taken, [])
-  t.is(logger.lines[0]?.fields?.code, 'SEATA_TRANSPORT_UNKNOWN')
+  t.is(logger.lines[0]?.fields?.code, 'SEATA_FRAME_INVALID')
 })

@@ -142,7 +142,7 @@ for (const probe of ['bad-magic-later', 'zero-lengths', 'too-long', 'garbage-fir
 
 for (const [protocol, first] of [
   ['TLS', '\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03'],
-  ['HTTP/2', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n']
+  ['SSH', 'SSH-2.0-OpenSSH_9.2\r\n']
 ] as const) {
   test(`${protocol} on the Seata port closes the connection`, async (t) => {
     const c = await raw(t)

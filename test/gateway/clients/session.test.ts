@@ -38,7 +38,6 @@ function start(frame: (session: ClientSession) => void, isSlow = false) {
     handOver: () => false,
     frame,
     headerWithoutBody() {},
-    invalidFrame() {},
     failed() {},
     warn() {},
     timer() {},

@@ -4,7 +4,7 @@
  * @import { ClientView } from '../../../../gateway/operations/operations.ts'
  * @import { Troubled } from './troubled.js'
  * @typedef {{ name: string, groups: string[], versions: string[], instances: string[], resources: string[], tms: number, rms: number, requests: number,
- *   calls: number, clients: ClientView[] }} Application
+ *   transports: string[], calls: number, clients: ClientView[] }} Application
  * @typedef {{ resource: string, applications: string[], rms: number, calls: number, last: Troubled['last'] }} Resource
  */
 
@@ -25,6 +25,7 @@ export function applicationsOf(clients) {
       name,
       groups: distinct(own.map(({ group }) => group)),
       versions: distinct(own.map(({ version }) => version)),
+      transports: distinct(own.map(({ transport = 'TCP' }) => transport)),
       instances: distinct(own.map(({ address }) => hostOf(address))),
       resources: distinct(own.flatMap(({ resources }) => resources)),
       tms: own.filter(({ role }) => role === 'TM').length,

@@ -77,6 +77,7 @@ function applicationColumns() {
       label: t('column.version'),
       cell: ({ versions }) => html`<${Name} text=${versions.join(', ')} />`
     },
+    { key: 'transport', label: t('column.transport'), cell: ({ transports }) => transports.join(', ') },
     {
       key: 'instances',
       label: t('column.instances'),
@@ -97,9 +98,9 @@ function Connections({ clients }) {
     <summary>${t('clients.count', { count: clients.length, number: count(clients.length) })}</summary>
     <ul class="rows">
       ${clients.slice(0, MAX_CLIENTS).map(
-        ({ gateway, address, role, since }) => html`<li key=${`${gateway} ${address} ${role}`}>
+        ({ gateway, address, role, since, transport = 'TCP' }, i) => html`<li key=${i}>
           <span class="mode">${role}</span> <span class="mono">${visible(address)}</span>
-          <span class="quiet"> → ${visible(gateway)} · <${Age} at=${since} /></span>
+          <span class="quiet"> → ${visible(gateway)} · ${transport} · <${Age} at=${since} /></span>
         </li>`
       )}
       ${clients.length > MAX_CLIENTS && html`<li class="quiet">${t('act.moreRows', { count: clients.length - MAX_CLIENTS })}</li>`}

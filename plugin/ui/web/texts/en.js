@@ -214,6 +214,7 @@ export const en = {
   'column.timeout': 'Timeout',
   'column.transactions': 'Transactions',
   'column.trouble': 'Problem',
+  'column.transport': 'Transport',
   'column.version': 'Version',
   'column.waiting': 'Waiting',
   'column.xid': 'XID',

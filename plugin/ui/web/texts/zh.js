@@ -211,6 +211,7 @@ export const zh = {
   'column.timeout': '超时时间',
   'column.transactions': '事务',
   'column.trouble': '问题',
+  'column.transport': '传输协议',
   'column.version': '版本',
   'column.waiting': '等待者',
   'column.xid': 'XID',

@@ -3,7 +3,9 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
+import { credentials } from '@grpc/grpc-js'
 import test from 'ava'
+import { grpcChannel } from '../../../client/grpc.ts'
 import { RawClient } from '../../../client/raw.ts'
 import { startApp } from '../../../support/app.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
@@ -35,6 +37,23 @@ test('a rule can ask for a certificate with a name', async (t) => {
   t.false(await register(createCertificate({ name: 'pay', names: ['orders.example'], by: authority })))
   t.false(await register(createCertificate({ name: 'orders', names: [] })))
   t.false(await register({}))
+  for (const [name, identified] of [
+    ['orders', true],
+    ['pay', false]
+  ] as const) {
+    const { key, cert } = createCertificate({ name, names: [], by: authority })
+    const security = credentials.createSsl(Buffer.from(authority.cert), Buffer.from(key), Buffer.from(cert))
+    t.like(await grpcChannel(t, port, security).client().request(tm()), { identified }, 'over gRPC')
+  }
+  for (const [ALPNProtocols, chosen] of [
+    [['h2'], 'h2'],
+    [['h2', 'http/1.1'], 'http/1.1']
+  ] as const) {
+    const socket = connect({ port, host: '127.0.0.1', ca: authority.cert, ALPNProtocols: [...ALPNProtocols] })
+    t.teardown(() => socket.destroy())
+    await once(socket, 'secureConnect')
+    t.is(socket.alpnProtocol, chosen)
+  }
   const plain = await RawClient.connect(port)
   t.teardown(() => plain.destroy())
   t.like(await plain.request(tm(), { id: 1 }), { identified: false })

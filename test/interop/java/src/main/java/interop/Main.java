@@ -40,6 +40,9 @@ public final class Main {
         checks.run("tm", new TmScenario());
         checks.run("tcc", new TccScenario(transfers));
         checks.run("parallel", new ParallelScenario(transfers));
+        if ("grpc".equals(System.getProperty("transport.protocol"))) {
+            checks.run("grpc", new GrpcScenario(transfers));
+        }
         checks.run("at", new AtScenario(database, accounts));
         checks.run("lock", new LockScenario(database, accounts));
         checks.run("timeout", new TimeoutScenario(database, accounts));

@@ -1,0 +1,26 @@
+// What carries the frames of one client: a socket, or an adapter that looks like one.
+import type { ByteStream } from '../../tc-core/base/runtime.ts'
+import type { Workarounds } from './workarounds.ts'
+
+export interface ClientTransport {
+  /** For operators. */
+  readonly name: 'TCP' | 'gRPC'
+  /** A client without input for this long is closed (ms). */
+  readonly idleMs: number
+  /** A serializer that only this transport has. */
+  readonly codec?: number
+  /** What its clients need, whatever their version is. */
+  readonly workarounds?: Partial<Workarounds>
+}
+
+/** Java has the same idle limit, and its clients are never silent for more than 10 s. */
+export const TCP: ClientTransport = { name: 'TCP', idleMs: 15_000 }
+
+export interface ClientStream extends ByteStream {
+  /** Default: TCP. */
+  readonly transport?: ClientTransport
+  /** Input that it keeps until a frame is complete. Each change comes with a `data` event, which may be empty. */
+  readonly heldBytes?: number
+  /** The client sends nothing more, but still reads its answers. */
+  readonly isHalfClosed?: boolean
+}
