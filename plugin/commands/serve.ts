@@ -5,6 +5,7 @@ import module from 'node:module'
 import { hostname } from 'node:os'
 import type { FastifyInstance } from 'fastify'
 import { formatAddress } from '../../tc-core/base/address.ts'
+import { refuseOnDeno } from '../../tc-core/base/node-version.ts'
 import { NameTaken } from '../../tc-core/cluster/metadata/default-name.ts'
 import { type Config, configure } from '../config/config.ts'
 import { warnOfIgnored } from '../config/ignored-options.ts'
@@ -30,6 +31,7 @@ import { startSdk } from '../telemetry/telemetry.ts'
 import { type Arguments, loadArguments } from './common/arguments.ts'
 
 export async function serve(command: Command, args: readonly string[], loaded: Arguments): Promise<void> {
+  refuseOnDeno('a server')
   const { config, given, unknownVariables, notes, sharing } = loaded
   const app = createApp(config.logLevel, logTo(process.stderr))
   app.log.info({ command, version: VERSION, ...given }, 'starts with these options, all others have their defaults')

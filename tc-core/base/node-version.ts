@@ -9,3 +9,10 @@ export function tooOld(version: string, oldest: readonly [number, number] = OLDE
   const fits = major > oldest[0] || (major === oldest[0] && minor >= oldest[1])
   return fits ? null : `fastify-seata needs Node.js ${OLDEST.join('.')} or later, but this is ${version}`
 }
+
+/** Both report a version of Node.js too. */
+export const OTHER_RUNTIME = process.versions.bun ? 'Bun' : process.versions.deno ? 'Deno' : undefined
+
+export function refuseOnDeno(what: string): void {
+  if (OTHER_RUNTIME === 'Deno') throw new Error(`${what} needs Node.js, but this is Deno`)
+}

@@ -1,6 +1,8 @@
 // The requests that undici really sends for a call. A dispatcher may retry or redirect behind our interceptor, which sees only the last answer.
+
 import { randomUUID } from 'node:crypto'
 import { hasSubscribers, subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { CREATE, headersOf, pairsOf, setHeaders, type UndiciRequest } from '../../../tc-core/base/undici-request.ts'
 import { Running } from '../common/running.ts'
 import type { Finding } from '../transactions/foreign-branches.ts'
 import type { Call } from './call.ts'
@@ -13,25 +15,15 @@ export const FORWARD_HEADER = 'Seata-Forward'
 const ID_HEADERS: readonly string[] = [CALL_HEADER, FORWARD_HEADER.toLowerCase()]
 /** A service answers with these before it does any work. */
 const LOGIN_STATUSES: readonly number[] = [401, 407]
-const CREATE = 'undici:request:create'
-
-interface Request {
-  readonly origin: string | URL
-  readonly host: string | null
-  readonly method: string
-  readonly path: string
-  /** Names and values in turn. A text before undici 6. */
-  headers: unknown[] | string
-}
 
 interface Message {
-  readonly request: Request
+  readonly request: UndiciRequest
   readonly response: { readonly statusCode: number; readonly headers: readonly unknown[] | object }
 }
 
 const running = new Running<unknown, Attempts>()
-const byRequest = new WeakMap<Request, Attempts>()
-const watchers = new Set<(origin: string) => void>()
+const byRequest = new WeakMap<UndiciRequest, Attempts>()
+const watchers = new Set<(request: UndiciRequest) => void>()
 
 export class Attempts {
   readonly id = randomUUID()
@@ -53,13 +45,13 @@ export class Attempts {
   }
 
   /** The first request goes to the listed origin, even if a proxy or a cache of addresses has changed that. */
-  mayCarryXid({ origin, host }: Request): boolean {
+  mayCarryXid({ origin, host }: UndiciRequest): boolean {
     if (!this.#isRedirected || this.#origins === 'any') return true
     const url = URL.parse(String(origin))
     return this.#origins.has(url?.origin ?? '') || this.#origins.has(`${url?.protocol}//${host}`)
   }
 
-  sent(request: Request): void {
+  sent(request: UndiciRequest): void {
     if (this.#workedHops.includes(hopOf(request))) this.#finding = Promise.resolve('found')
     if (this.#last === 'sent') this.#call.repeatAfterFailure()
     if (this.#last === 'refused') this.#call.repeatAfterRefusal(this.#finding ?? this.#findBranches())
@@ -114,12 +106,8 @@ export function marksForward(name: string, value: unknown): boolean {
   return name.toLowerCase() === FORWARD_HEADER.toLowerCase() && running.get(value) !== undefined
 }
 
-export function pairsOf(headers: readonly unknown[]): [name: string, value: unknown][] {
-  return headers.flatMap((name, i): [string, unknown][] => (i % 2 === 0 ? [[String(name), headers[i + 1]]] : []))
-}
-
 /** Without the origin, because a dispatcher may send the retry to another address. */
-const hopOf = ({ method, path }: Request): string => `${method} ${path}`
+const hopOf = ({ method, path }: UndiciRequest): string => `${method} ${path}`
 
 function has(headers: Message['response']['headers'], header: string): boolean {
   const names = Array.isArray(headers) ? pairsOf(headers).map(([name]) => name) : Object.keys(headers)
@@ -128,20 +116,19 @@ function has(headers: Message['response']['headers'], header: string): boolean {
 
 function onCreate(message: unknown): void {
   const { request } = message as Message
-  const { headers } = request
-  const pairs = pairsOf(typeof headers === 'string' ? headers.split(/: (.*)\r\n/).slice(0, -1) : headers)
+  const pairs = headersOf(request)
   const isXid = (name: string) => XID_SPELLINGS.includes(name.toLowerCase())
   const isId = (name: string) => ID_HEADERS.includes(name.toLowerCase())
   // The caller of a proxy may have sent headers with these names too.
   const [attempts] = pairs.flatMap(([name, value]) => (isId(name) && running.get(value)) || [])
   if (!attempts) {
-    if (!pairs.some(([name]) => isXid(name))) for (const watcher of watchers) watcher(String(request.origin))
+    if (!pairs.some(([name]) => isXid(name))) for (const watcher of watchers) watcher(request)
     return
   }
   const carriesXid = attempts.mayCarryXid(request)
   if (carriesXid) byRequest.set(request, attempts)
   const kept = pairs.filter(([name]) => !isId(name) && (carriesXid || !isXid(name)))
-  request.headers = typeof headers === 'string' ? kept.map((pair) => `${pair.join(': ')}\r\n`).join('') : kept.flat()
+  setHeaders(request, kept)
 }
 
 const CHANNELS = Object.entries({
@@ -151,7 +138,7 @@ const CHANNELS = Object.entries({
 }) as [string, (message: unknown) => void][]
 
 /** Returns a function that undoes it. @param withoutXid is told of each request that carries no XID */
-export function watchAttempts(withoutXid: (origin: string) => void): () => void {
+export function watchAttempts(withoutXid: (request: UndiciRequest) => void): () => void {
   if (watchers.size === 0) for (const channel of CHANNELS) subscribe(...channel)
   watchers.add(withoutXid)
   return () => {

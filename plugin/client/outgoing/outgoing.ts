@@ -1,10 +1,14 @@
 // Carries a client's transactions to other services.
+
 import type { Logger } from '../../../tc-core/base/logger.ts'
+import { OTHER_RUNTIME } from '../../../tc-core/base/node-version.ts'
+import type { UndiciRequest } from '../../../tc-core/base/undici-request.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { Attempts, watchAttempts } from './attempts.ts'
 import type { CallKind } from './call.ts'
 import { Calls } from './calls.ts'
 import { intercept, stopIntercepting } from './global-dispatcher.ts'
+import { refuseBypass, watchNativeFetch } from './native-fetch.ts'
 import { watchNodeHttp } from './node-http.ts'
 import { createInterceptor, type Interceptor } from './undici.ts'
 
@@ -40,7 +44,11 @@ export class Outgoing {
 
   #watch(): void {
     if (this.#isClosed) return
-    this.#unwatch ??= [watchNodeHttp(this.#calls), watchAttempts((origin) => this.#warnIfMissed(origin))]
+    this.#unwatch ??= [
+      watchNodeHttp(this.#calls),
+      watchNativeFetch(this.#calls),
+      watchAttempts((request) => this.#checkMissed(request))
+    ]
   }
 
   isListed(origin: string): boolean {
@@ -63,12 +71,14 @@ export class Outgoing {
     )
   }
 
-  /** Only a warning, because undici may start a queued request in the context of another caller. */
-  #warnIfMissed(url: string): void {
+  /** On Node.js only a warning, because undici may start a queued request in the context of another caller. */
+  #checkMissed(request: UndiciRequest): void {
     const transaction = this.#calls.transactions.current()
-    if (!transaction || transaction.isEnded) return
-    const origin = URL.parse(url)?.origin ?? ''
-    if (!this.#calls.origins.has(origin) || this.#warnedOf.has(origin)) return
+    if (!transaction) return
+    const origin = URL.parse(String(request.origin))?.origin ?? ''
+    if (!this.#calls.origins.has(origin)) return
+    if (OTHER_RUNTIME === 'Bun') return refuseBypass(request, transaction)
+    if (transaction.isEnded || this.#warnedOf.has(origin)) return
     this.#warnedOf.add(origin)
     this.#log.warn(
       { xid: transaction.xid, origin },

@@ -1,7 +1,9 @@
 // The XID on calls of fetch and undici. Their diagnostics channel cannot find the transaction: for a queued request it fires in the context of another one.
+
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { pairsOf } from '../../../tc-core/base/undici-request.ts'
 import { SeataError } from '../common/errors.ts'
-import { Attempts, CALL_HEADER, marksForward, pairsOf, traceHeadersForUndici } from './attempts.ts'
+import { Attempts, CALL_HEADER, marksForward, traceHeadersForUndici } from './attempts.ts'
 import type { Calls } from './calls.ts'
 import { XID_SPELLINGS, xidHeaders } from './headers.ts'
 

@@ -1,0 +1,58 @@
+// The XID on calls of fetch in Bun and Deno. Theirs is not undici's, so it passes no dispatcher.
+import { OTHER_RUNTIME } from '../../../tc-core/base/node-version.ts'
+import type { UndiciRequest } from '../../../tc-core/base/undici-request.ts'
+import { SeataError } from '../common/errors.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
+import type { Calls } from './calls.ts'
+import { XID_SPELLINGS, xidHeaders } from './headers.ts'
+
+const watching = new Set<Calls>()
+
+// At the import, because libraries keep the function that they find when they are loaded.
+if (OTHER_RUNTIME)
+  globalThis.fetch = new Proxy(fetch, { apply: (native, _self, [input, init]) => send(native, input, init) })
+
+/** Returns a function that undoes it. */
+export function watchNativeFetch(calls: Calls): () => void {
+  watching.add(calls)
+  return () => void watching.delete(calls)
+}
+
+async function send(native: typeof fetch, input: string | URL | Request, init?: RequestInit): Promise<Response> {
+  const request = input instanceof Request ? input : undefined
+  const url = URL.parse(request?.url ?? String(input))
+  const calls = url && [...watching].find((one) => one.origins.has(url.origin) && one.transactions.current())
+  const pending = calls?.transactions.current()?.pendingOutcome()
+  if (pending) await pending
+  const transaction = calls?.transactions.current()
+  if (!url || !calls || !transaction) return native(input, init)
+  const headers = new Headers(init?.headers ?? request?.headers)
+  for (const name of XID_SPELLINGS) headers.delete(name)
+  for (const [name, value] of Object.entries(xidHeaders(transaction.xid))) headers.set(name, value)
+  const method = init?.method ?? request?.method ?? 'GET'
+  const call = calls.begin(transaction, url.origin).setTarget(method, url.pathname + url.search)
+  try {
+    // A copy would lose the fields of a Request that is given as the options, because they are getters.
+    const options = init instanceof Request ? new Request(init, { headers }) : { ...init, headers }
+    const response = await native(input, options as RequestInit)
+    call.checkAnswer(response.status, (name) => response.headers.has(name))
+    call.end(response.status)
+    return response
+  } catch (error) {
+    call.end(error as Error)
+    throw error
+  }
+}
+
+/**
+ * Bun replaces the packages undici and node-fetch with its own, which bypass the global fetch. Such a call cannot be
+ * stopped any more, but with the XID, the rollback undoes its work.
+ */
+export function refuseBypass(request: UndiciRequest, transaction: ManagedTransaction): void {
+  const { xid } = transaction
+  for (const [name, value] of Object.entries(xidHeaders(xid))) request.addHeader(name, value)
+  if (request.method === 'GET' || request.method === 'HEAD') return
+  const message = `this call to ${request.origin} needs Node.js: on Bun, use the global fetch or node:http`
+  transaction.noteBranch()
+  transaction.setRollbackOnly(new SeataError('SEATA_OPTION_INVALID', message, { xid }))
+}

@@ -1,0 +1,48 @@
+// On Bun and Deno, the work of a called service shares the fate of its transaction.
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import test, { type ExecutionContext } from 'ava'
+import { temporaryDirectory } from '../../../support/directory.ts'
+import { createService, sharedCoordinator, TRANSACTIONAL } from '../routes/service.ts'
+import { install } from './install.ts'
+
+const RUNTIMES = {
+  Bun: ['@oven/bun-linux-x64', 'bin/bun', '--no-install'],
+  Deno: ['@deno/linux-x64-glibc', 'deno', 'run', '-A', '--node-modules-dir=manual']
+} as const
+const onLinux = process.platform === 'linux' && process.arch === 'x64' ? test.serial : test.serial.skip
+const server = sharedCoordinator()
+
+async function run(t: ExecutionContext, runtime: keyof typeof RUNTIMES, ...args: string[]): Promise<string> {
+  const [name, path, ...flags] = RUNTIMES[runtime]
+  const program = join(await install(name), 'node_modules', name, path)
+  const env = { ...process.env, DO_NOT_TRACK: '1', DENO_NO_UPDATE_CHECK: '1', DENO_DIR: temporaryDirectory(t) }
+  return (await promisify(execFile)(program, [...flags, ...args], { env })).stdout
+}
+
+for (const runtime of ['Bun', 'Deno'] as const)
+  onLinux(`${runtime}: a called service commits and rolls back with its caller`, async (t) => {
+    const { app, work, fate, listen } = await createService(t, server(), { trust: () => true })
+    app.post<{ Params: { status: string } }>(
+      '/:status',
+      TRANSACTIONAL,
+      async ({ body, params, transaction }, reply) => {
+        t.deepEqual([body, transaction.isLauncher], ['book', false])
+        await work()
+        return reply.code(Number(params.status)).send()
+      }
+    )
+    const output = await run(t, runtime, join(import.meta.dirname, 'runtime-caller.ts'), server(), await listen())
+    const errors = { refused: /sold out/, failed: /answered 500/, undici: runtime === 'Bun' && /needs Node\.js/ }
+    for (const [index, [way, result]] of Object.entries<string>(JSON.parse(output)).entries()) {
+      const error = Reflect.get(errors, way)
+      t.regex(result, error || /^committed$/, way)
+      t.is(await fate(index), error ? 'rolled back' : 'committed', way)
+    }
+  })
+
+onLinux('Deno: a server refuses to start', async (t) => {
+  const start = run(t, 'Deno', 'plugin/cli.ts', 'start', '--kv', 'memory:', '--port', '0', '--http-port', '0')
+  await t.throwsAsync(start, { message: /needs Node\.js, but this is Deno/ })
+})
