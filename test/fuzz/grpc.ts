@@ -14,9 +14,7 @@ const HTTP2_TYPES = 11
 const RECORDED = [...grpcCaptures('seata-go'), ...grpcCaptures('java-2.6.0')].map(({ client }) => {
   const bytes = Buffer.concat(client)
   const frames = http2Frames().push(bytes.subarray(PREFACE_BYTES))
-  // The server's settings cannot be acknowledged before they have come.
-  const sent = frames.filter((frame) => frame[3] !== Http2Type.Settings || frame[4] === 0)
-  return { preface: bytes.subarray(0, PREFACE_BYTES), frames: sent.slice(0, FRAMES_A_CONNECTION) }
+  return { preface: bytes.subarray(0, PREFACE_BYTES), frames: frames.slice(0, FRAMES_A_CONNECTION) }
 })
 
 /** Most changes keep the lengths of the outer layers right, so that they reach the inner ones. */

@@ -10,7 +10,7 @@ import type { ByteStream } from '../../../tc-core/base/runtime.ts'
 import { FrameError } from '../../../tc-core/wire/frame.ts'
 import { GRPC_PATH } from '../../../tc-core/wire/grpc-message.ts'
 import type { ClientStream } from '../client-stream.ts'
-import { JavaFrames } from './java-frames.ts'
+import { FrameRepair, OPENING } from './frame-repair.ts'
 import { GrpcStream, RESPONSE_HEADERS, Status, type StreamOwner, trailersOf } from './stream.ts'
 
 /** Of one connection. A client needs one or two, but a proxy may put those of many clients together. */
@@ -30,12 +30,13 @@ export interface ConnectionOwner {
 export class GrpcConnection implements StreamOwner {
   readonly socket: ByteStream
   readonly #owner: ConnectionOwner
-  readonly #frames = new JavaFrames()
-  /** The socket as node:http2 sees it, with Java's frames repaired. */
+  readonly #frames = new FrameRepair()
+  /** The socket as node:http2 sees it, with its frames repaired. */
   readonly #repaired: Duplex
   readonly #session: ServerHttp2Session
   readonly #streams = new Set<GrpcStream>()
   #opened = 0
+  #isClosed = false
   /** Set while the socket takes no more bytes. */
   #onDrain: (() => void) | null = null
 
@@ -46,7 +47,11 @@ export class GrpcConnection implements StreamOwner {
     this.#repaired = new Duplex({
       read: () => void socket.resume(),
       writev: (writes, done) => this.#write(Buffer.concat(writes.map(({ chunk }) => chunk)), done),
-      final: () => void socket.end()
+      final: (done) => {
+        if (this.#isClosed) return done()
+        this.#onDrain = done
+        socket.end()
+      }
     })
     this.#repaired.on('error', () => {}).on('close', () => socket.destroy())
     this.#session = performServerHandshake(this.#repaired, { settings: { maxConcurrentStreams: MAX_STREAMS } })
@@ -58,10 +63,14 @@ export class GrpcConnection implements StreamOwner {
     socket.on('data', (chunk) => this.#read(chunk))
     socket.on('drain', () => this.#drained())
     socket.on('close', () => {
+      // A session closes only when its last write is done.
+      this.#isClosed = true
+      this.#drained()
       this.#repaired.destroy()
       this.#session.destroy()
       for (const stream of this.#streams) stream.destroy()
     })
+    this.#repaired.push(OPENING)
     this.#read(first)
   }
 
@@ -71,7 +80,7 @@ export class GrpcConnection implements StreamOwner {
 
   #write(chunk: Buffer, done: () => void): void {
     this.#onDrain = done
-    if (this.socket.write(this.#frames.toClient(chunk)) !== false) this.#drained()
+    if (this.#isClosed || this.socket.write(this.#frames.toClient(chunk)) !== false) this.#drained()
   }
 
   #drained(): void {

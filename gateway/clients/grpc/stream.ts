@@ -7,7 +7,7 @@ import { FrameError, FrameReader } from '../../../tc-core/wire/frame.ts'
 import { frameToGrpc, GRPC_PREFIX_BYTES, grpcMessageBytes, grpcToFrame } from '../../../tc-core/wire/grpc-message.ts'
 import { Codec } from '../../../tc-core/wire/messages/codes.ts'
 import type { ClientStream, ClientTransport } from '../client-stream.ts'
-import { MAX_PAYLOAD_BYTES } from './java-frames.ts'
+import { MAX_PAYLOAD_BYTES } from './frame-repair.ts'
 import { Splitter } from './splitter.ts'
 
 /** seata-go pings only every 15 s. */

@@ -1,4 +1,4 @@
-// Repairs the HTTP/2 frames between Seata's Java client and node:http2. That client opens its stream with the headers
+// Repairs the HTTP/2 frames between a client and node:http2. Seata's Java client opens its stream with the headers
 // of a response, and cannot read a message that is spread over several DATA frames.
 //   frame:  u24 length | type | flags | u32 stream | payload
 import { FrameError } from '../../../tc-core/wire/frame.ts'
@@ -7,10 +7,10 @@ import { Splitter } from './splitter.ts'
 
 /** The largest payload of a frame, unless its receiver allows more. Neither Java nor we do. */
 export const MAX_PAYLOAD_BYTES = 16_384
-const PREFACE_BYTES = 24
+const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 const HEAD_BYTES = 9
-const TYPE = { data: 0, headers: 1 } as const
-const FLAG = { endHeaders: 0x04, priority: 0x20 } as const
+const TYPE = { data: 0, headers: 1, settings: 4 } as const
+const FLAG = { ack: 0x01, endHeaders: 0x04, priority: 0x20 } as const
 const PRIORITY_BYTES = 5
 /** `:status: 200` in HPACK, which no valid request has. */
 const STATUS_200 = 0x88
@@ -26,20 +26,29 @@ const REQUEST_HEADERS = Buffer.from(
   }).flatMap(([name, value]) => [0, name.length, ...Buffer.from(name), value.length, ...Buffer.from(value)])
 )
 
-export class JavaFrames {
-  /** The id of Java's only stream; 0 for any other client, whose bytes stay as they are. */
+const SETTINGS_ACK = frameOf(TYPE.settings, FLAG.ack, 0, Buffer.of())
+/**
+ * What node:http2 reads in the place of the client's preface. It never frees a session that meets a protocol error
+ * before its settings are acknowledged. So they are acknowledged at once, and the surplus acknowledgements are dropped.
+ */
+export const OPENING = Buffer.concat([PREFACE, frameOf(TYPE.settings, 0, 0, Buffer.of()), SETTINGS_ACK])
+
+export class FrameRepair {
+  /** The id of Java's only stream; 0 for any other client. */
   javaStream = 0
-  #prefaceLeft = PREFACE_BYTES
+  #prefaceLeft = PREFACE
+  #acksToClient = 0
   readonly #input = new Splitter(HEAD_BYTES, frameBytes)
   readonly #output = new Splitter(HEAD_BYTES, (head) => HEAD_BYTES + head.readUIntBE(0, 3))
   readonly #messages = new Splitter(GRPC_PREFIX_BYTES, grpcMessageBytes)
 
   /** Throws FrameError. */
   fromClient(chunk: Buffer): Buffer {
-    const preface = chunk.subarray(0, this.#prefaceLeft)
-    this.#prefaceLeft -= preface.length
+    const preface = chunk.subarray(0, this.#prefaceLeft.length)
+    if (this.#prefaceLeft.indexOf(preface) !== 0) throw new FrameError('the preface of HTTP/2 is wrong')
+    this.#prefaceLeft = this.#prefaceLeft.subarray(preface.length)
     const frames = this.#input.push(chunk.subarray(preface.length))
-    return Buffer.concat([preface, ...frames.map((frame) => this.#asRequest(frame))])
+    return Buffer.concat(frames.flatMap((frame) => (frame.equals(SETTINGS_ACK) ? [] : this.#asRequest(frame))))
   }
 
   #asRequest(frame: Buffer): Buffer {
@@ -50,11 +59,12 @@ export class JavaFrames {
   }
 
   /**
-   * Gives each message a frame of its own. Flow control still holds, because no byte leaves earlier than it would
+   * Gives each message to Java its own frame. Flow control still holds, because no byte leaves earlier than it would
    * have. Nor can it stall: Java opens its window after 32 KiB of 64, and less than 16 are held back.
    */
   toClient(chunk: Buffer): Buffer {
     const frames = this.#output.push(chunk).flatMap((frame) => {
+      if (frame.equals(SETTINGS_ACK) && this.#acksToClient++ === 0) return []
       if (frame[3] !== TYPE.data || frame.readUInt32BE(5) !== this.javaStream) return frame
       const messages = this.#messages.push(frame.subarray(HEAD_BYTES))
       return messages.map((message) => frameOf(TYPE.data, 0, this.javaStream, message))
