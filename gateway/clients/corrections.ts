@@ -1,8 +1,17 @@
 // Applies the workarounds of a connection to its requests, and to the answers that depend on earlier requests.
-import { Writer } from '../../tc-core/base/bytes.ts'
+
+import { Reader, Writer } from '../../tc-core/base/bytes.ts'
+import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
 import { TELL_COMMITTED } from '../../tc-core/wire/messages/codes.ts'
-import { BranchRegister, GlobalStatus, writeBody } from '../../tc-core/wire/messages/index.ts'
-import { unregisteredResource } from './go-client.ts'
+import {
+  BranchRegister,
+  type GlobalBegin,
+  GlobalStatus,
+  isBadBody,
+  readBody,
+  writeBody
+} from '../../tc-core/wire/messages/index.ts'
+import { unregisteredResource, withTimeForSaga } from './go-client.ts'
 import type { Pending } from './pending.ts'
 import type { RmRegistry } from './registration.ts'
 import type { RmCalls } from './rm-calls.ts'
@@ -17,6 +26,18 @@ export class Corrections {
 
   constructor(owner: Owner) {
     this.#owner = owner
+  }
+
+  begin(pending: Pending): void {
+    if (!pending.session.workarounds.shortensSagas) return
+    try {
+      const begin = readBody(new Reader(pending.bytes, pending.start, pending.end), pending.dialect)
+      const longer = withTimeForSaga(begin as MessageOf<typeof GlobalBegin>)
+      if (longer) this.#replace(pending, longer)
+    } catch (error) {
+      // Its fragment refuses an unreadable begin.
+      if (!isBadBody(error)) throw error
+    }
   }
 
   /** Throws if the body is unreadable. */
@@ -39,6 +60,10 @@ export class Corrections {
 
   #askForCommitted(pending: Pending, xid: string): void {
     const request = { type: GlobalStatus.code, xid, extraData: TELL_COMMITTED }
+    this.#replace(pending, request)
+  }
+
+  #replace(pending: Pending, request: AnyMessage): void {
     this.#scratch.pos = 0
     writeBody(this.#scratch, request, pending.dialect)
     pending.replaceBody(this.#scratch.written)

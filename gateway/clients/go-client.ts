@@ -4,7 +4,7 @@ import { Reader } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { MAX_ALL_RESOURCES_BYTES, MAX_RESOURCES_BYTES, MAX_TEXT_BYTES } from '../../tc-core/base/limits.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
-import { BranchType } from '../../tc-core/wire/messages/codes.ts'
+import { BranchType, SAGA_NAME_PREFIX } from '../../tc-core/wire/messages/codes.ts'
 import { type BranchRegister, GlobalBegin, readBody } from '../../tc-core/wire/messages/index.ts'
 import { parseVersion } from '../../tc-core/wire/messages/version.ts'
 import type { ResourceList } from '../../tc-core/wire/resource-list.ts'
@@ -37,4 +37,13 @@ export function unregisteredResource(
   const more = bytesOfList(resourceId)
   const fits = served.bytes + more <= MAX_RESOURCES_BYTES && allBytes + more <= MAX_ALL_RESOURCES_BYTES
   return fits ? splitResourceIds(resourceId) : []
+}
+
+/** Seata's server looks for timeouts once a second. */
+const LEAST_SAGA_MS = 1_000
+
+/** seata-go 2.1 takes a saga's milliseconds for nanoseconds, so 30 minutes arrive as 1 ms. Null if the begin is fine. */
+export function withTimeForSaga(begin: MessageOf<typeof GlobalBegin>): MessageOf<typeof GlobalBegin> | null {
+  const isTooShort = begin.timeout < LEAST_SAGA_MS && begin.transactionName.startsWith(SAGA_NAME_PREFIX)
+  return isTooShort ? { ...begin, timeout: LEAST_SAGA_MS } : null
 }

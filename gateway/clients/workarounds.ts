@@ -13,6 +13,8 @@ export interface Workarounds {
   readonly rollsBackLate: boolean
   /** It registers its resources once in its life, over any one of its connections. See go-client.ts. */
   readonly registersOnce: boolean
+  /** The timeout of its sagas is a million times too short. See go-client.ts. */
+  readonly shortensSagas: boolean
   /** It connects again after a reset, but never after an orderly close. */
   readonly needsReset: boolean
   /** It sends no answer if the commit or rollback of a branch fails. */
@@ -40,6 +42,7 @@ export function workaroundsFor(version: number, dialect: Dialect, isTm: boolean,
     afterOwnRollback: isGo || isOurs ? null : isOldJava ? () => FINISHED : asPlainRollback,
     rollsBackLate: isJava16,
     registersOnce: isGo,
+    shortensSagas: isGo,
     needsReset: isGo,
     hidesFailures: isGo,
     wantsCommitted: isGo || !isTm,

@@ -1,18 +1,15 @@
 // SAGA: the state machine engine at the RM runs the transaction. Phase two is one call for the whole transaction, not one for each step.
 // saga-engine.ts handles what the engine answers and reports.
 import { anyClientOf } from '../../wire/client-id.ts'
-import { BranchType, statusName } from '../../wire/messages/codes.ts'
+import { BranchType, SAGA_NAME_PREFIX, statusName } from '../../wire/messages/codes.ts'
 import type { Pass, Session } from '../model/global-session.ts'
 import type { Release } from '../model/release.ts'
 import type { Context } from '../step/context.ts'
 import { retryLater, skipIfBusy } from './pass.ts'
 
-/** Identifies sagas that have no branch yet. */
-const NAME_PREFIX = '$Saga_'
-
 export function isSaga({ branches, transactionName }: Pick<Session, 'branches' | 'transactionName'>): boolean {
   const first = branches[0]
-  return first ? first.branchType === BranchType.SAGA : transactionName.startsWith(NAME_PREFIX)
+  return first ? first.branchType === BranchType.SAGA : transactionName.startsWith(SAGA_NAME_PREFIX)
 }
 
 /** Sends one call to any RM of `application#group`. Its application data is the transaction's status. */

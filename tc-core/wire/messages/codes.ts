@@ -54,6 +54,9 @@ export const BranchStatus = {
 
 export const BranchType = { AT: 0, TCC: 1, SAGA: 2, XA: 3, SAGA_ANNOTATION: 4 } as const
 
+/** Identifies sagas that have no branch yet. */
+export const SAGA_NAME_PREFIX = '$Saga_'
+
 export const ResultCode = { Failed: 0, Success: 1 } as const
 
 /**

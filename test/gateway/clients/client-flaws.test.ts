@@ -7,6 +7,7 @@ import { BranchStatus, BranchType, GlobalStatus, MessageType } from '../../../tc
 import { identity, RawClient } from '../../client/raw.ts'
 import { connect } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
+import { bodyOf, start as startGateway } from '../fake-upstream.ts'
 
 const BEGIN = { type: 1, timeout: 60_000, transactionName: 'tx' }
 
@@ -140,4 +141,21 @@ test('the log names a client with another serializer, and its setting', async (t
   const hessian = await raw()
   hessian.sendHex('dada01000000120010001600000000014330')
   t.like(await logged(/hessian.*transport.serialization/), { client: `127.0.0.1:${hessian.socket.localPort}` })
+})
+
+test('a saga of seata-go gets at least a second, and all other timeouts stay', async (t) => {
+  const { port, upstream, client } = await startGateway(t)
+  const [go, java] = [await RawClient.connect(port, { shortMsg: true }), await client()]
+  t.teardown(() => go.destroy())
+  await go.registerTM('1.1.0', { messageType: MessageType.OneWay })
+  for (const [from, transactionName, timeout, expected] of [
+    [go, '$Saga_order', 1, 1_000],
+    [go, '$Saga_order', 86, 1_000],
+    [go, '$Saga_order', 5_000, 5_000],
+    [go, 'order', 1, 1],
+    [java, '$Saga_order', 1, 1]
+  ] as const) {
+    await from.request({ ...BEGIN, transactionName, timeout }, { id: 3 })
+    t.is(upstream.requests.at(-1)!.body, bodyOf({ ...BEGIN, transactionName, timeout: expected }).toString('hex'))
+  }
 })
