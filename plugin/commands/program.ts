@@ -103,10 +103,11 @@ export async function runProgram(words: readonly string[], env: NodeJS.ProcessEn
   const [name, ...args] = words[0] === 'help' ? [...words.slice(1), '--help'] : words
   if (name === undefined || isHelpFlag(name)) return terminal.print(HELP)
   const command = await loadCommand(name, { args, env, terminal })
-  const help = args.findIndex(isHelpFlag)
+  const isHost = (i: number) => args[i] === '-h' && /^(?!-)/.test(args[i + 1] ?? '-')
+  const help = args.findIndex((word, i) => isHelpFlag(word) && !(name === 'start' && isHost(i)))
   if (help < 0) return void (await command.parseAsync(args, { from: 'user' }))
   // Seata's own server and the clients of databases take a host this way. Help would end such a script with success.
-  if (args[help] === '-h' && /^[^-]/.test(args[help + 1] ?? ''))
+  if (isHost(help))
     throw invalid('-h shows the help and takes no value: a server listens on --host, and other commands ask --at')
   // Help comes before any mistake in the other arguments.
   const meant = command.commands.find((one) => one.name() === args[0]) ?? command

@@ -7,13 +7,12 @@ import type { FastifyInstance } from 'fastify'
 import { formatAddress } from '../../tc-core/base/address.ts'
 import { refuseOnDeno } from '../../tc-core/base/node-version.ts'
 import { NameTaken } from '../../tc-core/cluster/metadata/default-name.ts'
-import { type Config, configure } from '../config/config.ts'
+import { type Config, pluginConfig } from '../config/config.ts'
 import { warnOfIgnored } from '../config/ignored-options.ts'
 import { consoleOf } from '../config/node-config.ts'
 import type { Command } from '../config/options/options.ts'
 import { workersOf } from '../config/options/workers.ts'
 import type { SeataDatabase } from '../config/seata/shared-store.ts'
-import { weakTlsWarnings } from '../config/weak-tls.ts'
 import { addressOf, createApp, leadToConsole, listen } from '../server/http.ts'
 import { startNode } from '../server/node-command.ts'
 import {
@@ -28,16 +27,14 @@ import { invalid } from '../system/invalid.ts'
 import { logTo } from '../system/log-stream.ts'
 import { VERSION } from '../system/version.ts'
 import { startSdk } from '../telemetry/telemetry.ts'
-import { type Arguments, loadArguments } from './common/arguments.ts'
+import { type Arguments, loadArguments, notesOf } from './common/arguments.ts'
 
 export async function serve(command: Command, args: readonly string[], loaded: Arguments): Promise<void> {
   refuseOnDeno('a server')
-  const { config, given, unknownVariables, notes, sharing } = loaded
+  const { config, given, sharing } = loaded
   const app = createApp(config.logLevel, logTo(process.stderr))
   app.log.info({ command, version: VERSION, ...given }, 'starts with these options, all others have their defaults')
-  for (const name of unknownVariables) app.log.warn(`the variable ${name} is not an option and is ignored`)
-  for (const { level, text, keys } of notes) app.log[level]({ keys }, text)
-  for (const text of weakTlsWarnings(config)) app.log.warn(text)
+  for (const { level, text, keys } of notesOf(loaded)) app.log[level]({ keys }, text)
   if (command === 'node') refuseLoneNode(config, sharing)
   if (command === 'start') await refuseUnfinishedFolder(config, sharing)
   app.addHook('onClose', await guardFolder(config, sharing, app.log, (error) => giveUp(app, error)))
@@ -83,12 +80,11 @@ async function runCoordinator(
   keepYoungSmall()
   // Loaded here because a node needs no gateway and starts with a third fewer modules without it.
   const { mount } = await import('../server/coordinator.ts')
-  const { httpPort, logLevel, workers, ...options } = config
-  if (config.peers) options.consoleUrl = consoleOf(config)
-  const coordinator = await mount(app, configure(options, 'plugin'), { isCommand: true, watched })
+  const consoleUrl = config.peers ? consoleOf(config) : config.consoleUrl
+  const coordinator = await mount(app, pluginConfig({ ...config, consoleUrl }), { isCommand: true, watched })
   saveCompiledCode()
   leadToConsole(app, config)
-  await listen(app, config.host, httpPort, coordinator.tls)
+  await listen(app, config.host, config.httpPort, coordinator.tls)
   await beforeStore()
   await coordinator.open()
   await coordinator.start()

@@ -9,6 +9,7 @@ import {
   type Command as Server,
   variableOf
 } from '../config/options/options.ts'
+import { SEATA_FLAGS } from '../config/seata/flags.ts'
 import { loadArguments } from './common/arguments.ts'
 import { awaitingNacos } from './common/await-nacos.ts'
 import type { Command, Context } from './common/command.ts'
@@ -29,10 +30,12 @@ const ABOUT: Readonly<Record<Server, readonly [description: string, ...examples:
   ]
 }
 
+const CHECK = '--check'
 const SOURCES =
   "A flag overrides its variable, and a variable overrides the file of --config. The manual's page Configuration describes each option in full."
 
-export function defineServer(command: Command, { args, env }: Context): void {
+export function defineServer(command: Command, context: Context): void {
+  const { args, env } = context
   const name = command.name() as Server
   const [description, ...examples] = ABOUT[name]
   command
@@ -43,11 +46,22 @@ export function defineServer(command: Command, { args, env }: Context): void {
       '--config <FILE>',
       "A YAML file with options, or a configuration file of Seata's Java server. (SEATA_CONFIG)"
     )
+    .option(
+      CHECK,
+      'Prints the settings with their sources and warnings, and exits with 0, or with 2 if they are wrong. It opens no port and no store.'
+    )
   for (const [option, heading] of grouped(optionsFor(name).filter(({ isObsolete }) => !isObsolete)))
     command.optionsGroup(`${heading}:`).option(flagOf(option) + placeholderOf(option), summaryOf(name, option))
-  command.optionsGroup('Other options:').option('-h, --help', 'Shows this text.')
-  // These commands accept more spellings than commander does, so arguments.ts reads their flags.
+  if (name === 'start') {
+    command.optionsGroup('Flags of seata-server.sh:').option('-p <PORT>', 'The same as --port.')
+    for (const { short, long, value, doc } of SEATA_FLAGS)
+      command.option(`-${short}${long ? `, --${long}` : ''} <${value}>`, doc)
+  }
+  command.optionsGroup('Other options:').option('--help', 'Shows this text, as does -h without a value.')
+  // These commands accept more spellings than commander does, so flags.ts reads their flags.
   command.uncheckedAction(async () => {
+    if (args.includes(CHECK))
+      return (await import('./check.ts')).check(name, { ...context, args: args.filter((arg) => arg !== CHECK) })
     const loaded = await loadArguments(name, args, env, undefined, awaitingNacos())
     const { serve } = await import('./serve.ts')
     await serve(name, args, loaded)

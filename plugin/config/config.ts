@@ -74,7 +74,14 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   if (!completeAdvertise(config as Config, kind)) throw invalid(wrong('advertise', config, nameOf))
   // It goes into alerts and spans.
   if (config.consoleUrl) config.consoleUrl = String(config.consoleUrl).replace(/^(\w+:\/\/)[^/]*@/, '$1')
+  config.sources = Object.fromEntries(Object.keys(known).map((key) => [key, nameOf(key)]))
   return config as Config
+}
+
+/** The options of the plugin that a command runs. The defaults of the command do not count as given. */
+export function pluginConfig(config: Config): Config {
+  const values = optionsFor('plugin').map(({ key }) => [key, config[key as keyof Config]])
+  return { ...configure(Object.fromEntries(values), 'plugin'), sources: config.sources }
 }
 
 /** The given options, with each value in the type of its option. */

@@ -13,6 +13,7 @@ export function nodeConfig(config: Config): Config {
   return {
     ...configure({}, 'node'),
     ...(Object.fromEntries(values) as Config),
+    sources: config.sources,
     advertise: '',
     consoleTraces: config.consoleTraces && routeGroupsOf(config.routes).has('console'),
     consoleUrl: consoleOf(config)

@@ -75,11 +75,19 @@ export async function httpParticipants(scope: FastifyInstance, context: Particip
   await client.start()
 
   if (!context.served.has('services')) return
-  if (!context.security.loginRoutes && config.clusterKey === '')
+  warnIfServicesOpen(context)
+  scope.register(serviceRoutes, { requests, key: config.clusterKey })
+  scope.register(openapiRoute, { routes, part: { tag: TAG, url: '/transactions/openapi.json', need: SERVICE } })
+}
+
+export function warnIfServicesOpen({
+  config,
+  logger,
+  security
+}: Pick<ParticipantsContext, 'config' | 'logger' | 'security'>): void {
+  if (!security.loginRoutes && config.clusterKey === '')
     logger.warn(
       {},
       'the routes for services have no login, so everybody who reaches them can begin and end transactions: set `access`'
     )
-  scope.register(serviceRoutes, { requests, key: config.clusterKey })
-  scope.register(openapiRoute, { routes, part: { tag: TAG, url: '/transactions/openapi.json', need: SERVICE } })
 }

@@ -2,6 +2,7 @@
 import type { FastifyBaseLogger, FastifyInstance, RegisterOptions, RouteOptions } from 'fastify'
 import { LOOPBACK_HOST } from '../../tc-core/base/address.ts'
 import type { Audit } from '../../tc-core/base/audit.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import { OpenAlerts } from '../alerts/open-alerts.ts'
@@ -80,7 +81,10 @@ export function registerFeatures<C extends Context>(
  * The first worker warns for all. An access file without users has a warning of its own.
  * @param host of our own HTTP server; null if the routes are in an app, which a proxy may publish whatever it listens on
  */
-export function warnIfOpen({ config, logger, worker }: Context, host: string | null): void {
+export function warnIfOpen(
+  { config, logger, worker }: Pick<Context, 'config' | 'worker'> & { readonly logger: Logger },
+  host: string | null
+): void {
   if (worker.number > 1 || config.access !== '' || (host !== null && LOOPBACK_HOST.test(host))) return
   const may = config.clusterKey === '' ? 'see and change' : 'see'
   const advice = host === null ? '`access`, `routes` or `routesAddress`' : '`access`'

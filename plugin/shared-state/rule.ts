@@ -13,14 +13,15 @@ const MIGRATE =
   'To skip this check, set --kv to the URL of the database'
 
 /** The folder in which this server would keep its row locks from the others. Null also for a trial on one machine. */
-function unsharedFolder({ needsSharedStore, kv, host, registry }: Config): string | null {
+export function unsharedFolder({ needsSharedStore, kv, host, registry }: Config): string | null {
   return needsSharedStore && !(LOOPBACK_HOST.test(host) && registry === '') ? folderOf(kv) : null
 }
 
 /** Only a folder with transactions of its own may stand in for the shared state. Throws SEATA_OPTION_INVALID. */
-export function refuseNewFolder(config: Config, why: string, isUsed: (folder: string) => boolean): void {
+export function refuseNewFolder(config: Config, isUsed: (folder: string) => boolean): void {
   const folder = unsharedFolder(config)
   if (folder === null || isUsed(folder)) return
+  const why = config.sources.needsSharedStore
   throw invalid(
     `${why}. With a store of its own, this server would grant rows that others have locked, so it serves no other ` +
       `machines and enters no registry. ${SHARE}. For the only server, set --kv sqlite:./data`

@@ -101,7 +101,8 @@ export function spanBufferOf({ consoleTraces }: Pick<Config, 'consoleTraces'>, i
 
 /** Returns the tracing by the SDK of this process, which is the command's or the host app's. Without an SDK, spans go only to the buffer. */
 export function joinTracing(
-  config: Pick<Config, 'traceKeep' | 'traceSlow' | 'traceLimit'> & Partial<Pick<Config, 'consoleUrl' | 'countedNames'>>,
+  config: Pick<Config, 'traceKeep' | 'traceSlow' | 'traceLimit'> &
+    Partial<Pick<Config, 'consoleUrl' | 'countedNames' | 'sources'>>,
   env: Env,
   buffer: SpanBuffer | null = null
 ): Tracing {
@@ -128,7 +129,7 @@ export function joinTracing(
     buffer,
     names,
     ...sampling,
-    appSampler: sampler || isOwnSdk ? null : appSampler(config.traceKeep !== KEEPS.join()),
+    appSampler: sampler || isOwnSdk ? null : appSampler(config.sources?.traceKeep !== undefined),
     perSecond: config.traceLimit,
     keep,
     slowMs: config.traceSlow,

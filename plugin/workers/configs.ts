@@ -6,9 +6,9 @@ import { formatAddress, parseAddress } from '../../tc-core/base/address.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { nameWithPort } from '../../tc-core/cluster/metadata/default-name.ts'
 import { LOCAL_REPLICAS, workerName } from '../../tc-core/cluster/metadata/local-workers.ts'
-import { type Config, configure } from '../config/config.ts'
+import { type Config, pluginConfig } from '../config/config.ts'
 import { nodeConfig, PLAIN } from '../config/node-config.ts'
-import { type Command, optionsFor } from '../config/options/options.ts'
+import type { Command } from '../config/options/options.ts'
 import { asksForLogin } from '../security/access/schema.ts'
 import { openAccessFile } from '../security/access-file.ts'
 import type { Assignment } from '../server/worker-messages.ts'
@@ -56,9 +56,7 @@ export function localNode({ config, number, kv }: Assignment): Config {
  * @param nodes `host:port` of some nodes
  */
 export function gatewayIn({ config, name, number }: Assignment, nodes: string): Config {
-  const options = optionsFor('plugin').map(({ key }) => key)
-  const given = Object.fromEntries(Object.entries(config).filter(([key]) => options.includes(key)))
-  return { ...configure({ ...given, nodes }, 'plugin'), name: `${name}-${number}` }
+  return { ...pluginConfig({ ...config, nodes }), name: `${name}-${number}` }
 }
 
 /** One of several nodes of a cluster on this machine. Others must know where they are, so each has the link port that follows that of the one before. */

@@ -76,6 +76,10 @@ options that belong to the other commands.
 If a value is invalid or an option is unknown, the process refuses to start, and tells you which option is wrong. After
 a successful start, the first line of the log shows how the process has understood your options.
 
+To try settings without a start, add \`--check\` to \`start\`, \`node\` or \`gateway\`. It prints each option with its
+source, hides secrets, and adds the warnings about your settings. It reads Nacos and the files that the options name,
+but opens no port and no store. The exit code is 0, or 2 if a setting is wrong.
+
 ## Options
 
 In each table, the last column lists the commands that accept the option. In that column, *plugin* means a Fastify app

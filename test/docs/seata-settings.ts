@@ -45,7 +45,9 @@ Without \`--config\`, \`start\` reads these files where Seata's image has them: 
 unless you have mounted that folder in \`/seata-server\`.
 
 At startup, the log lists the options that result from your settings, and explains each setting that has no effect. An
-unknown setting causes a warning, and an invalid value prevents the startup.
+unknown setting causes a warning, and an invalid value prevents the startup. That includes an unknown word in
+\`store.mode\`, \`registry.type\` or \`config.type\`, unless one of our options overrides the setting. A switch that is
+neither true nor false causes a warning. Add \`--check\` to see all this without starting a server.
 
 ## What to check
 
@@ -140,6 +142,17 @@ option \`port\`.
 Variables such as \`SERVER_PORT\` and \`SPRING_*\` could be meant for another program. So fastify-seata reads these
 variables only if it can tell that you are using a Seata configuration. Either pass a Seata configuration file, or set a
 variable that is specific to Seata's server, such as \`SEATA_STORE_FILE_DIR\`.
+
+## Flags
+
+\`start\` accepts these flags of \`seata-server.sh\`. Each means the same as its variable, and overrides it.
+
+| flag | variable | effect |
+| --- | --- | --- |
+| \`-p\`, \`--port\` | \`SEATA_PORT\` | Sets the port for clients. A second server on one machine also needs its own \`--http-port\` |
+| \`-h HOST\` | \`SEATA_IP\` | Sets the host that clients are told. Unlike in Seata, \`--host\` is another flag, which sets the address to listen on |
+| \`-m\`, \`--storeMode\` | \`STORE_MODE\` | Sets \`store.mode\` |
+| \`-n\`, \`--serverNode\` | \`SERVER_NODE\` | None, because ids are unique without it |
 
 ## Settings in Nacos
 

@@ -295,7 +295,8 @@ test.serial('an unreadable head map does not make a request fail', async (t) => 
 
 for (const [options, expected] of [
   [{}, false],
-  [{ traceKeep: 'rollback' }, true]
+  [{ traceKeep: 'rollback' }, true],
+  [{ traceKeep: 'rollback,timeout,slow' }, true]
 ] as const)
   test.serial(
     `an app that samples nothing gets a rollback: ${expected}, with ${JSON.stringify(options)}`,

@@ -1,7 +1,6 @@
 // Reads a command's options from flags, SEATA_ variables and files. A flag wins over a variable, and a variable over the file.
 
 import { resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { parseRegistryUrl } from '../../../gateway/discovery/registry/url.ts'
 import { withoutLogin } from '../../../tc-core/base/secrets.ts'
 import { type Config, configure } from '../../config/config.ts'
@@ -15,15 +14,15 @@ import {
   variableOf
 } from '../../config/options/options.ts'
 import { warningOf } from '../../config/options/secret-warnings.ts'
-import { folderOf, holdsStore, parseValue, sameName, urlsOf } from '../../config/options/values.ts'
+import { folderOf, holdsStore, parseValue, urlsOf } from '../../config/options/values.ts'
 import { SEATA_HOME } from '../../config/seata/image.ts'
 import type { Note } from '../../config/seata/row.ts'
 import { NO_SHARING, type Sharing } from '../../config/seata/shared-store.ts'
 import { NACOS_FAILED, optionsOf, readSources, type Sources, withConfigCenter } from '../../config/seata/sources.ts'
 import { isOfKubernetes, OWN_VARIABLES } from '../../config/seata/variables.ts'
-import { nearest } from '../../config/spelling.ts'
+import { weakTlsWarnings } from '../../config/weak-tls.ts'
 import { refuseNewFolder } from '../../shared-state/rule.ts'
-import { invalid } from '../../system/invalid.ts'
+import { readFlags } from './flags.ts'
 
 export interface Arguments {
   readonly config: Config
@@ -91,6 +90,24 @@ async function hasHeldTransactions(folder: string, { kv, cluster }: Config): Pro
     .finally(() => store.close())
 }
 
+/** As `loadArguments`, but without a look into stores: each counts as used. */
+export async function peekArguments(
+  command: Command,
+  args: readonly string[],
+  env: NodeJS.ProcessEnv
+): Promise<Arguments> {
+  const flags = readFlags(args, command)
+  const sources = await withConfigCenter(localSources(command, flags, env, SEATA_HOME))
+  return combine(command, flags, env, sources, (folder) => holdsStore(folder))
+}
+
+/** All that a server says about its arguments when it starts. */
+export function notesOf({ config, unknownVariables, notes }: Arguments): Note[] {
+  const warning = (text: string): Note => ({ level: 'warn', text })
+  const unknown = unknownVariables.map((name) => warning(`the variable ${name} is not an option and is ignored`))
+  return [...unknown, ...notes, ...weakTlsWarnings(config).map(warning)]
+}
+
 /** As `loadArguments`, but without the configuration center, and without a look into stores. */
 export function readArguments(command: Command, args: readonly string[], env: NodeJS.ProcessEnv): Arguments {
   const flags = readFlags(args, command)
@@ -103,7 +120,7 @@ function localSources(
   env: NodeJS.ProcessEnv,
   home: string
 ): Sources {
-  return readSources(flags.get('config') || env.SEATA_CONFIG || '', env, command === 'start' ? home : undefined)
+  return readSources(flags.get('config') || env.SEATA_CONFIG || '', env, command === 'start' ? home : undefined, flags)
 }
 
 function combine(
@@ -142,11 +159,11 @@ function combine(
   }
   const known = new Set([...OWN_VARIABLES, ...fromFile.variables])
   const config = configure(given, command, (key) => names.get(key) ?? key)
-  refuseNewFolder(config, names.get('needsSharedStore') ?? '', isUsed)
+  refuseNewFolder(config, isUsed)
   return {
     sharing: fromFile.sharing,
     config,
-    given: describeGiven(config, names),
+    given: shownOptions(config, [...names.keys()]),
     unknownVariables: Object.keys(env).filter(
       (name) => name.startsWith('SEATA_') && !known.has(name) && !isOfKubernetes(name, env[name])
     ),
@@ -175,14 +192,15 @@ function secretNotes(
   })
 }
 
-function describeGiven(config: Config, names: ReadonlyMap<string, string>): Record<string, unknown> {
+/** These options without their secrets, and the folder of the store. */
+export function shownOptions(config: Config, keys: readonly string[]): Record<string, unknown> {
   const values: Readonly<Record<string, unknown>> = config
   const shown = (key: string) => {
     const value = values[key]
     if (typeof value !== 'string' || value === '') return value
     return OPTIONS.some((option) => option.key === key && isSecret(option)) ? '…' : withoutLogin(value)
   }
-  const given = Object.fromEntries([...names.keys()].map((key) => [key, shown(key)]))
+  const given = Object.fromEntries(keys.map((key) => [key, shown(key)]))
   const folder = folderOf(config.kv ?? '')
   if (given.upstream !== undefined) given.upstream = urlsOf(config.upstream).map(withoutLogin).join(' ')
   if (given.stores !== undefined) given.stores = urlsOf(config.stores).map(withoutLogin).join(' ')
@@ -191,81 +209,4 @@ function describeGiven(config: Config, names: ReadonlyMap<string, string>): Reco
     given.registry = registries.map(({ shown }) => shown).join(' ')
   }
   return { ...given, ...(folder !== null && { folder }) }
-}
-
-function readFlags(args: readonly string[], command: Command): Map<string, string> {
-  const options = optionsFor(command)
-  const booleans = new Map(
-    options.filter(({ type }) => type === 'boolean').map((option) => [flagOf(option).slice(2), option])
-  )
-  const known = ['config', ...options.map((option) => flagOf(option).slice(2))]
-  const secrets = options.filter(isSecret).map((option) => flagOf(option).slice(2))
-  const flags = new Map<string, string>()
-  const written = args.map((arg) => normalizedFlag(arg, known))
-  const { tokens } = parseArgs({ args: written, strict: false, tokens: true, options: optionTypes(known) })
-  let last = ''
-  for (const token of tokens) {
-    // `--learner false`
-    const before = booleans.get(last)
-    const isValue = token.kind === 'positional' && before && typeof parseValue(before, token.value) === 'boolean'
-    if (isValue) flags.set(last, token.value)
-    if (token.kind !== 'option' && secrets.includes(last)) throw afterSecret(last)
-    if (token.kind !== 'option' && last === 'load-control')
-      throw invalid("--load-control takes one value: put * and names with spaces in quotes, as in --load-control '*'")
-    if (token.kind !== 'option') last = ''
-    if (isValue) continue
-    if (token.kind !== 'option') throw notAnOption(args[token.index]!, options)
-    const { name, value } = token
-    if (!known.includes(name))
-      throw secrets.includes(last) && !nearest(name, OPTIONS)
-        ? afterSecret(last)
-        : notAnOption(args[token.index]!, options)
-    // `--cluster-key $KEY --learner` with an empty variable
-    if (secrets.includes(name) && known.some((flag) => value?.split('=')[0] === `--${flag}`))
-      throw invalid(`--${name} needs a value`)
-    last = name
-    if (value !== undefined) flags.set(name, value)
-    else if (booleans.has(name)) flags.set(name, 'true')
-    else throw invalid(`--${name} needs a value`)
-  }
-  return flags
-}
-
-/** Writes a flag as the option table does, however its words are joined: `--httpPort` becomes `--http-port`. */
-function normalizedFlag(arg: string, known: readonly string[]): string {
-  const [, name = '', value = ''] = /^--([^=]+)(=.*)?$/s.exec(arg) ?? []
-  const same = name === '' ? undefined : known.find((flag) => sameName(flag, name))
-  return same === undefined ? arg : `--${same}${value}`
-}
-
-/** A secret with a space and without quotes becomes several arguments. */
-function afterSecret(flag: string): Error {
-  return invalid(`what follows the value of --${flag} is not an option: put a value with spaces in quotes`)
-}
-
-/** Hides what may be secret: the value of a misspelt flag, or the login in the second URL of a list without quotes. */
-function notAnOption(arg: string, options: readonly Option[]): Error {
-  const meant = nearest(nameIn(arg), OPTIONS)
-  const isHarmless = arg.includes('://') ? !/^[^:]*=/.test(arg) : meant !== undefined && !isSecret(meant)
-  const shown = isHarmless ? withoutLogin(arg) : withoutLogin(arg.replace(/=.*$/s, '=…'))
-  return invalid(`${shown} is not an option${suggestFlag(arg, options)}`)
-}
-
-function nameIn(written: string): string {
-  return written.replace(/^[-\u2010-\u2015\u2212]+/, '').replace(/=.*$/s, '')
-}
-
-/** Suggests a flag for one that does not exist. Its dashes may be missing, or be those of a word processor. */
-function suggestFlag(written: string, options: readonly Option[]): string {
-  const name = nameIn(written)
-  if (OPTIONS.some((option) => sameName(option.key, name) && !options.includes(option))) return ' of this command'
-  const option = nearest(name, options)
-  return option ? `, did you mean ${flagOf(option)}?` : ''
-}
-
-function optionTypes(known: readonly string[]) {
-  const types: Record<string, { type: 'string' | 'boolean' }> = {}
-  for (const name of known) types[name] = { type: 'string' }
-  for (const option of OPTIONS) if (option.type === 'boolean') types[flagOf(option).slice(2)] = { type: 'boolean' }
-  return types
 }

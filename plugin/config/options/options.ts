@@ -686,6 +686,9 @@ type Types = { integer: number; boolean: boolean; string: string }
 /** The value of each option, after it has been parsed and checked. */
 export type Config = {
   [One in Row as One['key']]: One extends { values: readonly (infer Value)[] } ? Value : Types[One['type']]
+} & {
+  /** Where each given option comes from, such as `--port` or `port in app.yml`. The others have their defaults. */
+  readonly sources: Readonly<Partial<Record<Row['key'], string>>>
 }
 
 /** The options that a command or the plugin has. */

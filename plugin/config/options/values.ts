@@ -62,7 +62,7 @@ function integerOf(text: string): number | string {
   return Number.isSafeInteger(number) ? number : text
 }
 
-const BOOLEANS = new Map([
+export const BOOLEANS = new Map([
   ...['true', 'yes', 'on', 'y', '1'].map((word) => [word, true] as const),
   ...['false', 'no', 'off', 'n', '0'].map((word) => [word, false] as const)
 ])

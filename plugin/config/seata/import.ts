@@ -1,5 +1,6 @@
 // Turns settings of Seata's server into our options, and says what happened to all others.
 import { distance } from '../spelling.ts'
+import { checkChoices } from './choices.ts'
 import { PATTERNS, patternOf } from './patterns.ts'
 import type { Note, Reader, Row } from './row.ts'
 import { nameOf, type Setting, type Settings } from './settings.ts'
@@ -13,11 +14,13 @@ export interface Imported {
 
 /** Throws SEATA_OPTION_INVALID. */
 export function importSettings(settings: Settings, reader: Reader): Imported {
+  const wrongWords = checkChoices(settings, reader)
   const byRow = Map.groupBy(settings.names, (name) => patternOf(name)?.row)
   const given = ROWS.flatMap((row) => (byRow.has(row) ? [[row, byRow.get(row)!] as const] : []))
   const values = given.flatMap(([row, names]) => valuesOf(row, names, settings, reader))
   const unknown = (byRow.get(undefined) ?? []).filter((name) => !settings.isRead(name))
   const notes = [
+    ...wrongWords,
     ...given.flatMap(([row]) => warningsOf(row, settings, reader)),
     ...unknownNotes(unknown.map((name) => settings.find(name)!.key)),
     ...withoutEffect(given, settings),

@@ -3,7 +3,7 @@ import { hostname, networkInterfaces } from 'node:os'
 import { storeKindOf } from '../../../tc-core/base/store-kinds.ts'
 import { invalid } from '../../system/invalid.ts'
 import { isManagedEtcd } from '../options/values.ts'
-import { type Reader, type Row, same, type Values, type Warning } from './row.ts'
+import { type Reader, type Row, same, switchOf, type Values, type Warning } from './row.ts'
 import type { Settings } from './settings.ts'
 import type { Sharing } from './shared-store.ts'
 import { modeOf } from './store.ts'
@@ -14,7 +14,7 @@ const GROUPS = 'server.raft.groups'
 const COUNT = 'server.raft.sharding.groupCount'
 
 function isOff(settings: Settings): boolean {
-  return settings.text('server.raft.multiRaftEnabled')?.toLowerCase() === 'false'
+  return switchOf(settings.text('server.raft.multiRaftEnabled')) === false
 }
 
 function groupsOf(settings: Settings): string[] {

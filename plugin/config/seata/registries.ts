@@ -53,6 +53,8 @@ const GROUPS = 'service.vgroupMapping'
 
 /** With these, clients know the address, or ask the gateway for it. */
 const WITHOUT_REGISTRY = ['file', 'raft']
+/** All that Seata knows. */
+export const REGISTRY_TYPES = [...WITHOUT_REGISTRY, ...Object.keys(KINDS), 'sofa', 'custom']
 
 function typesOf(settings: Settings): string[] {
   const types =

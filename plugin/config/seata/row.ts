@@ -1,5 +1,6 @@
 // What a row of the table says about settings of Seata's server, and how values are converted.
 import type { Command } from '../options/option.ts'
+import { BOOLEANS } from '../options/values.ts'
 import type { Settings } from './settings.ts'
 
 /** A line for the log. */
@@ -58,6 +59,11 @@ export function same(key: string, option: string, convert: Convert = (text) => t
   return { keys: [key], options: [option], doc, values }
 }
 
+/** Undefined if the text means neither true nor false. */
+export function switchOf(text = ''): boolean | undefined {
+  return BOOLEANS.get(text.toLowerCase())
+}
+
 export function isOn(text: string | undefined): boolean {
-  return text?.toLowerCase() === 'true'
+  return switchOf(text) === true
 }

@@ -46,9 +46,14 @@ export interface Options {
  * @param list the value of --config; may be empty
  * @param home of Seata's image. Without --config, its files are read
  */
-export function readSources(list: string, env: NodeJS.ProcessEnv, home?: string): Sources {
+export function readSources(
+  list: string,
+  env: NodeJS.ProcessEnv,
+  home?: string,
+  flags?: ReadonlyMap<string, string>
+): Sources {
   const named = list === '' ? [] : existsSync(list) ? [list] : list.split(',').map((file) => file.trim())
-  const variables = readVariables(env)
+  const variables = readVariables(env, flags)
   const settings = new Settings(variables.env, (name) => isOfService(name, env), variables.layers)
   const parsed = new Map()
   const mounted = named.length === 0 && home && existsSync(home) ? settingsFolders(home) : []

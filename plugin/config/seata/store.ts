@@ -6,7 +6,7 @@ import type { Settings } from './settings.ts'
 import { DATABASE_KEYS, type SharedStore, sharedStoreIn, TABLE_KEYS } from './shared-store.ts'
 
 const STORE = 'transactions are stored where the option `kv` says'
-const MODES = ['store.mode', 'store.session.mode', 'store.lock.mode']
+export const MODES = ['store.mode', 'store.session.mode', 'store.lock.mode']
 const FOLDER = 'store.file.dir'
 
 export function modeOf(settings: Settings): string {

@@ -1,5 +1,6 @@
-// Settings of Seata's server in the environment: variables, Java's `-D` options, and SPRING_APPLICATION_JSON.
+// Settings of Seata's server in the environment: variables, Java's `-D` options, SPRING_APPLICATION_JSON, and flags.
 import { OPTIONS, variableOf } from '../options/options.ts'
+import { settingsInFlags } from './flags.ts'
 import { keyOfVariable, patternOf } from './patterns.ts'
 import type { Note } from './row.ts'
 import { flatten, type Layer, nameOf } from './settings.ts'
@@ -52,11 +53,12 @@ interface Found {
   readonly text: string
 }
 
-export function readVariables(env: NodeJS.ProcessEnv): Variables {
+export function readVariables(env: NodeJS.ProcessEnv, flags: ReadonlyMap<string, string> = new Map()): Variables {
   const json = jsonIn(env)
   const properties = [...JAVA_OPTIONS.flatMap((name) => javaOptionsIn(name, env[name] ?? '')), ...(json ?? [])]
   const variables = variablesIn(env)
-  const found = [...variables, ...properties.filter(({ path }) => hasPrefix(path) || patternOf(path))]
+  const flagged = settingsInFlags(flags).map((one) => ({ ...one, file: 'the command line' }))
+  const found = [...variables, ...properties.filter(({ path }) => hasPrefix(path) || patternOf(path)), ...flagged]
   const notJson: Note = { level: 'warn', text: `${JSON_VARIABLE} is ignored, because it is not a JSON object` }
   return {
     layers: found.map(({ written, file, path, text }) => ({
@@ -66,7 +68,7 @@ export function readVariables(env: NodeJS.ProcessEnv): Variables {
       origin: 'variable',
       rank: Number.POSITIVE_INFINITY
     })),
-    areSeatas: found.some(isSeatas),
+    areSeatas: flagged.length > 0 || found.some(isSeatas),
     env: { ...env, ...Object.fromEntries(properties.map(({ path, text }) => [path, text])) },
     notes: [...(json ? [] : [notJson]), ...contradictions(variables)]
   }

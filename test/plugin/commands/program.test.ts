@@ -79,7 +79,7 @@ test('usage errors are errors, and name the remedy', async (t) => {
     [['kv-check', ''], /is empty/],
     [['kv-check', 'memory:', '--json'], /unknown option/],
     [['help', 'strat'], /strat is not a command/],
-    [['start', '-h', '127.0.0.1'], /--host/],
+    [['gateway', '-h', '127.0.0.1'], /--host/],
     [['start', '--store', 'memory:'], /did you mean --kv/],
     [['gateway'], /--nodes .* or --upstream/]
   ]

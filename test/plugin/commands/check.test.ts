@@ -1,0 +1,60 @@
+// `--check`, and the sources of options that it prints.
+import { readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import { readArguments } from '../../../plugin/commands/common/arguments.ts'
+import { pluginConfig } from '../../../plugin/config/config.ts'
+import { nodeConfig } from '../../../plugin/config/node-config.ts'
+import { startApp } from '../../support/app.ts'
+import { runCommand } from '../../support/command.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
+
+const check = async (words: string, env = {}) => (await runCommand([...words.split(' '), '--check'], env)).join('\n')
+
+test('it prints each setting with its source, and the warnings, without a port or a file', async (t) => {
+  const [folder, { port }] = [temporaryDirectory(t), await startApp(t)]
+  const file = join(folder, 'seata.properties')
+  writeFileSync(file, `server.undo.logSaveDays=7\nstore.file.dir=${folder}/data\nstore.mdoe=db`)
+  const env = { SEATA_CLUSTER: 'default', SEATA_PROT: '1' }
+  const text = await check(`start --config ${file} --port ${port} --host 0.0.0.0 --audit-log ${folder}/audit`, env)
+  for (const line of [
+    /^port +\d+ +\(--port\)$/m,
+    /^cluster +default +\(SEATA_CLUSTER\)$/m,
+    /^undoLogSaveDays +7 +\(server.undo.logSaveDays in .*seata.properties\)$/m,
+    /^maxClients +10000 +\(default\)$/m,
+    /^warning: the variable SEATA_PROT/m,
+    /^warning: store.mdoe .*did you mean store.mode/m,
+    /^warning: the routes for operators have no login/m
+  ])
+    t.regex(text, line)
+  t.deepEqual(readdirSync(folder), ['seata.properties'])
+})
+
+for (const words of [
+  'start --kv mysql://u:hidden@db/seata --registry consul://c:8500?token=hidden',
+  'node --kv redis://:hidden@kv:6379 --stores postgres://db/seata?password=hidden',
+  'gateway --upstream java:db://u:hidden@java:8091 --registry nacos://u:hidden@n:8848'
+])
+  test(`${words.split(' ')[0]} shows no secret`, async (t) => {
+    const text = await check(`${words} --cluster-key hidden --alert-url https://chat/hidden --alert-secret hidden`)
+    t.regex(text, /^clusterKey +… +\(--cluster-key\)$/m)
+    t.notRegex(text, /hidden/)
+  })
+
+test('it fails for what would prevent a start', async (t) => {
+  for (const [words, message] of [
+    ['gateway', /needs --nodes/],
+    ['start -m mysql', /must be one of/],
+    ['start --tls required', /needs tlsCert/],
+    ['node --access missing.yml', /missing.yml/],
+    ['start --participants missing.yml', /missing.yml/],
+    ['start --kv postgres://db/seata?sslmode=maybe', /sslmode/i]
+  ] as const)
+    await t.throwsAsync(check(words), { code: 'SEATA_OPTION_INVALID', message })
+})
+
+test('the gateway and the node of a command know what was given, even if it equals the default', (t) => {
+  const { config } = readArguments('start', ['--trace-keep', 'rollback,timeout,slow'], { SEATA_PORT: '' })
+  for (const { sources } of [config, pluginConfig(config), nodeConfig(config)])
+    t.deepEqual(sources, { traceKeep: '--trace-keep' })
+})
