@@ -51,7 +51,7 @@ groups:
           summary: A database has two resource ids, so a rollback can undo committed changes. Run fastify-seata status
 
       - alert: SeataDataInDanger
-        expr: max by (namespace, job, kind) (seata_open_problems{kind=~"upstream-missing|store-unshared|store-repaired"}) > 0
+        expr: max by (namespace, job, kind) (seata_open_problems{kind=~"upstream-missing|store-unshared|store-repaired|store-replies"}) > 0
         labels: { severity: critical }
         annotations:
           summary: "Your services' data may be wrong: {{ $labels.kind }}. Run fastify-seata status"
@@ -60,7 +60,7 @@ groups:
       - alert: SeataAtRisk
         expr: >-
           max by (namespace, job, kind) (
-            seata_open_problems{kind!~"store-outage|no-leader|no-nodes|upstream|split-locks|upstream-missing|store-unshared|store-repaired|transactions|timeouts|lock-conflicts|refusals"}
+            seata_open_problems{kind!~"store-outage|no-leader|no-nodes|upstream|split-locks|upstream-missing|store-unshared|store-repaired|store-replies|transactions|timeouts|lock-conflicts|refusals"}
             or seata_open_problems{kind="upstream"}
             and on (namespace, job)
               sum by (namespace, job) (rate(seata_gateway_requests_total{outcome="failed"}[1m]))

@@ -130,7 +130,7 @@ export class Alerts {
     return {
       problem: `${cluster}/${kind}`,
       state,
-      title: `${isOpen ? '' : 'Solved: '}${title(subjects, findings[0]?.detail ?? '')}`,
+      title: `${isOpen ? '' : 'Solved: '}${title(subjects, findings[0]?.detail ?? '', findings[0]?.values)}`,
       text: isOpen ? [adviceOf(kind, findings[0]?.values), ...lines].join('\n') : `It lasted ${lasted(age)}.`,
       cluster,
       since: new Date(now - age).toISOString(),

@@ -1,9 +1,8 @@
 // A start that waits for its store for long is an outage, although the process has no health of that store yet.
-import type { StoreHealth } from '../../tc-core/cluster/stores/store-health.ts'
+import { type StoreHealth, UNOPENED } from '../../tc-core/cluster/stores/store-health.ts'
 
 /** A process that starts may wait this long for the store (ms). */
 const START_MS = 15_000
-const UNOPENED = { store: 0, url: '', fragments: [], members: [], spare: null, usedBytes: null, quotaBytes: null }
 
 export interface StoreState {
   /** When this process began to open the store, as performance.now(). */
@@ -13,6 +12,10 @@ export interface StoreState {
 }
 
 export function withStart(stores: readonly StoreHealth[], { since, starting }: StoreState): readonly StoreHealth[] {
-  if (stores.length > 1 || stores[0]?.trouble || performance.now() - since < START_MS) return stores
-  return [{ ...(stores[0] ?? UNOPENED), trouble: starting() }]
+  const [first = UNOPENED] = stores
+  const reason = stores.length > 1 ? null : starting()
+  if (reason === null) return stores
+  // A store that is still starting is only unreachable. Any other failure needs a person at once.
+  if (performance.now() - since < START_MS) return first.troubleKind === 'unreachable' ? [] : stores
+  return first.trouble ? stores : [{ ...first, trouble: reason, troubleKind: 'unreachable' }]
 }

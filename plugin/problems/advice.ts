@@ -1,6 +1,6 @@
 // Advice that depends on the deployment or the store. A finding names its sentences in the value `advice`, so that the
 // console can translate them.
-import { BEING_REPAIRED, NO_WRITES } from '../../tc-core/base/no-writes.ts'
+import type { StoreFailureKind } from '../../tc-core/base/store-failure.ts'
 import { storeKindOf } from '../../tc-core/base/store-kinds.ts'
 
 export const SENTENCES = {
@@ -9,8 +9,18 @@ export const SENTENCES = {
   'others-unknown': 'This process reaches no other one either, and does not know whether they serve.',
   servers: 'Check the servers of the store, and the network between them and the coordinator.',
   folder: "Check the store's folder and its disk.",
-  login: 'Correct the user and password in the URL of the store, or in the store itself.',
-  writes: 'Check whether the store is read-only, is a replica, or is locked, for example by a dump.',
+  login:
+    'Correct the user and password in the URL of the store, or in the store itself. Check that the password has not expired, and that the user has its privileges.',
+  'store-certificate':
+    "Check the files ca, cert and key in the URL of the store, and the store's own certificate. Each side must trust the other's authority, and no certificate may have expired. New files need no restart.",
+  'read-only': 'The store is read-only, or is a replica. Make it writable, or let its address lead to the primary.',
+  locked:
+    'End the session that holds the lock, or wait for it. It may be a dump, a migration, a script, or a commit that waits for a replica.',
+  replies:
+    'The store or a proxy before it probably answers out of order. A lost write can then look like a won one, and decisions can be lost. Run `fastify-seata kv-check`, and remove the proxy or move to a safe store.',
+  'store-log': "Look this error up in the store's log and in its manual.",
+  writes:
+    'The store answers reads, but confirms no writes. Check its disk and its synchronous replicas, and whether a dump locks it.',
   journal:
     'Do not restart the coordinator after a failover of the database: only its memory has the writes that were lost.',
   data: 'If data is missing, follow "A store that loses data" in docs/guides/operate/backup.md.',
@@ -18,7 +28,7 @@ export const SENTENCES = {
   'room-etcd': 'Compact and defragment etcd, or raise its quota, and then disarm its alarm.',
   'room-redis': 'Raise maxmemory, or move other data out of the store.',
   'room-disk': "Free space on the store's disk, or enlarge it.",
-  less: 'To use less space, lower historyBytes and snapshotBytes.',
+  less: 'To use less space, lower maxOutcomes, historyBytes and snapshotBytes.',
   java: "Phase two does not succeed at a Java server, and rows may stay locked. Look for the XID in the log of the service, and act in Seata's own console.",
   'java-console':
     "Stuck transactions at Java servers raise no alert meanwhile. Check Seata's console, and its login and HTTP port in the option upstream.",
@@ -35,32 +45,29 @@ export type Sentence = keyof typeof SENTENCES
 
 export const advise = (...sentences: (Sentence | false | undefined)[]): string => sentences.filter(Boolean).join(' ')
 
-/** Stores, and processes of all versions, tell only in words why a store cannot be used. */
-const OUTAGES = [
-  ['data', /has lost data|has moved|must not be used|should have the id/],
-  ['repair', new RegExp(BEING_REPAIRED)],
-  ['full', /\bOOM\b|space exceeded|No space left|ENOSPC|(disk|table '.*') is full|disk full|MDB_MAP_FULL/i],
-  ['login', /WRONGPASS|NOAUTH|authentication failed|Access denied for user|invalid password/i],
-  ['writes', new RegExp(`${NO_WRITES}|READONLY`)]
-] as const
-
-export type Outage = (typeof OUTAGES)[number][0] | 'silence'
-
-export function outageOf(reason: string): Outage {
-  return OUTAGES.find(([, words]) => words.test(reason))?.[0] ?? 'silence'
-}
-
 export function roomIn(url: string): Sentence {
   if (/^etcd/.test(url)) return 'room-etcd'
   return /^redis/.test(url) ? 'room-redis' : 'room-disk'
 }
 
-export function outageAdvice(effect: Sentence, url: string, reason: string): string {
-  const kind = storeKindOf(url)
-  const outage = outageOf(reason)
+const REMEDIES: Readonly<Record<Exclude<StoreFailureKind, 'full' | 'repair'>, Sentence>> = {
+  login: 'login',
+  certificate: 'store-certificate',
+  'read-only': 'read-only',
+  locked: 'locked',
+  unreachable: 'servers',
+  'no-writes': 'writes',
+  replies: 'replies',
+  data: 'data',
+  other: 'store-log'
+}
+/** A failover may look like these. */
+const OF_FAILOVERS: readonly StoreFailureKind[] = ['unreachable', 'read-only', 'no-writes', 'other']
+
+export function outageAdvice(effect: Sentence, url: string, outage: StoreFailureKind): string {
+  const store = storeKindOf(url)
   if (outage === 'full') return advise(effect, roomIn(url), 'less')
-  if (outage === 'login' || outage === 'data') return advise(effect, outage)
   if (outage === 'repair') return advise(effect, 'journal', 'data')
-  if (kind?.file) return advise(effect, 'folder')
-  return advise(effect, outage === 'writes' ? 'writes' : 'servers', kind?.isSql && 'journal')
+  if (!OF_FAILOVERS.includes(outage)) return advise(effect, REMEDIES[outage])
+  return store?.file ? advise(effect, 'folder') : advise(effect, REMEDIES[outage], store?.isSql && 'journal')
 }

@@ -1,6 +1,7 @@
 // The kinds of problems, and how each is described to people. The console has the Chinese texts, in texts/problems-zh.js.
-import { NO_WRITES } from '../../tc-core/base/no-writes.ts'
-import { type Outage, outageOf, SENTENCES, type Sentence } from './advice.ts'
+import { NO_WRITES, type StoreFailureKind } from '../../tc-core/base/store-failure.ts'
+import { SENTENCES, type Sentence } from './advice.ts'
+import { outageOf } from './outage-kind.ts'
 
 /** What is known about a problem. Texts may come from clients. */
 export type Values = Readonly<Record<string, string | number>>
@@ -16,8 +17,8 @@ interface Description {
   readonly needsStore?: boolean
   /** It is logged as an error, because data may be wrong already, and no request fails for it. */
   readonly isError?: boolean
-  /** @param detail of the first subject */
-  title(subjects: readonly string[], detail: string): string
+  /** The detail and the values are those of the first subject. */
+  title(subjects: readonly string[], detail: string, values?: Values): string
   detail(values: Values): string
   /** What it means, and what to do, unless the finding has advice of its own. */
   readonly advice: string
@@ -61,17 +62,22 @@ function transactions(xids: readonly string[], one: string, many: string): strin
   return xids.length === 1 ? `Transaction ${xids[0]} ${one}` : `${xids.length} transactions ${many}`
 }
 
-const OUTAGES: Readonly<Record<Outage, readonly [one: string, many: string, rest: string]>> = {
+const OUTAGES: Readonly<Record<StoreFailureKind, readonly [one: string, many: string, rest: string]>> = {
   data: ['has', 'have', 'the wrong data'],
   repair: ['is', 'are', 'being repaired after a failover'],
   full: ['is', 'are', 'full'],
   login: ['refuses', 'refuse', 'the login'],
-  writes: ['takes', 'take', 'no writes'],
-  silence: ['does', 'do', 'not answer']
+  certificate: ['cannot', 'cannot', 'be used, because a certificate is refused'],
+  'read-only': ['takes', 'take', 'no writes'],
+  'no-writes': ['takes', 'take', 'no writes'],
+  locked: ['is', 'are', 'locked'],
+  replies: ['sends', 'send', 'replies that do not fit the requests'],
+  other: ['reports', 'report', 'an error'],
+  unreachable: ['does', 'do', 'not answer']
 }
 
-function outageTitle(subjects: readonly string[], detail: string): string {
-  const [one, many, rest] = OUTAGES[outageOf(detail)]
+function outageTitle(subjects: readonly string[], detail: string, values?: Values): string {
+  const [one, many, rest] = OUTAGES[outageOf(detail, values?.outage)]
   return `${they(subjects, one, many)} ${rest}`
 }
 
@@ -84,6 +90,14 @@ const OF_CALLERS = { ...CRITICAL, openMs: 0, resolveMs: 10_000 } as const
 
 /** In the order in which they are shown: causes before their effects, and both before mere risks. */
 const KINDS = {
+  'store-replies': {
+    ...CRITICAL,
+    openMs: 0,
+    isError: true,
+    title: (subjects) => outageTitle(subjects, '', { outage: 'replies' }),
+    detail: ({ reason }) => `${reason}`,
+    advice: SENTENCES.replies
+  },
   'store-outage': {
     ...CRITICAL,
     openMs: 2_000,
@@ -308,7 +322,7 @@ const KINDS = {
     title: (subjects) => `${they(subjects, 'is', 'are')} nearly full`,
     detail: ({ used, quota, member }) => `${used} of ${quota} are used${member && ` by member ${member}`}`,
     advice:
-      'At its quota the store refuses writes, and no transaction can begin or end. Raise the quota, or lower historyBytes and snapshotBytes.'
+      'At its quota the store refuses writes, and no transaction can begin or end. Raise the quota, or lower maxOutcomes, historyBytes and snapshotBytes.'
   },
   'disk-space': {
     ...WARNING,

@@ -54,7 +54,7 @@ function itemOf(code: Kind, group: readonly Finding[]): Problem {
     severity: isPartial(group[0]!) ? 'warning' : severity,
     subjects,
     count: all.length,
-    title: title(all, detail),
+    title: title(all, detail, values),
     detail: shownDetail(code, detail),
     advice: adviceOf(code, values),
     page,

@@ -101,6 +101,7 @@ export async function openNode(
     hasDefaultName: config.name === '' && port !== 0,
     storage,
     stores,
+    openFailure: () => storage.failure,
     storeId: config.storeId,
     metrics,
     busy: measureBusy(),

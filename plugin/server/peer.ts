@@ -7,6 +7,7 @@ import { formatAddress, parseAddress, reachable } from '../../tc-core/base/addre
 import { DialledStream } from '../../tc-core/base/dialled-stream.ts'
 import type { Opened } from '../../tc-core/base/open-socket.ts'
 import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
+import type { StoreFailure } from '../../tc-core/base/store-failure.ts'
 import { bootstrap } from '../../tc-core/cluster/metadata/bootstrap.ts'
 import { storedKey } from '../../tc-core/cluster/metadata/stored-key.ts'
 import { transientName } from '../../tc-core/cluster/metadata/transient.ts'
@@ -67,7 +68,9 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
   const open = async () => {
     await opened.openStores()
     const { signal } = stopping
-    await whenStoreAnswers(() => bootstrap(storage, config.cluster, own.name, config), { logger, signal })
+    const onRetry = (failure: StoreFailure) => void (storage.failure = failure)
+    await whenStoreAnswers(() => bootstrap(storage, config.cluster, own.name, config), { logger, signal, onRetry })
+    storage.failure = null
     if (privateTls) key = await keyIn(storage, config.cluster, signal)
   }
   return {

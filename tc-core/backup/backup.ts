@@ -2,8 +2,8 @@
 // First all fragments are copied and followed, which takes most of the time. Then their ends are read a few times in quick succession to find a
 // consistent cut. That counts only if the cluster log has not changed meanwhile, so the file has the layout that was valid for the cut.
 import { SeataError } from '../base/errors.ts'
-import { BEING_REPAIRED } from '../base/no-writes.ts'
 import type { Clock } from '../base/runtime.ts'
+import { BEING_REPAIRED } from '../base/store-failure.ts'
 import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
 import { addReport } from '../cluster/metadata/halt.ts'
 import type { StoreLayout } from '../cluster/metadata/store-layout.ts'

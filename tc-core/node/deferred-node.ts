@@ -1,10 +1,13 @@
 // The node of this process, as the gateway sees it. Until the store is open it has no fragments, and requests are parked.
 
 import { withoutLogin } from '../base/secrets.ts'
+import { asTrouble, type StoreFailure } from '../base/store-failure.ts'
+import { UNOPENED } from '../cluster/stores/store-health.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
 import type { GroupRecord } from '../link/group-state.ts'
 import type { TableHomes } from '../link/table-homes.ts'
 import { troublesOf } from '../replica/common/fragment-health.ts'
+import { kindOfError } from '../storage/common/port.ts'
 import { type NodeHealth, SingleNode, type SingleNodeOptions } from './single-node.ts'
 
 const NONE: readonly number[] = []
@@ -14,7 +17,7 @@ export class DeferredNode implements Upstream {
   readonly #options: SingleNodeOptions & { readonly kv: string }
   #node: SingleNode | null = null
   #opening: Promise<void> | null = null
-  #trouble = 'the store is being opened'
+  #failure: StoreFailure | null = null
   readonly #stopping = new AbortController()
 
   /** Waits for the store. */
@@ -36,19 +39,23 @@ export class DeferredNode implements Upstream {
     const { signal } = this.#stopping
     let node: SingleNode
     try {
-      const onRetry = ({ message }: Error) => {
-        this.#trouble = message
+      const onRetry = (failure: StoreFailure) => {
+        this.#failure = failure
       }
       node = await SingleNode.open({ ...this.#options, signal, onRetry })
     } catch (error) {
       if (signal.aborted) return
-      this.#trouble = (error as Error).message
+      this.#failure = { message: (error as Error).message, kind: kindOfError(error) ?? 'other' }
       throw error
     }
     if (signal.aborted) return node.stop(0)
     node.downstream = this.downstream
     this.#node = node
     this.downstream?.fragmentsChanged()
+  }
+
+  get #trouble(): string {
+    return this.#failure?.message ?? 'the store is being opened'
   }
 
   async #opened(): Promise<SingleNode> {
@@ -69,7 +76,9 @@ export class DeferredNode implements Upstream {
   }
 
   get health(): NodeHealth {
-    return this.#node?.health ?? { ok: false, store: this.store, storeId: '', stores: [], fsyncs: null, fragments: [] }
+    if (this.#node) return this.#node.health
+    const stores = this.#failure ? [{ ...UNOPENED, url: this.store, ...asTrouble(this.#failure) }] : []
+    return { ok: false, store: this.store, storeId: '', stores, fsyncs: null, fragments: [] }
   }
 
   get isDeposed(): boolean {

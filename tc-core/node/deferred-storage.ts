@@ -2,7 +2,9 @@
 
 import type { Logger } from '../base/logger.ts'
 import { withoutLogin } from '../base/secrets.ts'
+import type { StoreFailure } from '../base/store-failure.ts'
 import {
+  failureOf,
   type Lane,
   type Storage,
   StorageError,
@@ -16,7 +18,8 @@ export class DeferredStorage extends StorageWrapper {
   #address: string
   readonly #closing = new AbortController()
   #storage: Storage | null = null
-  #trouble = 'the store is being opened'
+  /** Why the last attempt to open or prepare it has failed. Null before the first, and after a success. */
+  failure: StoreFailure | null = null
 
   constructor(address: string) {
     super()
@@ -32,10 +35,11 @@ export class DeferredStorage extends StorageWrapper {
     const { signal } = this.#closing
     const open = () =>
       openStorage(this.#address, signal).catch((error: Error) => {
-        this.#trouble = error.message
+        this.failure = failureOf(error)
         throw error
       })
     const storage = await whenStoreAnswers(open, { logger, signal })
+    this.failure = null
     if (signal.aborted) await storage.close()
     else this.#storage = storage
   }
@@ -49,7 +53,8 @@ export class DeferredStorage extends StorageWrapper {
     let opened: Lane | undefined
     const lane = () => {
       opened ??= this.#storage?.lane(name)
-      if (!opened) throw new StorageError(this.#trouble)
+      if (!opened)
+        throw new StorageError(this.failure?.message ?? 'the store is being opened', { kind: this.failure?.kind })
       return opened
     }
     return {

@@ -1,15 +1,16 @@
 // Lets a start wait for a store that does not answer, so that the processes of a site can be started in any order.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '../base/logger.ts'
+import type { StoreFailure } from '../base/store-failure.ts'
 import { Abandoned } from '../replication/slot.ts'
-import { StoreUnavailable } from '../storage/common/port.ts'
+import { failureOf, kindOfError, StoreUnavailable } from '../storage/common/port.ts'
 
 export interface StoreWaitOptions {
   readonly logger: Logger
   /** Ends the wait: the last failure is thrown. */
   readonly signal?: AbortSignal | undefined
   /** Receives the reason before each retry. */
-  readonly onRetry?: ((why: Error) => void) | undefined
+  readonly onRetry?: ((why: StoreFailure) => void) | undefined
 }
 
 const PAUSE_MS = 500
@@ -25,14 +26,16 @@ export async function whenStoreAnswers<T>(
     } catch (error) {
       if (signal?.aborted || !isTemporary(error)) throw error
       logger.warn({ err: error }, 'the store does not answer: retrying')
-      onRetry?.(error as Error)
+      onRetry?.(failureOf(error))
       await sleep(PAUSE_MS, undefined, { ref: true, ...(signal && { signal }) }).catch(() => {})
       if (signal?.aborted) throw error
     }
   }
 }
 
-/** The store did not answer, or stopped answering after it was opened. */
+/** The store did not answer, or stopped answering after it was opened. A full or locked one recovers too. */
 function isTemporary(error: unknown): boolean {
+  const kind = kindOfError(error)
+  if (kind === 'full' || kind === 'locked') return true
   return error instanceof Error && (error.cause instanceof StoreUnavailable || error.cause instanceof Abandoned)
 }

@@ -5,6 +5,7 @@ import { DEFAULT_SNAPSHOTS } from '../base/defaults.ts'
 import { DEFAULT_LIMITS, type Limits } from '../base/limits.ts'
 import type { Logger } from '../base/logger.ts'
 import { type Runtime, systemRuntime } from '../base/runtime.ts'
+import { asTrouble, type StoreFailure } from '../base/store-failure.ts'
 import { withDeadline } from '../base/timing.ts'
 import { ListedNames } from '../base/transaction-names.ts'
 import type { StoreHealth } from '../cluster/stores/store-health.ts'
@@ -38,6 +39,8 @@ export interface NodeOptions extends Pick<ReplicaOptions, 'without'> {
   readonly name: string
   /** If not empty, a store with another id is refused. */
   readonly storeId?: string
+  /** Why the first store cannot be opened, while the node waits for that. */
+  readonly openFailure?: () => StoreFailure | null
   readonly settings?: Partial<Settings>
   readonly snapshots?: Partial<SnapshotPolicy>
   readonly logger: Logger
@@ -130,8 +133,11 @@ export class ReplicaFactory {
 
   /** What the calls of this process have shown of a store. */
   healthOf(store: StoreHealth): StoreHealth {
-    const seen = this.#options.metrics?.seenOf(store.store)
-    return { ...store, ...seen, trouble: store.trouble ?? seen?.trouble ?? null, ...this.repair.report }
+    const { metrics, openFailure } = this.#options
+    const { failure = null, ...seen } = metrics?.seenOf(store.store) ?? {}
+    const unopened = store.store === 0 ? openFailure?.() : null
+    const trouble = store.trouble === null && asTrouble(unopened ?? failure)
+    return { ...store, ...seen, ...trouble, ...this.repair.report }
   }
 
   optionsFor({

@@ -1,5 +1,6 @@
 // The node of a coordinator without a cluster: it holds all fragments and serves the gateway of the same process.
 
+import { asTrouble } from '../base/store-failure.ts'
 import { bootstrap, type Grown } from '../cluster/metadata/bootstrap.ts'
 import { LayoutWatch } from '../cluster/metadata/layout-watch.ts'
 import { MemberWatch } from '../cluster/stores/member-watch.ts'
@@ -38,7 +39,7 @@ export interface NodeHealth {
   readonly store: string
   /** Empty until the store has been read. */
   readonly storeId: string
-  /** The only store; none until it is open. */
+  /** The only store; none until it is open, or has failed to open. */
   readonly stores: readonly StoreHealth[]
   /** Flushes to disk since the start; null when the store does not report them. */
   readonly fsyncs: number | null
@@ -245,7 +246,7 @@ export class SingleNode implements Upstream {
       stores: [
         this.#members.health({
           store: 0,
-          trouble: this.#layout.storeFailure,
+          ...asTrouble(this.#layout.storeFailure),
           fragments: fragments.map(({ fragment }) => fragment)
         })
       ].map((store) => this.#factory.healthOf(store)),

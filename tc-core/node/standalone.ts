@@ -150,7 +150,7 @@ export class Standalone {
   get health(): FragmentHealth {
     const { health } = this.replica
     if (health.role === 'leader' || health.trouble !== null) return health
-    if (this.#ledIn > 0) return { ...health, role: 'stopped', trouble: DEPOSED }
-    return { ...health, trouble: health.progress ?? 'reading the log' }
+    if (this.#ledIn > 0) return { ...health, role: 'stopped', trouble: DEPOSED, troubleKind: 'own' }
+    return { ...health, trouble: health.progress ?? 'reading the log', troubleKind: 'own' }
   }
 }

@@ -1,5 +1,6 @@
 // The phases of a replica. Each one holds everything that belongs to it and ends with it.
 
+import { asTrouble, type StoreFailure } from '../base/store-failure.ts'
 import type { FragmentHealth, Role } from './common/fragment-health.ts'
 import type { ReplicaOptions } from './common/replica-options.ts'
 import type { LogView } from './follower/log-view.ts'
@@ -81,19 +82,20 @@ export function roleOf({ name }: Phase): Role {
 export function healthOf(
   phase: Phase,
   { fragment, settings }: ReplicaOptions,
-  storeError: string | null,
+  storeError: StoreFailure | null,
   isConfirmed: boolean
 ): FragmentHealth {
   const { position, state, replay } = phase.view
   const leader = leaderOf(phase)
   const failure = phase.name === 'stopped' || phase.name === 'starting' ? phase.failure : null
-  const stalled = leader && !isConfirmed ? 'the store does not confirm writes' : null
+  const stalled =
+    leader && !isConfirmed ? ({ kind: 'no-writes', message: 'the store does not confirm writes' } as const) : null
   return {
     fragment,
     role: roleOf(phase),
     term: position.term,
     index: position.index,
-    trouble: failure ?? storeError ?? stalled,
+    ...(failure ? { trouble: failure, troubleKind: 'own' } : asTrouble(storeError ?? stalled)),
     progress: replay.progress,
     transactions: state.sessions.size,
     maxTransactions: settings.limits.maxTransactions,

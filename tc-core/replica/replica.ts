@@ -54,7 +54,7 @@ export class Replica {
   #counts: LeaderCounts | undefined
   #phase: Phase
   /** The store's current error. */
-  #trouble: string | null = null
+  #trouble: StorageError | null = null
   #maxDecisionAge = MAX_DECISION_AGE_MS
   #closure: Input | null = null
   /** How far an earlier view of the log has got. */
@@ -465,14 +465,13 @@ export class Replica {
   }
 
   #onTrouble(error: StorageError | null): void {
-    const trouble = error?.message ?? null
-    if (trouble === this.#trouble) return
+    if (error?.message === this.#trouble?.message) return
     const { logger, fragment, clock, changed } = this.#options
     if (error) leaderOf(this.#phase)?.storeFailed(error.message)
     if (error)
       logger.error({ fragment, err: error }, 'the store fails: no request can succeed until it is available again')
     else logger.info({ fragment }, 'the store is back')
-    this.#trouble = trouble
+    this.#trouble = error
     changed()
     // Stalled appends are confirmed by the end of this turn. Notify again, because only then the replica serves.
     if (!error) clock.defer(changed)

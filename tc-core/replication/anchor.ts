@@ -148,7 +148,7 @@ export class DataLost extends StorageError {
   readonly evidence: string
 
   constructor(evidence: string) {
-    super(errorText('SEATA_STORE_LOST_DATA', evidence))
+    super(errorText('SEATA_STORE_LOST_DATA', evidence), { kind: 'data' })
     this.evidence = evidence
   }
 }

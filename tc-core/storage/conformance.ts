@@ -15,9 +15,11 @@ export interface Check {
   run(open: () => Promise<Storage>, key: (name: string) => string): Promise<void>
 }
 
+export const isWrongReply = (error: unknown): boolean => error instanceof StorageError && error.kind === 'replies'
+
 /** The store gave no answer, which is different from a wrong one. */
 export function isOutage(error: unknown): boolean {
-  if (error instanceof ValueMissing || error instanceof ValueTooLarge) return false
+  if (error instanceof ValueMissing || error instanceof ValueTooLarge || isWrongReply(error)) return false
   return error instanceof StorageError || (error instanceof SeataError && error.code === 'SEATA_STORE_OPEN_FAILED')
 }
 
@@ -122,6 +124,37 @@ export const CHECKS: readonly Check[] = [
       const k = key('order')
       await Promise.all(Array.from({ length: 50 }, (_, i) => lane!.set(k, bytes(`${i}`))))
       expect(same(await other!.get(k), bytes('49')), 'writes took effect in another order')
+    }
+  },
+  {
+    name: 'each of many pipelined calls gets its own reply',
+    why: 'otherwise a write that has lost looks like one that has won, and two nodes could lead a fragment',
+    async run(open, key) {
+      const storage = await open()
+      for (let round = 0; round < 4; round++) {
+        // Some engines pipeline the calls of one lane, and others only those of different lanes.
+        const lanes = Array.from({ length: round % 2 === 0 ? 1 : 24 }, (_, i) => storage.lane(`pipeline-${i}`))
+        // The keys lie far apart, and the pattern differs by round, so that no regular swap goes unnoticed.
+        const calls = Array.from({ length: 32 }, (_, i) => ({
+          lane: lanes[i % lanes.length]!,
+          k: key(`${((i * 17) % 36).toString(36)}-pipeline-${round}`),
+          isTaken: i % (round + 2) === 0
+        }))
+        await Promise.all(calls.map(({ lane, k, isTaken }) => isTaken && lane.set(k, bytes(`first ${k}`))))
+        const wrote = await Promise.all(calls.map(({ lane, k }) => lane.setIfAbsent(k, bytes(`second ${k}`))))
+        const values = await Promise.all(calls.map(({ lane, k }) => lane.get(k)))
+        const falseWins = calls.filter(({ isTaken }, i) => isTaken && wrote[i]).length
+        const falseLosses = calls.filter(({ isTaken }, i) => !isTaken && !wrote[i]).length
+        const flaw = falseWins === falseLosses ? 'replies come out of order' : 'replies are wrong'
+        expect(
+          falseWins + falseLosses === 0,
+          `${flaw}: ${falseWins} losing writes were told that they had won, and ${falseLosses} winning ones that they had lost`
+        )
+        expect(
+          calls.every(({ k }, i) => !values[i] || String(values[i]).endsWith(k)),
+          'replies come out of order: a read got the value of another key'
+        )
+      }
     }
   },
   {

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { systemRuntime } from '../base/runtime.ts'
 import { withDeadline } from '../base/timing.ts'
 import { type Lane, type Storage, StorageError } from './common/port.ts'
-import { CHECKS, isOutage } from './conformance.ts'
+import { CHECKS, isOutage, isWrongReply } from './conformance.ts'
 import { openStorage } from './open.ts'
 
 export interface CheckResult {
@@ -153,7 +153,8 @@ async function failureOf(check: Promise<void>): Promise<Pick<CheckResult, 'error
     })
     return { error: null, isUndecided: false }
   } catch (error) {
-    const prefix = error instanceof StorageError ? 'the store failed: ' : ''
+    const failed = error instanceof StorageError ? 'the store failed: ' : ''
+    const prefix = isWrongReply(error) ? 'replies seem to come out of order: ' : failed
     return { error: prefix + (error as Error).message, isUndecided: isOutage(error) }
   }
 }

@@ -1,28 +1,24 @@
-// A store on the simulated network, which fails with the words of Redis or PostgreSQL.
-import { NO_WRITES } from '../../tc-core/base/no-writes.ts'
+// A store on the simulated network, which stands for Redis or PostgreSQL.
+import type { StoreFailure } from '../../tc-core/base/store-failure.ts'
 import { type Lane, type Storage, StorageError, type StoreMember } from '../../tc-core/storage/common/port.ts'
 import { MemoryData, MemoryLane, openMemory } from '../../tc-core/storage/memory.ts'
 import type { Host } from './host.ts'
 
 export const STORE_HOST = '10.0.9.1'
 const TIMEOUT_MS = 2_000
-const ERRORS = {
-  redis: {
-    away: 'connect ECONNREFUSED',
-    login: 'WRONGPASS invalid username-password pair or user is disabled.',
-    full: "OOM command not allowed when used memory > 'maxmemory'.",
-    'read-only': "READONLY You can't write against a read only replica."
-  },
-  postgres: {
-    away: 'connect ECONNREFUSED',
-    login: 'password authentication failed for user "seata"',
-    full: 'could not extend file "base/5/16384": No space left on device',
-    'read-only': `${NO_WRITES}: cannot execute INSERT in a read-only transaction`
-  }
-} as const
+/** The real engines classify theirs in test/kv/failures.kv.ts. Most of these texts give no hint of the kind. */
+const FAULTS = {
+  away: { kind: 'unreachable', message: 'connect ECONNREFUSED' },
+  login: { kind: 'login', message: 'error 1820' },
+  certificate: { kind: 'certificate', message: 'alert number 48' },
+  full: { kind: 'full', message: 'error 53100' },
+  'read-only': { kind: 'read-only', message: 'error 25006' },
+  locked: { kind: 'locked', message: 'error 55P03' },
+  replies: { kind: 'replies', message: 'the answer to GET cannot be understood: 1' }
+} as const satisfies Record<string, StoreFailure>
 
-export type Product = keyof typeof ERRORS
-export type StoreFault = keyof (typeof ERRORS)[Product]
+export type Product = 'redis' | 'postgres'
+export type StoreFault = keyof typeof FAULTS
 
 export class Store {
   readonly product: Product
@@ -67,13 +63,14 @@ export class Store {
     return { name: STORE_HOST, address: STORE_HOST, role: 'leader', lag: null, trouble, usedBytes, quotaBytes }
   }
 
-  reaction({ host, site }: Host, call: keyof Lane): { ms: number; error: string | null } {
+  reaction({ host, site }: Host, call: keyof Lane): { ms: number; error: string | null; kind?: StoreFailure['kind'] } {
     if (!site.network.isGood(host, STORE_HOST)) return { ms: TIMEOUT_MS, error: `not done within ${TIMEOUT_MS} ms` }
     if (this.only && this.only !== host) return { ms: 1, error: null }
     const isRead = call.startsWith('get')
     const fault = this.quotaBytes && this.#usedBytes > this.quotaBytes ? 'full' : this.fault
     const fails = fault === 'full' ? call.startsWith('set') : fault !== 'read-only' || !isRead
-    if (fault && fails) return { ms: 20, error: ERRORS[this.product][fault] }
+    const isSpared = fault === 'replies' && site.network.random.below(10) > 0
+    if (fault && fails && !isSpared) return { ms: 20, error: FAULTS[fault].message, kind: FAULTS[fault].kind }
     return {
       ms: isRead ? this.readMs : this.writeMs + (this.jitterMs && site.network.random.below(this.jitterMs)),
       error: null
@@ -95,10 +92,10 @@ class RemoteLane extends MemoryLane {
 
   protected override async run<T>(call: keyof Lane, _key: string, effect: () => T): Promise<T> {
     const host = this.#host
-    const { ms, error } = this.#store.reaction(host, call)
+    const { ms, error, kind } = this.#store.reaction(host, call)
     this.#lastAt = Math.max(this.#lastAt, host.time.now + ms)
     await new Promise<void>((resolve) => host.time.at(this.#lastAt, () => host.enter(resolve)))
-    if (error) throw new StorageError(error)
+    if (error) throw new StorageError(error, { kind })
     return effect()
   }
 }

@@ -140,6 +140,31 @@ const OF_STORES: readonly Incident[] = [
     on: OWN,
     cause: store({ fault: 'login' }),
     first: /^store-outage: The store refuses the login.*Correct the user and password/
+  },
+  {
+    ...OUTAGE,
+    title: 'the store refuses our certificate',
+    on: OWN,
+    seconds: 30,
+    cause: store({ fault: 'certificate' }),
+    first: /^store-outage.*a certificate is refused.*ca, cert and key/
+  },
+  {
+    ...OUTAGE,
+    title: 'the table of the store is locked',
+    on: OWN,
+    seconds: 30,
+    cause: store({ fault: 'locked' }),
+    first: /^store-outage: The store is locked.*holds the lock/
+  },
+  {
+    title: 'some replies of the store belong to other requests',
+    on: OWN,
+    seconds: 30,
+    losesCounts: true,
+    cause: store({ fault: 'replies' }),
+    first: /^store-replies.*out of order.*kv-check/,
+    rules: ['SeataDataInDanger']
   }
 ]
 

@@ -187,7 +187,7 @@ for (const product of PRODUCTS)
     await eventually(async () => !(await member()).refusedLogin, 'its end')
   })
 
-test.serial('a table that a dump has locked is reported as a store that takes no writes', async (t) => {
+test.serial('a table that a dump has locked is reported as a locked store', async (t) => {
   const url = await (await SqlServer.start(t, 'MariaDB')).createDatabase()
   const peers = new Peers(t, url)
   await peers.growTo(2)
@@ -195,7 +195,7 @@ test.serial('a table that a dump has locked is reported as a store that takes no
   await run.load.more(50)
   const dump = await mysql2.createConnection(url)
   await dump.query('LOCK TABLES fastify_seata_log READ')
-  await reports(peers, /^(?!.*(no-leader|node-failing)).*The store takes no writes/)
+  await reports(peers, /^(?!.*(no-leader|node-failing)).*The store is locked/)
   await dump.end()
   await run.load.more(50)
   await conclude(t, peers, run)

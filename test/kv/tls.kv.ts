@@ -4,11 +4,13 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
+import { failureOf } from '../../tc-core/storage/common/port.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { type Certificate, createCertificate } from '../plugin/security/tls/certificates.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
+import { TOLD, toldOf } from '../tc-core/storage/told.ts'
 import { findEtcd } from './etcd.ts'
 
 const authority = createCertificate({ name: 'authority', names: [] })
@@ -85,16 +87,18 @@ for (const [scheme, commandOf] of Object.entries(STORES)) {
       'without a certificate'
     )
     await eventually(() => sockets() <= before, 'the end of the refused connections')
-    await t.throwsAsync(
+    const unknown = await t.throwsAsync(
       openStorage(`${scheme}://127.0.0.1:${port}`),
       { message: /certificate/ },
       'an unknown authority'
     )
+    const told = (error: unknown) => toldOf(url, failureOf(error))
+    t.regex(told(unknown), TOLD.certificate)
 
     write('client', stranger)
     child = await restarted(t, commandOf(port), folder, child)
     const read = () => lane.get('k').then(String, (error: Error) => error.message)
-    await eventually(async () => REFUSED.test(await read()), 'the refusal')
+    await eventually(async () => TOLD.certificate.test(await lane.get('k').then(String, told)), 'the refusal')
     write('client', known)
     await eventually(async () => (await read()) === 'v', 'the return of the store')
     t.is(child.exitCode, null)

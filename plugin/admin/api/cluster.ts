@@ -5,7 +5,7 @@ import { signedGet } from '../../../gateway/http/signed-post.ts'
 import { isSlow, memberTrouble, type StoreHealth } from '../../../tc-core/cluster/stores/store-health.ts'
 import type { ClusterNodeHealth } from '../../../tc-core/node/cluster-node.ts'
 import type { Backend } from '../../backend/backend-port.ts'
-import { outageOf } from '../../problems/advice.ts'
+import { outageOf } from '../../problems/outage-kind.ts'
 import { VERSION } from '../../system/version.ts'
 import type { ClusterAnswer, MemberView } from './cluster-view.ts'
 
@@ -62,8 +62,11 @@ export function storesOf(nodes: readonly Pick<ClusterNodeHealth, 'name' | 'store
     const other = working.find((one) => one.store === store)
     const lostBy = nodes.flatMap(({ name, stores }) => (stores?.[store]?.trouble ? name : []))
     // A node that has nothing to write does not notice that writes fail.
-    if (trouble !== null)
-      return other && !['full', 'writes'].includes(outageOf(trouble)) ? { ...other, trouble, lostBy } : view
+    if (trouble !== null) {
+      const troubleKind = outageOf(trouble, view.troubleKind)
+      const isForAll = ['full', 'read-only', 'locked', 'no-writes'].includes(troubleKind)
+      return other && !isForAll ? { ...other, trouble, troubleKind, lostBy } : view
+    }
     const slow = nodes.filter(({ stores }) => stores?.[store] && isSlow(stores[store]))
     if (slow.length === 0) return view
     const latencyMs = Math.max(...slow.map(({ stores }) => stores[store]!.latencyMs!))

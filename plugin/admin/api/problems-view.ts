@@ -2,10 +2,10 @@
 import type { OVERVIEW, Ranking } from '../../../gateway/operations/operations.ts'
 import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
 import type { OpenAlert } from '../../alerts/open-alerts.ts'
-import { outageOf } from '../../problems/advice.ts'
 import { type Finding, found, readFindings, subjectsOf } from '../../problems/finding.ts'
 import { isKind, type Kind } from '../../problems/kinds.ts'
 import { listOf, type Problem } from '../../problems/list.ts'
+import { outageOf } from '../../problems/outage-kind.ts'
 import { type Facts, findProblems, isUsable, linkTroubles, unlessRoom } from '../../problems/rules.ts'
 import type { ClusterAnswer } from './cluster-view.ts'
 import type { Status } from './status-view.ts'
@@ -42,7 +42,11 @@ export function problemsOf(answers: Answers, now: number): Problem[] {
 
 /** The alert that a store is nearly full stays open when it is full. */
 function withoutOutdated(findings: readonly Finding[]): Finding[] {
-  const full = subjectsOf(findings.filter(({ kind, detail }) => kind === 'store-outage' && outageOf(detail) === 'full'))
+  const full = subjectsOf(
+    findings.filter(
+      ({ kind, detail, values }) => kind === 'store-outage' && outageOf(detail, values?.outage) === 'full'
+    )
+  )
   return findings.filter(({ kind, subject }) => kind !== 'store-space' || !full.includes(subject))
 }
 

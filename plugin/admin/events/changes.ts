@@ -2,11 +2,14 @@
 
 import type { Change } from '../../backend/change.ts'
 import type { ClusterAnswer, MemberView } from '../api/cluster-view.ts'
+import { dependsOnStore, storeDoubts, storeTroubleIn } from '../api/store-doubts.ts'
 
 export interface Look {
   readonly leaders: ReadonlyMap<number, string | null>
   readonly nodes: ReadonlyMap<string, { readonly up: boolean; readonly role: string }>
-  /** By node. */
+  /** By store: the members that lead its shards, or did so last. */
+  readonly storeLeaders: ReadonlyMap<string, readonly string[]>
+  /** By node or store. */
   readonly troubles: ReadonlyMap<string, string>
   /** The homes of the tables that have left their first one, by `table (resource)`. */
   readonly tables: ReadonlyMap<string, readonly number[]>
@@ -17,27 +20,41 @@ export interface Look {
 }
 
 /** @param before tells what nodes that do not answer said last */
-export function lookAt(
-  { members, fragments, tables }: ClusterAnswer,
-  more: Pick<Look, 'protocol' | 'groups'>,
-  before: Look | null
-): Look {
+export function lookAt(cluster: ClusterAnswer, more: Pick<Look, 'protocol' | 'groups'>, before: Look | null): Look {
+  const { members, fragments, tables, stores = [] } = cluster
   // Any node knows the roles of all.
   const isAnswered = members.some(({ version }) => version !== null)
   const roleOf = ({ name, role }: MemberView) => (isAnswered ? role : (before?.nodes.get(name)?.role ?? role))
-  const troubleOf = ({ name, version, trouble, replicas }: MemberView) =>
-    version === null
-      ? before?.troubles.get(name)
-      : (trouble ?? replicas?.find((replica) => replica.trouble !== null)?.trouble)
+  const troubleOf = (member: MemberView) =>
+    member.version === null ? before?.troubles.get(member.name) : ownTroubleOf(member)
+  const troubles = new Map(members.map((member) => [member.name, troubleOf(member) ?? '']))
+  const storeLeaders = new Map(before?.storeLeaders)
+  // Without the fragments, because a change of our own leader is no trouble of the store.
+  const doubts = storeDoubts({ ...cluster, fragments: [] })
+  for (const { store, trouble, lostBy, members } of stores) {
+    const subject = stores.length === 1 ? 'store' : `store ${store}`
+    const leaders = members.flatMap(({ name, role }) => (role === 'leader' ? name : []))
+    if (leaders.length > 0) storeLeaders.set(subject, leaders)
+    troubles.set(subject, lostBy ? `only for ${lostBy.join(', ')}: ${trouble}` : (trouble ?? doubts.get(store) ?? ''))
+  }
   const away = tables.filter(({ homes }) => homes.length > 0)
   const homes = new Map(away.map(({ table, resource, homes }) => [`${table} (${resource})`, homes]))
   return {
     tables: isAnswered ? homes : (before?.tables ?? homes),
     leaders: new Map(fragments.map(({ fragment, leader }) => [fragment, leader])),
     nodes: new Map(members.map((member) => [member.name, { up: member.up, role: roleOf(member) }])),
-    troubles: new Map(members.flatMap((member) => [[member.name, troubleOf(member) ?? ''] as const])),
+    storeLeaders,
+    troubles,
     ...more
   }
+}
+
+/** Without what the node only passes on from a store. */
+function ownTroubleOf({ address, trouble, replicas }: MemberView): string | null | undefined {
+  // The node in a gateway's own process has no address, and repeats the trouble of its first ill replica.
+  const isRepeated = address === '' && replicas?.some((one) => one.trouble !== null && dependsOnStore(one))
+  if (trouble && !isRepeated && !storeTroubleIn(trouble)) return trouble
+  return replicas?.find((one) => one.trouble !== null && !dependsOnStore(one))?.trouble
 }
 
 /** All is well, so every difference from now on is news. */
@@ -47,6 +64,7 @@ export function isComplete({ leaders, nodes }: Look): boolean {
 
 export function changesBetween(before: Look, after: Look): Change[] {
   return [
+    ...storeChanges(before, after),
     ...nodeChanges(before, after),
     ...leaderChanges(before, after),
     ...troubleChanges(before, after),
@@ -56,6 +74,14 @@ export function changesBetween(before: Look, after: Look): Change[] {
       ? []
       : [{ kind: 'upgrade', event: 'confirmed', subject: '', text: String(after.protocol) } as const])
   ]
+}
+
+function storeChanges({ storeLeaders: before }: Look, { storeLeaders: after }: Look): Change[] {
+  return [...after].flatMap(([subject, leaders]) =>
+    leaders
+      .filter((name) => before.get(subject)?.includes(name) === false)
+      .map((text): Change => ({ kind: 'store', event: 'leader', subject, text }))
+  )
 }
 
 function nodeChanges({ nodes: before }: Look, { nodes: after }: Look): Change[] {

@@ -3,11 +3,13 @@
 
 import { SeataError } from '../../base/errors.ts'
 import { systemRuntime } from '../../base/runtime.ts'
+import { NO_ANSWER } from '../../base/store-failure.ts'
 import type { InitialLayout } from '../../link/lock-homes.ts'
 import type { Layout } from '../../link/lock-layout.ts'
 import { NEWEST_PROTOCOL, NOTICED_PROTOCOL, Protocol, UNMARKED_PROTOCOL } from '../../link/protocol.ts'
 import { Abandoned } from '../../replication/slot.ts'
 import type { Storage } from '../../storage/common/port.ts'
+import { StoreUnavailable } from '../../storage/common/port.ts'
 import { lockFolder } from '../../storage/shared/folder-lock.ts'
 import { ClusterLog } from './cluster-log.ts'
 import { type ClusterState, initialLayout, ProtocolConfirmed } from './cluster-state.ts'
@@ -50,7 +52,7 @@ export async function bootstrap(
   workers: LocalWorkers | null = null
 ): Promise<StoredLayout> {
   let until = systemRuntime.steady() + STORE_TIMEOUT_MS
-  let trouble = ''
+  let failure = NO_ANSWER
   const log = new ClusterLog({
     lane: storage.lane('meta'),
     cluster,
@@ -61,13 +63,14 @@ export async function bootstrap(
     now: systemRuntime.steady,
     sleep: systemRuntime.sleep,
     onTrouble: (error) => {
-      trouble = error?.message ?? ''
+      failure = error ?? NO_ANSWER
     },
     // A long log may take longer than a silent store is waited for.
     changed: () => {
       until = systemRuntime.steady() + STORE_TIMEOUT_MS
     },
-    abandoned: () => systemRuntime.steady() > until
+    // The caller tries again. Meanwhile it can tell operators that they have to make room.
+    abandoned: () => systemRuntime.steady() > until || failure.kind === 'full'
   })
   try {
     await log.change((state) => {
@@ -87,7 +90,11 @@ export async function bootstrap(
   } catch (error) {
     if (error instanceof UsedByCluster) throw new SeataError('SEATA_STORE_OPEN_FAILED', [storage.url, error.message])
     if (!(error instanceof Abandoned)) throw error
-    throw new SeataError('SEATA_STORE_OPEN_FAILED', [storage.url, trouble], error)
+    throw new SeataError(
+      'SEATA_STORE_OPEN_FAILED',
+      [storage.url, failure.message],
+      new StoreUnavailable(failure.message, { kind: failure.kind })
+    )
   }
   const { fragments, total, closed, decisions, layout, lockParts, members } = log.state
   if (members.size === 0) protocol.inUse = Math.max(protocol.inUse, Math.min(newest, NOTICED_PROTOCOL))

@@ -1,6 +1,7 @@
 // Connects a node to the cluster log: joins the cluster, makes the node act on every change, and reports when it is no longer a member.
 
 import type { Logger } from '../../base/logger.ts'
+import type { StoreFailure } from '../../base/store-failure.ts'
 import { UnsupportedProtocol } from '../../link/protocol.ts'
 import { ClusterLog, type ClusterLogOptions } from './cluster-log.ts'
 import type { ClusterEffect, Member } from './cluster-state.ts'
@@ -30,7 +31,7 @@ export class ClusterFollower {
   #applied = 0
   #isPolling = false
   /** Why the last call of the first store failed; null if it did not. */
-  storeFailure: string | null = null
+  storeFailure: StoreFailure | null = null
   /** The log can be read but not understood, or the node cannot act on it. */
   #failure: string | null = null
 
@@ -38,7 +39,7 @@ export class ClusterFollower {
     this.#options = options
     this.log = new ClusterLog({
       ...options,
-      onTrouble: (error) => this.#onTrouble(error?.message ?? null),
+      onTrouble: (error) => this.#onTrouble(error),
       changed: () => this.#apply()
     })
   }
@@ -50,7 +51,7 @@ export class ClusterFollower {
   /** Why the node as a whole does not work; null when it does. */
   get trouble(): string | null {
     const isOutage = this.storeFailure !== null && this.#phase.kind !== 'expelled'
-    return isOutage ? `the store: ${this.storeFailure}` : this.ownTrouble
+    return isOutage ? `the store: ${this.storeFailure?.message}` : this.ownTrouble
   }
 
   /** The same without failures of the store. */
@@ -142,11 +143,11 @@ export class ClusterFollower {
     this.#failure = failure
   }
 
-  #onTrouble(trouble: string | null): void {
+  #onTrouble(trouble: StoreFailure | null): void {
     const previous = this.storeFailure
     this.storeFailure = trouble
     if ((trouble === null) === (previous === null)) return
     if (trouble === null) this.#options.logger.info({}, 'the store is back')
-    else this.#options.logger.warn({ trouble }, 'the store fails')
+    else this.#options.logger.warn({ trouble: trouble.message }, 'the store fails')
   }
 }

@@ -64,7 +64,7 @@ export class Halted extends StorageError {
   readonly report: HaltReport
 
   constructor(report: HaltReport) {
-    super(errorText(codeOf(report), report.evidence))
+    super(errorText(codeOf(report), report.evidence), { kind: 'data' })
     this.report = report
   }
 }

@@ -3,6 +3,7 @@
 
 import type { Logger } from '../../base/logger.ts'
 import { type Clock, every } from '../../base/runtime.ts'
+import type { StoreFailure } from '../../base/store-failure.ts'
 import { reportLoss } from '../../replication/anchor.ts'
 import type { Journal } from '../../replication/journal.ts'
 import { Abandoned } from '../../replication/slot.ts'
@@ -29,7 +30,7 @@ export interface LayoutWatchOptions {
 
 export class LayoutWatch {
   /** Why the last call of the store failed; null if it did not. */
-  storeFailure: string | null = null
+  storeFailure: StoreFailure | null = null
   readonly #options: LayoutWatchOptions
   readonly #log: ClusterLog
   /** The version of the log that the process has acted on. */
@@ -52,7 +53,7 @@ export class LayoutWatch {
       now: () => clock.steady(),
       sleep: (ms) => clock.sleep(ms),
       onTrouble: (error) => {
-        this.storeFailure = error?.message ?? null
+        this.storeFailure = error
       },
       abandoned: () => this.#isStopped
     })

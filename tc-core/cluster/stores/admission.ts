@@ -46,7 +46,10 @@ export async function foundingStores(
     for (const store of given) refuseIf(store, store.identity && refusalOf(store.identity, ''))
     const silent = given.filter(({ failure }) => failure !== null)
     for (const store of silent.filter((store) => !reported.has(store))) {
-      logger.warn({ store: store.storage.url, reason: store.failure }, 'a new cluster waits for all of its stores')
+      logger.warn(
+        { store: store.storage.url, reason: store.failure?.message },
+        'a new cluster waits for all of its stores'
+      )
       reported.add(store)
     }
     if (silent.length > 0) continue
@@ -78,7 +81,7 @@ export async function admit(store: GivenStore, isComplete: () => boolean, option
   const { node, follower, clock, logger } = options
   const { log } = follower
   const obstacle = (state: ClusterState) => {
-    if (store.failure !== null || !store.identity) return `it does not answer: ${store.failure}`
+    if (store.failure !== null || !store.identity) return `it does not answer: ${store.failure?.message}`
     if (state.stores.added.some(({ id }) => id === store.identity!.id)) return 'it is in use under another URL'
     if (state.protocol < STORES_PROTOCOL) return 'the upgrade has to be confirmed first: fastify-seata confirm-upgrade'
     if (state.stores.count >= MAX_STORES) return `the cluster has ${MAX_STORES} stores, which is the limit`

@@ -1,5 +1,6 @@
 // A store that the cluster log names, as replicas use it. Its calls fail unless the node has found a store with its id, and that store still has the id.
 
+import type { StoreFailure } from '../../base/store-failure.ts'
 import { Keys } from '../../replication/keys.ts'
 import {
   type Expected,
@@ -17,7 +18,7 @@ export class FurtherStore extends StorageWrapper {
   /** Set once: calls to one store keep their order only on one connection. */
   given: GivenStore | null = null
   /** Why `given` is null. */
-  absence = 'the node is looking for it'
+  absence: StoreFailure = { kind: 'unreachable', message: 'the node is looking for it' }
   readonly #url: string
   /** The anchor of writes that have no other, such as the first record of a log. */
   readonly #anchor: Expected
@@ -34,27 +35,29 @@ export class FurtherStore extends StorageWrapper {
   }
 
   /** Why the store must not be used; null if it may. */
-  get refusal(): string | null {
+  get refusal(): StoreFailure | null {
     if (!this.given) return this.absence
     return this.given.identity?.id === this.id ? null : this.#emptied
   }
 
-  get #emptied(): string {
-    return `it no longer has the id ${this.id}: it was emptied, or is another one`
+  get #emptied(): StoreFailure {
+    return { kind: 'data', message: `it no longer has the id ${this.id}: it was emptied, or is another one` }
   }
 
   lane(name: string): Lane {
     let opened: Lane | undefined
     const lane = () => {
       const { refusal } = this
-      if (refusal !== null) throw new StorageError(refusal)
+      if (refusal !== null) throw new StorageError(refusal.message, refusal)
       return (opened ??= this.given!.storage.lane(name))
     }
     // The identity is read only once a second. Meanwhile a new replica could take an emptied store for an empty log, and begin to write it.
     const begin = (key: string, value: Uint8Array) =>
       lane()
         .setIfAbsent(key, value, this.#anchor)
-        .catch((error) => Promise.reject(error instanceof ValueMissing ? new StorageError(this.#emptied) : error))
+        .catch((error) =>
+          Promise.reject(error instanceof ValueMissing ? new StorageError(this.#emptied.message, this.#emptied) : error)
+        )
     return {
       setIfAbsent: async (key, value, after) => (after ? lane().setIfAbsent(key, value, after) : begin(key, value)),
       get: async (key) => lane().get(key),

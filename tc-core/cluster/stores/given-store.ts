@@ -1,8 +1,10 @@
 // A store that this node was given besides the first one, and what it last said about itself. Which store of the cluster it is, if any, follows from that.
 
 import type { Clock } from '../../base/runtime.ts'
+import type { StoreFailure } from '../../base/store-failure.ts'
 import { Keys } from '../../replication/keys.ts'
 import type { Lane, Storage } from '../../storage/common/port.ts'
+import { failureOf } from '../../storage/common/port.ts'
 import { type Identity, readIdentity } from './identity.ts'
 
 export class GivenStore {
@@ -10,7 +12,7 @@ export class GivenStore {
   /** Null until it has answered. */
   identity: Identity | null = null
   /** Why the last call failed; null if it was answered. */
-  failure: string | null = null
+  failure: StoreFailure | null = null
   readonly #lane: Lane
   readonly #cluster: string
   readonly #clock: Clock
@@ -43,7 +45,7 @@ export class GivenStore {
       this.identity = await readIdentity(this.#lane, this.#cluster)
       this.failure = this.#silentSince = null
     } catch (error) {
-      this.failure = (error as Error).message
+      this.failure = failureOf(error)
     }
   }
 
@@ -53,7 +55,7 @@ export class GivenStore {
       await this.#lane.setIfAbsent(new Keys(this.#cluster, 'meta')[key], Buffer.from(value))
       await this.look()
     } catch (error) {
-      this.failure = (error as Error).message
+      this.failure = failureOf(error)
     }
   }
 }

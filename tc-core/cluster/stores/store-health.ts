@@ -1,5 +1,6 @@
 // What a process reports about a store and its members, for health checks, alerts, metrics and operators.
 import { list, object, oneOf, orNull, type TypeOf, text, time, whole } from '../../base/json-schema.ts'
+import { STORE_FAILURES } from '../../base/store-failure.ts'
 
 const MEMBER = object(
   {
@@ -42,6 +43,8 @@ export const STORE = object(
   },
   'A store',
   {
+    troubleKind: oneOf(STORE_FAILURES, 'The kind of the `trouble`. Processes before 0.9 send none'),
+    wrongReply: text('Only while its replies keep failing to fit their requests: the last one'),
     repaired: REPAIRED,
     latencyMs: whole('How long its calls have taken in the last seconds; missing if there were too few'),
     slowFor: list(text('Name of a node'), 'Only if it is slow: the nodes that have measured that'),
@@ -49,6 +52,17 @@ export const STORE = object(
   }
 )
 export type StoreHealth = TypeOf<typeof STORE>
+
+export const UNOPENED: StoreHealth = {
+  store: 0,
+  url: '',
+  trouble: null,
+  fragments: [],
+  members: [],
+  spare: null,
+  usedBytes: null,
+  quotaBytes: null
+}
 
 /** From this share of the quota on, operators are told. Making room in etcd takes one member after the other, and so some time. */
 const NEARLY_FULL = 0.8

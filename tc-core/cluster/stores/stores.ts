@@ -1,6 +1,7 @@
 // The stores of a cluster as one node has them: finds each store of the cluster log among those that the node was given, and knows which of them answer.
 
 import { SeataError } from '../../base/errors.ts'
+import { asTrouble, NO_ANSWER, type StoreFailure } from '../../base/store-failure.ts'
 import { withDeadline } from '../../base/timing.ts'
 import { OUTAGE_MS } from '../../link/failover-times.ts'
 import type { StoresSeen } from '../../link/link-frames.ts'
@@ -9,6 +10,7 @@ import type { ReplicaOptions } from '../../replica/common/replica-options.ts'
 import type { Replica } from '../../replica/replica.ts'
 import { reportLoss } from '../../replication/anchor.ts'
 import type { Storage, StorageError } from '../../storage/common/port.ts'
+import { clearestKind } from '../../storage/common/port.ts'
 import type { ClusterEffect } from '../metadata/cluster-state.ts'
 import { Halted } from '../metadata/halt.ts'
 import { FIRST_STORE } from '../metadata/store-layout.ts'
@@ -281,10 +283,17 @@ export class Stores {
     if (!store.given) {
       const same = this.#given.find((given) => given.identity?.id === store.id)
       const silent = this.#given.filter(({ identity }) => identity === null)
-      const failures = silent.map(({ storage, failure }) => `${storage.url}: ${failure ?? 'no answer yet'}`)
+      const failures = silent.map(({ storage, failure }) => `${storage.url}: ${failure?.message ?? 'no answer yet'}`)
+      const kind = clearestKind(silent.map(({ failure }) => failure?.kind))
       if (same?.identity?.owner === follower.log.fullId) store.given = same
-      else if (same) store.absence = refusalOf(same.identity!, follower.log.fullId) ?? 'its owner is being written'
-      else store.absence = silent.length > 0 ? failures.join('; ') : notFound(store.id)
+      else if (same)
+        store.absence = {
+          kind: same.identity!.owner ? 'data' : 'no-writes',
+          message: refusalOf(same.identity!, follower.log.fullId) ?? 'its owner is being written'
+        }
+      else
+        store.absence =
+          silent.length > 0 ? { kind, message: failures.join('; ') } : { kind: 'data', message: notFound(store.id) }
       if (store.given) further.members.start()
     }
     const report = store.given?.identity?.reports.find(({ id }) => id === follower.log.fullId)
@@ -327,8 +336,8 @@ export class Stores {
   get mistakes(): string[] {
     const peers = [...this.#options.peers.all]
     return this.#further.flatMap(({ store }, i) => {
-      const isLacking = store.refusal === notFound(store.id) && peers.some((peer) => peer.reaches(store.id))
-      return isLacking ? `store ${i + 1}: ${store.refusal}` : []
+      const isLacking = store.refusal?.message === notFound(store.id) && peers.some((peer) => peer.reaches(store.id))
+      return isLacking ? `store ${i + 1}: ${notFound(store.id)}` : []
     })
   }
 
@@ -344,15 +353,15 @@ export class Stores {
     const all = Array.from({ length: follower.log.state.total }, (_, fragment) => fragment)
     return Array.from({ length: this.count }, (_, store) => {
       const fragments = all.filter((fragment) => this.#layout.of(fragment) === store)
-      return this.members(store).health({ store, fragments, trouble: this.#troubleOf(store) })
+      return this.members(store).health({ store, fragments, ...asTrouble(this.#failureOf(store)) })
     })
   }
 
-  #troubleOf(number: number): string | null {
+  #failureOf(number: number): StoreFailure | null {
     if (this.silence(number) < OUTAGE_MS) return null
     const further = this.#at(number)
-    if (!further) return this.#options.follower.storeFailure ?? 'no answer'
-    return further.loss?.message ?? further.store.refusal ?? further.store.given!.failure ?? 'no answer'
+    if (!further) return this.#options.follower.storeFailure ?? NO_ANSWER
+    return further.loss ?? further.store.refusal ?? further.store.given!.failure ?? NO_ANSWER
   }
 
   stop(): void {

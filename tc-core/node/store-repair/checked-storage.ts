@@ -93,7 +93,8 @@ export class CheckedStorage extends StorageWrapper {
     const steps = this.#steps
     try {
       const result = await work()
-      if (this.isOvertaken(steps)) throw new StorageError('the answer is from before a repair of the store')
+      if (this.isOvertaken(steps))
+        throw new StorageError('the answer is from before a repair of the store', { kind: 'repair' })
       return result
     } catch (error) {
       this.#options.journal.doubt()

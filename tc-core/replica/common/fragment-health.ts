@@ -1,5 +1,6 @@
 // What a replica reports about itself, for health checks, metrics and operators.
 import { object, oneOf, orNull, type TypeOf, text, whole } from '../../base/json-schema.ts'
+import { STORE_FAILURES } from '../../base/store-failure.ts'
 
 export const REPLICA = object(
   {
@@ -20,7 +21,13 @@ export const REPLICA = object(
     inflight: whole('Records that the store has not confirmed yet'),
     snapshotIndex: whole('Record of the last snapshot')
   },
-  'The copy of a fragment on this node'
+  'The copy of a fragment on this node',
+  {
+    troubleKind: oneOf(
+      [...STORE_FAILURES, 'own'],
+      'How the store has failed, or `own` if the `trouble` is not that of the store'
+    )
+  }
 )
 export type FragmentHealth = TypeOf<typeof REPLICA>
 export type Role = FragmentHealth['role']

@@ -1,11 +1,19 @@
 // A node's metrics: transactions as in Seata's own meters, fragments, their logs, and the store.
 
+import type { StoreFailure } from '../../base/store-failure.ts'
 import { SessionBegun, StatusChanged } from '../../core/model/effects.ts'
 import type { Session } from '../../core/model/global-session.ts'
 import type { State } from '../../core/state/state.ts'
 import type { Outputs } from '../../core/step/outputs.ts'
 import { LoadControlMetrics } from '../../load-control/metrics.ts'
-import { type Lane, type Storage, StorageWrapper, ValueMissing, ValueTooLarge } from '../../storage/common/port.ts'
+import {
+  failureOf,
+  type Lane,
+  type Storage,
+  StorageWrapper,
+  ValueMissing,
+  ValueTooLarge
+} from '../../storage/common/port.ts'
 import { Attempts } from '../../telemetry/attempts.ts'
 import {
   Counters,
@@ -105,7 +113,7 @@ class StoreCalls {
   async time<T>(operation: string, call: () => Promise<T>): Promise<T> {
     const start = performance.now()
     const isAppend = operation === 'setIfAbsent'
-    let failure = ''
+    let failure: StoreFailure | null = null
     this.answers.called(start, isAppend)
     try {
       const result = await call()
@@ -120,7 +128,7 @@ class StoreCalls {
         throw error
       }
       if (error instanceof ValueTooLarge) this.answers.answered(performance.now())
-      else this.answers.failed((failure = (error as Error).message))
+      else this.answers.failed(performance.now(), (failure = failureOf(error)))
       this.errors.add(`${operation} ${kindOf(error)}`)
       throw error
     } finally {
@@ -234,12 +242,13 @@ export class NodeMetrics {
   }
 
   /** What the calls of this process have shown of a store. */
-  seenOf(store: number): { trouble: string | null; latencyMs?: number } {
+  seenOf(store: number): { failure: StoreFailure | null; wrongReply?: string; latencyMs?: number } {
     const now = performance.now()
     const calls = this.#stores.get(store)
     const times = Object.values(calls?.latency ?? {}).flatMap((latency) => latency.ms(now) ?? [])
-    const trouble = calls?.answers.trouble(now) ?? null
-    return times.length === 0 ? { trouble } : { trouble, latencyMs: Math.round(Math.max(...times)) }
+    const wrongReply = calls?.answers.wrongReply(now)
+    const seen = { failure: calls?.answers.trouble(now) ?? null, ...(wrongReply && { wrongReply }) }
+    return times.length === 0 ? seen : { ...seen, latencyMs: Math.round(Math.max(...times)) }
   }
 
   families(node: string, fragments: () => readonly FragmentHealth[]): Family[] {

@@ -1,19 +1,22 @@
 // For how long the store has not answered this process, judged by all its calls. Even an idle process calls the store every second or two.
-import { NO_WRITES } from '../../base/no-writes.ts'
+import { NO_ANSWER, NO_WRITES, type StoreFailure } from '../../base/store-failure.ts'
 import { OUTAGE_MS } from '../../link/failover-times.ts'
 
 /** Appends that have failed for this long are an outage, and one that is not retried for as long was given up (ms). */
 const NO_WRITES_MS = 2_000
+/** So many replies that do not fit their requests are no accident. They count until there was none for this long (ms). */
+const WRONG_REPLIES = { count: 3, ms: 30_000 }
 
 export class StoreAnswers {
   /** `since`: none has succeeded from then on. `at`: the last one has ended. */
-  readonly #appends = { pending: 0, since: 0, at: 0, failure: '' }
+  readonly #appends = { pending: 0, since: 0, at: 0, failure: null as StoreFailure | null }
   #answeredAt = 0
   #pending = 0
   /** When the first call was made after the last answer (ms); 0: all calls have been answered. */
   #silentSince = 0
-  /** The last failure since then; empty if there is none. */
-  failure = ''
+  /** The last failure since then. */
+  #failure: StoreFailure | null = null
+  #wrongReplies = { count: 0, at: 0, message: '' }
 
   /** All times are those of one steady clock (ms). */
   called(now: number, isAppend = false): void {
@@ -28,39 +31,54 @@ export class StoreAnswers {
     this.#answeredAt = now
     this.#pending--
     this.#silentSince = this.#pending > 0 ? now : 0
-    this.failure = ''
+    this.#failure = null
   }
 
-  failed(reason: string): void {
+  failed(now: number, failure: StoreFailure): void {
     this.#pending--
-    this.failure = reason
+    this.#failure = failure
+    if (failure.kind === 'replies')
+      this.#wrongReplies = { count: this.#wrongRepliesAt(now) + 1, at: now, message: failure.message }
   }
 
-  /** @param failure empty if it has succeeded */
-  appendEnded(now: number, failure: string): void {
+  #wrongRepliesAt(now: number): number {
+    return now - this.#wrongReplies.at < WRONG_REPLIES.ms ? this.#wrongReplies.count : 0
+  }
+
+  /** The last one, while they keep coming. */
+  wrongReply(now: number): string | null {
+    return this.#wrongRepliesAt(now) >= WRONG_REPLIES.count ? this.#wrongReplies.message : null
+  }
+
+  /** @param failure null if it has succeeded */
+  appendEnded(now: number, failure: StoreFailure | null): void {
     const appends = this.#appends
     appends.pending--
     appends.at = now
     appends.failure = failure
-    if (failure === '') appends.since = now
+    if (failure === null) appends.since = now
   }
 
   #isAppending(now: number): boolean {
     const { pending, at, failure } = this.#appends
-    return pending > 0 || (failure !== '' && now - at < NO_WRITES_MS)
+    return pending > 0 || (failure !== null && now - at < NO_WRITES_MS)
   }
 
   /** Set while the store answers other calls, but confirms no append. */
-  writeTrouble(now: number): string | null {
+  writeTrouble(now: number): StoreFailure | null {
     const { since, failure } = this.#appends
     if (!this.#isAppending(now) || now - since < NO_WRITES_MS || this.#answeredAt - since < NO_WRITES_MS / 2)
       return null
-    return failure.startsWith(NO_WRITES) ? failure : `${NO_WRITES}: ${failure || 'no answer'}`
+    const { kind, message } = failure ?? NO_ANSWER
+    return {
+      kind: kind === 'unreachable' ? 'no-writes' : kind,
+      message: message.startsWith(NO_WRITES) ? message : `${NO_WRITES}: ${message}`
+    }
   }
 
   /** Why the store has been of no use for some seconds; null if it works. */
-  trouble(now: number): string | null {
-    return this.silence(now) >= OUTAGE_MS ? this.failure || 'no answer' : this.writeTrouble(now)
+  trouble(now: number): StoreFailure | null {
+    return this.silence(now) >= OUTAGE_MS ? (this.#failure ?? NO_ANSWER) : this.writeTrouble(now)
   }
 
   silence(now: number): number {

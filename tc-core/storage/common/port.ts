@@ -1,4 +1,6 @@
 // The storage port: the five operations that a fragment's log needs from a key-value store.
+import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
+import { kindOfSystemCode } from './system-errors.ts'
 
 /**
  * An ordered sequence of calls; each fragment has its own lane. Calls take effect in the order in which they were made, except those whose outcome is
@@ -134,6 +136,29 @@ export abstract class StorageWrapper implements Storage {
 /** A call failed. Whether a rejected write took effect is unknown, whatever the cause; {@link ValueTooLarge} is the exception. */
 export class StorageError extends Error {
   override readonly name: string = 'StorageError'
+  readonly kind: StoreFailureKind
+
+  /** Without a kind, it has that of its cause. */
+  constructor(message?: string, options: ErrorOptions & { readonly kind?: StoreFailureKind | undefined } = {}) {
+    super(message, options)
+    this.kind = options.kind ?? kindOfError(options.cause) ?? 'unreachable'
+  }
+}
+
+/** Looks through the causes of an error. Undefined: none of them is classified. */
+export function kindOfError(error: unknown): StoreFailureKind | undefined {
+  if (error instanceof StorageError) return error.kind
+  if (!(error instanceof Error)) return undefined
+  return kindOfSystemCode((error as NodeJS.ErrnoException).code) ?? kindOfError(error.cause)
+}
+
+export function failureOf(error: unknown): StoreFailure {
+  return { kind: kindOfError(error) ?? 'unreachable', message: (error as Error).message }
+}
+
+/** Of the errors of several servers: one that refuses says more than one that is down. */
+export function clearestKind(kinds: readonly (StoreFailureKind | undefined)[]): StoreFailureKind {
+  return kinds.find((kind) => kind !== undefined && kind !== 'unreachable') ?? 'unreachable'
 }
 
 /** The value is too large for the store. It was not written, and repeating the write is useless. All other failures may be temporary. */

@@ -1,5 +1,6 @@
 // The options `ca`, `cert` and `key` in the URL of a store: PEM files for encrypted connections.
 import { readFileSync } from 'node:fs'
+import { StorageError } from './port.ts'
 
 export const TLS_OPTIONS = ['ca', 'cert', 'key'] as const
 
@@ -18,5 +19,9 @@ export function tlsFilesIn(options: URLSearchParams): TlsFiles {
 }
 
 export function readTlsFiles(files: TlsFiles): TlsContent {
-  return Object.fromEntries(Object.entries(files).map(([name, path]) => [name, readFileSync(path)]))
+  try {
+    return Object.fromEntries(Object.entries(files).map(([name, path]) => [name, readFileSync(path)]))
+  } catch (error) {
+    throw new StorageError((error as Error).message, { kind: 'certificate' })
+  }
 }

@@ -4,7 +4,7 @@
 import { Metadata } from '@grpc/grpc-js'
 import { systemRuntime } from '../../base/runtime.ts'
 import { withDeadline } from '../../base/timing.ts'
-import { StorageError, StoreUnavailable, ValueTooLarge } from '../common/port.ts'
+import { clearestKind, StorageError, StoreUnavailable, ValueTooLarge } from '../common/port.ts'
 import type { EtcdAddress } from './address.ts'
 import { EtcdFailure, EtcdMember } from './member.ts'
 import { authenticateRequest, type Method, RPC, tokenIn } from './messages.ts'
@@ -200,7 +200,8 @@ export function storageError(error: unknown): StorageError {
   const errors: Error[] = error instanceof AggregateError ? error.errors : [error as Error]
   const text = errors.map(({ message }) => message).join('; ')
   const Kind = error instanceof EtcdFailure && error.isTooLarge ? ValueTooLarge : StorageError
-  return new Kind(`etcd ${text}`, { cause: error })
+  const kind = clearestKind(errors.map((one) => (one as Partial<EtcdFailure>).kind))
+  return new Kind(`etcd ${text}`, { cause: error, kind })
 }
 
 /** The leader among these members if it answers soon; otherwise `other`. */

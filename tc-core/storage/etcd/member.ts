@@ -4,6 +4,8 @@ import { isIP, type Socket } from 'node:net'
 import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls'
 import { Channel, type ChannelOptions, credentials, Metadata, status } from '@grpc/grpc-js'
 import { parseAddress } from '../../base/address.ts'
+import type { StoreFailureKind } from '../../base/store-failure.ts'
+import { kindOfError } from '../common/port.ts'
 import { readTlsFiles, type TlsFiles } from '../common/tls-files.ts'
 import type { EtcdAddress } from './address.ts'
 import { headerIn, RPC, rangeRequest, statusIn, statusRequest } from './messages.ts'
@@ -11,11 +13,13 @@ import { headerIn, RPC, rangeRequest, statusIn, statusRequest } from './messages
 /** A failed call with its gRPC status. */
 export class EtcdFailure extends Error {
   readonly code: number
+  readonly kind: StoreFailureKind
   readonly #details: string
 
   /** @param details the member's own message; `text` is the readable one */
-  constructor(code: number, details: string, text: string) {
+  constructor(code: number, details: string, text: string, kind = kindOfStatus(code, details)) {
     super(text)
+    this.kind = kind
     this.code = code
     this.#details = details
   }
@@ -52,6 +56,14 @@ const MEMBER_FAULTS: ReadonlySet<number> = new Set([
   status.UNAVAILABLE,
   status.DATA_LOSS
 ])
+
+/** etcd uses one status for several errors. Its own clients tell them apart by these fixed texts too. */
+function kindOfStatus(code: number, details: string): StoreFailureKind {
+  if (code === status.RESOURCE_EXHAUSTED && details.includes('database space exceeded')) return 'full'
+  if (code === status.UNAUTHENTICATED || code === status.PERMISSION_DENIED) return 'login'
+  if (/authentication (failed|is not enabled)|user name is empty/.test(details)) return 'login'
+  return MEMBER_FAULTS.has(code) ? 'unreachable' : 'other'
+}
 
 /** Explanations for errors that an operator has to resolve. */
 const EXPLANATIONS: readonly (readonly [RegExp, string])[] = [
@@ -110,7 +122,7 @@ export class EtcdMember {
       this.#refusedConnection = error.code === 'ECONNREFUSED'
       // Permanent: an untrusted certificate stays untrusted.
       const code = /CERT|SIGNATURE/.test(error.code ?? '') ? status.FAILED_PRECONDITION : status.UNAVAILABLE
-      throw this.#failure(code, error.message || error.code || 'no connection', ms)
+      throw this.#failure(code, error.message || error.code || 'no connection', ms, kindOfError(error))
     })
     if (this.#closed) throw this.#failure(status.CANCELLED, 'it was not needed', ms)
     this.#channel = channelTo(this.address, context)
@@ -165,7 +177,7 @@ export class EtcdMember {
       return createSecureContext(readTlsFiles(files))
     } catch (error) {
       // The files may be about to change.
-      throw this.#failure(status.UNAVAILABLE, (error as Error).message, ms)
+      throw this.#failure(status.UNAVAILABLE, (error as Error).message, ms, 'certificate')
     }
   }
 
@@ -202,13 +214,14 @@ export class EtcdMember {
     })
   }
 
-  #failure(code: number, details: string, ms: number): EtcdFailure {
+  #failure(code: number, details: string, ms: number, kind?: StoreFailureKind): EtcdFailure {
     const explanation = EXPLANATIONS.find(([pattern]) => pattern.test(details))?.[1]
     const silent = code === status.DEADLINE_EXCEEDED ? `no answer within ${Math.round(ms)} ms` : undefined
     return new EtcdFailure(
       code,
       details,
-      `${this.address}: ${explanation ?? silent ?? (details || `gRPC status ${code}`)}`
+      `${this.address}: ${explanation ?? silent ?? (details || `gRPC status ${code}`)}`,
+      kind
     )
   }
 

@@ -1,5 +1,6 @@
 // The LMDB engine, embedded: one LMDB environment per directory. Several processes of one machine may share it.
 import { statfsSync } from 'node:fs'
+import { constants } from 'node:os'
 import { join, resolve } from 'node:path'
 import { open, type RootDatabase } from 'lmdb'
 import { SeataError } from '../../base/errors.ts'
@@ -8,11 +9,13 @@ import {
   checkExpected,
   checkSize,
   type Expected,
+  kindOfError,
   type Lane,
   MAX_VALUE_BYTES,
   type Storage,
   StorageError
 } from '../common/port.ts'
+import { kindOfSystemCode } from '../common/system-errors.ts'
 
 type Database = RootDatabase<Buffer, Buffer>
 
@@ -26,7 +29,7 @@ export function openLmdb(directory: string): Storage {
     lane = new LmdbLane(resolve(directory))
     flushDirectories(directory)
   } catch (error) {
-    throw new SeataError('SEATA_STORE_OPEN_FAILED', [url, (error as Error).message], error)
+    throw new SeataError('SEATA_STORE_OPEN_FAILED', [url, (error as Error).message], storageError(error))
   }
   return {
     url,
@@ -66,7 +69,8 @@ function checkRoom(directory: string, bytes: number): void {
   const { bsize, bfree, bavail } = statfsSync(directory)
   // Part of the free space may be reserved for root.
   const free = bsize * (process.getuid?.() === 0 ? bfree : bavail)
-  if (free < ROOM_BYTES + bytes) throw new Error('the disk is full: LMDB needs 16 MiB of free space')
+  if (free < ROOM_BYTES + bytes)
+    throw new StorageError('the disk is full: LMDB needs 16 MiB of free space', { kind: 'full' })
 }
 
 interface Call {
@@ -215,5 +219,8 @@ async function causeOf(error: Error & { commitError?: Promise<never> }): Promise
 }
 
 function storageError(error: unknown): StorageError {
-  return new StorageError((error as Error).message, { cause: error })
+  const { message, code } = error as Error & { code?: unknown }
+  // LMDB gives the system's errors by their numbers.
+  const [name] = Object.entries(constants.errno).find(([, number]) => number === code) ?? []
+  return new StorageError(message, { cause: error, kind: kindOfError(error) ?? kindOfSystemCode(name) ?? 'other' })
 }

@@ -3,8 +3,10 @@
 // Calls are pipelined. When the node refuses one, the channel sends nothing more until all calls in flight are answered. If no later call was
 // executed, all refused calls go to the next node in their original order. If a later call was executed, it has overtaken the refused ones, and these
 // reject: the caller repeats them, and order is not guaranteed for a rejected call.
+
+import type { StoreFailure } from '../../base/store-failure.ts'
 import { backoff } from '../../base/timing.ts'
-import { StorageError, ValueTooLarge } from '../common/port.ts'
+import { failureOf, kindOfError, StorageError, ValueTooLarge } from '../common/port.ts'
 import { type Connection, NodeError, type Reply } from './connection.ts'
 import type { Leader } from './leader.ts'
 import { interpretError, isUnknownCommand, Redirect } from './replies.ts'
@@ -23,7 +25,7 @@ interface Call {
   /** The caller no longer waits for it. */
   ended: boolean
   /** Why it was last refused. */
-  refusal?: string
+  refusal?: StoreFailure
 }
 
 export class Channel {
@@ -133,7 +135,12 @@ export class Channel {
     this.#failuresInRow = 0
     this.#leader.clearFailure()
     for (const { end, refusal } of this.#refused.splice(0)) {
-      end(new StorageError(`${this.#connection?.node} refused the request and then accepted a later one: ${refusal}`))
+      end(
+        new StorageError(
+          `${this.#connection?.node} refused the request and then accepted a later one: ${refusal?.message}`,
+          { kind: refusal?.kind }
+        )
+      )
     }
     call.end(null, reply)
     this.#pump()
@@ -148,8 +155,8 @@ export class Channel {
     if (verdict?.done === 'no') this.#isOutdated = true
     if (this.#hasMget !== false && isMget(call) && isUnknownCommand(error.message)) this.#hasMget = false
     else if (verdict?.done === 'no' && verdict.leader) this.#leader.redirect(node, verdict.leader, error.message)
-    else this.#leader.tryNext(node, error.message)
-    call.refusal = error.message
+    else this.#leader.tryNext(node, error.message, kindOfError(error))
+    call.refusal = failureOf(error)
     if (call.read || verdict?.done === 'no') this.#refused.push(call)
     else {
       const Kind = verdict?.done === 'never' ? ValueTooLarge : StorageError
@@ -170,7 +177,7 @@ export class Channel {
     try {
       this.#connection = await this.#connect(node)
     } catch (error) {
-      this.#leader.tryNext(node, (error as Error).message)
+      this.#leader.tryNext(node, (error as Error).message, kindOfError(error))
       return this.#pause()
     }
     this.#suspended = false
@@ -192,8 +199,10 @@ export class Channel {
   /** The call timed out. If it is in flight it stays in the list, because its answer matters for the order of the others. */
   #timeOut(call: Call): void {
     this.#queue = this.#queue.filter((other) => other !== call)
-    const last = this.#leader.lastFailure || `${this.#leader.node} has not answered yet`
-    call.end(new StorageError(`not done within ${this.#tuning.operationMs} ms; ${last}`))
+    // Reads that succeed clear the last failure, while a read-only server keeps refusing this call.
+    const failure = this.#leader.lastFailure ?? call.refusal
+    const last = failure?.message ?? `${this.#leader.node} has not answered yet`
+    call.end(new StorageError(`not done within ${this.#tuning.operationMs} ms; ${last}`, { kind: failure?.kind }))
   }
 
   /** Accepts no more calls, and resolves when the remaining ones have ended, which takes a limited time. */

@@ -5,16 +5,23 @@ import { isIP } from 'node:net'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { createClient, ErrorReply, RESP_TYPES } from 'redis'
 import { systemRuntime } from '../../base/runtime.ts'
+import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
 import { withDeadline } from '../../base/timing.ts'
+import { kindOfError, StorageError } from '../common/port.ts'
 import { readTlsFiles } from '../common/tls-files.ts'
+import { kindOfReply } from './replies.ts'
 import type { RedisTuning } from './tuning.ts'
 import { type RedisAddress, splitNode } from './url.ts'
 
 /** The node answered with an error. The message is the node's own text. */
-export class NodeError extends Error {}
+export class NodeError extends StorageError {
+  override readonly kind = kindOfReply(this.message)
+}
 
 /** The node refuses our user and password, or requires some. */
-export class CredentialsRefused extends NodeError {}
+export class CredentialsRefused extends NodeError {
+  override readonly kind = 'login'
+}
 
 /** Errors about credentials. Other errors at connect time, such as too many clients or a node that is still loading, are temporary. */
 const CREDENTIALS_ERROR = /^(?:WRONGPASS|NOAUTH|NOPERM)|password|\bAUTH\b/i
@@ -73,13 +80,13 @@ export class Connection {
   /** Send times of the commands in flight, oldest first. */
   readonly #sentTimes: number[] = []
   #deadline: NodeJS.Timeout | null = null
-  #fault: string | null = null
+  #fault: StoreFailure | null = null
 
   private constructor(node: string, client: ReturnType<typeof clientTo>, commandMs: number) {
     this.node = node
     this.#client = client
     this.#commandMs = commandMs
-    client.on('error', (error: Error) => this.drop(messageOf(error)))
+    client.on('error', (error: Error) => this.drop(messageOf(error), kindOfError(error)))
   }
 
   /** Rejects with CredentialsRefused, or with another error if the node cannot be reached. */
@@ -99,7 +106,8 @@ export class Connection {
       if (timedOut) connecting.then(() => client.destroy(), ignore)
       if (error instanceof ErrorReply && CREDENTIALS_ERROR.test(error.message))
         throw new CredentialsRefused(error.message)
-      throw new Error(messageOf(error as Error))
+      const kind = error instanceof ErrorReply ? kindOfReply(error.message) : kindOfError(error)
+      throw new StorageError(messageOf(error as Error), { kind })
     }
     return new Connection(node, client, tuning.commandMs)
   }
@@ -117,7 +125,9 @@ export class Connection {
     } catch (error) {
       throw error instanceof ErrorReply
         ? new NodeError(error.message)
-        : new Error(this.#fault ?? messageOf(error as Error))
+        : new StorageError(this.#fault?.message ?? messageOf(error as Error), {
+            kind: this.#fault?.kind ?? kindOfError(error)
+          })
     } finally {
       this.#sentTimes.shift()
     }
@@ -151,9 +161,9 @@ export class Connection {
   }
 
   /** Closes the connection. Commands in flight reject with `why`. */
-  drop(why: string): void {
+  drop(why: string, kind: StoreFailureKind = 'unreachable'): void {
     if (this.#fault !== null) return
-    this.#fault = why
+    this.#fault = { kind, message: why }
     if (this.#deadline) clearTimeout(this.#deadline)
     this.#client.destroy()
   }

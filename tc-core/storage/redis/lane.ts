@@ -77,5 +77,7 @@ export function bytesIn(command: string, reply: Reply): Buffer | null {
 }
 
 function unexpectedReply(command: string, reply: Reply): StorageError {
-  return new StorageError(`the answer to ${command} cannot be understood: ${String(reply).slice(0, 100)}`)
+  return new StorageError(`the answer to ${command} cannot be understood: ${String(reply).slice(0, 100)}`, {
+    kind: 'replies'
+  })
 }

@@ -1,4 +1,5 @@
 // The node that currently leads, as far as we know. All connections of a store share this.
+import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
 
 export class Leader {
   readonly #nodes: readonly string[]
@@ -6,8 +7,8 @@ export class Leader {
   #index: number
   /** The node to use. */
   node: string
-  /** The last failure, for messages. Empty after a successful answer. */
-  lastFailure = ''
+  /** Null after a successful answer. */
+  lastFailure: StoreFailure | null = null
 
   /** @param follow false: ignore a node that this one names. Reads count as linearizable only because this node is the only copy. */
   constructor(nodes: readonly string[], node: string, follow: boolean) {
@@ -21,7 +22,7 @@ export class Leader {
   redirect(from: string, to: string, reason: string): void {
     if (!this.#follow) return this.tryNext(from, `${reason} (name all nodes of a cluster in its URL)`)
     if (to === from) return this.tryNext(from, reason)
-    this.lastFailure = `${from}: ${reason}`
+    this.lastFailure = { kind: 'unreachable', message: `${from}: ${reason}` }
     if (from === this.node) this.node = to
   }
 
@@ -29,15 +30,20 @@ export class Leader {
    * Node `from` does not lead or does not answer, so use the next one in the list. A node outside the list, named by mistake, does not reset the
    * order.
    */
-  tryNext(from: string, reason: string): void {
-    this.lastFailure = `${from}: ${reason}`
+  tryNext(from: string, reason: string, kind: StoreFailureKind = 'unreachable'): void {
+    this.lastFailure = { kind, message: `${from}: ${reason}` }
     for (let i = 0; i < this.#nodes.length && this.node === from; i++) {
       this.#index = (this.#index + 1) % this.#nodes.length
       this.node = this.#nodes[this.#index]!
     }
   }
 
+  /** After a failure, `node` is only the next one to try. */
+  isKnownToLead(node: string): boolean {
+    return node === this.node && (this.lastFailure === null || this.#nodes.length === 1)
+  }
+
   clearFailure(): void {
-    this.lastFailure = ''
+    this.lastFailure = null
   }
 }

@@ -10,7 +10,15 @@
 // store that was taken for a single copy is never left for another node, whatever it replies.
 
 import { SeataError } from '../../base/errors.ts'
-import { MAX_VALUE_BYTES, type Storage, type StorageError, StoreUnavailable } from '../common/port.ts'
+import type { StoreFailureKind } from '../../base/store-failure.ts'
+import {
+  clearestKind,
+  kindOfError,
+  MAX_VALUE_BYTES,
+  type Storage,
+  type StorageError,
+  StoreUnavailable
+} from '../common/port.ts'
 import { Channel } from './channel.ts'
 import { Connection, CredentialsRefused, NodeError } from './connection.ts'
 import { RedisLane } from './lane.ts'
@@ -41,7 +49,7 @@ export async function openRedis(url: string, given?: RedisTuning, signal?: Abort
     linearizableReads: single || address.reads === 'linearizable',
     maxValueBytes: MAX_VALUE_BYTES,
     lane: (name) => new RedisLane(channels[hashOf(name) % channels.length]!),
-    members: () => survey.members([address.nodes], (node) => node === leader.node),
+    members: () => survey.members([address.nodes], (node) => leader.isKnownToLead(node)),
     close: async () => {
       survey.close()
       await Promise.all(channels.map((channel) => channel.close()))
@@ -91,19 +99,21 @@ function hashOf(name: string): number {
 async function findLeader(address: RedisAddress, tuning: RedisTuning, signal: AbortSignal | undefined): Promise<Found> {
   const end = performance.now() + tuning.openMs
   const failures = new Map<string, string>()
+  const kinds = new Map<string, StoreFailureKind | undefined>()
   for (let i = 0; i < address.nodes.length || performance.now() < end; i++) {
     const node = address.nodes[i % address.nodes.length]!
     try {
       return await probeNode(node, address, tuning)
     } catch (error) {
       failures.set(node, `${node}: ${(error as Error).message}`)
-      if (error instanceof CredentialsRefused) throw openFailed(address, [...failures.values()].join('; '))
+      kinds.set(node, kindOfError(error))
+      if (error instanceof CredentialsRefused) throw openFailed(address, [...failures.values()].join('; '), error)
     }
     if (signal?.aborted) break
     await new Promise((resolve) => setTimeout(resolve, tuning.pauseMaxMs))
   }
   const reasons = [...failures.values()].join('; ')
-  throw openFailed(address, reasons, new StoreUnavailable(reasons))
+  throw openFailed(address, reasons, new StoreUnavailable(reasons, { kind: clearestKind([...kinds.values()]) }))
 }
 
 async function probeNode(node: string, address: RedisAddress, tuning: RedisTuning): Promise<Found> {

@@ -15,6 +15,7 @@
 // A write that was not executed is sent to the next node. This is safe even if uhaha's MOVED hides one that was executed: an entry of the old leader
 // is committed before all entries of the new one, or never, so the second attempt comes after the first. Set-if-absent then reports that the key
 // exists, and the caller compares the values, as after any unknown outcome.
+import type { StoreFailureKind } from '../../base/store-failure.ts'
 
 export type Verdict =
   /** Not executed. `leader`: the leader, if the node names it. */
@@ -36,6 +37,25 @@ export function interpretError(text: string, node: string): Verdict {
   if (named) return { done: 'no', leader: addressOf(named[1]!, named[2]!, node) }
   if (NOT_HERE.test(text) && !LOST.test(text)) return { done: 'no', leader: null }
   return { done: TOO_LARGE.test(text) ? 'never' : 'unknown' }
+}
+
+/** By the first word of an error reply, which is its code. */
+const KINDS: ReadonlyMap<string, StoreFailureKind> = new Map([
+  ['OOM', 'full'],
+  ['WRONGPASS', 'login'],
+  ['NOAUTH', 'login'],
+  ['NOPERM', 'login'],
+  ['READONLY', 'read-only'],
+  ['NOREPLICAS', 'no-writes'],
+  ['BUSY', 'locked'],
+  ['TIMEOUT', 'unreachable']
+])
+
+export function kindOfReply(text: string): StoreFailureKind {
+  const [code = ''] = text.replace(/^ERR /, '').split(' ')
+  // This code stands for any error of the server's disk, and quotes it.
+  if (code === 'MISCONF' && text.includes('No space left')) return 'full'
+  return KINDS.get(code) ?? (NAMED.test(text) || NOT_HERE.test(text) ? 'unreachable' : 'other')
 }
 
 /** The store lacks the command, or does not allow it. Each product says so in its own words. */

@@ -3,7 +3,8 @@
 //   A write after another value has both keys, and then u8 length, prefix.
 //   answer:   i32 length | u8 kind | i32 id | value or error
 import type { Reader, Writer } from '../../base/bytes.ts'
-import { StorageError, StoreUnavailable, ValueMissing, ValueTooLarge } from '../common/port.ts'
+import { STORE_FAILURES } from '../../base/store-failure.ts'
+import { failureOf, StorageError, StoreUnavailable, ValueMissing, ValueTooLarge } from '../common/port.ts'
 
 export const Request = {
   SetIfAbsent: 1,
@@ -64,10 +65,12 @@ const ERRORS = [StorageError, ValueTooLarge, StoreUnavailable, ValueMissing]
 
 export function writeError(w: Writer, error: unknown): void {
   w.u8(Math.max(0, ERRORS.indexOf((error as Error).constructor as typeof StorageError)))
+  w.u8(STORE_FAILURES.indexOf(failureOf(error).kind))
   w.text((error as Error).message)
 }
 
 export function readError(r: Reader): StorageError {
   const type = ERRORS[r.u8()] ?? StorageError
-  return new type(r.text(r.left))
+  const kind = STORE_FAILURES[r.u8()]
+  return new type(r.text(r.left), { kind })
 }

@@ -3,7 +3,7 @@
 
 import { systemRuntime } from '../../base/runtime.ts'
 import { StorageError } from '../common/port.ts'
-import type { Connection } from './dialect.ts'
+import type { Connection, Dialect } from './dialect.ts'
 import type { Logins } from './logins.ts'
 import type { ServerChoice } from './server-choice.ts'
 import type { Session } from './session.ts'
@@ -15,6 +15,7 @@ const MAX_CALL_MS = 32_000
 const RECONNECT_MS = 200
 
 export class Channel {
+  readonly #dialect: Dialect
   readonly #choice: ServerChoice
   readonly #logins: Logins
   #session: Session | null = null
@@ -22,8 +23,11 @@ export class Channel {
   #failure: StorageError | null = null
   #callMs = CALL_MS
   #connectedAt = 0
+  /** A call has got no answer, and none has succeeded since. */
+  #wasSilent = false
 
-  constructor(choice: ServerChoice, logins: Logins) {
+  constructor(dialect: Dialect, choice: ServerChoice, logins: Logins) {
+    this.#dialect = dialect
     this.#choice = choice
     this.#logins = logins
   }
@@ -41,17 +45,22 @@ export class Channel {
   async #run<T>(work: (connection: Connection) => Promise<T>, ms = this.#callMs): Promise<T> {
     try {
       if (!this.#session?.isOpen) this.#session = await this.#logins.attempt(() => this.#connect())
-      const result = await this.#session.unlessSilent(ms, work(this.#session.connection), () => {
+      const { connection } = this.#session
+      const unlocked = this.#wasSilent ? connection.refuseLocked?.() : undefined
+      const working = unlocked ? unlocked.then(() => work(connection)) : work(connection)
+      const result = await this.#session.unlessSilent(ms, working, () => {
+        this.#wasSilent = true
         this.#callMs = Math.min(2 * ms, MAX_CALL_MS)
         throw new Error(`the database did not answer within ${ms} ms`)
       })
       this.#callMs = Math.max(CALL_MS, this.#callMs / 2)
+      this.#wasSilent = false
       this.#choice.answered()
       return result
     } catch (cause) {
       this.#session?.drop()
       const { message, code } = cause as NodeJS.ErrnoException
-      throw (this.#failure = new StorageError(message || code, { cause }))
+      throw (this.#failure = new StorageError(message || code, { cause, kind: this.#dialect.classify(cause as Error) }))
     }
   }
 

@@ -1,5 +1,6 @@
 // What the SQL store needs of a kind of database. Each call is one statement, and commits by itself.
 import type { Socket } from 'node:net'
+import type { StoreFailureKind } from '../../base/store-failure.ts'
 import type { Expected, Replication } from '../common/port.ts'
 import type { Server, SqlAddress } from './url.ts'
 
@@ -27,6 +28,8 @@ export interface Connection {
   /** Finds or creates the table, and checks it. To be called once, before all calls that use it. */
   prepare(): Promise<void>
   isReadOnly(): Promise<boolean>
+  /** Rejects if another session has locked the table. Only where statements would wait for that without an error. */
+  refuseLocked?(): Promise<void>
   /**
    * Resolves with the keys that it wrote: none that existed or whose `after` is missing. If there is such a one, it may leave out others too.
    * @param isAtomic if one key exists, it writes none
@@ -56,6 +59,8 @@ export interface Dialect {
   connect(socket: Socket, server: Server, address: SqlAddress, isEncrypted: boolean): Promise<Connection>
   /** `no-tls`: the server cannot encrypt. `privilege` and `mistake`: a person has to act. Null: waiting may help. */
   kindOf(error: Error): 'no-tls' | 'privilege' | 'mistake' | null
+  /** What operators are told. Undefined: the error is not one of the server or the driver. */
+  classify(error: Error): StoreFailureKind | undefined
 }
 
 /** The database cannot be used as it is set up. */

@@ -1,6 +1,7 @@
 // The SQL store on MySQL and MariaDB. It avoids INSERT IGNORE, which cuts values, and the row count of ON DUPLICATE KEY, which depends on the driver.
 import { once } from 'node:events'
 import type { Connection as Client, QueryError, ResultSetHeader } from 'mysql2/promise'
+import type { StoreFailureKind } from '../../base/store-failure.ts'
 import { readTlsFiles } from '../common/tls-files.ts'
 import { type Connection, type Dialect, missingDriver, type Row, SetupError, TABLE } from './dialect.ts'
 import { offersTls } from './mysql-greeting.ts'
@@ -25,6 +26,31 @@ const NO_PUBLIC_KEY = 'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED'
 const NO_PRIVILEGE = [1044, 1142, 1143]
 /** A wrong login, host or database, an expired password, required encryption, and a binary log of statements. */
 const MISTAKES = [1045, 1049, 1130, 1251, 1698, 1820, 1862, 3159, 1665, NO_LOGIN_PLUGIN]
+
+const ERROR_NUMBERS: readonly (readonly [StoreFailureKind, readonly number[]])[] = [
+  // The disk, and the table.
+  ['full', [1021, 1114]],
+  // Also an expired password, a blocked host and a locked account.
+  ['login', [...NO_PRIVILEGE, NO_LOGIN_PLUGIN, 1045, 1129, 1130, 1251, 1698, 1820, 1862, 3118, 3955, 4150, 4151]],
+  // 1048 refuses the NULL that `set` writes on a read-only server.
+  ['read-only', [1036, 1048, 1290, 1792, 1836, 1874]],
+  ['locked', [1205]],
+  // The server is not ready, shuts down, or has ended the connection.
+  ['unreachable', [1047, 1053, 1927, 4031]]
+]
+/** Errors of files quote the system's number for a full disk. */
+const NO_SPACE = /(errno|Errcode|error):? 28\b/
+
+function classify(error: Error): StoreFailureKind | undefined {
+  const { code, errno = 0, message } = error as QueryError
+  if (code === NO_PUBLIC_KEY) return 'login'
+  // The driver overwrites OpenSSL's code.
+  if (code === 'HANDSHAKE_SSL_ERROR' && /certificate|unknown ca/.test(message)) return 'certificate'
+  if (errno <= 0) return undefined
+  return (
+    ERROR_NUMBERS.find(([, numbers]) => numbers.includes(errno))?.[0] ?? (NO_SPACE.test(message) ? 'full' : 'other')
+  )
+}
 
 /** Needs no escaping, whatever the character set and SQL mode. */
 const hex = (value: string | Buffer) => `x'${(typeof value === 'string' ? Buffer.from(value) : value).toString('hex')}'`
@@ -63,6 +89,7 @@ export async function mysql(): Promise<Dialect> {
       await client.query("SET SESSION binlog_row_image = 'MINIMAL'").catch(() => {})
       return connectionOf(client)
     },
+    classify,
     kindOf(error) {
       const { code, errno = 0 } = error as QueryError
       if (code === 'HANDSHAKE_NO_SSL_SUPPORT') return 'no-tls'

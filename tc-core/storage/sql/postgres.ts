@@ -1,6 +1,8 @@
 // The SQL store on PostgreSQL. Behind PgBouncer, each statement may go to another backend. So only direct connections
 // get settings and prepared statements.
 import type { Client, DatabaseError } from 'pg'
+import type { StoreFailureKind } from '../../base/store-failure.ts'
+import { StorageError } from '../common/port.ts'
 import { readTlsFiles } from '../common/tls-files.ts'
 import { type Connection, type Dialect, missingDriver, SetupError, TABLE } from './dialect.ts'
 
@@ -40,6 +42,28 @@ const KEEP_PLANS = `SELECT set_config('enable_seqscan', 'off', false),
   CASE WHEN current_setting('server_version_num')::int >= 110000 THEN set_config('jit', 'off', false) END
   WHERE pg_backend_pid() = $1::bigint`
 const DUPLICATE_KEY = '23505'
+/** A statement waits for these locks before it runs, and so before GUARDED has limited the wait. */
+const TABLE_LOCKS = `SELECT pid, mode FROM pg_locks l JOIN pg_class c ON c.oid = l.relation JOIN pg_database d ON d.oid = l.database
+  WHERE relname = '${TABLE}' AND datname = current_database()
+  AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock') ORDER BY granted DESC`
+
+const SQL_STATES: readonly (readonly [StoreFailureKind, RegExp])[] = [
+  ['full', /^53100/],
+  ['login', /^(28|42501)/],
+  ['read-only', /^25006/],
+  ['locked', /^55P03/],
+  // The connection has failed, or the server starts or stops.
+  ['unreachable', /^(08|57P)/]
+]
+
+function classify(error: Error): StoreFailureKind | undefined {
+  const { code = '', severity, message } = error as DatabaseError
+  // A missing certificate has the code of any refused login, and PgBouncer and the driver give logins none of their own.
+  if (code === '28000' && message.includes('certificate')) return 'certificate'
+  if (/SASL|authentication failed/.test(message)) return 'login'
+  if (severity === undefined) return undefined
+  return SQL_STATES.find(([, states]) => states.test(code))?.[0] ?? 'other'
+}
 
 export async function postgres(): Promise<Dialect> {
   const { default: pg } = await import('pg').catch(missingDriver('pg'))
@@ -64,6 +88,7 @@ export async function postgres(): Promise<Dialect> {
       await client.on('error', () => {}).connect()
       return connectionOf(client, table, searchPath)
     },
+    classify,
     kindOf(error) {
       const { code = '', message } = error as DatabaseError
       if (message.includes('does not support SSL')) return 'no-tls'
@@ -102,6 +127,12 @@ function connectionOf(client: Client, table: { name: string }, searchPath: strin
       table.name = `${found.schema}.${TABLE}`
       if (found.logged !== 't')
         throw new SetupError(`a crash would empty the table: ALTER TABLE ${table.name} SET LOGGED`)
+    },
+    async refuseLocked() {
+      const [lock] = await query(TABLE_LOCKS)
+      if (!lock) return
+      const who = lock.pid ? `the session with the pid ${lock.pid}` : 'a prepared transaction'
+      throw new StorageError(`${who} locks the table ${TABLE} (${lock.mode})`, { kind: 'locked' })
     },
     isReadOnly: async () =>
       (await query(`SELECT current_setting('transaction_read_only') AS is FOR UPDATE`))[0].is === 'on',

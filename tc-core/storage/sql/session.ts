@@ -2,6 +2,7 @@
 import { Socket } from 'node:net'
 import { systemRuntime } from '../../base/runtime.ts'
 import { withDeadline } from '../../base/timing.ts'
+import { StorageError } from '../common/port.ts'
 import type { Connection, Dialect } from './dialect.ts'
 import type { Server, SqlAddress } from './url.ts'
 
@@ -12,7 +13,7 @@ const END_MS = 500
 const MAX_EXTENSIONS = 8
 
 export async function refuseReadOnly(connection: Connection): Promise<void> {
-  if (await connection.isReadOnly()) throw new Error('the server is read-only')
+  if (await connection.isReadOnly()) throw new StorageError('the server is read-only', { kind: 'read-only' })
 }
 
 export class Session {

@@ -1,9 +1,9 @@
 // A store in one table of MySQL, MariaDB or PostgreSQL. Appends, other writes and reads each have a connection, so that none waits for the others.
 
 import { SeataError } from '../../base/errors.ts'
-import { NO_WRITES } from '../../base/no-writes.ts'
 import { systemRuntime } from '../../base/runtime.ts'
 import { withoutLogin } from '../../base/secrets.ts'
+import { NO_WRITES } from '../../base/store-failure.ts'
 import { type Kind, LaneQueue } from '../common/lane-queue.ts'
 import {
   checkSize,
@@ -50,10 +50,16 @@ export async function openSql(kind: 'mysql' | 'postgres', url: string, signal?: 
     return storage
   } catch (error) {
     await close()
-    const { message, cause } = error as Error & { cause: Error }
+    const { message, cause, kind: failed } = error as StorageError & { cause: Error }
     if (dialect.kindOf(cause) === 'privilege')
-      throw failure(`${message}. "fastify-seata store-sql ${kind}" prints the table and the privileges that are needed`)
-    throw failure(message, needsPerson(dialect, cause) ? undefined : new StoreUnavailable(message))
+      throw failure(
+        `${message}. "fastify-seata store-sql ${kind}" prints the table and the privileges that are needed`,
+        error as Error
+      )
+    throw failure(
+      message,
+      needsPerson(dialect, cause) ? (error as Error) : new StoreUnavailable(message, { kind: failed })
+    )
   } finally {
     signal?.removeEventListener('abort', close)
   }
@@ -91,10 +97,10 @@ class SqlStorage implements Storage {
   readonly maxValueBytes = MAX_BYTES
   readonly primary: Primary = {
     read: (keys, bytes) =>
-      this.#read(keys, true, bytes).catch(async ({ message, cause }: Error) => {
+      this.#read(keys, true, bytes).catch(async ({ message, cause, kind }: StorageError) => {
         // A dump's lock on the table also stops a locking read.
         await this.#read([''])
-        throw new StorageError(`${NO_WRITES}: ${message}`, { cause })
+        throw new StorageError(`${NO_WRITES}: ${message}`, { cause, kind: kind === 'unreachable' ? 'no-writes' : kind })
       }),
     insert: async (values, after, guard) => {
       const writes = values.map((one) => ({ ...one, after }))
@@ -114,7 +120,7 @@ class SqlStorage implements Storage {
   constructor(dialect: Dialect, address: SqlAddress) {
     this.#logins = new Logins(systemRuntime, (error) => needsPerson(dialect, error))
     this.#choice = new ServerChoice(dialect, address)
-    const channel = () => new Channel(this.#choice, this.#logins)
+    const channel = () => new Channel(dialect, this.#choice, this.#logins)
     this.url = address.shown
     this.linearizableReads = address.linearizableReads
     this.#channels = { appends: channel(), writes: channel(), reads: channel() }
@@ -129,6 +135,7 @@ class SqlStorage implements Storage {
   prepare(): Promise<void> {
     return this.#channels.writes.run(async (connection) => {
       await connection.prepare()
+      await connection.refuseLocked?.()
       await confirmVisible(connection)
       await connection.delete([''])
       this.#settings = await connection.settings()

@@ -3,6 +3,7 @@
 // reads, for deletes, and for writes that do not fit; a slot in the queue marks their place in the order.
 
 import type { MessagePort } from 'node:worker_threads'
+import type { StoreFailure } from '../../base/store-failure.ts'
 
 /** The shared memory of both sides. */
 export interface Shared {
@@ -27,7 +28,7 @@ export type ThreadMessage =
 
 /** The answer to a message, and to any operation that failed. */
 export interface ThreadReply {
-  readonly error?: string
+  readonly error?: StoreFailure
   readonly value?: unknown
 }
 

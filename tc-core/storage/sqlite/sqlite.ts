@@ -5,6 +5,7 @@ import { resolve } from 'node:path'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { clearList } from '../../base/collections.ts'
 import { SeataError } from '../../base/errors.ts'
+import type { StoreFailure } from '../../base/store-failure.ts'
 import { onAnswer } from '../../base/thread-answer.ts'
 import { flushDirectories, makePrivateDirectory, makePrivateFile } from '../common/directory.ts'
 import {
@@ -152,8 +153,8 @@ class SqliteThread {
     const worker = new Worker(new URL(`./thread.${extension}`, import.meta.url), options)
     this.#unused = null
     return new Promise((resolve, reject) => {
-      onAnswer(worker, (error: string | null) => {
-        if (error !== null) return reject(new Error(error))
+      onAnswer(worker, (error: StoreFailure | null) => {
+        if (error !== null) return reject(new StorageError(error.message, error))
         this.#queue = new CallerSide(shared)
         this.#messages = port1
         this.#worker = worker
@@ -240,7 +241,7 @@ class SqliteThread {
       }
       const { error, value } = (receiveMessageOnPort(this.#messages!) as { message: ThreadReply }).message
       if (error === undefined) resolve(value)
-      else reject(new StorageError(error))
+      else reject(new StorageError(error.message, error))
     }
     this.#pending.splice(0, count)
     while (this.#overflow.length > 0 && !queue.isFull) this.#ask(this.#overflow.shift()!)

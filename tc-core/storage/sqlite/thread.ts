@@ -2,8 +2,10 @@
 import module from 'node:module'
 import type { DatabaseSync } from 'node:sqlite'
 import { receiveMessageOnPort, Worker, workerData } from 'node:worker_threads'
+import type { StoreFailure } from '../../base/store-failure.ts'
 import { answerParent } from '../../base/thread-answer.ts'
 import { OpenFiles } from '../common/directory.ts'
+import { isDiskError, sqliteFailure } from './failure.ts'
 import { CommitFlush } from './flush.ts'
 import {
   Checkpoint,
@@ -79,7 +81,7 @@ class Transactions {
     } catch (error) {
       this.#tables.rollback()
       if (isDiskError(error)) this.#commits.markFailed()
-      refuse(count, (error as Error).message, replies)
+      refuse(count, sqliteFailure(error, path), replies)
     }
     for (const reply of replies) messages.postMessage(reply, buffersOf(reply))
     queue.answer(count)
@@ -154,7 +156,7 @@ function buffersOf({ value }: ThreadReply): ArrayBuffer[] {
 }
 
 /** Replaces the replies with an error for each operation. */
-function refuse(count: number, error: string, replies: ThreadReply[]): void {
+function refuse(count: number, error: StoreFailure, replies: ThreadReply[]): void {
   replies.length = 0
   for (let n = 0; n < count; n++) {
     replies.push({ error })
@@ -229,13 +231,6 @@ class Checkpoints {
   }
 }
 
-/** SQLite's error code for a file that could not be read, written or flushed. Higher bits give the details. */
-const IO_ERROR = 10
-
-function isDiskError(error: unknown): boolean {
-  return ((error as { errcode?: number }).errcode ?? 0) % 256 === IO_ERROR
-}
-
 function pagesOfWrite(kind: number, value: Uint8Array): number {
   return kind === Kind.HasPrefix ? 0 : 1 + Math.ceil(value.length / PAGE_BYTES)
 }
@@ -252,5 +247,5 @@ try {
   module.flushCompileCache()
   serve(db)
 } catch (error) {
-  answerParent((error as Error).message)
+  answerParent(sqliteFailure(error, path))
 }

@@ -142,3 +142,33 @@ test('a store that cannot be opened rejects', async (t) => {
     { code: 'SEATA_STORE_OPEN_FAILED' }
   )
 })
+
+test('replies in the order in which calls finish are named', async (t) => {
+  const losersFirst = broken(new MemoryData(), (lane) => {
+    let pipeline: Promise<boolean>[] = []
+    return {
+      async setIfAbsent(k, v, after) {
+        const calls = pipeline
+        const place = calls.push(lane.setIfAbsent(k, v, after)) - 1
+        await undefined
+        pipeline = []
+        return (await Promise.all(calls)).sort()[place]!
+      }
+    }
+  })
+  const { good, failed } = await checked('memory:', losersFirst)
+  t.false(good)
+  t.regex(
+    failed.join(),
+    /^FAILED {2}each of many pipelined .* out of order: 8 losing writes were told that they had won/
+  )
+})
+
+test('a reply of the wrong kind breaks a promise, and is no reason to try again', async (t) => {
+  const get = () => Promise.reject(new StorageError('the answer to GET cannot be understood: 1', { kind: 'replies' }))
+  const { text } = await checked(
+    'memory:',
+    broken(new MemoryData(), () => ({ get }))
+  )
+  t.regex(text, /^FAILED .*out of order.*^NOT SAFE/ms)
+})

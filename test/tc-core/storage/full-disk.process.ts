@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
+import { TOLD } from './told.ts'
 
 const disk = mkdtempSync(join(tmpdir(), 'seata-full-'))
 test.after.always(() => rmSync(disk, { recursive: true, force: true }))
@@ -23,6 +24,15 @@ for (const [scheme, words] of Object.entries(FULL)) {
   mounted(`${scheme}: a full disk refuses writes, keeps what it has, and goes on when there is room`, (t) => {
     const run = onDisk(process.execPath, join(import.meta.dirname, 'full-disk.ts'), scheme, disk)
     t.is(run.signal, null, run.stderr)
-    t.deepEqual(JSON.parse(run.stdout || run.stderr), ['written', `StorageError: ${words}`])
+    t.deepEqual(JSON.parse(run.stdout || run.stderr), ['written', `StorageError, full: ${words}`])
+  })
+
+  mounted(`${scheme}: a start on a full disk raises the alert and solves it, and a read-only disk is named`, (t) => {
+    const run = onDisk(process.execPath, join(import.meta.dirname, 'disk-at-start.ts'), scheme, disk)
+    t.is(run.status, 0, run.stderr)
+    const [opened, solved, readOnly] = JSON.parse(run.stdout)
+    t.regex(opened, TOLD.full)
+    t.regex(solved, /^Solved: The store is full/)
+    t.regex(readOnly, TOLD['read-only'])
   })
 }

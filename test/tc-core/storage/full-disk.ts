@@ -1,6 +1,7 @@
 // Run by full-disk.process.ts with a small disk: `node full-disk.ts SCHEME DIR`. Reports what happens to writes while the disk is full and afterwards.
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
 
 const [scheme, disk = ''] = process.argv.slice(2)
@@ -17,7 +18,7 @@ async function write(): Promise<string> {
       .setIfAbsent(`k${next}`, bytesOf(next))
       .then(
         (wrote) => (wrote ? null : 'taken'),
-        (error: Error) => `${error.name}: ${error.message}`
+        (error: StorageError) => `${error.name}, ${error.kind}: ${error.message}`
       )
     if (failure) return failure
   }

@@ -22,6 +22,7 @@ const KINDS = [
   'rm',
   'leader',
   'node',
+  'store',
   'trouble',
   'group',
   'table',
@@ -79,6 +80,7 @@ function titleOf({ kind, event }) {
 
 /** @param {RecentEvent} event */
 function subjectOf({ kind, subject }) {
+  if (kind === 'store' || kind === 'trouble') return fromServer(subject)
   return kind === 'alert' ? named('alert', subject) : subject
 }
 

@@ -66,6 +66,7 @@ export const names = {
   'happened.action': 'Operator actions',
   'happened.leader': 'Leaders',
   'happened.node': 'Nodes',
+  'happened.store': 'Stores',
   'happened.trouble': 'Problems',
   'happened.group': 'Moved groups',
   'happened.table': 'Busy tables',
@@ -81,6 +82,7 @@ export const names = {
   'happened.node.learner': 'Node became a learner',
   'happened.node.draining': 'Node draining',
   'happened.node.replaced': 'Node replaced',
+  'happened.store.leader': 'The store has a new leader',
   'happened.trouble.began': 'Problem detected',
   'happened.trouble.ended': 'Problem resolved',
   'happened.group.moved': 'Group moved',
@@ -99,6 +101,7 @@ export const names = {
   'happened.rm.connected': 'RM connected',
   'happened.rm.disconnected': 'RM disconnected',
 
+  'alert.store-replies': 'Store sends wrong replies',
   'alert.store-outage': 'Store unavailable',
   'alert.no-leader': 'Fragments without a leader',
   'alert.missing-replicas': 'Missing replicas',

@@ -67,6 +67,7 @@ export const names = {
   'happened.action': '对事务的操作',
   'happened.leader': '主节点',
   'happened.node': '节点',
+  'happened.store': '存储',
   'happened.trouble': '故障',
   'happened.group': '事务分组迁移',
   'happened.table': '热点表',
@@ -82,6 +83,7 @@ export const names = {
   'happened.node.learner': '节点成为学习节点',
   'happened.node.draining': '节点正在排空',
   'happened.node.replaced': '节点已被替换',
+  'happened.store.leader': '存储更换了主节点',
   'happened.trouble.began': '故障开始',
   'happened.trouble.ended': '故障结束',
   'happened.group.moved': '分组已迁移',
@@ -100,6 +102,7 @@ export const names = {
   'happened.rm.connected': 'RM 已连接',
   'happened.rm.disconnected': 'RM 已断开',
 
+  'alert.store-replies': '存储的应答与请求不符',
   'alert.store-outage': '存储无法使用',
   'alert.no-leader': '分片没有主节点',
   'alert.missing-replicas': '缺少副本',

@@ -1,7 +1,11 @@
 // The detail and the advice of each kind of problem, in Chinese. The English ones come from the server.
 
+const REPLIES =
+  '存储或它前面的代理很可能没有按顺序应答。失败的写入可能被当成成功，事务的决定可能丢失。请运行 `fastify-seata kv-check`，并去掉代理或改用安全的存储。'
+
 /** @type {Record<import('../../../problems/kinds.ts').Kind, [string, string]>} */
 export const PROBLEMS_ZH = {
+  'store-replies': ['{reason}', REPLIES],
   'store-outage': [
     '{reason}',
     '请检查存储服务器，以及它们与节点之间的网络。如果数据已丢失，请先运行 accept-loss 查看受影响的事务。'
@@ -68,7 +72,7 @@ export const PROBLEMS_ZH = {
   ],
   'store-space': [
     '成员 {member} 已使用 {used}，配额为 {quota}。',
-    '请调高配额，或调低 historyBytes 和 snapshotBytes。'
+    '请调高配额，或调低 maxOutcomes、historyBytes 和 snapshotBytes。'
   ],
   'store-login': [
     '成员 {member}：{reason}',
@@ -99,15 +103,21 @@ export const ADVICE_ZH = {
   'others-unknown': '该进程也连不上其他进程，无法确定它们是否仍在服务。',
   servers: '请检查存储服务器，以及它们与协调者之间的网络。',
   folder: '请检查存储目录及其磁盘。',
-  login: '请更正存储 URL 或存储本身的用户名和密码。',
-  writes: '请检查存储是否只读、是否为副本，或是否被转储等操作锁定。',
+  login: '请更正存储 URL 或存储本身的用户名和密码，并确认密码没有过期、用户具有所需的权限。',
+  'store-certificate':
+    '证书被拒绝。请检查存储 URL 中的 ca、cert 和 key 文件，以及存储自己的证书。双方必须信任对方的证书颁发机构，且证书都没有过期。替换文件后无需重启。',
+  'read-only': '存储是只读的，或者是副本。请让它可写，或让它的地址指向主库。',
+  locked: '存储被锁定。请结束持有锁的会话，或等待它完成。它可能是转储、迁移、脚本，或正在等待副本的提交。',
+  replies: REPLIES,
+  'store-log': '请在存储的日志和手册中查找这个错误。',
+  writes: '存储可以读取，但不确认写入。请检查它的磁盘和同步副本，以及它是否被转储锁定。',
   journal: '数据库故障切换后不要重启协调者：丢失的写入只保存在它的内存中。',
   data: '如果数据已丢失，请先运行 accept-loss 查看受影响的事务。',
   quota: '达到配额后，存储会拒绝写入。',
   'room-etcd': '请压缩并整理 etcd，或调高配额，然后解除它的告警。',
   'room-redis': '请调高 maxmemory，或把其他数据移出该存储。',
   'room-disk': '请释放存储所在磁盘的空间，或扩容。',
-  less: '要减少占用，请调低 historyBytes 和 snapshotBytes。',
+  less: '要减少占用，请调低 maxOutcomes、historyBytes 和 snapshotBytes。',
   java: 'Java 服务端上的二阶段未能成功，行可能一直被锁定。请在服务的日志中查找该 XID，并在 Seata 自己的控制台中处理。',
   'java-console':
     '在此期间，Java 服务端上卡住的事务不会触发告警。请检查 Seata 的控制台，以及 upstream 选项中的登录信息和 HTTP 端口。',

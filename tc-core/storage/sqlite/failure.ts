@@ -1,0 +1,48 @@
+// Classifies the errors of SQLite.
+import { accessSync, constants, statfsSync } from 'node:fs'
+import { dirname } from 'node:path'
+import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
+import { kindOfSystemCode } from '../common/system-errors.ts'
+
+const Code = { Busy: 5, Locked: 6, ReadOnly: 8, IoError: 10, Full: 13, CannotOpen: 14 } as const
+/** The index of the write-ahead log grows in such steps. */
+const INDEX_BYTES = 32 * 1024
+
+/** Higher bits give the details. */
+const codeOf = (error: unknown): number => ((error as { errcode?: number }).errcode ?? 0) % 256
+
+/** A file could not be read, written or flushed. */
+export const isDiskError = (error: unknown): boolean => codeOf(error) === Code.IoError
+
+/** @param path of the database */
+export function sqliteFailure(error: unknown, path: string): StoreFailure {
+  return { kind: kindOf(error, path), message: (error as Error).message }
+}
+
+function kindOf(error: unknown, path: string): StoreFailureKind {
+  switch (codeOf(error)) {
+    case Code.Busy:
+    case Code.Locked:
+      return 'locked'
+    case Code.ReadOnly:
+      return 'read-only'
+    case Code.Full:
+      return 'full'
+    // SQLite does not say why it cannot create the files beside the database.
+    case Code.IoError:
+    case Code.CannotOpen:
+      return kindOfDisk(dirname(path))
+    default:
+      return kindOfSystemCode((error as NodeJS.ErrnoException).code) ?? 'other'
+  }
+}
+
+function kindOfDisk(folder: string): StoreFailureKind {
+  try {
+    accessSync(folder, constants.W_OK)
+    const { bsize, bavail } = statfsSync(folder)
+    return bsize * bavail < INDEX_BYTES ? 'full' : 'other'
+  } catch (error) {
+    return kindOfSystemCode((error as NodeJS.ErrnoException).code) ?? 'other'
+  }
+}
