@@ -186,6 +186,15 @@ tests:
           - exp_labels: { job: seata, severity: warning }
             exp_annotations: { summary: "More than 5 % of the requests fail. If rows are locked, fastify-seata locks --hot shows by whom" }
 
+  - name: no alert begins minutes after its incident
+    interval: 15s
+    input_series:
+      - { series: 'seata_gateway_requests_total{job="seata",outcome="ok"}', values: 0+10x80 }
+      - { series: 'seata_gateway_requests_total{job="seata",outcome="failed"}', values: 0x19 300+300x10 3300x49 }
+      - { series: 'seata_gateway_overloaded_total{job="seata"}', values: 0x19 300+300x6 2100x53 }
+    promql_expr_test:
+      - { expr: 'max_over_time(ALERTS{alertstate="firing"}[20m])', eval_time: 20m, exp_samples: [] }
+
   - name: one refusal is no overload
     interval: 1m
     input_series:

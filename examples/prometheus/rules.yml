@@ -96,17 +96,21 @@ groups:
         annotations:
           summary: A transaction began more than an hour ago, and has not ended. Run fastify-seata tx list --older-than 1h
 
+      # The short window keeps the alert from beginning long after the failures have ended.
       - alert: SeataRequestsFailing
         expr: >-
-          sum by (namespace, job) (rate(seata_gateway_requests_total{outcome="failed"}[5m]))
-          / sum by (namespace, job) (rate(seata_gateway_requests_total[5m])) > 0.05
-        for: 5m
+          sum by (namespace, job) (rate(seata_gateway_requests_total{outcome="failed"}[2m]))
+          / sum by (namespace, job) (rate(seata_gateway_requests_total[2m])) > 0.05
+          unless sum by (namespace, job) (rate(seata_gateway_requests_total{outcome="failed"}[1m])) == 0
+        for: 4m
         labels: { severity: warning }
         annotations:
           summary: More than 5 % of the requests fail. If rows are locked, fastify-seata locks --hot shows by whom
 
       - alert: SeataOverloaded
-        expr: sum by (namespace, job) (rate(seata_gateway_overloaded_total[2m])) > 0
+        expr: >-
+          sum by (namespace, job) (rate(seata_gateway_overloaded_total[2m])) > 0
+          unless sum by (namespace, job) (rate(seata_gateway_overloaded_total[1m])) == 0
         for: 3m
         labels: { severity: critical }
         annotations:

@@ -16,8 +16,17 @@ export function authorization(key: string, path: string, now: number, method = '
   return `Seata ${now}:${mac}`
 }
 
+const timeIn = (header: string): number => Number(/^Seata (\d+):/.exec(header)?.[1])
+
+/** Set if a signature is refused because of its time. */
+export function clockTrouble(header = ''): string | undefined {
+  const ms = Math.abs(Date.now() - timeIn(header))
+  if (!(ms > MAX_CLOCK_SKEW_MS)) return undefined
+  return `the clocks of the caller and this process differ by ${Math.round(ms / 1_000)} s: synchronize them`
+}
+
 export function isAuthorized(key: string, path: string, header: string, method = 'POST'): boolean {
-  const at = Number(/^Seata (\d+):/.exec(header)?.[1])
+  const at = timeIn(header)
   const given = Buffer.from(header)
   const isSignedWith = (spelling: string) => {
     const expected = Buffer.from(authorization(spelling, path, at, method))

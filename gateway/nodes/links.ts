@@ -4,6 +4,7 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { Secret } from '../../tc-core/base/secrets.ts'
 import { ListedNames } from '../../tc-core/base/transaction-names.ts'
+import { MAX_CLOCK_DIFFERENCE_MS } from '../../tc-core/base/wall-clock.ts'
 import type {
   BeginPlacement,
   CallDone,
@@ -60,6 +61,8 @@ export interface LinkState {
   readonly leads: readonly number[]
   /** Why the node is not used although it runs. Its link may be up. */
   readonly linkTrouble?: string
+  /** Only if the clocks differ too much: by how much that of the node is ahead (ms). */
+  readonly aheadMs?: number
 }
 
 /** How often the routes are compared with the last reports of the nodes (ms). */
@@ -137,13 +140,14 @@ export class Links implements Upstream, NodeLinkOwner {
 
   /** The state of every link. */
   get state(): LinkState[] {
-    return this.#all.map(({ node, address, isUp, relay, terms, trouble, born }) => ({
+    return this.#all.map(({ node, address, isUp, relay, terms, trouble, born, aheadMs = 0 }) => ({
       node,
       address,
       up: isUp,
       through: relay ?? null,
       leads: [...terms.keys()],
       ...trouble,
+      ...(Math.abs(aheadMs) > MAX_CLOCK_DIFFERENCE_MS && { aheadMs }),
       ...(isUp &&
         born !== this.#view.born &&
         this.#refusals.has(address) && { linkTrouble: this.#refusals.get(address)! })

@@ -115,6 +115,11 @@ export class NodeLink {
     return this.#link.trouble
   }
 
+  /** See LinkConnection. */
+  get aheadMs(): number | undefined {
+    return this.#link.aheadMs
+  }
+
   get isUp(): boolean {
     return this.#link.isUp && !this.#unproven
   }

@@ -15,12 +15,15 @@ import { NotAnswered } from './not-answered.ts'
 export const QUERY_TIMEOUT_MS = 5_000
 /** Shorter when all fragments are asked, so that one without a leader does not delay the answers of the others for long. */
 const QUERY_ALL_TIMEOUT_MS = 2_000
+/** A search ends in time for its partial answer to arrive. */
+export const SEARCH_MS = QUERY_ALL_TIMEOUT_MS - 500
 /** Pause before a query is repeated (ms). */
 const PAUSE_MS = 50
 /** The errors of nodes that are too old for operators' queries: they cannot read the message, or do not accept it as a request. */
 const UNKNOWN = [errorText('SEATA_BODY_UNREADABLE', ''), errorText('SEATA_NOT_A_REQUEST', Operate.code)]
 
 const NO_NODE = 'this gateway has not reached any node yet'
+const PARTIAL = 'the search ran out of time, and covers only the oldest transactions: name an XID, or a shorter period'
 
 type Ask = FragmentRequest['ask']
 type RequestOf<A extends Ask> = Extract<FragmentRequest, { ask: A }>
@@ -30,7 +33,7 @@ type Result = object | Refusal | 'late'
 
 export interface AllAnswers<Answer> {
   readonly answers: readonly Answer[]
-  /** The fragments that did not answer, and why, each reason once. */
+  /** The fragments that did not answer in full, and why, each reason once. */
   readonly unavailable: readonly number[]
   readonly reasons?: readonly string[]
 }
@@ -82,10 +85,10 @@ export class AdminQueries {
       fragments.map((fragment) => this.ask<A>(fragment, request, QUERY_ALL_TIMEOUT_MS))
     )
     const answers = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
-    const failures = results.flatMap(({ status }, i) => (status === 'rejected' ? [i] : []))
-    const errors = failures.map((i) => (results[i] as PromiseRejectedResult).reason as Error)
+    const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as Error] : []))
     if (answers.length === 0 && errors[0]) throw errors[0]
-    const reasons = [...new Set(errors.map(({ message }) => message))]
+    const failures = results.flatMap((result, i) => (result.status === 'rejected' || isPartial(result.value) ? i : []))
+    const reasons = [...new Set(errors.map(({ message }) => message)), ...(answers.some(isPartial) ? [PARTIAL] : [])]
     return { answers, unavailable: failures, ...(reasons.length > 0 && { reasons }) }
   }
 
@@ -119,6 +122,8 @@ export class AdminQueries {
     return typeof result === 'string' ? result : answerIn(result, fragment)
   }
 }
+
+const isPartial = (answer: object): boolean => 'isPartial' in answer
 
 type Answer = MessageOf<typeof OperateResult | typeof GlobalStatusResult>
 

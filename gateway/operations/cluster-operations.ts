@@ -16,7 +16,7 @@ import { findTransaction } from '../../tc-core/link/own-requests.ts'
 import { shownResource } from '../../tc-core/wire/shown-resource.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import type { RefusalLog } from '../http/refusal-log.ts'
-import { AdminQueries, type AdminQueriesOptions, QUERY_TIMEOUT_MS } from './admin-queries.ts'
+import { AdminQueries, type AdminQueriesOptions, QUERY_TIMEOUT_MS, SEARCH_MS } from './admin-queries.ts'
 import { askGateways, CLIENTS_PATH, type OtherGateway } from './clients.ts'
 import { overviewOf, page, rankingOf } from './merge.ts'
 import { NotAnswered } from './not-answered.ts'
@@ -60,7 +60,7 @@ export class ClusterOperations implements Operations {
       const { answers, ...rest } = await this.#queries.askAll({ ask: 'history', ...request })
       return { ...page(answers, limit), matches: null, ...rest }
     }
-    const { answers, ...rest } = await this.#queries.askAll({ ask: 'transactions', ...request })
+    const { answers, ...rest } = await this.#queries.askAll({ ask: 'transactions', ...request, within: SEARCH_MS })
     const parts = answers.map(({ items }) => ({ items, more: items.length >= Math.min(limit + 1, MAX_ITEMS) }))
     return { ...page(parts, limit), matches: answers.reduce((sum, { matches }) => sum + matches, 0), ...rest }
   }
@@ -72,7 +72,7 @@ export class ClusterOperations implements Operations {
   }
 
   async locks(filter: LockFilter, limit: number): Promise<LockPage> {
-    const { answers, ...rest } = await this.#queries.askAll({ ask: 'locks', filter, limit })
+    const { answers, ...rest } = await this.#queries.askAll({ ask: 'locks', filter, limit, within: SEARCH_MS })
     const all = answers.flatMap(({ items }) => items)
     // A row that was locked while its table moved is at two homes.
     const items = [

@@ -17,7 +17,7 @@ import {
 } from '../../tc-core/link/operator.ts'
 
 const incomplete = {
-  unavailable: list(whole('Number of a fragment'), 'Fragments that did not answer. What they know is missing here')
+  unavailable: list(whole('Number of a fragment'), 'Fragments that did not answer, or only in part')
 }
 const reasons = { reasons: list(text('A reason'), 'Why they did not answer') }
 export type Incomplete = Pick<LockPage, 'unavailable' | 'reasons'>

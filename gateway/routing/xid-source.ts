@@ -1,6 +1,7 @@
 // Creates XIDs: the fragment of the transaction, the time, and a random part in case two gateways meet.
 import type { Runtime } from '../../tc-core/base/runtime.ts'
-import { EPOCH_MS, transactionId } from '../../tc-core/wire/xid.ts'
+import { transactionId } from '../../tc-core/wire/xid.ts'
+import { UsedTimes } from './used-times.ts'
 
 /** XIDs per millisecond, for traced and for untraced transactions: see isTraced. */
 const SEQUENCES = 2048
@@ -16,8 +17,10 @@ const MAX_DIGITS = 19
 export class XidSource {
   readonly #prefix: string
   readonly #random: Pick<Runtime, 'below'>
-  /** Never before the epoch, even if the clock has not been set yet: such ids would be negative. */
-  #ms = EPOCH_MS
+  readonly #times = new UsedTimes()
+  /** The time of the last call, and the time in its XID. */
+  #now = 0
+  #ms = 0
   #start = 0
   #used = SEQUENCES
   /** For the current millisecond and fragment: the XID with sequence 0 as bytes, and its last digits as a number. */
@@ -34,8 +37,8 @@ export class XidSource {
   }
 
   next(fragment: number, now: number, traced = false): string {
-    if (now > this.#ms) this.#startMs(now)
-    else if (this.#used === SEQUENCES) this.#startMs(this.#ms + 1)
+    if (now > this.#ms || now < this.#now || this.#used === SEQUENCES) this.#startMs(this.#times.take(now))
+    this.#now = now
     if (fragment !== this.#fragment) this.#prepare(fragment)
     const sequence = ((this.#start + this.#used++) % SEQUENCES) * 2 + (traced ? 1 : 0)
     const low = this.#low + sequence

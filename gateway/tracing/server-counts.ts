@@ -51,21 +51,21 @@ export class ServerCounts {
   /** By application. */
   readonly attempts = new Attempts()
   readonly #names: CountedNames | null
-  readonly #clock: Pick<Clock, 'now' | 'defer'>
+  readonly #clock: Pick<Clock, 'now' | 'steady' | 'defer'>
   readonly #counts: MemoryCounts
   readonly #slots = new Array<Begun | undefined>(SLOTS).fill(undefined)
   readonly #slow = new Map<string, Begun>()
   #expiredAt = 0
 
   /** @param names null: transactions are only remembered while they are open */
-  constructor(names: CountedNames | null, clock: Pick<Clock, 'now' | 'defer'>) {
+  constructor(names: CountedNames | null, clock: Pick<Clock, 'now' | 'steady' | 'defer'>) {
     this.#names = names
     this.#clock = clock
     this.#counts = new MemoryCounts(clock)
   }
 
   began(begun: Begun): void {
-    if (begun.since - this.#expiredAt >= GRACE_MS) this.#expire()
+    if (Math.abs(begun.since - this.#expiredAt) >= GRACE_MS) this.#expire()
     const slot = keyOf(begun.xid) % SLOTS
     const older = this.#slots[slot]
     this.#slots[slot] = begun

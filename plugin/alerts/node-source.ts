@@ -1,7 +1,6 @@
 // The problems of a cluster, as one of its nodes sees them. Nodes share their findings, so that one of them can report all.
 
 import { fieldsOf } from '../../tc-core/base/http-client.ts'
-import { unixNow } from '../../tc-core/base/runtime.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
 import { isTransient } from '../../tc-core/cluster/metadata/transient.ts'
 import type { GatewaysSeen } from '../../tc-core/cluster/peers/departures.ts'
@@ -20,7 +19,7 @@ import { withStart } from './store-state.ts'
 const START_MS = 5_000
 
 export interface NodeSourceOptions extends Watched {
-  readonly node: Pick<ClusterNode, 'health' | 'status' | 'notices' | 'gatewaysSeen' | 'linkTrouble'>
+  readonly node: Pick<ClusterNode, 'health' | 'status' | 'notices' | 'gatewaysSeen' | 'linkTrouble' | 'clocks'>
   /** Whether this node can send alerts. A node that cannot becomes the reporter only if no node can. */
   readonly sends: boolean
   /** What else only this node knows. */
@@ -32,7 +31,7 @@ export interface NodeSourceOptions extends Watched {
 /** What a node sends to the others, as JSON. Released versions read these names. */
 interface Shared {
   readonly sends: boolean
-  /** When it was sent (Unix ms). Nodes before version 0.5 send none. */
+  /** When it was sent (Unix ms). Nodes of the versions 0.5 to 0.8 compare it with their clocks. */
   readonly at?: number
   readonly findings: readonly Finding[]
   readonly told: readonly ReportedProblem[]
@@ -68,7 +67,7 @@ export class NodeSource implements AlertSource {
     }
     const nodes = [{ name, up: true, trouble, replicas, disks: resources.disks }]
     const heard = new Map([...node.notices.heard].map(([other, json]) => [other, read(json)]))
-    const clocks = [...heard].map(([other, { at = 0 }]) => ({ name: other, aheadMs: at - unixNow() }))
+    const { clocks } = node
     this.#own = {
       findings: [
         ...findProblems({ ...stores, nodes, clocks, loads: [{ name, ...resources.load }], ...facts?.() }),
@@ -118,7 +117,7 @@ export class NodeSource implements AlertSource {
   share(told: readonly ReportedProblem[]): void {
     const { node, sends } = this.#options
     this.#told = told
-    node.notices.send(JSON.stringify({ ...this.#own, sends, told, at: unixNow() } satisfies Shared))
+    node.notices.send(JSON.stringify({ ...this.#own, sends, told, at: Date.now() } satisfies Shared))
   }
 }
 
@@ -144,10 +143,9 @@ function itemsOf<Item>(list: readonly Item[] | undefined): Item[] {
 
 /** Another version may send something else: what is not understood is left out. */
 function read(json: string): Shared {
-  const { sends, at, findings, told, gateways, databases } = fieldsOf<Shared>(json)
+  const { sends, findings, told, gateways, databases } = fieldsOf<Shared>(json)
   return {
     sends: sends === true,
-    at: Number(at) || 0,
     findings: readFindings(findings),
     gateways: { lost: itemsOf(gateways?.lost), fine: itemsOf(gateways?.fine) },
     databases: itemsOf(databases),

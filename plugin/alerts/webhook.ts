@@ -49,7 +49,7 @@ export class Webhook {
     this.#isSending = true
     while (this.#waiting.size > 0 && !signal.aborted) {
       const [problem, alert] = this.#waiting.entries().next().value!
-      const outcome = await deliver(this.#options, alert, this.#clock.now(), signal)
+      const outcome = await deliver(this.#options, alert, Date.now(), signal)
       if (this.#waiting.get(problem) === alert) {
         this.#waiting.delete(problem)
         // Move it to the end of the queue: the receiver may refuse only this alert.

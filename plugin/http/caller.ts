@@ -1,7 +1,7 @@
 // Who sends an HTTP request, as far as that is proven: a user who has logged in, a tool with a token, or a process that knows the cluster's key.
 
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import { isAuthorized } from '../../gateway/http/signature.ts'
+import { clockTrouble, isAuthorized } from '../../gateway/http/signature.ts'
 import { formatAddress, percentDecoded } from '../../tc-core/base/address.ts'
 
 /** Only pages of this server can send it: for others, browsers ask first, and get no permission. */
@@ -89,7 +89,10 @@ export function requireKey(key: string) {
     reply.header('cache-control', 'no-store')
     if (key === '' || callerOf(request)) return undefined
     const caller = signedCaller(key, request)
-    if (!caller) return reply.code(401).send({ error: 'the cluster has a key: sign the request with it' })
-    return setCaller(request, caller)
+    if (caller) return setCaller(request, caller)
+    const error = clockTrouble(request.headers.authorization)
+    return reply
+      .code(401)
+      .send(error ? { error, clocks: true } : { error: 'the cluster has a key: sign the request with it' })
   }
 }

@@ -11,7 +11,7 @@ import { type Attempt, Pacing, REMEMBERED } from './pacing.ts'
 import type { Endpoint } from './participants-file.ts'
 
 export interface ParticipantOptions {
-  readonly clock: Pick<Clock, 'now' | 'steady'>
+  readonly clock: Pick<Clock, 'steady'>
   readonly logger: Logger
   readonly transport: Transport
 }
@@ -92,8 +92,8 @@ export class Participant implements Resource {
 
   /** Resolves with the status. A redirect is not followed: only the operator says where signed requests go. */
   async #send({ url, keys, timeout }: Endpoint, callback: Callback, traceparent: string): Promise<number> {
-    const { clock, transport } = this.#options
-    const headers = { ...signedHeaders(callback, keys, clock.now()), ...(traceparent !== '' && { traceparent }) }
+    const { transport } = this.#options
+    const headers = { ...signedHeaders(callback, keys, Date.now()), ...(traceparent !== '' && { traceparent }) }
     const limits = { timeoutMs: timeout, maxBytes: MAX_ANSWER_BYTES, allowPartial: true }
     return (await httpRequest(url, { method: 'POST', headers, body: callback.body, ...limits }, transport)).status
   }

@@ -185,13 +185,24 @@ const KINDS = {
     advice:
       'Phase two does not succeed, and rows may stay locked. The web console and `tx show` say why, and what can be done.'
   },
+  clocks: {
+    ...WARNING,
+    openMs: 3_000,
+    resolveMs: 10_000,
+    title: (subjects) =>
+      `The clock of ${subjects.length > MAX_NAMED ? `${subjects.length} processes` : subjects.join(' and ')} differs from the rest`,
+    detail: ({ seconds, other }) =>
+      `${Math.abs(Number(seconds))} s ${Number(seconds) > 0 ? 'ahead of' : 'behind'} ${other}`,
+    advice:
+      'Transactions can time out too early or too late, and signed requests can be refused. Check the clocks on both sides, because either may be the wrong one. A corrected clock needs no restart.'
+  },
   overdue: {
     ...CRITICAL,
     ...OF_TRANSACTIONS,
     openMs: 10_000,
     title: (xids) => `${transactions(xids, 'is', 'are')} long past the timeout, and not rolled back`,
     detail: ({ fragment }) => `the leader of fragment ${fragment} does not act`,
-    advice: 'Compare the clocks of the machines, and read the log of that leader. `tx rollback` ends the transaction.'
+    advice: 'Read the log of that leader. `tx rollback` ends the transaction.'
   },
   saturation: {
     ...WARNING,
@@ -243,16 +254,6 @@ const KINDS = {
     detail: ({ registry, reason }) => `${registry}: ${reason}`,
     advice:
       'Services that ask the registry may not find the coordinator. Check the registry, and its address and login in the option registry.'
-  },
-  clocks: {
-    ...WARNING,
-    openMs: 3_000,
-    // A busy process takes the times in late notices for right.
-    resolveMs: 10_000,
-    title: (subjects) => `The clock of ${list(subjects)} is ahead`,
-    detail: ({ seconds, other }) => `${seconds} s ahead of ${other}`,
-    advice:
-      'After a change of leader, transactions time out too early or too late. Synchronize the clocks of the machines. Then restart a process whose clock was set back, because a running process adjusts to an earlier time only slowly.'
   },
   'node-lost': {
     ...WARNING,

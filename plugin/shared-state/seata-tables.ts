@@ -72,7 +72,7 @@ export class SeataTables {
   /** Whether an undecided transaction has not reached its timeout. */
   async hasOpen(): Promise<boolean> {
     const deadline = `CASE WHEN status = ${GlobalStatus.Begin} THEN begin_time + timeout END`
-    return (await this.#latest(deadline)) > systemRuntime.now()
+    return (await this.#latest(deadline)) > Date.now()
   }
 
   async #latest(time: string): Promise<number> {

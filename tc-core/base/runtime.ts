@@ -8,8 +8,8 @@ import { WallClock } from './wall-clock.ts'
 
 export interface Clock {
   /**
-   * Unix time in whole ms, for log entries and for comparison with other machines. Never goes back, and follows corrections of the wall clock: see
-   * wall-clock.ts.
+   * Unix time in whole ms, for log entries. It follows corrections of the wall clock, and large ones make it jump in
+   * either direction: see wall-clock.ts. For a time that another program checks, use `Date.now()`.
    */
   now(): number
   /**

@@ -1,5 +1,5 @@
-// Unix time that never goes back. It follows the machine's wall clock, but applies small corrections gradually, so that measured durations stay
-// nearly right.
+// Unix time. It follows the machine's wall clock, but applies small corrections gradually, so that measured durations
+// stay nearly right. It goes back only when the wall clock is set back by more than STEP_MS.
 
 /** How often the wall clock is read (ms). Every request asks for the time dozens of times. */
 const CORRECT_EVERY_MS = 100
@@ -12,10 +12,11 @@ const SLEW = 0.1
  * timeout must end. If the clock had been wrong, a few transactions may be rolled back too early, once. Otherwise all transactions that begin here in
  * the next hours would look too old to the next leader.
  *
- * If the wall clock is behind, time cannot go back, so it runs at half speed until it is right.
+ * The same holds if it is behind, or a clock that was a year ahead for a moment would do harm for a year.
  */
-const STEP_MS = 10_000
-const SLOW_DOWN = 0.5
+export const STEP_MS = 10_000
+/** Clocks of two processes that differ by more are reported (ms). */
+export const MAX_CLOCK_DIFFERENCE_MS = 2_000
 
 export class WallClock {
   readonly #wall: () => number
@@ -49,8 +50,9 @@ export class WallClock {
     const wrong = this.#measure() - this.#offset
     const passed = steady - this.#correctedAt
     this.#correctedAt = steady
-    if (wrong > STEP_MS) this.#offset += wrong
-    else this.#offset += Math.min(Math.max(wrong, -passed * (wrong < -STEP_MS ? SLOW_DOWN : SLEW)), passed * SLEW)
+    if (wrong < -STEP_MS) this.#minimum = 0
+    if (Math.abs(wrong) > STEP_MS) this.#offset += wrong
+    else this.#offset += Math.min(Math.max(wrong, -passed * SLEW), passed * SLEW)
   }
 
   /** The true offset. A process that is interrupted between the two clocks measures too little, so the higher of two readings counts. */

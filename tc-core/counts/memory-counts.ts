@@ -1,4 +1,5 @@
 // Counts without a store: those of a gateway for Java servers, and of a leader that keeps no history.
+import { Retention } from '../base/retention.ts'
 import type { Clock } from '../base/runtime.ts'
 import { Batch } from './batch.ts'
 import { type CountQuery, type CountReport, reportOf } from './report.ts'
@@ -17,28 +18,30 @@ class Lines {
     this.#step = step
   }
 
-  add(line: string, now: number): void {
+  add(line: string, now: number, since: number): void {
     addLine(this.all, this.#step, line)
     let size = 0
     for (const { length } of this.all.values()) size += length
     for (const [at, { length }] of this.all) {
-      if (size <= MAX_CHARACTERS && at >= now - KEPT_MS) return
+      if (size <= MAX_CHARACTERS && at >= since) return
       this.all.delete(at)
-      this.since = at + this.#step
+      this.since = Math.min(at + this.#step, now)
       size -= length
     }
   }
 }
 
 export class MemoryCounts {
-  readonly #clock: Pick<Clock, 'now' | 'defer'>
-  readonly #since: number
+  readonly #clock: Pick<Clock, 'now' | 'steady' | 'defer'>
+  readonly #retention: Retention
+  #since: number
   readonly #minutes = new Lines(MINUTE_MS)
   readonly #hours = new Lines(HOUR_MS)
   #batch: Batch
 
-  constructor(clock: Pick<Clock, 'now' | 'defer'>) {
+  constructor(clock: Pick<Clock, 'now' | 'steady' | 'defer'>) {
     this.#clock = clock
+    this.#retention = Retention.of(clock)
     this.#since = clock.now()
     this.#batch = new Batch(this.#since)
   }
@@ -46,9 +49,11 @@ export class MemoryCounts {
   tallyOf(key: Key, now: number): Tally {
     if (!this.#batch.covers(now)) {
       const { line } = this.#batch
-      this.#minutes.add(line, now)
-      this.#hours.add(line, now)
+      const since = this.#retention.since(KEPT_MS)
+      this.#minutes.add(line, now, since)
+      this.#hours.add(line, now, since)
       this.#batch = new Batch(now)
+      this.#since = Math.min(this.#since, now)
     }
     return this.#batch.tallyOf(key)
   }

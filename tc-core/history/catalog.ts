@@ -48,6 +48,8 @@ export interface CatalogLimits {
   readonly bytes: readonly [number, number]
   /** Transactions that began earlier are forgotten (Unix ms). */
   readonly since: number
+  /** A segment with a later time was written while a clock was wrong. */
+  readonly now?: number
 }
 
 /** So many small segments become a larger one, unless it would exceed these sizes. */
@@ -68,7 +70,7 @@ export function withSegment(catalog: Catalog, row: Row, replaced: readonly Row[]
     const fits = left[one.kind]! <= limits.bytes[one.kind] && one.to >= limits.since && kept.length < MAX_ROWS
     // The new segment stays in any case, because it holds the catalog.
     if (one === row || fits) kept.push(one)
-    else forgotten[one.kind] = Math.max(forgotten[one.kind], one.to)
+    else forgotten[one.kind] = Math.max(forgotten[one.kind], Math.min(one.to, limits.now ?? one.to))
   }
   kept.reverse()
   const stays = new Set(kept)

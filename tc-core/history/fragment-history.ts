@@ -1,6 +1,7 @@
 // The history of a fragment on one replica. It learns of every transaction that ends, whoever leads; only the leader writes.
 
 import type { Logger } from '../base/logger.ts'
+import { Retention } from '../base/retention.ts'
 import type { Clock } from '../base/runtime.ts'
 import { TokenBucket } from '../base/token-bucket.ts'
 import type { LeaderView } from '../core/inspect/leader-view.ts'
@@ -47,6 +48,8 @@ export class FragmentHistory {
 
   constructor(options: FragmentHistoryOptions) {
     this.#options = options
+    // The clock is watched from now on, and not only from the first write.
+    Retention.of(options.clock)
     this.#ended = new EndedList(this.#followed())
     this.#rates = this.#newRates()
   }

@@ -1,6 +1,7 @@
 // The history of a fragment while this node leads it: collects what ends, has it written now and then, and answers operators.
 
 import type { Logger } from '../base/logger.ts'
+import { Retention } from '../base/retention.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { LeaderView } from '../core/inspect/leader-view.ts'
 import type { Cursor, FragmentRequest, TransactionDetail, TransactionFilter } from '../link/operator.ts'
@@ -193,7 +194,7 @@ export class Recorder {
   get isEmpty(): boolean {
     const { ended, clock, settings } = this.#options
     void this.#find()
-    const since = clock.now() - settings.ms
+    const since = Retention.of(clock).since(settings.ms)
     return (
       this.#isKnown && !this.#isOff && ended.size === 0 && this.#segments.catalog.rows.every(({ to }) => to < since)
     )

@@ -3,6 +3,7 @@
 // ones are forgotten.
 
 import { SeataError } from '../base/errors.ts'
+import { Retention } from '../base/retention.ts'
 import type { Clock } from '../base/runtime.ts'
 import { detailOf } from '../core/inspect/detail.ts'
 import type { LeaderView } from '../core/inspect/leader-view.ts'
@@ -98,7 +99,7 @@ export class Writer {
 
   #limits(): CatalogLimits {
     const { settings, clock } = this.#options
-    return { bytes: settings.bytes, since: clock.now() - settings.ms }
+    return { bytes: settings.bytes, since: Retention.of(clock).since(settings.ms), now: clock.now() }
   }
 
   /** The lines of the transactions, a few at a time. */

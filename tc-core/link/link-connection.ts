@@ -23,6 +23,8 @@ export interface LinkHandler {
  * was frozen itself has sent no heartbeats.
  */
 const QUIET_HEARTBEATS = 3
+/** Every so many heartbeats, one tells the time, even on a busy link. The other side keeps so many of these times. */
+const TIME = { every: 7, kept: 3 }
 /** The link is closed if more bytes than this wait for the other side to read them. */
 const MAX_UNSENT_BYTES = 128 * 1024 * 1024
 
@@ -46,6 +48,8 @@ export class LinkConnection {
   #closed = false
   #onRelease: ((rest: Buffer) => void) | null = null
   #pingSequence = 0
+  #heartbeats = 0
+  #clockDifferences: number[] = []
   #helloReceived = false
   #sentSinceHeartbeat = false
   #heartbeatsWithoutData = 0
@@ -85,6 +89,11 @@ export class LinkConnection {
     return this.#out.unsent
   }
 
+  /** By how much the other side's clock is ahead (ms); undefined if it has not told. A delay can only lower a reading. */
+  get aheadMs(): number | undefined {
+    return this.#clockDifferences.length < TIME.kept ? undefined : Math.max(...this.#clockDifferences)
+  }
+
   get isQuiet(): boolean {
     return this.#heartbeatsWithoutData >= QUIET_HEARTBEATS
   }
@@ -106,8 +115,8 @@ export class LinkConnection {
     this.send({ type: Hello.code, ...hello })
   }
 
-  #ping(): void {
-    this.send({ type: Ping.code, sequence: ++this.#pingSequence, newest: this.#protocol.newest })
+  #ping(at = 0): void {
+    this.send({ type: Ping.code, sequence: ++this.#pingSequence, newest: this.#protocol.newest, at })
   }
 
   /** @param waitMs the frame is not urgent, and may wait this long for others to leave in the same write */
@@ -186,11 +195,16 @@ export class LinkConnection {
       const frame = readFields(frameSchema, r, OWN_DIALECT) as LinkFrame
       step = 'handled'
       if (frame.type === Hello.code) this.#helloReceived = true
-      if (frame.type === Ping.code) this.supports = frame.newest
+      if (frame.type === Ping.code) this.#onPing(frame)
       else this.#handler.frame(frame)
     } catch (error) {
       this.close(`a ${frameSchema.name} that cannot be ${step} came: ${(error as Error).message}`)
     }
+  }
+
+  #onPing({ newest, at }: MessageOf<typeof Ping>): void {
+    this.supports = newest
+    if (at > 0) this.#clockDifferences = [...this.#clockDifferences, at - this.#clock.now()].slice(-TIME.kept)
   }
 
   #heartbeat(): void {
@@ -204,7 +218,8 @@ export class LinkConnection {
       // Any frame counts as a heartbeat, and heartbeats are not answered, because the other side sends its own. After a pause of this process, send a
       // ping at once to show that it is alive.
       const now = this.#clock.steady()
-      if (!this.#sentSinceHeartbeat || now - this.#lastHeartbeatAt > 1.5 * HEARTBEAT_MS) this.#ping()
+      if (++this.#heartbeats % TIME.every === 0) this.#ping(this.#clock.now())
+      else if (!this.#sentSinceHeartbeat || now - this.#lastHeartbeatAt > 1.5 * HEARTBEAT_MS) this.#ping()
       this.#lastHeartbeatAt = now
       this.#sentSinceHeartbeat = false
       this.#heartbeatsWithoutData++

@@ -60,6 +60,11 @@ export class DialledLink {
     this.#dial()
   }
 
+  /** See LinkConnection. */
+  get aheadMs(): number | undefined {
+    return this.#up ? this.#attempt!.connection.aheadMs : undefined
+  }
+
   get isUp(): boolean {
     return this.#up
   }

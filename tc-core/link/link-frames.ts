@@ -53,6 +53,13 @@ const lastText: Field<string> = {
   write: (w, text, d) => (text === '' ? undefined : str16.write(w, text, d))
 }
 
+/** Also such a last field: a Unix time (ms). Zero stands for none, and takes no byte. */
+const lastTime: Field<number> = {
+  ...u53,
+  read: (r) => (r.left > 0 ? r.u53() : 0),
+  write: (w, at) => (at > 0 ? w.u53(at) : undefined)
+}
+
 /** Also such a last field: the memory of a node, see MemoryUse. It takes no byte while there is room. */
 const fullMemory: Field<{ readonly level: number; readonly usedMiB: number; readonly limitMiB: number } | null> = {
   initial: null,
@@ -102,8 +109,11 @@ export const Hello = schema(1, 'hello', {
   challenge: rest
 })
 
-/** A heartbeat, sent before the hello and when no other frame was sent for a while. `newest`: the newest protocol that the sender supports. */
-export const Ping = schema(2, 'ping', { sequence: i32, newest: protocolOrOldest })
+/**
+ * A heartbeat, sent before the hello and when no other frame was sent for a while. `newest`: the newest protocol that
+ * the sender supports. `at`: its clock, about once a second.
+ */
+export const Ping = schema(2, 'ping', { sequence: i32, newest: protocolOrOldest, at: lastTime })
 
 /** Announces a client session of the gateway before its first request over this link. */
 export const ClientKnown = schema(4, 'clientKnown', {

@@ -339,9 +339,11 @@ export type FragmentRequest =
       readonly filter: TransactionFilter
       readonly limit: number
       readonly after?: Cursor
+      /** After this time (ms), the search ends with a partial answer. Nodes before version 0.9 ignore it. */
+      readonly within?: number
     }
   | { readonly ask: 'transaction'; readonly xid: string }
-  | { readonly ask: 'locks'; readonly filter: LockFilter; readonly limit: number }
+  | { readonly ask: 'locks'; readonly filter: LockFilter; readonly limit: number; readonly within?: number }
   /** `range`: how far back (ms). */
   | { readonly ask: 'conflicts'; readonly range: number }
   | {
@@ -365,9 +367,13 @@ export type FragmentRequest =
 export interface FragmentAnswers {
   readonly overview: FragmentOverview
   /** `matches`: how many live transactions fit, on all pages. */
-  readonly transactions: { readonly items: readonly TransactionSummary[]; readonly matches: number }
+  readonly transactions: {
+    readonly items: readonly TransactionSummary[]
+    readonly matches: number
+    readonly isPartial?: true
+  }
   readonly transaction: { readonly transaction: TransactionDetail | null }
-  readonly locks: { readonly items: readonly LockDetail[]; readonly matches: number }
+  readonly locks: { readonly items: readonly LockDetail[]; readonly matches: number; readonly isPartial?: true }
   readonly conflicts: ConflictReport
   /** `more`: there may be further ones after the last item. */
   /** `total`: about how many transactions a sample stands for. */

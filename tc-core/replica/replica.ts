@@ -292,6 +292,7 @@ export class Replica {
       changedState: () => view.changedState(),
       tracing: LeaderTracing.of(this.#options, view.state, view.position.term),
       onDeposed: () => this.#deposed(view),
+      onClockSetBack: () => void this.#renewLead(view),
       onFailure: (error) => this.#fail(view, error)
     })
     const { storage, clock } = this.#options
@@ -300,6 +301,15 @@ export class Replica {
     const stopAnswering = answerProbes(lane, view.log.keys.alive, clock)
     this.#enter({ name: 'leader', view, leader, stopAnswering })
     if (this.#closure) leader.input(this.#closure)
+  }
+
+  /** Hands the lead to this very process, because a new leader sets all timers anew. */
+  async #renewLead(view: LogView): Promise<void> {
+    if (view.over) return
+    const { node, writer, fragment, logger } = this.#options
+    logger.info({ fragment }, 'the clock was set back: open transactions get their whole timeout again')
+    const index = await this.transferLead(LONG_STALL_MS, { node, writer })
+    if (index > 0) await this.acceptLead(index)
   }
 
   #count({ log, state }: LogView): LeaderCounts | undefined {

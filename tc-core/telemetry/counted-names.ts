@@ -60,7 +60,7 @@ export class CountedNames {
 
   /** Counts a transaction in the metrics. @param ms null if its duration is not known */
   count(application: string, name: string, outcome: Outcome, ms: number | null, now: number): Series {
-    if (now >= this.#nextHour) this.#beginHour(now)
+    if (now >= this.#nextHour || now < this.#nextHour - HOUR_MS) this.#beginHour(now)
     const entry = this.#entryOf(shortened(application, MAX_NAME), shortened(name, MAX_NAME))
     const series = entry.seriesOf(outcome)
     entry.isUsed = true

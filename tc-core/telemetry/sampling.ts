@@ -1,5 +1,10 @@
 // The limits that keep the cost of tracing the same at any load.
 
+import { STEP_MS } from '../base/wall-clock.ts'
+
+/** Whether the second that ends at `until` is over, or the clock was set back. */
+export const isOver = (until: number, now: number): boolean => now >= until || now < until - STEP_MS
+
 /** Allows up to `max` events per second. */
 export class RateLimit {
   readonly #max: number
@@ -11,7 +16,7 @@ export class RateLimit {
   }
 
   take(now: number): boolean {
-    if (now >= this.#until) {
+    if (isOver(this.#until, now)) {
       this.#until = now + 1000
       this.#left = this.#max
     }
@@ -26,8 +31,8 @@ export class Load {
   #until = 0
 
   add(now: number): void {
-    if (now >= this.#until) {
-      this.#before = Math.max(this.#seen, this.#before / 2) / 2 ** Math.floor((now - this.#until) / 1000)
+    if (isOver(this.#until, now)) {
+      this.#before = Math.max(this.#seen, this.#before / 2) / 2 ** Math.floor(Math.abs(now - this.#until) / 1000)
       this.#seen = 0
       this.#until = now + 1000
     }
@@ -56,7 +61,7 @@ export class Slowest {
   #at = 0
 
   take(ms: number, now: number): boolean {
-    const bar = Math.max(SLOW_MS, this.#bar * 2 ** (Math.min(0, this.#at - now) / 1000))
+    const bar = Math.max(SLOW_MS, this.#bar * 2 ** (-Math.abs(now - this.#at) / 1000))
     if (ms < bar) return false
     this.#bar = bar * RAISE
     this.#at = now

@@ -1,5 +1,5 @@
 // Limits how many transactions are traced where every gateway decides for itself, so that gateways with a similar load choose the same ones.
-import { consoleRate } from './sampling.ts'
+import { consoleRate, isOver } from './sampling.ts'
 
 /** A gateway takes fewer transactions that began elsewhere, so that it takes none that the other gateway has left out. */
 const FEWER = 0.75
@@ -34,8 +34,8 @@ export class SharedLimit {
    * @param rank from 0 to 1, the same at all gateways
    */
   take(rank: number, beganHere: boolean, now: number): boolean {
-    if (now >= this.#until) {
-      this.#load = Math.max(this.#seen, this.#load * DECAY) * DECAY ** ((now - this.#until) / 1000)
+    if (isOver(this.#until, now)) {
+      this.#load = Math.max(this.#seen, this.#load * DECAY) * DECAY ** (Math.abs(now - this.#until) / 1000)
       this.#seen = 0
       this.#until = now + 1000
     }

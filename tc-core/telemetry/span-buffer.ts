@@ -91,7 +91,7 @@ export class SpanBuffer implements SpanSink {
 
   #thin(now: number): void {
     const all = Array.from(this.#parts.values(), (part) => {
-      const age = Math.max(1, now - part.head.last)
+      const age = Math.max(1, Math.abs(now - part.head.last))
       return { part, horizon: (age * part.head.rank) / RANKS, slowness: durationOf(part.head) / (age + FADE_MS) }
     })
     const slow = this.#spared(all.sort((a, b) => b.slowness - a.slowness))

@@ -21,6 +21,8 @@ let earlierMs = 0
 export class Host extends Machine {
   readonly site: Site
   hasTls = false
+  /** By how much its system clock is wrong. */
+  aheadMs = 0
   /** Stands for an earlier version of the program. */
   protocol: number | undefined
 
@@ -85,7 +87,7 @@ function replaceGlobals(): void {
   for (const name of ['Timeout', 'Interval', 'Immediate'] as const) replaceTimer(name)
   const epoch = Math.ceil(Date.now() / HOUR_MS) * HOUR_MS
   performance.now = () => earlierMs + (time?.now ?? 0)
-  Date.now = () => Math.floor(epoch + performance.now())
+  Date.now = () => Math.floor(epoch + performance.now()) + (running.getStore()?.aheadMs ?? 0)
   performance.eventLoopUtilization = () => ({ idle: 1, active: 0, utilization: 0 })
   AbortSignal.timeout = (ms) => {
     const controller = new AbortController()
@@ -96,6 +98,7 @@ function replaceGlobals(): void {
     throw new Error('a simulated server must not open a real connection')
   }
   Object.assign(systemRuntime, {
+    now: () => Date.now(),
     id: () => Host.current.id(),
     below: (n) => Host.current.below(n),
     connect: (address) => Host.current.connect(address),

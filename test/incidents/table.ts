@@ -1,4 +1,5 @@
 // The incidents: how each is caused and ended, and what an operator must be told.
+
 import { join } from 'node:path'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import {
@@ -18,6 +19,7 @@ import {
 } from './incident.ts'
 import { JAVA_HOST } from './java.ts'
 import { OF_PROCEDURES } from './procedures.ts'
+import type { Site } from './site.ts'
 import { STORE_HOST } from './store.ts'
 import { XaService } from './xa-service.ts'
 
@@ -82,6 +84,35 @@ const QUIET: readonly Incident[] = [
     cause: both(store({ quotaBytes: 300_000 }), callers({ perSecond: 30 }))
   }
 ]
+
+const clockOf =
+  (server: (site: Site) => Site['victim'], minutes: number): Cause =>
+  (site) => {
+    server(site).host.aheadMs = minutes * 60_000
+    return () => (server(site).host.aheadMs = 0)
+  }
+
+const OF_CLOCKS = [5, -5].flatMap((minutes): Incident[] => {
+  const way = minutes > 0 ? 'ahead' : 'behind'
+  const common = { seconds: 25, losesCounts: true }
+  return [
+    {
+      ...common,
+      title: `the clock of a node is ${way}`,
+      on: SEVERAL,
+      cause: clockOf(({ victim }) => victim, minutes),
+      first: new RegExp(`^clocks: The clock of node \\S*[np]2\\S* differs.*300 s ${way}`)
+    },
+    {
+      ...common,
+      title: `the clock of a gateway is ${way}`,
+      on: ['cluster'],
+      options: { node: { clusterKey: 'k'.repeat(32) }, door: { clusterKey: 'k'.repeat(32) } },
+      cause: clockOf(({ doors }) => doors[0]!, minutes),
+      first: new RegExp(`^clocks: The clock of gateway g1\\S* differs.*300 s ${way}`)
+    }
+  ]
+})
 
 const SLOW = { on: OWN, keepsLeaders: true }
 

@@ -1,5 +1,5 @@
 // raftkv opens its folder with all confirmed writes: after kills at awkward moments, and after an upgrade.
-import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { eventually } from '../support/eventually.ts'
@@ -62,3 +62,24 @@ test.serial('a member that was killed between two files of its log takes writes 
   t.is(await ask(store, 'MGET', 'a', 'b'), 'before,after')
   t.is(await ask(store, 'DEL', 'large'), '1')
 })
+
+test.serial(
+  'a member that was killed between storing a snapshot and clearing its log takes writes again',
+  async (t) => {
+    const store = await RaftkvServers.start(t, buildRaftkv(t), 1)
+    await ask(store, 'SET', 'a', 'older')
+    await store.killAll()
+    // A snapshot far beyond the end of the log, with the value `newer` for the key `a`, in Go's gob encoding.
+    const state = Buffer.from('DX8EAQL/gAABDAEKAAAM/4AAAQFhBW5ld2Vy', 'base64')
+    const place = { Version: 1, ID: '2-500-1', Index: 500, Term: 2, ConfigurationIndex: 1 }
+    const meta = { ...place, Configuration: store.configuration, Size: state.length, CRC: '5+/lhFdVsyU=' }
+    const folder = join(store.folderOf(0), 'snapshots', meta.ID)
+    mkdirSync(folder)
+    writeFileSync(join(folder, 'state.bin'), state)
+    writeFileSync(join(folder, 'meta.json'), JSON.stringify(meta))
+
+    store.startAll()
+    await ask(store, 'SET', 'b', 'after')
+    t.is(await ask(store, 'MGET', 'a', 'b'), 'newer,after')
+  }
+)

@@ -62,6 +62,11 @@ export class RaftkvServers {
     return `redis://${this.nodes.join(',')}?reads=linearizable`
   }
 
+  /** As hashicorp/raft writes it into snapshots. */
+  get configuration() {
+    return { Servers: this.#ports.map(([, raft], id) => ({ ID: this.nodes[id], Address: `127.0.0.1:${raft}` })) }
+  }
+
   folderOf(id: number): string {
     return join(this.#folder, String(id))
   }

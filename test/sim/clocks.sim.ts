@@ -64,6 +64,22 @@ test('a transaction that began after the clock of its node was corrected by an h
   t.true([GlobalStatus.TimeoutRollbacked, GlobalStatus.Finished].includes(late.globalStatus), `${late.globalStatus}`)
 })
 
+test('a clock that was a year ahead delays no timeout once it is corrected', async (t) => {
+  const steady = new Steady(9, 1, { nodes: 1 })
+  await steady.settled()
+  const { machine } = steady.cluster.nodes[0]!
+  const xids: string[] = []
+  for (const hours of [8_760, -8_760]) {
+    machine.correct(hours * HOUR_MS)
+    await steady.advance(300)
+    xids.push((await answer(steady, { type: 1, timeout: 10_000, transactionName: 'clocks' })).xid)
+  }
+  for (const expected of [GlobalStatus.Begin, GlobalStatus.TimeoutRollbacked]) {
+    await steady.advance(6_000)
+    for (const xid of xids) t.is((await answer(steady, { type: 15, xid, extraData: '' })).globalStatus, expected)
+  }
+})
+
 /** Sends a request and advances virtual time until it is answered. */
 async function answer(steady: Steady, message: { type: number; [field: string]: unknown }) {
   let answered: { [field: string]: any } | null | undefined

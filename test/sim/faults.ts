@@ -134,18 +134,14 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     machine.correct(ms)
     return { text: `the clock of ${name} is corrected by ${ms} ms` }
   },
-  // A process follows a clock that jumps ahead at once, but one that goes back only slowly. Operators restart such a process.
   clockWrong: ({ cluster, random }) => {
     const slot = random.pick(cluster.nodes)
     const hours = random.pick([-5, -1, 1, 5])
-    slot.machine.correct(hours * 3_600_000)
+    const { machine } = slot
+    machine.correct(hours * 3_600_000)
     return {
       text: `the clock of ${slot.name} is wrong by ${hours} h`,
-      end: () =>
-        endAll(
-          () => slot.kill(false),
-          () => slot.start()
-        )
+      end: () => machine.correct(-hours * 3_600_000)
     }
   },
   operator: ({ operator, random }) => ({ text: operator.act(random) }),

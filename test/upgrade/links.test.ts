@@ -21,7 +21,7 @@ const FRAMES: readonly (readonly [frame: f.LinkFrame, hex: string])[] = [
     '010200016300016e000000000000000378'
   ],
   // `newest` is new: it comes last, where b8c4942 does not read.
-  [{ type: f.Ping.code, sequence: 1, newest: 4 }, '0000000104'],
+  [{ type: f.Ping.code, sequence: 1, newest: 4, at: 0 }, '0000000104'],
   [
     {
       type: f.ClientKnown.code,

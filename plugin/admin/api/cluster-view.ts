@@ -21,7 +21,13 @@ const member = object(
     replicas: orNull(list(REPLICA, 'Its fragments; null if it does not answer'))
   },
   'A node',
-  { linkTrouble: text('Why this gateway does not use it although it runs, such as a refused certificate') }
+  {
+    linkTrouble: text('Why this gateway does not use it although it runs, such as a refused certificate'),
+    aheadMs: {
+      type: 'integer',
+      description: "Only if the clocks differ: by how much its clock is ahead of this gateway's"
+    } as const
+  }
 )
 
 export const CLUSTER = object(

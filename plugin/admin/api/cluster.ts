@@ -40,12 +40,12 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
   }
   const nodes = backend.nodes()
   const answers = await Promise.all(nodes.map(({ http }) => askNode(http, key, logRefusal)))
-  const members = nodes.map(({ node, address, up, linkTrouble }, i): MemberView => {
+  const members = nodes.map(({ node, address, up, linkTrouble, aheadMs }, i): MemberView => {
     const own = answers[i]
     const role =
       answers.flatMap((answer) => answer?.members.find(({ name }) => name === node)?.role ?? [])[0] ?? 'member'
     const more = { version: own?.version ?? null, trouble: own?.trouble ?? null, replicas: own?.fragments ?? null }
-    return { name: node, address, role, up, ...more, ...(linkTrouble && { linkTrouble }) }
+    return { name: node, address, role, up, ...more, ...(linkTrouble && { linkTrouble }), ...(aheadMs && { aheadMs }) }
   })
   const store = answers.find((answer) => answer !== null)?.store ?? backend.store
   // Nodes before version 0.3 report neither tables nor stores.

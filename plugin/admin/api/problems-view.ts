@@ -2,6 +2,7 @@
 import type { OVERVIEW, Ranking } from '../../../gateway/operations/operations.ts'
 import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
 import type { OpenAlert } from '../../alerts/open-alerts.ts'
+import type { ClockReading } from '../../problems/clocks.ts'
 import { type Finding, found, readFindings, subjectsOf } from '../../problems/finding.ts'
 import { isKind, type Kind } from '../../problems/kinds.ts'
 import { listOf, type Problem } from '../../problems/list.ts'
@@ -63,14 +64,22 @@ function factsOf({ cluster, status, overview, conflicts }: Answers, now: number)
     nodes: members.map((member) => ({ ...member, name: member.name || member.address })),
     cutOff: isCutOff ? { name, reason: fragments.length > 0 ? linkTroubles(members) : troubles.join('; ') } : null,
     upstreams: { gateway: name, troubles: upstreamTroubles, migrates: members.length > 0 },
+    clocks: clocksOf(name, members),
     loads: status?.items ?? [],
     transactions: {
       now,
       stuck: overview ? [...overview.failed, ...overview.retrying] : [],
-      oldest: overview?.oldest ? [overview.oldest] : [],
+      // Only the leader knows whether a timeout has passed, because our clock may differ from its clock.
+      oldest: overview?.oldest && status?.alerts.some(({ kind }) => kind === 'overdue') ? [overview.oldest] : [],
       holders: conflicts?.holders.filter(({ transaction }) => transaction?.ended === null) ?? []
     }
   }
+}
+
+/** Nodes report wrong clocks. But if they all differ from this gateway, they may refuse its request for their alerts. */
+function clocksOf(gateway: string, members: ClusterAnswer['members']): ClockReading[] {
+  const nodes = members.flatMap(({ name, up, aheadMs = 0 }) => (up ? { name: `node ${name}`, aheadMs } : []))
+  return nodes.every(({ aheadMs }) => aheadMs !== 0) ? [{ name: `gateway ${gateway}`, aheadMs: 0 }, ...nodes] : []
 }
 
 /** Processes before version 0.4 send only lines of text. */

@@ -1,6 +1,5 @@
 // How a client introduces itself to a server, as a TM and as an RM.
 
-import type { Clock } from '../../../tc-core/base/runtime.ts'
 import { RegisterRM, RegisterTM } from '../../../tc-core/wire/messages/index.ts'
 import { HEARS_GOODBYE } from '../../../tc-core/wire/own-client.ts'
 import { sign } from '../../../tc-core/wire/signature.ts'
@@ -14,12 +13,12 @@ function identity({ applicationId, transactionGroup }: Settings) {
   return { version: VERSION, applicationId, transactionServiceGroup: transactionGroup }
 }
 
-export function tmRole(settings: Settings, clock: Clock): Role {
+export function tmRole(settings: Settings): Role {
   const { key, transactionGroup } = settings
   return {
     name: 'TM',
     registration(ip) {
-      const timestamp = String(clock.now())
+      const timestamp = String(Date.now())
       const digest = key && sign(key.secret, transactionGroup, ip, timestamp).toString('base64')
       const signed = key && { ak: key.name, digest, timestamp, authVersion: 'V4' }
       const lines = Object.entries({ ...signed, vgroup: transactionGroup, ip }).map((pair) => `${pair.join('=')}\n`)

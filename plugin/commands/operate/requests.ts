@@ -62,7 +62,8 @@ function noAnswer(at: string): (error: unknown) => never {
 }
 
 function unauthorized(text: string): Error {
-  const { error, login } = fieldsOf(text)
+  const { error, login, clocks } = fieldsOf(text)
+  if (clocks) return new Error(String(error))
   const hint = login === undefined ? 'give it with --cluster-key' : 'give a token with --token, or in SEATA_TOKEN'
   return new Error(`${error ?? 'HTTP 401'}: ${hint}`)
 }

@@ -218,6 +218,6 @@ export function clientTable(items: readonly ClientView[], now: number): string[]
 /** What is missing in a list. */
 export function missingText({ unavailable, reasons = [] }: Incomplete): string[] {
   const silent =
-    unavailable.length === 0 ? [] : [`Not complete, because fragments do not answer: ${unavailable.join(', ')}`]
+    unavailable.length === 0 ? [] : [`Not complete, because fragments do not answer in full: ${unavailable.join(', ')}`]
   return [...silent, ...reasons]
 }

@@ -36,7 +36,7 @@ export interface ClientAdmissionOptions {
   readonly total: RateLimit | null
   readonly audit: Audit
   readonly logger: Logger
-  readonly clock: Pick<Clock, 'now' | 'steady' | 'timer'>
+  readonly clock: Pick<Clock, 'steady' | 'timer'>
 }
 
 export class ClientAdmission implements Admission {
@@ -76,7 +76,7 @@ export class ClientAdmission implements Admission {
     // A connection keeps its name when it registers as an RM, and its resources when it registers as a TM.
     const { applicationId, transactionServiceGroup } = (isTm ? null : session.client) ?? (message as ClientIdentity)
     const resourceIds = isTm ? resourcesOf(session) : (message as MessageOf<typeof RegisterRM>).resourceIds
-    const key = isTm ? keyOfTm(this.#keys, message as ClientIdentity, session.ip, this.#options.clock.now()) : NO_TM
+    const key = isTm ? keyOfTm(this.#keys, message as ClientIdentity, session.ip, Date.now()) : NO_TM
     const shown = !isTm ? this.#keysOfRm(session, applicationId) : typeof key === 'string' ? [] : [key]
     const candidate: Candidate = {
       applicationId,

@@ -45,6 +45,11 @@ export class GatewayLink {
     return this.#connection.supports
   }
 
+  /** See LinkConnection. */
+  get aheadMs(): number | undefined {
+    return this.#connection.aheadMs
+  }
+
   send(frame: f.LinkFrame): void {
     this.#connection.send(frame)
   }

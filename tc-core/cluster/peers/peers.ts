@@ -130,6 +130,11 @@ export class Peer {
     return this.#link.trouble
   }
 
+  /** See LinkConnection. */
+  get aheadMs(): number | undefined {
+    return this.#link.aheadMs
+  }
+
   get isUp(): boolean {
     return this.#link.isUp
   }

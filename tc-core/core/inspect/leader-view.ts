@@ -11,6 +11,8 @@ export interface LeaderView {
   /** Since when this node leads (Unix ms), and the number of transactions that had begun by then. It knows no earlier times. */
   readonly since: number
   readonly inherited: number
+  /** The time for this question is over. */
+  readonly isLate?: () => boolean
 }
 
 /** Yields after each slice of work, so that others get their turn, and returns the answer. */

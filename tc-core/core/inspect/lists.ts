@@ -148,6 +148,7 @@ export function* transactions(
   const { xid, row } = filter
   let matches = 0
   for (const seen of candidates(view, xid)) {
+    if (view.isLate?.()) return { items: yield* summaries(view, first.all, budget), matches, isPartial: true }
     if (budget.spend(1)) yield
     if (!seen || !fits(seen)) continue
     // Reading a packed one takes longer.
@@ -198,7 +199,7 @@ function* locksRow(session: Session, row: string, budget: WorkBudget): Sliced<bo
 }
 
 export function* locks(
-  { state, conflicts }: LeaderView,
+  { state, conflicts, isLate }: LeaderView,
   { filter, limit }: Question<'locks'>
 ): Sliced<FragmentAnswers['locks']> {
   const budget = new WorkBudget()
@@ -206,9 +207,13 @@ export function* locks(
   const { owners } = state.locks
   const max = Math.min(limit, MAX_ITEMS)
   const items: LockDetail[] = []
+  const isAll = Object.keys(filter).length === 0
   let matches = 0
   for (const owner of filter.xid === undefined ? owners.values() : [owners.get(filter.xid)]) {
     if (!owner) continue
+    // The rest would only be counted, and the state knows that number.
+    if (isAll && matches > MAX_ITEMS) return { items, matches: Math.max(matches, state.locks.count) }
+    if (isLate?.()) return { items, matches, isPartial: true }
     if (!owners.isAwake(owner) && budget.spend(READING)) yield
     const { holdings } = owner
     // A copy, because branches may release their rows between two slices.

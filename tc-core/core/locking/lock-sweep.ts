@@ -30,7 +30,8 @@ export function checkConflict(f: Context, xid: string, resourceId: string, rows:
 }
 
 function askIfOld(f: Context, { xid, fragment }: Owner, holding: Holding, age: number): void {
-  if (f.now - Math.abs(holding.checkedAt) < age || !keeps(f, 'sweep')) return
+  // The last question seems to lie in the future if the clock was set back since.
+  if (Math.abs(f.now - Math.abs(holding.checkedAt)) < age || !keeps(f, 'sweep')) return
   holding.checkedAt = -f.now
   f.send(fragment, { type: BranchNeeded.code, xid, branchId: holding.branchId }, 'now')
 }

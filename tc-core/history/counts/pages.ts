@@ -1,6 +1,7 @@
 // The counts of a fragment in the store, in a chain of segments like that of the history. Each write adds a small
 // segment. These are later added to two kinds of pages: the hours of a day, and the minutes of an hour. A segment and
 // its catalog are one value, so a process may die after any write without losing a count or repeating it.
+import { Retention } from '../../base/retention.ts'
 import type { Clock } from '../../base/runtime.ts'
 import type { CountQuery } from '../../counts/report.ts'
 import { addLine, DAY_MS, HOUR_MS, KEPT_MS, MINUTE_MS, startOf, timeIn } from '../../counts/tally.ts'
@@ -92,7 +93,11 @@ export class Pages {
     const packed = await packer.pack(text)
     // Only minutes are dropped for lack of space. The limit on names bounds the hours.
     const kind = place.level === MINUTES ? ORDINARY : NOTABLE
-    const limits = { bytes: [countBytes, Number.POSITIVE_INFINITY], since: this.#clock.now() - KEPT_MS } as const
+    const limits = {
+      bytes: [countBytes, Number.POSITIVE_INFINITY],
+      since: Retention.of(this.#clock).since(KEPT_MS),
+      now: this.#clock.now()
+    } as const
     const row = { ...place, kind, count: lines.length, bytes: packed.length, unpacked: text.length } as const
     return this.#segments.add(packed, (catalog, n) => change(withSegment(catalog, { ...row, n }, replaced, limits)))
   }

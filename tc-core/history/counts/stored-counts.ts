@@ -1,6 +1,8 @@
 // Writes the counts of a leader to the store every few seconds, beside the log. It writes only transactions whose end
 // is in the log, because the next leader ends and counts all others.
+
 import type { Logger } from '../../base/logger.ts'
+import { Retention } from '../../base/retention.ts'
 import type { Clock } from '../../base/runtime.ts'
 import { Batch } from '../../counts/batch.ts'
 import { type CountQuery, type CountReport, reportOf } from '../../counts/report.ts'
@@ -88,7 +90,7 @@ export class StoredCounts {
       this.#finding ??= this.#inTurn(async () => {}).catch((error) => this.#failed(error))
       return this.#hasFailed
     }
-    const since = this.#options.clock.now() - KEPT_MS
+    const since = Retention.of(this.#options.clock).since(KEPT_MS)
     return this.#waiting.length === 0 && this.#segments.catalog.rows.every(({ to }) => to < since)
   }
 

@@ -225,7 +225,7 @@ export class NodeMetrics {
   }
 
   #rotate(now: number): void {
-    if (now - this.#rotatedAt < INTERVAL_MS) return
+    if (Math.abs(now - this.#rotatedAt) < INTERVAL_MS) return
     const isNext = now - this.#rotatedAt < 2 * INTERVAL_MS
     this.#rotatedAt = now
     for (const application of this.#applications.values()) {

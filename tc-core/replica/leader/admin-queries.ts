@@ -90,8 +90,10 @@ export class AdminQueries {
   }
 
   #fromState(question: Live, tell: (value: object) => void, fail: (error: unknown) => void): void {
-    const slices = answerQuestion(this.#view, question, this.#options.clock.now())
-    if (!SliceScheduler.of(this.#options.clock).add(() => this.#go(slices, tell, fail)))
+    const { clock } = this.#options
+    const until = clock.steady() + (('within' in question && question.within) || Number.POSITIVE_INFINITY)
+    const slices = answerQuestion({ ...this.#view, isLate: () => clock.steady() >= until }, question, clock.now())
+    if (!SliceScheduler.of(clock).add(() => this.#go(slices, tell, fail)))
       fail('too many questions at the same time: try again')
   }
 

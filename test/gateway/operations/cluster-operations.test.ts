@@ -67,6 +67,14 @@ test('fragments that do not answer are named, and the others are shown', async (
   t.deepEqual(unavailable, [1])
 })
 
+test('a search that ran out of time shows what it has found, and says so', async (t) => {
+  const found = { items: [summary(XID, 1)], matches: 1, isPartial: true }
+  const fake = new FakeFragments(2, ({ fragment }) => (fragment === 1 ? found : { items: [], matches: 0 }))
+  const { items, unavailable, reasons } = await fake.operations.transactions({ name: 'a' }, { limit: 9, ended: false })
+  t.deepEqual([items, unavailable], [found.items, [1]])
+  t.regex(reasons!.join(), /ran out of time/)
+})
+
 test('an action is planned first, and a refused one is not sent', async (t) => {
   const fake = new FakeFragments(2, () => REFUSED)
   t.deepEqual(await fake.operations.act(PAUSE, ACTOR), REFUSED)

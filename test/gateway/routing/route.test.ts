@@ -203,3 +203,19 @@ test('proposed ids never repeat, even with more than 4096 per ms, and are ip:por
     t.true(BigInt(id) < 2n ** 63n)
   }
 })
+
+test('XIDs get the right time again when a clock that was ahead is corrected', (t) => {
+  const source = new XidSource('h:1', systemRuntime)
+  const times = [0, 3_600_000, 5_000, 5_001].map((ms) => 1_800_000_000_000 + ms)
+  t.deepEqual(
+    times.map((now) => timeOf(source.next(0, now))),
+    times
+  )
+})
+
+test('no XID repeats, however the clock jumps', (t) => {
+  const source = new XidSource('h:1', { below: () => 0 })
+  const r = random(5)
+  const xids = Array.from({ length: 20_000 }, () => source.next(0, EPOCH_MS + r.below(40) * 10_020 + r.below(30)))
+  t.is(new Set(xids).size, xids.length)
+})

@@ -59,3 +59,13 @@ func finishRotation(dir string) error {
 	state.Segments, state.NextSegmentID = append(state.Segments, next), next.ID+1
 	return meta.CommitState(state)
 }
+
+// A follower first stores its leader's snapshot, and then clears its log. After a kill in between, the next entry would
+// leave a gap, which raft-wal refuses.
+func dropOutdatedLog(logs raft.LogStore, snapshots raft.SnapshotStore) error {
+	stored, last := must(snapshots.List()), must(logs.LastIndex())
+	if len(stored) == 0 || last == 0 || last >= stored[0].Index {
+		return nil
+	}
+	return logs.DeleteRange(must(logs.FirstIndex()), last)
+}

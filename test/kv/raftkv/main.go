@@ -144,6 +144,7 @@ func main() {
 	must(0, os.MkdirAll(*dir, 0o700))
 	logs := must(openLog(*dir))
 	snapshots := must(raft.NewFileSnapshotStore(*dir, 2, os.Stderr))
+	must(0, dropOutdatedLog(logs, snapshots))
 	transport := must(raft.NewTCPTransport(string(me.Address), nil, 3, 5*time.Second, os.Stderr))
 	m := &machine{values: map[string][]byte{}}
 	r := must(raft.NewRaft(config, m, must(raft.NewLogCache(512, logs)), logs, snapshots, transport))

@@ -149,11 +149,3 @@ test('gateways and databases are judged by what all nodes have seen', (t) => {
   heard.set('n3', says({ databases: use('b') }))
   t.deepEqual(subjects(), ['gateway-lost gateway g1', 'split-locks database d1'])
 })
-
-test('a node whose clock is far ahead is a problem, and an old notice is none', (t) => {
-  const { subjects, heard } = source()
-  heard.set('n1', says({ at: Date.now() - 3_600_000 }))
-  t.deepEqual(subjects(), [])
-  heard.set('n3', says({ at: Date.now() + 3_600_000 }))
-  t.deepEqual(subjects(), ['clocks node n3'])
-})

@@ -1,28 +1,32 @@
 // Time for the log while the machine's wall clock is set ahead or back by seconds and hours.
 import test from 'ava'
-import { WallClock } from '../../../tc-core/base/wall-clock.ts'
+import { STEP_MS, WallClock } from '../../../tc-core/base/wall-clock.ts'
 
 const EPOCH_MS = 1_800_000_000_000
 const HOUR_MS = 3_600_000
 
-/** A machine whose wall clock is set by `correct`. Every reading checks that time never goes back. */
+/** A machine whose wall clock is set by `correct`. Every reading checks that only a large step sets time back. */
 function machine(since = 5_000) {
   let steady = since
   let ahead = 0
   let last = 0
+  let mayGoBack = false
   const clock = new WallClock(
     () => Math.floor(EPOCH_MS + steady + ahead),
     () => steady
   )
   const now = () => {
     const time = clock.at(steady)
-    if (time < last) throw new Error(`${time} after ${last}`)
+    if (time < last && !mayGoBack) throw new Error(`${time} after ${last}`)
     last = time
     return time
   }
   return {
     now,
-    correct: (ms: number) => void (ahead += ms),
+    correct: (ms: number) => {
+      ahead += ms
+      mayGoBack = ms < -STEP_MS
+    },
     /** Lets time pass. Returns how much of it passed on the clock. */
     pass: (ms: number, step = 7.3) => {
       const [before, end] = [now(), steady + ms]
@@ -72,12 +76,11 @@ test('after the machine slept, or when its clock was hours behind, the new time 
   t.true(within(m.behind, 0, 2))
 })
 
-test('when a clock was an hour ahead, time passes at half its speed until it is right', (t) => {
+test('when a clock was an hour ahead, the corrected time is used at once', (t) => {
   const m = machine()
   m.pass(1_000)
   m.correct(-HOUR_MS)
-  t.true(within(m.pass(60_000), 29_900, 30_100))
-  m.pass(2 * HOUR_MS + 100_000, 97)
+  m.pass(200)
   t.true(within(m.behind, 0, 2), `${m.behind} ms off`)
   t.true(within(m.pass(10_000), 9_998, 10_002))
 })

@@ -149,6 +149,18 @@ test('a week is read from a few segments, and older counts are deleted', async (
   t.true(stored().length < 8 * 24 + 80, `${stored().length} segments`)
 })
 
+test('a clock that is a year ahead for some seconds deletes no counts', async (t) => {
+  const { world, clock, lead } = fragment()
+  const leader = lead()
+  for (const days of [0, 365, -365]) {
+    clock.correct(days * DAY_MS)
+    await world.pass(200)
+    leader.end()
+    await world.pass(20_000)
+  }
+  t.is(await leader.total(), 2)
+})
+
 test('counts keep a closed fragment for more than a week, also under its next leader', async (t) => {
   const { world, lead } = fragment()
   const first = lead()

@@ -149,6 +149,19 @@ test('age: what began too long ago goes with the next segment', async (t) => {
   t.deepEqual((await world.all()).items.length, 1)
 })
 
+test('age: a clock that is a year ahead for some seconds deletes nothing', async (t) => {
+  const world = new HistoryWorld(2, { days: 1 })
+  const year = 365 * 86_400_000
+  await world.pass(3_600_000)
+  for (const ms of [0, year, -year]) {
+    world.replicas[0]!.machine.correct(ms)
+    await world.pass(200)
+    world.end(0, 10)
+    await world.pass(20_000)
+  }
+  t.is((await world.all()).items.length, 30)
+})
+
 test('a history is empty when nobody can find a transaction in it, whoever leads', async (t) => {
   const world = new HistoryWorld(2, { days: 1 / 24 })
   const isEmpty = async () => {

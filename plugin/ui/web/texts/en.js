@@ -46,8 +46,7 @@ export const en = {
   'error.page': 'Unexpected response from the server. If it was upgraded, reload the page.',
   'error.old': 'Last updated {time}.',
   'incomplete.servers': 'Partial results:',
-  incomplete:
-    '{count|Fragment|Fragments} {fragments} {count|is|are} unreachable, so {count|its|their} transactions are not shown.',
+  incomplete: '{count|Fragment|Fragments} {fragments} did not answer in full, so transactions may be missing.',
 
   login: 'Log in',
   logout: 'Log out',

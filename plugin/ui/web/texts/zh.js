@@ -47,7 +47,7 @@ export const zh = {
   'error.page': '此页面无法识别服务器的答复。如果服务器已升级，请重新加载页面。',
   'error.old': '以下是 {time} 的数据。',
   'incomplete.servers': '并非所有事务都显示在此处：',
-  incomplete: '分片 {fragments} 没有响应，其中的事务未显示。',
+  incomplete: '分片 {fragments} 没有完整响应，可能缺少部分事务。',
 
   login: '登录',
   logout: '退出登录',

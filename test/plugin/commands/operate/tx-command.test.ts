@@ -152,7 +152,7 @@ test('a list says what was missing on any of its pages', async (t) => {
   const at = new URL(await app.listen({ host: '127.0.0.1', port: 0 })).host
   t.deepEqual(await runCommand(['tx', 'list', '--at', at]), [
     'No transaction fits.',
-    'Not complete, because fragments do not answer: 1',
+    'Not complete, because fragments do not answer in full: 1',
     'fragment 1 has no leader'
   ])
 })

@@ -21,9 +21,9 @@ const LARGE = '\u0001'
 
 type Question = Parameters<typeof answerQuestion>[1]
 
-function ask<A extends Question['ask']>(w: Harness, question: Extract<Question, { ask: A }>) {
+function ask<A extends Question['ask']>(w: Harness, question: Extract<Question, { ask: A }>, time = Infinity) {
   const { state, settings, conflicts } = w.fragment
-  const led: LeaderView = { state, settings, conflicts, since: 0, inherited: 0 }
+  const led: LeaderView = { state, settings, conflicts, since: 0, inherited: 0, isLate: () => time-- <= 0 }
   const slices = answerQuestion(led, question as Question, w.now) as Sliced<FragmentAnswers[A]>
   for (let n = 1; ; n++) {
     const { done, value } = slices.next()
@@ -161,4 +161,20 @@ longTest('rows are read as the locks read them', (t) => {
       if (!hasRow(branch, key) || !hasRow(branch, `${row.table}:${key}`)) t.fail(JSON.stringify([lockKey, row]))
     }
   }
+})
+
+test('limit: the time of a search. The list of all locks needs none', (t) => {
+  const w = new Harness()
+  const [all, time] = [MAX_ITEMS + 20, MAX_ITEMS + 10]
+  for (let i = 0; i < all; i++) w.at(w.begin(60_000, 'order'), `t:${i}`)
+  const answers = [
+    ask(w, { ask: 'transactions', filter: { name: 'order' }, limit: 5 }, time),
+    ask(w, { ask: 'locks', filter: { table: 't' }, limit: 5 }, time),
+    ask(w, { ask: 'locks', filter: {}, limit: 5 }, time)
+  ].map(({ answer }) => [answer.items.length, answer.matches, answer.isPartial])
+  t.deepEqual(answers, [
+    [5, time, true],
+    [5, time, true],
+    [5, all, undefined]
+  ])
 })
