@@ -581,6 +581,7 @@ const LASTING: readonly Incident[] = [
 export const INCIDENTS: readonly Incident[] = [
   QUIET,
   OF_STORES,
+  OF_CLOCKS,
   OF_PROCESSES,
   OF_SERVICES,
   OF_SOURCES,

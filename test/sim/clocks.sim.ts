@@ -74,7 +74,7 @@ test('a clock that was a year ahead delays no timeout once it is corrected', asy
     await steady.advance(300)
     xids.push((await answer(steady, { type: 1, timeout: 10_000, transactionName: 'clocks' })).xid)
   }
-  for (const expected of [GlobalStatus.Begin, GlobalStatus.TimeoutRollbacked]) {
+  for (const expected of [GlobalStatus.Begin, GlobalStatus.Finished]) {
     await steady.advance(6_000)
     for (const xid of xids) t.is((await answer(steady, { type: 15, xid, extraData: '' })).globalStatus, expected)
   }
