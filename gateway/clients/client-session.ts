@@ -10,9 +10,9 @@ import { type Frame, FrameReader, type Header, writeFrame } from '../../tc-core/
 import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { fromSeata, newContext } from '../../tc-core/wire/serializers/serializer.ts'
-import { type ClientStream, type ClientTransport, TCP } from './client-stream.ts'
 import type { Traffic } from './metrics.ts'
 import { followsOwnRollback } from './misread-answers.ts'
+import { type ClientStream, type ClientTransport, TCP } from './transports/client-stream.ts'
 import { type Workarounds, workaroundsFor } from './workarounds.ts'
 
 /** The listener, as a session sees it. */

@@ -8,10 +8,10 @@ import { type ByteServer, type ByteStream, every, type Runtime } from '../../tc-
 import { withDeadline } from '../../tc-core/base/timing.ts'
 import { type Frame, FrameError } from '../../tc-core/wire/frame.ts'
 import { ClientSession, type SessionOwner } from './client-session.ts'
-import { type ClientStream, TCP } from './client-stream.ts'
-import { protocolOf } from './first-bytes.ts'
-import type { GrpcConnection } from './grpc/connection.ts'
 import type { Traffic } from './metrics.ts'
+import { type ClientStream, TCP } from './transports/client-stream.ts'
+import { protocolOf } from './transports/first-bytes.ts'
+import type { GrpcConnection } from './transports/grpc-connection.ts'
 
 export interface ListenerOptions {
   readonly maxClients: number
@@ -30,7 +30,7 @@ export interface ListenerOptions {
   closed(session: ClientSession): void
 }
 
-const grpc = lazy<typeof import('./grpc/connection.ts')>(import.meta, './grpc/connection.ts')
+const grpc = lazy<typeof import('./transports/grpc-connection.ts')>(import.meta, './transports/grpc-connection.ts')
 
 /** If a response's header is not followed by its body within this time (ms), the RM failed while it wrote the response. */
 const HEADER_ONLY_MS = 1_000

@@ -1,7 +1,7 @@
 // Encryption (TLS) of all ports of a process, and of its connections to other processes. It wraps the sockets, so that nobody else has to know of it.
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
-import { protocolOf } from '../../../gateway/clients/first-bytes.ts'
+import { protocolOf } from '../../../gateway/clients/transports/first-bytes.ts'
 import { connectPeersWith } from '../../../gateway/http/peer-fetch.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import { DialledStream } from '../../../tc-core/base/dialled-stream.ts'

@@ -6,7 +6,7 @@ import type { ByteStream } from '../../../tc-core/base/runtime.ts'
 import { FrameError, FrameReader } from '../../../tc-core/wire/frame.ts'
 import { frameToGrpc, GRPC_PREFIX_BYTES, grpcMessageBytes, grpcToFrame } from '../../../tc-core/wire/grpc-message.ts'
 import { Codec } from '../../../tc-core/wire/messages/codes.ts'
-import type { ClientStream, ClientTransport } from '../client-stream.ts'
+import type { ClientStream, ClientTransport } from './client-stream.ts'
 import { MAX_PAYLOAD_BYTES } from './frame-repair.ts'
 import { Splitter } from './splitter.ts'
 

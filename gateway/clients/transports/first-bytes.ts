@@ -1,5 +1,5 @@
 // Tells the protocols of the Seata port apart by the first bytes of a connection.
-import { MAGIC_BYTE } from '../../tc-core/wire/frame.ts'
+import { MAGIC_BYTE } from '../../../tc-core/wire/frame.ts'
 
 const HTTP2_PREFACE = 'PRI * HTTP/2'
 /** How requests of HTTP/1 begin. */

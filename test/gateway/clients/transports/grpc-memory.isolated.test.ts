@@ -1,7 +1,7 @@
 // gRPC connections leave nothing behind, however they end. It counts the objects of its whole worker.
 import { queryObjects } from 'node:v8'
 import test from 'ava'
-import { GrpcConnection } from '../../../../gateway/clients/grpc/connection.ts'
+import { GrpcConnection } from '../../../../gateway/clients/transports/grpc-connection.ts'
 import { sendDamagedGrpc } from '../../../fuzz/grpc.ts'
 import { Mutator } from '../../../fuzz/mutate.ts'
 import { eventually } from '../../../support/eventually.ts'

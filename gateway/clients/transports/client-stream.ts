@@ -1,6 +1,5 @@
 // What carries the frames of one client: a socket, or an adapter that looks like one.
-import type { ByteStream } from '../../tc-core/base/runtime.ts'
-import type { Workarounds } from './workarounds.ts'
+import type { ByteStream } from '../../../tc-core/base/runtime.ts'
 
 export interface ClientTransport {
   /** For operators. */
@@ -9,8 +8,8 @@ export interface ClientTransport {
   readonly idleMs: number
   /** A serializer that only this transport has. */
   readonly codec?: number
-  /** What its clients need, whatever their version is. */
-  readonly workarounds?: Partial<Workarounds>
+  /** What its clients need, whatever their version is. See ../workarounds.ts. */
+  readonly workarounds?: { readonly maxCallBytes: number; readonly hidesFailures: boolean }
 }
 
 /** Java has the same idle limit, and its clients are never silent for more than 10 s. */
