@@ -6,6 +6,7 @@ import fp from 'fastify-plugin'
 import type { Logger } from '../tc-core/base/logger.ts'
 import { systemRuntime } from '../tc-core/base/runtime.ts'
 import { withDeadline } from '../tc-core/base/timing.ts'
+import { sendTraceHeadersOnce } from '../tc-core/base/trace-headers.ts'
 import { configure } from './config/config.ts'
 import type { PluginOptions } from './config/plugin-options.ts'
 import { warnIfBundled } from './system/bundled.ts'
@@ -44,6 +45,8 @@ async function seata(app: FastifyInstance, options: SeataOptions): Promise<void>
   // Other gateways append their paths to the prefix.
   const routes = { prefix: prefix.replace(/\/+$/, ''), logLevel, logSerializers }
   const config = configure(given, 'plugin')
+  const stopMerging = sendTraceHeadersOnce()
+  app.addHook('onClose', async () => stopMerging())
   withoutTimeout(app, async () => {
     // Only now, so that importing the plugin costs little.
     const { mount } = await import('./server/coordinator.ts')

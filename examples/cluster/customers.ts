@@ -1,4 +1,5 @@
 // Places orders at the gateways, as customers who never try again.
+import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 export const LOGIN_TOKEN = 'demo'
@@ -6,7 +7,9 @@ export const LOGIN_TOKEN = 'demo'
 const PAUSE_MS = 200
 
 export async function order(gateway: string): Promise<{ xid: string; traceId?: string }> {
-  const headers = { authorization: `Bearer ${LOGIN_TOKEN}` }
+  // As an ingress or an instrumented front end does.
+  const traceparent = `00-${randomBytes(16).toString('hex')}-${randomBytes(8).toString('hex')}-01`
+  const headers = { authorization: `Bearer ${LOGIN_TOKEN}`, traceparent }
   const response = await fetch(`${gateway}/orders/book`, { method: 'POST', headers })
   if (!response.ok) throw new Error(`an order failed with ${response.status}: ${await response.text()}`)
   return response.json() as ReturnType<typeof order>

@@ -3,7 +3,7 @@ import proxy from '@fastify/http-proxy'
 import Fastify from 'fastify'
 import seata from 'fastify-seata'
 
-const { PORT, TC_PORT, CONSOLE_PORT, NODES, ORDERS_URL, LOGIN_TOKEN, SEATA_CLUSTER } = process.env
+const { GATEWAY_NAME, PORT, TC_PORT, CONSOLE_PORT, NODES, ORDERS_URL, LOGIN_TOKEN, SEATA_CLUSTER } = process.env
 const app = Fastify({ logger: { level: 'warn' } })
 
 app.addHook('onRequest', async (request, reply) => {
@@ -12,6 +12,7 @@ app.addHook('onRequest', async (request, reply) => {
 
 // Routes the requests of Seata's clients to the nodes. On their own port, its HTTP routes bypass the hook and the proxy.
 await app.register(seata, {
+  name: GATEWAY_NAME,
   nodes: NODES.split(','),
   cluster: SEATA_CLUSTER,
   port: Number(TC_PORT),

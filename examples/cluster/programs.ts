@@ -65,7 +65,7 @@ export class Programs {
   start(name: string, command: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): Program {
     if (this.phase === 'stopping') throw new Error('the start was interrupted')
     // In its own process group, so that Ctrl-C reaches only the example, which stops all programs in order.
-    const program = new Program(name, join(this.folder, `${name}.log`), (log) =>
+    const program = new Program(name, join(this.folder, `${name.replace(':', '-')}.log`), (log) =>
       spawn(command, args, { detached: true, stdio: ['ignore', log, log], env: { ...process.env, ...env } })
     )
     const onEnd = (why: unknown) => {

@@ -68,8 +68,9 @@ async function main(): Promise<void> {
   const lines = await Promise.all([
     ...links.map((link, i) => startNode(`n${i + 1}`, link, nodeHttp[i]!, store)),
     ...ports.map(async (port, i) => {
-      const env = { ...shared, PORT: fronts[i], TC_PORT: port, CONSOLE_PORT: http[i] }
-      return `${await startApp(`g${i + 1}`, 'gateway', env)}, Seata on ${at(port)}, console on ${at(http[i]!)}`
+      const name = `g${i + 1}`
+      const env = { ...shared, GATEWAY_NAME: name, PORT: fronts[i], TC_PORT: port, CONSOLE_PORT: http[i] }
+      return `${await startApp(name, 'gateway', env)}, Seata on ${at(port)}, console on ${at(http[i]!)}`
     })
   ])
   console.log(lines.join('\n'))

@@ -69,9 +69,10 @@ async function startRaft(programs: Programs, members: readonly Member[]): Promis
     throw new Error(`The build has failed; --kv etcd needs none. ${(error as Error).message}`)
   }
   const all = members.map(({ client, peer }) => `${client}:${peer}`).join(',')
-  const started = members.map((_, i) => {
-    const name = `raft${i + 1}`
-    return programs.start(name, raftkv, ['-dir', join(programs.folder, name), '-id', String(i), '-members', all])
+  const started = members.map(({ client }, i) => {
+    const flags = ['-dir', join(programs.folder, `raft${i + 1}`), '-id', String(i), '-members', all]
+    // The Redis protocol has no names for members, so the console shows their addresses.
+    return programs.start(at(client), raftkv, flags)
   })
   // Only the leader answers a read.
   const leads = (address: string) => command(address, 'GET', 'anything').then(() => true)
@@ -92,6 +93,6 @@ async function elected(
     return started[answers.indexOf(true)] ?? null
   }
   await programs.until('a leader of the store', leader)
-  for (const [i, { name, pid }] of started.entries()) console.log(`${name}  pid ${pid}  clients on ${addresses[i]}`)
+  for (const [i, { name, pid }] of started.entries()) console.log(`${name}  pid ${pid}  store on ${addresses[i]}`)
   return { url: urlOf(addresses.join(',')), leader }
 }

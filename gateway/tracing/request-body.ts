@@ -1,4 +1,5 @@
 // Reads from the body of a request what its span shows. Only traced requests pay for it.
+
 import { Reader } from '../../tc-core/base/bytes.ts'
 import { str16 } from '../../tc-core/base/fields.ts'
 import { reasonIn } from '../../tc-core/link/rollback-causes.ts'
@@ -6,11 +7,13 @@ import { Attribute } from '../../tc-core/telemetry/span-names.ts'
 import {
   BranchRegister,
   GlobalBegin,
+  GlobalCommit,
   GlobalLockQuery,
   GlobalRollback,
   isBadBody
 } from '../../tc-core/wire/messages/index.ts'
 import { shownResource } from '../../tc-core/wire/shown-resource.ts'
+import { workIn } from '../../tc-core/wire/work-report.ts'
 import type { Pending } from '../clients/pending.ts'
 
 const reader = new Reader(Buffer.alloc(0))
@@ -35,19 +38,26 @@ export const SUBJECTS: Readonly<Record<number, string | undefined>> = {
   [GlobalRollback.code]: Attribute.CauseReason
 }
 
-/** Empty if it has none. Call it before the request is sent: its bytes are used again. */
-export function subjectOf({ type, bytes, start, end, dialect }: Pending): string {
+/** Empty if it has none. */
+export function subjectOf(pending: Pending): string {
+  const { type } = pending
   if (!SUBJECTS[type]) return ''
+  const text = textOf(pending)
+  return type === GlobalBegin.code ? text : type === GlobalRollback.code ? reasonIn(text) : shownResource(text)
+}
+
+const isDecision = (type: number) => type === GlobalCommit.code || type === GlobalRollback.code
+
+/** The report of a decision; empty if it has none. */
+export const workOf = (pending: Pending): string => (isDecision(pending.type) ? workIn(textOf(pending)) : '')
+
+/** The first text other than the XID. Call it before the request is sent: its bytes are used again. */
+function textOf({ type, bytes, start, end, dialect }: Pending): string {
   try {
     reader.reset(bytes, start + 2, end)
-    if (type === GlobalRollback.code) {
-      reader.skip(reader.u16())
-      return reasonIn(str16.read(reader, dialect))
-    }
-    // The timeout, or the XID and the type of the branch.
-    reader.skip(type === GlobalBegin.code ? 4 : reader.u16() + 1)
-    const text = str16.read(reader, dialect)
-    return type === GlobalBegin.code ? text : shownResource(text)
+    // The timeout, or the XID and the type of a branch.
+    reader.skip(type === GlobalBegin.code ? 4 : reader.u16() + (isDecision(type) ? 0 : 1))
+    return str16.read(reader, dialect)
   } catch (error) {
     if (isBadBody(error)) return ''
     throw error

@@ -1,6 +1,7 @@
 // The spans of one request, from its frame to its answer: the request itself, the time it is parked, and each hop over a link.
 
 import type { SpanContext } from '@opentelemetry/api'
+import type { ByteStream } from '../../tc-core/base/runtime.ts'
 import { formatTraceparent, isSampled } from '../../tc-core/base/traceparent.ts'
 import type { BeginWait, Refusal } from '../../tc-core/link/contract.ts'
 import type { Parent, Span } from '../../tc-core/telemetry/span.ts'
@@ -18,12 +19,14 @@ interface TracedRequest {
   readonly type: number
   readonly fragment: number
   readonly client: { readonly applicationId: string }
-  readonly session: { readonly ip: string; readonly port: number }
+  readonly session: { readonly ip: string; readonly port: number; readonly stream: ByteStream }
 }
 
 interface Details {
   /** See `subjectOf`. */
   readonly subject?: string
+  /** See `workOf`. */
+  readonly work?: string
   readonly branchType?: number | undefined
   /** The begin was already sent under another XID. */
   readonly proposedBefore?: boolean
@@ -50,7 +53,7 @@ export class RequestTrace implements RequestSteps {
     xid: string,
     parent: Parent,
     start: number,
-    { subject = '', branchType, proposedBefore = false, isJava = false }: Details = {}
+    { subject = '', work = '', branchType, proposedBefore = false, isJava = false }: Details = {}
   ) {
     this.#tracing = tracing
     this.#type = request.type
@@ -67,11 +70,22 @@ export class RequestTrace implements RequestSteps {
       .setAttribute(Attribute.Application, client.applicationId)
     this.#context = this.#server.context
     if (subject !== '') this.#server.setAttribute(SUBJECTS[request.type]!, subject)
+    if (work !== '') this.#server.setAttribute(Attribute.Work, work)
+    if (tracing.exports) this.#addEndpoints(request)
     if (branchType !== undefined) this.#server.setAttribute(Attribute.BranchType, branchType)
     if (isJava) this.#server.setAttribute(Attribute.Upstream, 'java')
     if (parent.isLocal) this.#server.setAttribute(Attribute.Outline, true)
     if (proposedBefore) this.#server.addEvent(EventName.ProposedAnew, {}, start)
     this.routed(request.fragment, start)
+  }
+
+  #addEndpoints({ client, session: { stream } }: TracedRequest): void {
+    const { localAddress, localPort } = stream.carrier ?? stream
+    this.#server.setAttribute('client.service.name', client.applicationId)
+    if (localAddress && localPort)
+      this.#server
+        .setAttribute('server.address', localAddress.replace(/^::ffff:/, ''))
+        .setAttribute('server.port', localPort)
   }
 
   /** The request was assigned to a fragment, or to another one than before. */
@@ -153,6 +167,7 @@ export class RequestTrace implements RequestSteps {
   end(failure: { type: string; message: string } | null, answer: Buffer | null): void {
     const now = traceTime()
     this.#close(now, failure?.type)
+    if (answer) this.#server.setAttribute('rpc.status_code', failure?.type ?? 'Success')
     if (failure) this.#server.fail(failure.type, shownMessage(failure.message))
     else if (answer && hasOutcome(this.#type)) this.#addOutcome(answer)
     else if (this.#type === GlobalLockQuery.code && answer?.at(-1) === 0) this.#server.fail('LockKeyConflict')

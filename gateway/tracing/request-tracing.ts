@@ -17,7 +17,7 @@ import { shownMessage, shownResource } from '../../tc-core/wire/shown-resource.t
 import { isTraced, timeOf } from '../../tc-core/wire/xid.ts'
 import type { Pending } from '../clients/pending.ts'
 import { BeginTrace } from './begin-trace.ts'
-import { branchTypeOf, subjectOf } from './request-body.ts'
+import { branchTypeOf, subjectOf, workOf } from './request-body.ts'
 import { RequestTrace } from './request-trace.ts'
 import type { ServerCounts } from './server-counts.ts'
 import { ServerTracing } from './server-tracing.ts'
@@ -94,6 +94,7 @@ export class GatewayTracing {
     else
       pending.spans = new RequestTrace(this.tracing, pending, xid, parent, traceTime(), {
         subject: subjectOf(pending),
+        work: workOf(pending),
         branchType: branchTypeOf(pending)
       })
     if (isBegin) pending.origin = traceparent

@@ -14,7 +14,7 @@ import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import type { Pending } from '../clients/pending.ts'
 import { BeginTrace } from './begin-trace.ts'
-import { branchTypeOf, subjectOf, timeoutOf } from './request-body.ts'
+import { branchTypeOf, subjectOf, timeoutOf, workOf } from './request-body.ts'
 import { hasOutcome, RequestTrace } from './request-trace.ts'
 import { type Begun, ServerCounts } from './server-counts.ts'
 import { Unsampled } from './unsampled.ts'
@@ -68,6 +68,7 @@ export class ServerTracing {
     if (!parent) return null
     return new RequestTrace(this.#tracing, pending, xid, parent, traceTime(), {
       subject: subjectOf(pending),
+      work: workOf(pending),
       branchType: branchTypeOf(pending),
       isJava: true
     })

@@ -1,11 +1,12 @@
 // Whether the process has an OpenTelemetry SDK, and whether our spans reach it.
-import type { ContextManager, TraceAPI } from '@opentelemetry/api'
+import type { ContextManager, TextMapPropagator, TraceAPI } from '@opentelemetry/api'
 import type { Logger } from './logger.ts'
 
 /** All copies of the API 1.x share the SDK under this global key. */
 const KEY = Symbol.for('opentelemetry.js.api.1')
-const registered = (): { version: string; trace?: object; context?: ContextManager } | undefined =>
-  Reflect.get(globalThis, KEY)
+const registered = ():
+  | { version: string; trace?: object; context?: ContextManager; propagation?: TextMapPropagator }
+  | undefined => Reflect.get(globalThis, KEY)
 
 export function hasTracerProvider(): boolean {
   return registered()?.trace !== undefined
@@ -14,6 +15,11 @@ export function hasTracerProvider(): boolean {
 /** That of the SDK. Unlike the API, it needs no modules to be loaded. */
 export function contextManager(): ContextManager | undefined {
   return registered()?.context
+}
+
+/** The names of the headers that the SDK sends. Undefined without an SDK. */
+export function propagatedFields(): string[] | undefined {
+  return registered()?.propagation?.fields?.()
 }
 
 let checked: object | undefined

@@ -26,6 +26,8 @@ export interface Clock {
 
 /** The part of a socket's interface that is used here. Bytes passed to `write` must not be changed while `writableLength` is above 0. */
 export interface ByteStream {
+  readonly localAddress?: string | undefined
+  readonly localPort?: number | undefined
   readonly remoteAddress?: string | undefined
   readonly remotePort?: number | undefined
   /** Takes the place of the address in a client's id, if several clients have the same address. */

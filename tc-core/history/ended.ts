@@ -41,7 +41,7 @@ export function weightOf({
   for (const branch of branches) weight += weightOfBranch(branch)
   for (const branch of notes?.done ?? []) weight += weightOfBranch(branch)
   for (const { text } of notes?.list ?? []) weight += NOTE_BYTES + textBytes(text)
-  return weight + textBytes(notes?.cause?.reason ?? '')
+  return weight + textBytes(notes?.cause?.reason ?? '') + (notes?.work.length ?? 0)
 }
 
 function weightOfBranch({ lockKey, applicationData, resourceId }: Branch): number {

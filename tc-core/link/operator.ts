@@ -160,6 +160,7 @@ const event = object(
   {
     branch: BRANCH,
     took: whole('For answer and no-answer: the time since the RM was called (ms)'),
+    work: text('For decision: how long each service took in phase one, as the client for Node.js has reported it'),
     status: text('New status, of the transaction or the branch'),
     text: text('Message of the RM, XID of the transaction that held the row, or operator and reason')
   }

@@ -31,6 +31,7 @@ export const Attribute = {
   CauseReason: 'seata.cause.reason',
   CauseRow: 'seata.cause.row',
   CauseHolder: 'seata.cause.holder',
+  Work: 'seata.work',
   Console: 'seata.console.url',
   Outline: 'seata.outline',
   Upstream: 'seata.upstream',

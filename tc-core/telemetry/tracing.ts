@@ -255,8 +255,8 @@ export class Tracing {
 
   startRmCall(call: RmCall, parent: Parent, startTime: number, links?: SpanContext[]): Span {
     const method = RM_CALL[call.kind]
-    const { applicationId } = parseClientId(call.clientId)
-    return this.startSpan(call.xid, method, SpanKind.CLIENT, parent, startTime, links)
+    const { applicationId, ip } = parseClientId(call.clientId)
+    const span = this.startSpan(call.xid, method, SpanKind.CLIENT, parent, startTime, links)
       .setAttribute('rpc.system.name', 'seata')
       .setAttribute('rpc.method', method)
       .setAttribute(Attribute.Xid, call.xid)
@@ -265,6 +265,8 @@ export class Tracing {
       .setAttribute(Attribute.Client, call.clientId)
       .setAttribute(Attribute.Application, applicationId)
       .setAttribute('peer.service', applicationId)
+      .setAttribute('server.service.name', applicationId)
+    return ip === '' ? span : span.setAttribute('server.address', ip)
   }
 
   /** Creates the transaction's own span when the transaction is over; the caller ends it. */
@@ -323,7 +325,10 @@ export function isLastAttempt(outcome: number | string): boolean {
 /** @param outcome the RM's branch status, or why there is none */
 export function endRmCall(span: Span, outcome: number | string, message = ''): void {
   const now = traceTime()
-  if (typeof outcome === 'number') span.addEvent(EventName.RmAnswer, { [Attribute.BranchStatus]: outcome }, now)
+  if (typeof outcome === 'number')
+    span
+      .setAttribute('rpc.status_code', branchStatusName(outcome))
+      .addEvent(EventName.RmAnswer, { [Attribute.BranchStatus]: outcome }, now)
   if (!isRmDone(outcome)) span.fail(typeof outcome === 'number' ? branchStatusName(outcome) : outcome, message)
   span.end(now)
 }

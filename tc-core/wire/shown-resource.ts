@@ -10,6 +10,14 @@ const LOGIN_IN_LIST = /(?<=^|,)(?!jdbc:)([^,:@/]*:)(?:(?!:\/\/)[^@]){0,256}(?=@[
 /** The errors of HTTP clients quote the URL of the request, and some its headers. */
 const API_KEY =
   /([?&][\w-]{0,30}(?:key|sig|sign|signature|auth)=)[^&\s]+|(\bBearer |\bauthorization\W{1,4}Basic )[\w.~+/=-]{16,}/gi
+/** A field in JSON or in a printed object. */
+const FIELD =
+  /((?:password|passwd|secret|token|(?:api|access|secret|private)[-_]?key|cookie|authorization)\\?["']?: ?\\?(["']))(?:\\[^"]|\\"(?![,}])|(?!\2)[^\\])*/gi
+/** Without quotes, only names that do not occur in sentences such as "invalid token: expired". */
+const HEADER = /((?:password|api[-_]?key|[-_](?:token|secret)): ?)(?!YES\)|NO\))[^\s"',\\]+/gi
+/** Nothing tells a token in a path, as in the URL of a webhook, from an id. So every long part is hidden. */
+const HTTP_PATH = /(https?:\/\/[^\s/]{1,300})(\/[^\s?"']*)/g
+const LONG_PART = /[^/]{16,}/g
 
 /** A name without its password. It is not the id any more, so compare it only with other names from here. */
 export function shownResource(resourceId: string): string {
@@ -40,5 +48,9 @@ export function withoutListedLogins(resourceIds: string): string {
 /** A message of an RM or another server, which may name resources and quote requests. */
 export function shownMessage(text: string): string {
   const shown = /[@=]/.test(text) ? text.replace(/\S+/g, shownResource) : text
-  return shown.replace(API_KEY, `$1$2${HIDDEN}`)
+  return shown
+    .replace(API_KEY, `$1$2${HIDDEN}`)
+    .replace(FIELD, `$1${HIDDEN}`)
+    .replace(HEADER, `$1${HIDDEN}`)
+    .replace(HTTP_PATH, (_, origin, path) => origin + path.replace(LONG_PART, HIDDEN))
 }

@@ -1,13 +1,15 @@
 // The page Traces in front of a real Java server, which knows nothing of it.
+
 import test from 'ava'
+import { createService, TRANSACTIONAL } from '../plugin/client/routes/service.ts'
 import { IS_LONG } from '../support/runs.ts'
-import { openShop } from '../tracing/shop.ts'
+import { openShop, tracesAt } from '../tracing/shop.ts'
 import { closeBrowser, open } from '../ui/browser.ts'
 import { startGateway, startJavaServers } from './java-servers.ts'
 
 test.after.always(closeBrowser)
 
-test('a slow RM and a lock conflict are found', async (t) => {
+test('a slow RM and a lock conflict are found, and the server ignores the reports of our client', async (t) => {
   const port = await startGateway(t, (await startJavaServers(t, 'file')).url)
   const shop = await openShop(t, port)
   await shop.order('earn-points', { rmMs: await shop.longDelay() })
@@ -25,4 +27,17 @@ test('a slow RM and a lock conflict are found', async (t) => {
     t.regex(await page.locator('.cause').innerText(), /^stock-service took [\d,]+ of [\d,]+ ms to commit addPoints$/)
   t.is(await page.locator('.span.missing').count(), 0)
   t.deepEqual(problems, [])
+
+  const payment = await createService(t, `127.0.0.1:${port}`, { applicationId: 'payment', trust: () => true })
+  payment.app.get('/:status', TRANSACTIONAL, ({ url }, reply) =>
+    payment.work().then(() => reply.code(Number(url.slice(1))).send())
+  )
+  const origin = await payment.listen()
+  const { app } = await createService(t, `127.0.0.1:${port}`, { propagateTo: [origin] })
+  app.get('/:status', TRANSACTIONAL, ({ url }) => fetch(origin + url))
+  for (const url of ['/200', '/402']) await app.inject(url)
+  t.deepEqual([await payment.fate(0), await payment.fate(1)], ['committed', 'rolled back'])
+  const [paid, declined] = await Promise.all(payment.xids.map(tracesAt(port).trace))
+  t.regex(paid!.spans.map(({ attributes }) => Reflect.get(attributes, 'seata.work')).join(), /&payment=\d/)
+  t.regex(declined!.cause.text, /rolled back: HTTP 402 in payment/)
 })

@@ -29,7 +29,9 @@ for (const kind of ['etcd', 'raft', 'a URL']) {
       await exited
     })
     await eventually(() => out.includes('ready; Ctrl-C') || run.exitCode !== null, 'the failovers', 10 * PATIENCE_MS)
-    t.regex(out, own ? /its leader is not killed/ : new RegExp(`killing (${kind}\\d).*\\1 is started again`, 's'))
+    t.regex(out, own ? /its leader is not killed/ : /killing (\S+), the store's leader.*\1 is started again/s)
+    const cluster = (await runCommand(['cluster', '--at', /--at (\S+)/.exec(out)![1]!])).join('\n')
+    for (const [, name] of out.matchAll(/^(\S+) +pid \d+ +store on/gm)) t.true(cluster.includes(name!), cluster)
     t.regex(out, /killing (n\d).*\1 is started again.*has survived/s)
     const [done, ...spread] = /(\d+) orders committed \((\d+) on n1, (\d+) on n2, (\d+) on n3(?:, (\d+) on unknown)?\)/
       .exec(out)!
@@ -40,7 +42,7 @@ for (const kind of ['etcd', 'raft', 'a URL']) {
     )
 
     const trace = (await runCommand(/tx trace .*/.exec(out)![0].split(' '))).join('\n')
-    for (const hop of [/TC\/GlobalBegin/, /BranchCommit stock/, / n\d /, /log\.append/]) t.regex(trace, hop)
+    for (const hop of [/TC\/GlobalBegin/, /BranchCommit stock/, / g\d /, / n\d /, /log\.append/]) t.regex(trace, hop)
 
     const [a, b] = await Promise.all(
       [...out.matchAll(/Seata on \S+:(\d+)/g)].map(([, port]) => connect(t, { port: Number(port) }))

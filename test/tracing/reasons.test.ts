@@ -1,4 +1,5 @@
 // Why transactions fail: from the error in a service to the lists, the commands and the page Traces.
+import { get, type IncomingMessage } from 'node:http'
 import test, { type ExecutionContext } from 'ava'
 import { rankCauses, toExamine } from '../../plugin/admin/traces/rollback-causes.ts'
 import { messageOf, reasonOf } from '../../plugin/client/common/reasons.ts'
@@ -46,6 +47,8 @@ test('the reason of an error is its code or class, and never free text', (t) => 
   for (const [error, reason] of [
     [failure({ code: 'CARD_DECLINED' }), 'CARD_DECLINED'],
     [failure({ code: PERSONAL }), 'Error'],
+    [failure({ code: '23505', severity: 'ERROR' }), 'unique violation (23505)'],
+    [failure({ code: '40001' }), '40001'],
     [failure({ statusCode: 402 }), 'HTTP 402'],
     [failure({ cause: new Declined(PERSONAL) }), 'Declined'],
     [new TypeError('fetch failed', { cause: failure({ code: 'ECONNREFUSED' }) }), 'ECONNREFUSED'],
@@ -72,6 +75,11 @@ test('texts are one bounded line without passwords', (t) => {
   for (const [message, shown] of [
     ['request to https://bank/pay?api_key=hunter2&id=7 failed', 'request to https://bank/pay?api_key=***&id=7 failed'],
     ['Bearer authentication refused Bearer hunter2.hunter2.hunter2', 'Bearer authentication refused Bearer ***'],
+    [JSON.stringify({ password: 'hun"ter 2', id: 7 }), '{"password":"***","id":7}'],
+    [JSON.stringify('{"token":"hunter2","id":7}'), JSON.stringify('{"token":"***","id":7}')],
+    ["x-api-key: hunter2, { clientSecret: 'hunter2' }", "x-api-key: ***, { clientSecret: '***' }"],
+    ['POST https://chat/hooks/hunter2hunter2hunter2/send', 'POST https://chat/hooks/***/send'],
+    ['invalid token: expired (using password: YES)', 'invalid token: expired (using password: YES)'],
     [`Failed query: insert into cards values ($1)\nparams: ${PERSONAL}`, 'Failed query']
   ])
     t.is(messageOf(new Error(message, { cause: new Error('timeout') })), `${shown}: timeout`)
@@ -103,6 +111,30 @@ test("a route's status reaches the list, the transaction and its span", async (t
   t.like(spans[0]!.attributes, { 'seata.cause.reason': 'HTTP 402' })
   t.regex(await command('tx', 'show', xids[0]!), /requested, HTTP 402/)
   t.regex(await command('tx', 'list', '--ended'), /HTTP 402/)
+})
+
+test('only a caller with our client gets a report, and its app cannot relay that', async (t) => {
+  const { at, shop, shown } = await start(t)
+  const payment = await createService(t, at, { applicationId: '支付', trust: () => true })
+  payment.app.get('/', TRANSACTIONAL, () => Promise.reject(failure({ code: 'DECLINED', statusCode: 402 })))
+  const origin = await payment.listen()
+  const { app } = await createService(t, at, { propagateTo: [origin] })
+  await app.ready()
+  const headersOf = async (headers = {}) => [...(await fetch(origin, { headers })).headers]
+  const seen: unknown[] = [
+    await headersOf({ 'seata-work': 'report' }),
+    await headersOf({ tx_xid: await shop.begin('java') })
+  ]
+  let xid = ''
+  const order = app.seata.transaction({}, async (transaction) => {
+    xid = transaction.xid
+    const answer = await new Promise<IncomingMessage>((resolve) => get(origin, resolve))
+    seen.push(await headersOf(), answer.resume().headers, answer.rawHeaders, answer.headersDistinct)
+    throw new Declined()
+  })
+  await t.throwsAsync(order, { instanceOf: Declined })
+  t.notRegex(JSON.stringify(seen), /seata-/)
+  t.is((await shown(xid)).cause?.reason, 'Declined, after DECLINED in 支付')
 })
 
 test('the error of a handler reaches the command and the trace, whether or not it is retried', async (t) => {

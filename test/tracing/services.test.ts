@@ -28,9 +28,10 @@ function view(
 }
 
 test('time belongs to the next AT branch or to the preceding other one, and to both if it may be either', (t) => {
-  const text = (...args: Parameters<typeof view>) => view(...args).cause.text.replace(': 900 of 1,000 ms', '')
+  const text = (...args: Parameters<typeof view>) => view(...args).cause.text.replace(/: 900 of 1,000 ms.*/, '')
   t.is(text({ stock: ['AT', 50], account: ['AT', 950] }), 'account, phase one')
-  for (const mode of ['TCC', 'XA']) t.is(text({ account: [mode, 50], stock: [mode, 950] }), 'account, phase one')
+  t.is(text({ account: ['TCC', 50], stock: ['TCC', 950] }), 'account, phase one')
+  t.is(text({ account: ['XA', 50], stock: ['XA', 950] }), 'account or stock, phase one')
   t.is(text({ pay: ['TCC', 50], stock: ['AT', 950] }), 'pay or stock, phase one')
   t.is(text({ stock: ['AT', 50], pay: ['TCC', 950] }), 'orders, or a service without a branch')
   t.is(text({ stock: ['AT', 900] }, [{ kind: 'refused', at: 880 }, DECISION]), 'stock, phase one or lock wait')
@@ -38,6 +39,17 @@ test('time belongs to the next AT branch or to the preceding other one, and to b
     text({ stock: ['AT'], account: ['AT', 900] }, [{ kind: 'leader', at: 800 }, DECISION]),
     'Branches without timings'
   )
+})
+
+test('a report names one service, and an inference names all candidates', (t) => {
+  const text = (work: string) =>
+    view({ stock: ['TCC', 50], pay: ['TCC', 950] }, [{ ...DECISION, work }]).cause.text.replace(/: \d+ of 1,000 ms/, '')
+  const inferred = 'stock, phase one. This is inferred, and could also be'
+  t.is(text('orders=40&stock=20&pay=940'), 'pay, phase one')
+  t.is(text('orders=40&stock=20&pay=880t&pay=60'), 'pay, its caller or the network between them')
+  t.is(text('orders=40&stock=20&bank=880u&pay=60'), 'bank, or a service that it called')
+  t.is(text('orders=40&java=960u'), `${inferred} java, pay`)
+  for (const work of ['', 'orders=x', 'orders=940&pay=60']) t.is(text(work), `${inferred} orders, pay`)
 })
 
 test('each service has one lane with both phases, and nobody waits for the cleanup of AT', (t) => {

@@ -2,7 +2,7 @@
 
 import { firstLine, inline } from '../../../tc-core/base/texts.ts'
 import { SLOW_MS } from '../../../tc-core/telemetry/sampling.ts'
-import { Attribute, BEGIN, isRmCall, RM_CALL, SpanName } from '../../../tc-core/telemetry/span-names.ts'
+import { Attribute, BEGIN, isRmCall, REGISTER, RM_CALL, SpanName } from '../../../tc-core/telemetry/span-names.ts'
 import { isFailure } from '../../../tc-core/telemetry/trace-head.ts'
 import { isConflict, type Period, refusalsOf, resourceOf, sharesOf } from './critical-path.ts'
 import type { Trace } from './gather.ts'
@@ -14,6 +14,7 @@ import type { Cause } from './views.ts'
 /** Seata's protocol has the row and its holder only in the text of the refusal. */
 const REFUSAL = /Global lock on \[(.*)\] is holding by xid (\S+)/
 const MAX_ERROR = 160
+const MAX_NAMED = 6
 
 export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly Period[]): Cause {
   const root = nodes[0]!
@@ -51,9 +52,16 @@ export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly
       })
     }
     case 'application': {
-      const { began, finished } = work
-      const named = { ...values, resource: textOf(finished ?? began, Attribute.Resource) }
+      const { part, began, finished, candidates = [] } = work
+      const likely = service.split(' / ')
+      const others = listOf([...new Set(candidates)].filter((name) => name !== '' && !likely.includes(name)))
+      const named = {
+        ...values,
+        resource: textOf(finished ?? began, Attribute.Resource),
+        ...(others && { last: 'others', others })
+      }
       if (refusalsOf(trace, nodes).some((at) => at >= from && at <= to)) return sentence('contended', named)
+      if (part && (part.kind === 'own' || !(began ?? finished))) return sentence(part.kind, named)
       if (servicesOf(work).length > 1)
         return sentence('between', { ...named, began: serviceOf(began), finished: serviceOf(finished) })
       return sentence(finished ? 'until' : began ? 'after' : kind, named)
@@ -78,6 +86,9 @@ export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly
       return sentence(kind, values)
   }
 }
+
+const listOf = (names: readonly string[]): string =>
+  (names.length > MAX_NAMED ? [...names.slice(0, MAX_NAMED), '…'] : names).join(', ')
 
 /** The service's own words, if it has sent any. */
 const whyFailed = (call: SpanNode): string => inline(firstLine(call.message), MAX_ERROR) || errorOf(call)
@@ -116,5 +127,8 @@ function failureOf({ head, record }: Trace, nodes: readonly SpanNode[]): Cause |
   // Operators and refused commits lead to the same status.
   if (!status.startsWith('Timeout') || !['', 'timeout'].includes(textOf(root, Attribute.Cause))) return null
   const total = msText((calls[0]?.start ?? root.end) - root.start)
-  return sentence('timeout', { application, total })
+  // The launcher may have waited for any of them.
+  const services = new Set(nodes.filter(({ name }) => name === REGISTER).map(serviceOf))
+  const others = listOf([...services].filter((name) => name !== application))
+  return sentence('timeout', { application, total, last: others ? 'awaited' : 'called', others })
 }

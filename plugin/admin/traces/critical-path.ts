@@ -12,7 +12,7 @@ import {
   SpanName
 } from '../../../tc-core/telemetry/span-names.ts'
 import type { Trace } from './gather.ts'
-import { isAt, serviceOf, servicesOf, type Work, workIn } from './phase-one.ts'
+import { isAt, PhaseOne, serviceOf, servicesOf, type Work } from './phase-one.ts'
 import { errorOf, isJava, type SpanNode, textOf } from './tree.ts'
 import type { Kind, Share } from './views.ts'
 
@@ -99,8 +99,8 @@ export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[]
   // After a timeout, the caller asks later than the leader has decided.
   const first = asked && !trace.head.status.startsWith('Timeout') ? asked.start : noted
   const decided = nodes.reduce((at, span) => (isDecision(span) ? Math.min(at, span.start) : at), first)
-  const explain = gapsOf(trace, nodes, decided)
-  const workAt = workIn(nodes)
+  const phaseOne = new PhaseOne(trace, nodes, decided)
+  const explain = gapsOf(trace, nodes, decided, phaseOne)
   const path: Period[] = []
   /** By rank, the span that ends last: of parallel calls, that is the one to wait for. */
   const open = new Map<number, Open>()
@@ -114,14 +114,19 @@ export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[]
     let best: Open | undefined
     for (const one of open.values()) if (one.end > from && one.rank > (best?.rank ?? -1)) best = one
     const after = waiting.at(-1)?.span
-    const to = Math.min(root.end, best?.end ?? root.end, after?.start ?? root.end, from < decided ? decided : root.end)
+    const to = Math.min(
+      root.end,
+      best?.end ?? phaseOne.nextChange(from),
+      after?.start ?? root.end,
+      from < decided ? decided : root.end
+    )
     const kind = best?.kind ?? explain(from, to, before, after)
     const span = best?.span ?? root
     const last = path.at(-1)
     const blamed = best?.span ?? (kind === 'rm' && !isFailedCall(before) ? after : before) ?? root
-    const work = kind === 'application' ? workAt(from) : {}
+    const work = kind === 'application' ? phaseOne.workAt(from) : {}
     const worker = kind === 'application' ? servicesOf(work).join(' / ') || trace.head.application : ''
-    const isSame = last?.span === span && last.kind === kind && last.blamed === blamed
+    const isSame = last?.span === span && last.kind === kind && last.blamed === blamed && last.work.part === work.part
     if (isSame) last.to = to
     else path.push({ from, to, kind, span, blamed, work, service: kind === 'rm' ? serviceOf(blamed) : worker })
     from = to
@@ -137,12 +142,13 @@ function explainsNextGap(span: SpanNode, before: SpanNode | undefined): boolean 
 }
 
 /** Explains a time in which no span is open, by the request or call before it, and the span after it. */
-function gapsOf({ record, head }: Trace, nodes: readonly SpanNode[], decided: number) {
+function gapsOf({ record, head }: Trace, nodes: readonly SpanNode[], decided: number, phaseOne: PhaseOne) {
   const root = nodes[0]!
   const newLeader = root.events.find(({ name }) => name === EventName.LeaderChanged)?.at ?? 0
   // A new leader does not know when earlier branches were registered.
   const registered = nodes.filter((span) => span.name === REGISTER && errorOf(span) === '').length
   const lacksBranches = record ? registered < record.branches : head.isOutline || nodes.length === 1
+  const hasBegin = nodes.some(({ name }) => name === BEGIN)
   const unknownUntil = lacksBranches ? (record && newLeader) || root.end : 0
   return (from: number, to: number, before: SpanNode | undefined, after: SpanNode | undefined): Kind => {
     if (before && errorOf(before) !== '') {
@@ -153,6 +159,9 @@ function gapsOf({ record, head }: Trace, nodes: readonly SpanNode[], decided: nu
     if (from >= decided && from <= newLeader && newLeader <= to) return 'leader'
     // The record has only the last of equal failures.
     if (from >= decided && isFailedCall(after) && after!.process === '') return 'rm'
+    // Outside its report, the launcher waits for its begin or sends its decision.
+    if (from < decided && phaseOne.isReported)
+      return phaseOne.workAt(from).part ? 'application' : hasBegin ? 'gateway' : 'coordinator'
     if (from < unknownUntil) return 'unknown'
     if (from >= decided) return 'coordinator'
     // The transaction starts with its XID, a moment before the span of its begin.

@@ -1,35 +1,97 @@
-// Which service was at work between two requests of phase one. The coordinator sees only registrations: an AT branch
-// registers after its work, and any other branch before it.
-import { Attribute, REGISTER } from '../../../tc-core/telemetry/span-names.ts'
+// Which service was at work in phase one. Our client for Node.js reports that. Otherwise it is inferred from the
+// registrations: an AT branch registers after its work, an XA branch in the middle, and any other branch before it.
+import { Attribute, BEGIN, REGISTER } from '../../../tc-core/telemetry/span-names.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
+import { parseWork, totalOf, type WorkPart } from '../../../tc-core/wire/work-report.ts'
+import { HTTP_APPLICATION } from '../../security/clients/rules.ts'
+import type { Trace } from './gather.ts'
 import { errorOf, type SpanNode, textOf } from './tree.ts'
 
-/** With both, either may have taken the time. With neither, the caller did, or a service without a branch. */
 export interface Work {
+  /** What the report says of the time. Undefined if none covers it. */
+  readonly part?: WorkPart | undefined
   /** The registration before the time, whose branch then began its work. */
   readonly began?: SpanNode | undefined
-  /** The request that ends the time, whose branch had done its work by then. */
+  /** The request that ends the time, whose branch had worked until then. */
   readonly finished?: SpanNode | undefined
+  /** All that may have taken the time, if it is inferred. */
+  readonly candidates?: readonly string[]
 }
 
-export const serviceOf = (span: SpanNode | undefined): string => textOf(span, Attribute.Application)
+interface Placed extends WorkPart {
+  readonly from: number
+  readonly to: number
+}
 
-export function servicesOf({ began, finished }: Work): string[] {
-  return [...new Set([began, finished].map(serviceOf))].filter(Boolean)
+/** All participants over HTTP share one application, and differ in their resources. */
+export function serviceOf(span: SpanNode | undefined): string {
+  const application = textOf(span, Attribute.Application)
+  return (application === HTTP_APPLICATION && textOf(span, Attribute.Resource).replace(/^http:/, '')) || application
+}
+
+/** With two, either may have taken the time. With none, the launcher did, or a service without a branch. */
+export function servicesOf({ part, began, finished }: Work): string[] {
+  const services = [...new Set([began, finished].map(serviceOf))].filter(Boolean)
+  return services.length === 0 && part ? [part.service] : services
 }
 
 const isLockQuery = ({ name }: SpanNode) => name.endsWith('/GlobalLockQuery')
+const isXa = (span: SpanNode) => span.attributes[Attribute.BranchType] === BranchType.XA
 export const isAt = (span: SpanNode): boolean =>
   isLockQuery(span) || span.attributes[Attribute.BranchType] === BranchType.AT
 
-/** Returns a function that tells the work at a time. Call it with rising times. */
-export function workIn(nodes: readonly SpanNode[]): (at: number) => Work {
-  const requests = nodes.filter((span) => span.name === REGISTER || isLockQuery(span))
-  let next = 0
-  return (at) => {
-    while (next < requests.length && requests[next]!.start <= at) next++
-    const [before, after] = [requests[next - 1], requests[next]]
-    const hasBegun = before && Attribute.BranchType in before.attributes && !isAt(before) && errorOf(before) === ''
-    return { began: hasBegun ? before : undefined, finished: after && isAt(after) ? after : undefined }
+export class PhaseOne {
+  readonly #requests: readonly SpanNode[]
+  readonly #parts: Placed[] = []
+  /** The services that have not reported their own time. */
+  readonly #silent: string[]
+  readonly #launcher: string
+
+  /** @param decided when the decision has arrived */
+  constructor({ head, record }: Trace, nodes: readonly SpanNode[], decided: number) {
+    this.#launcher = head.application
+    this.#requests = nodes.filter((span) => span.name === REGISTER || isLockQuery(span))
+    const services = [...new Set(this.#requests.map(serviceOf))]
+    const decision = nodes.find(({ attributes }) => Attribute.Work in attributes)
+    const parts = parseWork(record?.events?.find(({ work }) => work)?.work ?? textOf(decision, Attribute.Work))
+    const silent = services.filter((name) => !parts.some(({ kind, service }) => kind === 'own' && service === name))
+    // A service has got the XID in a way that the client does not see, so its time would count as its caller's.
+    const hasGaps = silent.length > 0 && parts.every(({ kind }) => kind !== 'unreported')
+    this.#silent = hasGaps ? services : silent
+    if (hasGaps) return
+    // The decision may have been sent again, so the answer to the begin is the better mark.
+    let at = Math.min(nodes.find(({ name }) => name === BEGIN)?.end ?? Infinity, decided - totalOf(parts))
+    for (const part of parts) this.#parts.push({ ...part, from: at, to: (at += part.ms) })
   }
+
+  get isReported(): boolean {
+    return this.#parts.length > 0
+  }
+
+  /** When the report next turns to another service; Infinity if it does not. */
+  nextChange(at: number): number {
+    const part = this.#parts.find(({ to }) => to > at)
+    return !part ? Infinity : part.from > at ? part.from : part.to
+  }
+
+  workAt(at: number): Work {
+    const part = this.#parts.find(({ from, to }) => from <= at && at < to)
+    if (!part) return { ...inferred(this.#requests, at), candidates: [this.#launcher, ...this.#silent] }
+    if (part.kind === 'transit') return { part }
+    if (part.kind === 'own') {
+      const own = this.#requests.filter((span) => serviceOf(span) === part.service)
+      const { began, finished } = inferred(own, at)
+      return { part, began: finished ?? began ?? own[0] }
+    }
+    const isInside = (span: SpanNode) =>
+      span.end >= part.from && span.start <= part.to && this.#silent.includes(serviceOf(span))
+    return { part, ...inferred(this.#requests.filter(isInside), at), candidates: [part.service, ...this.#silent] }
+  }
+}
+
+function inferred(requests: readonly SpanNode[], at: number): Work {
+  const last = requests.findLastIndex(({ start }) => start <= at)
+  const [before, after] = [requests[last], requests[last + 1]]
+  const hasBegun = before && Attribute.BranchType in before.attributes && !isAt(before) && errorOf(before) === ''
+  return { began: hasBegun ? before : undefined, finished: after && (isAt(after) || isXa(after)) ? after : undefined }
 }

@@ -1,7 +1,9 @@
 // Which applications use which resources, and how well these answer.
+
 import { Attribute, isRmCall } from '../../../tc-core/telemetry/span-names.ts'
 import { isConflict, type Period, refusalsOf } from './critical-path.ts'
 import type { Trace } from './gather.ts'
+import { isAt } from './phase-one.ts'
 import { errorOf, type SpanNode, textOf } from './tree.ts'
 import type { ResourceUse } from './views.ts'
 
@@ -19,9 +21,9 @@ export interface Contact {
 
 export function contactsOf(trace: Trace, nodes: readonly SpanNode[], path: readonly Period[]): Contact[] {
   const refusals = refusalsOf(trace, nodes)
-  // Time that may belong to either of two branches is left out.
+  // Time that may belong to either of two branches is left out. Most work of an XA branch follows its registration.
   const periods = Map.groupBy(path, ({ work: { began, finished } }) =>
-    began && finished ? undefined : (began ?? finished)
+    began && finished && isAt(finished) ? undefined : (began ?? finished)
   )
   return nodes.flatMap((span) => {
     const resource = textOf(span, Attribute.Resource)

@@ -36,9 +36,10 @@ export function toExamine<T extends Rollback>(recorded: Sample<T>, unrecorded: R
 
 /** @param isSample the period has further rollbacks */
 export function rankCauses(rollbacks: readonly Rollback[], isSample: boolean): Dashboard['causes'] {
-  const items = Array.from(Map.groupBy(rollbacks, keyOf), ([key, { length }]) => {
+  const items = Array.from(Map.groupBy(rollbacks, keyOf), ([key, same]) => {
     const kind = key.split(':', 1)[0]!
-    return { key, kind, subject: key.slice(kind.length + 1), count: length }
+    const applications = [...new Set(same.map(({ head }) => head.application))].filter(Boolean).sort()
+    return { key, kind, subject: key.slice(kind.length + 1), applications, count: same.length }
   })
   items.sort((a, b) => b.count - a.count || (a.key < b.key ? -1 : 1))
   return { items: items.slice(0, MAX_CAUSES), examined: rollbacks.length, sampled: isSample }

@@ -6,6 +6,10 @@ export const SENTENCES = {
   rollback: '{service} took {part} of {total} ms to roll back {resource}',
   retried: '{service} took {part} of {total} ms for {resource}, with retries after {error}',
   application: '{application}, or a service without a branch: {part} of {total} ms',
+  own: '{service}, phase one: {part} of {total} ms',
+  transit: '{service}, its caller or the network between them: {part} of {total} ms',
+  unreported: '{service}, or a service that it called: {part} of {total} ms',
+  others: 'This is inferred, and could also be {others}',
   until: '{service}, phase one: {part} of {total} ms',
   after: '{service}, phase one: {part} of {total} ms',
   between: '{began} or {finished}, phase one: {part} of {total} ms',
@@ -25,6 +29,8 @@ export const SENTENCES = {
   conflict: 'Rolled back because the row {row} was locked by {holder}',
   locked: 'Rolled back because a row of {resource} was locked',
   timeout: 'Timed out: {application} did not decide within {total} ms',
+  awaited: 'It may have waited for {others} or another service',
+  called: 'It may have waited for another service',
   requested: '{application} asked for the rollback',
   reason: '{application} rolled back: {reason}',
   branchFailed: 'Rolled back because a branch failed',
@@ -40,8 +46,10 @@ export const msText = (ms: number): string =>
 
 export type Code = keyof typeof SENTENCES
 
-/** @param values `first` may have the code of a sentence that comes before */
+/** @param values `first` and `last` may have the codes of sentences that come before and after */
 export function sentence(code: Code, values: Record<string, string>): Cause {
-  const pattern = [SENTENCES[values.first as Code], SENTENCES[code]].filter(Boolean).join('. ')
+  const pattern = [SENTENCES[values.first as Code], SENTENCES[code], SENTENCES[values.last as Code]]
+    .filter(Boolean)
+    .join('. ')
   return { code, values, text: pattern.replace(/\{(\w+)\}/g, (_, name) => values[name] || '?') }
 }

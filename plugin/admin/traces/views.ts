@@ -147,6 +147,7 @@ const ROLLBACK_CAUSE = object(
     key: text('Value of the filter `cause`'),
     kind: text('As in the cause of a transaction'),
     subject: text("The application's reason, the locked table, or the resource of the branch; empty if there is none"),
+    applications: list(text('Name'), 'Who began these transactions'),
     count: whole('How many of the examined rollbacks have it')
   },
   'A cause'

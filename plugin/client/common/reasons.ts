@@ -13,6 +13,27 @@ const VAGUE: readonly string[] = ['Error', 'Object', 'SEATA_ROLLBACK_ONLY', 'SEA
 const WRAPPERS: readonly string[] = ['TypeError', 'AggregateError', 'DrizzleQueryError']
 /** Drizzle quotes the statement with all its values, which may be personal and leave no room for the cause. */
 const QUOTED_QUERY = /(?<=Failed query): .*/s
+/** The driver pg has only the SQL state as its code, whereas mysql2 has a name. */
+const SQL_STATES: ReadonlyMap<unknown, string> = new Map([
+  ['22001', 'value too long'],
+  ['22003', 'number out of range'],
+  ['22012', 'division by zero'],
+  ['22P02', 'invalid input syntax'],
+  ['23502', 'not-null violation'],
+  ['23503', 'foreign key violation'],
+  ['23505', 'unique violation'],
+  ['23514', 'check violation'],
+  ['23P01', 'exclusion violation'],
+  ['40001', 'serialization failure'],
+  ['40P01', 'deadlock'],
+  ['42501', 'insufficient privilege'],
+  ['42601', 'syntax error'],
+  ['42703', 'undefined column'],
+  ['42P01', 'undefined table'],
+  ['53300', 'too many connections'],
+  ['55P03', 'lock not available'],
+  ['57014', 'query canceled']
+])
 
 type Thrown = Partial<AggregateError> & { code?: unknown; statusCode?: unknown }
 
@@ -41,6 +62,8 @@ function namesOf(error: Thrown): string[] {
   // The `name` of any other object may be that of a person.
   const name = error.stack === undefined ? undefined : error.name
   const isName = (one: unknown): one is string => typeof one === 'string' && IDENTIFIER.test(one)
+  // An app's own codes may look the same.
+  if ('severity' in error && SQL_STATES.has(code)) return [`${SQL_STATES.get(code)} (${code})`]
   if (isName(code)) return [code]
   const classes = [name, error.constructor?.name].filter(isName)
   const status = Number.isInteger(statusCode) ? [`HTTP ${statusCode}`] : []

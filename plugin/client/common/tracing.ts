@@ -11,7 +11,7 @@ import {
 } from '@opentelemetry/api'
 import { warnIfSdkIsIgnored } from '../../../tc-core/base/app-sdk.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
-import { formatTraceparent } from '../../../tc-core/base/traceparent.ts'
+import { formatTraceparent, parseTraceparent } from '../../../tc-core/base/traceparent.ts'
 import { messages } from '../../../tc-core/wire/messages/index.ts'
 import { reasonOf } from './reasons.ts'
 
@@ -28,27 +28,29 @@ export function activeSpan(): Span | undefined {
   return ifValid(trace.getActiveSpan())
 }
 
-/** A child of the active span. */
-export function startSpan(name: string): Span | undefined {
-  return ifValid(tracer().startSpan(name))
+/** A child of the active span. Without an SDK, it stands for the span that `traceparent` names. */
+export function startSpan(name: string, traceparent: string): Span | undefined {
+  const span = ifValid(tracer().startSpan(name))
+  const given = span ? null : parseTraceparent(traceparent)
+  return given ? trace.wrapSpanContext(given) : span
 }
 
 /**
  * Sends a request of the active span within a client span, which service graphs pair with the gateway's server span.
  * Any other `traceparent` is only passed on.
  */
-export function inClientSpan<T>(
+export function inClientSpan<T extends { readonly exception?: string }>(
   type: number,
   traceparent: string,
-  send: (traceparent: string) => Promise<T>
+  send: (traceparent: string, span?: Span) => Promise<T>
 ): Promise<T> {
   if (!traceparent.endsWith('-01') || traceparent !== traceparentOf(activeSpan())) return send(traceparent)
   const attributes = { 'rpc.system.name': 'seata', 'rpc.method': `seata.TC/${messages.find(type)?.name}` }
   const span = tracer().startSpan('seata.client.request', { kind: SpanKind.CLIENT, attributes })
-  const answer = send(traceparentOf(span))
+  const answer = send(traceparentOf(span), span)
   answer.then(
-    () => span.end(),
-    (error: unknown) => endSpan(span, { 'error.type': reasonOf(error) }, true)
+    ({ exception }) => endSpan(span, { 'rpc.status_code': exception ?? 'Success' }, exception),
+    (error: unknown) => endSpan(span, {}, reasonOf(error))
   )
   return answer
 }
@@ -57,9 +59,10 @@ export function inSpan<T>(span: Span | undefined, callback: () => T): T {
   return span ? context.with(trace.setSpan(context.active(), span), callback) : callback()
 }
 
-export function endSpan(span: Span, attributes: Attributes, hasFailed: boolean): void {
+export function endSpan(span: Span, attributes: Attributes, errorType: string | undefined): void {
   span.setAttributes(attributes)
-  if (hasFailed) span.setStatus({ code: SpanStatusCode.ERROR })
+  if (errorType !== undefined)
+    span.setAttribute('error.type', errorType || '_OTHER').setStatus({ code: SpanStatusCode.ERROR })
   span.end()
 }
 

@@ -1,4 +1,5 @@
 // The spans of a branch's phase two. Calls carry no trace context, so that of the registration is kept.
+
 import {
   type Attributes,
   context,
@@ -13,6 +14,7 @@ import {
 } from '@opentelemetry/api'
 import { isTracedAttempt } from '../../../tc-core/base/traced-attempts.ts'
 import { formatTraceparent, isSampled } from '../../../tc-core/base/traceparent.ts'
+import { branchStatusName } from '../../../tc-core/wire/messages/codes.ts'
 import { messageOf, reasonOf } from '../common/reasons.ts'
 import { activeSpan, tracer } from '../common/tracing.ts'
 import type { PhaseTwoResult } from './resource.ts'
@@ -66,7 +68,7 @@ function unsampled(parent: SpanContext): SpanContext {
 }
 
 function end(span: Span, { result, status, why }: Attempt): void {
-  span.setAttribute('seata.branch.status', status)
+  span.setAttribute('seata.branch.status', status).setAttribute('rpc.status_code', branchStatusName(status))
   if (result !== 'done') {
     const [name, message] = [reasonOf(why) || '_OTHER', messageOf(why)]
     span.setAttribute('error.type', name).setStatus({ code: SpanStatusCode.ERROR, message })

@@ -150,6 +150,10 @@ function about({ xid, branchId, resourceId }: Call): object {
   return { xid, branchId: String(branchId), resourceId }
 }
 
-function attributesOf({ xid, branchId, resourceId }: Call): Record<string, string> {
-  return { 'seata.xid': xid, 'seata.branch.id': String(branchId), 'seata.resource.id': resourceId }
+function attributesOf({ type, xid, branchId, resourceId }: Call): Record<string, string> {
+  const rpc = {
+    'rpc.system.name': 'seata',
+    'rpc.method': `seata.RM/Branch${type === BranchCommit.code ? 'Commit' : 'Rollback'}`
+  }
+  return { ...rpc, 'seata.xid': xid, 'seata.branch.id': String(branchId), 'seata.resource.id': resourceId }
 }

@@ -46,7 +46,7 @@ export class Server {
   resolvedName = ''
   /** Other servers are preferred until then (ms). */
   avoidedUntil = 0
-  readonly #address: Address
+  readonly address: Address
   readonly #owner: ServerOwner
   /** Ends the pause, the attempt or the connection. */
   #cancel: (reason: Error) => void = () => {}
@@ -59,7 +59,7 @@ export class Server {
 
   constructor(address: Address, owner: ServerOwner) {
     this.name = formatAddress(address)
-    this.#address = address
+    this.address = address
     this.#owner = owner
     this.#connect()
   }
@@ -67,7 +67,7 @@ export class Server {
   #connect(): void {
     const { runtime, settings, dial } = this.#owner
     let isDialling = true
-    const stream = dial(this.#address, () => {
+    const stream = dial(this.address, () => {
       if (!isDialling) return
       isDialling = false
       stopTimer()
@@ -101,7 +101,7 @@ export class Server {
       hasAlternative: () => this.#owner.hasAnswering(),
       closed: (ended, reason) => this.#ending.delete(ended) || this.#lost(reason)
     })
-    this.resolvedName = `${stream.remoteAddress}:${this.#address.port}`
+    this.resolvedName = `${stream.remoteAddress}:${this.address.port}`
     this.#cancel = (reason) => connection.close(reason)
     const register = async () => {
       const request = role.registration(stream.localAddress ?? '127.0.0.1')

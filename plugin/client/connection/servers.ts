@@ -1,4 +1,5 @@
 // All servers of a TM or an RM: chooses one for each request, and repeats requests where that is safe.
+import type { Span } from '@opentelemetry/api'
 import { type Address, formatAddress } from '../../../tc-core/base/address.ts'
 import type { Runtime } from '../../../tc-core/base/runtime.ts'
 import type { MessageOf } from '../../../tc-core/base/schema.ts'
@@ -174,13 +175,14 @@ export class Servers implements ServerOwner {
   request<Answer extends Result>(request: Request, policy: Policy<Answer>, traceparent: string): Promise<Answer> {
     // A client that waits for an outcome polls, which must not add a span each time.
     if (traceparent === '' || request.type === GlobalStatus.code) return this.#request(request, policy, traceparent)
-    return inClientSpan(request.type, traceparent, (own) => this.#request(request, policy, own))
+    return inClientSpan(request.type, traceparent, (own, span) => this.#request(request, policy, own, span))
   }
 
   async #request<Answer extends Result>(
     request: Request,
     policy: Policy<Answer>,
-    traceparent: string
+    traceparent: string,
+    span?: Span
   ): Promise<Answer> {
     const { xid } = request
     const { runtime, settings } = this
@@ -197,6 +199,8 @@ export class Servers implements ServerOwner {
         if (this.#isClosed) throw clientClosed(xid)
         const server = this.#choose(xid)
         if (server) {
+          if (server.address.port)
+            span?.setAttributes({ 'server.address': server.address.host, 'server.port': server.address.port })
           try {
             const answer = await server.connection!.request<Answer>(request, traceparent)
             if (cause) answer.isRepeated = true

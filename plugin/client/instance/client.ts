@@ -182,6 +182,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
       transactions.extending(transaction.xid)
       transaction.noteBranch()
       transaction.foreignBranches.calls++
+      transaction.callLog.lacksCalls = true
       return xidHeaders(transaction.xid)
     },
     close

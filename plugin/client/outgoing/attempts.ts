@@ -1,12 +1,12 @@
 // The requests that undici really sends for a call. A dispatcher may retry or redirect behind our interceptor, which sees only the last answer.
 
 import { randomUUID } from 'node:crypto'
-import { hasSubscribers, subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { CREATE, headersOf, pairsOf, setHeaders, type UndiciRequest } from '../../../tc-core/base/undici-request.ts'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { CREATE, headersOf, setHeaders, type UndiciRequest } from '../../../tc-core/base/undici-request.ts'
 import { Running } from '../common/running.ts'
 import type { Finding } from '../transactions/foreign-branches.ts'
 import type { Call } from './call.ts'
-import { HAS_WORKED_HEADER, traceHeaders, XID_SPELLINGS } from './headers.ts'
+import { HAS_WORKED_HEADER, headerIn, removeReport, WORK_HEADER, XID_SPELLINGS } from './headers.ts'
 
 /** Names the call on its way through the dispatcher, and is removed before the request is sent. */
 export const CALL_HEADER = 'seata-call'
@@ -52,6 +52,7 @@ export class Attempts {
   }
 
   sent(request: UndiciRequest): void {
+    this.#call.sentTo(String(request.origin))
     if (this.#workedHops.includes(hopOf(request))) this.#finding = Promise.resolve('found')
     if (this.#last === 'sent') this.#call.repeatAfterFailure()
     if (this.#last === 'refused') this.#call.repeatAfterRefusal(this.#finding ?? this.#findBranches())
@@ -64,10 +65,10 @@ export class Attempts {
     this.checkAnswer(response)
     const isRedirect = statusCode >= 300 && statusCode < 400
     this.#isRedirected ||= isRedirect
-    if (isRedirect && has(headers, HAS_WORKED_HEADER)) this.#workedHops.push(hopOf(request))
+    if (isRedirect && headerIn(headers, HAS_WORKED_HEADER)) this.#workedHops.push(hopOf(request))
     if (isRedirect || LOGIN_STATUSES.includes(statusCode)) this.#last = undefined
     else if (statusCode >= 400 && statusCode < 500) this.#last = 'refused'
-    if (this.#last === 'refused' && has(headers, HAS_WORKED_HEADER)) this.#finding = Promise.resolve('found')
+    if (this.#last === 'refused' && headerIn(headers, HAS_WORKED_HEADER)) this.#finding = Promise.resolve('found')
     // A retry is likely, and its own branch must not overtake the question.
     if (statusCode === 429) this.#finding ??= this.#findBranches()
   }
@@ -79,7 +80,8 @@ export class Attempts {
   }
 
   checkAnswer({ statusCode, headers }: Message['response']): void {
-    this.#call.checkAnswer(statusCode, (name) => has(headers, name))
+    this.#call.checkAnswer(statusCode, (name) => headerIn(headers, name))
+    removeReport(headers)
   }
 
   get isRead(): boolean {
@@ -109,11 +111,6 @@ export function marksForward(name: string, value: unknown): boolean {
 /** Without the origin, because a dispatcher may send the retry to another address. */
 const hopOf = ({ method, path }: UndiciRequest): string => `${method} ${path}`
 
-function has(headers: Message['response']['headers'], header: string): boolean {
-  const names = Array.isArray(headers) ? pairsOf(headers).map(([name]) => name) : Object.keys(headers)
-  return names.some((name) => name.toLowerCase() === header)
-}
-
 function onCreate(message: unknown): void {
   const { request } = message as Message
   const pairs = headersOf(request)
@@ -127,7 +124,7 @@ function onCreate(message: unknown): void {
   }
   const carriesXid = attempts.mayCarryXid(request)
   if (carriesXid) byRequest.set(request, attempts)
-  const kept = pairs.filter(([name]) => !isId(name) && (carriesXid || !isXid(name)))
+  const kept = pairs.filter(([name]) => !isId(name) && (carriesXid || (!isXid(name) && name !== WORK_HEADER)))
   setHeaders(request, kept)
 }
 
@@ -144,15 +141,4 @@ export function watchAttempts(withoutXid: (request: UndiciRequest) => void): () 
   return () => {
     if (watchers.delete(withoutXid) && watchers.size === 0) for (const channel of CHANNELS) unsubscribe(...channel)
   }
-}
-
-/** An instrumentation of undici appends its own `traceparent`, and a callee ignores that header if it comes twice. */
-export function traceHeadersForUndici(): Record<string, string> {
-  const headers = traceHeaders()
-  if (Object.keys(headers).length === 0) return headers
-  // A channel does not tell how many subscribers it has.
-  const wasSubscribed = unsubscribe(CREATE, onCreate)
-  const isInstrumented = hasSubscribers(CREATE)
-  if (wasSubscribed) subscribe(CREATE, onCreate)
-  return isInstrumented ? {} : headers
 }

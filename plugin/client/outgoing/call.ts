@@ -1,9 +1,13 @@
 // What the failures and repetitions of one call mean for its transaction.
+import querystring from 'node:querystring'
+import { inline } from '../../../tc-core/base/texts.ts'
+import { MAX_REASON } from '../../../tc-core/wire/own-client.ts'
 import { SeataError } from '../common/errors.ts'
 import { withReason } from '../common/reasons.ts'
+import { type LoggedCall, UPSTREAM } from '../transactions/call-log.ts'
 import type { Finding } from '../transactions/foreign-branches.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
-import { HAS_WORKED_HEADER, ROLLBACK_ONLY_HEADER } from './headers.ts'
+import { HAS_WORKED_HEADER, REASON_HEADER, ROLLBACK_ONLY_HEADER, WORK_HEADER } from './headers.ts'
 
 /** A `forward` is a request of `reply.from`. So is a `read`, which may fail or be repeated if it leaves no branch. */
 export type CallKind = 'call' | 'forward' | 'read'
@@ -26,6 +30,7 @@ export class Call {
   readonly #transaction: ManagedTransaction
   readonly #origin: string
   readonly #mayFail: boolean
+  readonly #logged: LoggedCall
   #release: (() => void) | undefined
   #target: string | undefined
 
@@ -38,6 +43,11 @@ export class Call {
     // A retry could forbid a commit that mayFail allows.
     this.kind = kind === 'read' && (mayFail || !transaction.foreignBranches.canBeForbidden) ? 'forward' : kind
     transaction.foreignBranches.calls++
+    this.#logged = transaction.callLog.begin(origin)
+  }
+
+  sentTo(url: string): void {
+    if (this.#logged.origin === UPSTREAM) this.#logged.origin = URL.parse(url)?.origin ?? UPSTREAM
   }
 
   /** Reports the status of the answer, or why there is none. Only the first report counts. */
@@ -46,6 +56,7 @@ export class Call {
     if (!release) return
     this.#release = undefined
     const isAnswer = typeof result === 'number'
+    this.#transaction.callLog.end(this.#logged, isAnswer ? result : 0)
     const hasFailed = !isAnswer || result >= 500
     // A caller with mayFail accepts what a failed callee has left, but a nested transaction is all or nothing.
     if (!hasFailed || this.#transaction.isNested) this.#transaction.noteBranch()
@@ -67,10 +78,15 @@ export class Call {
     return this
   }
 
-  /** Takes over what the callee says about its work. @param has tells whether its answer has a header */
-  checkAnswer(status: number, has: (name: string) => boolean): void {
-    if (has(ROLLBACK_ONLY_HEADER)) this.#forbidCommit(IS_ROLLBACK_ONLY)
-    if (!has(HAS_WORKED_HEADER)) return
+  /** Takes over what the callee says about its work. @param header reads one of its answer */
+  checkAnswer(status: number, header: (name: string) => unknown): void {
+    const work = header(WORK_HEADER)
+    if (work) {
+      this.#logged.work = String(work)
+      this.#logged.reason = inline(querystring.unescape(String(header(REASON_HEADER) ?? '')), MAX_REASON)
+    }
+    if (header(ROLLBACK_ONLY_HEADER)) this.#forbidCommit(IS_ROLLBACK_ONLY)
+    if (!header(HAS_WORKED_HEADER)) return
     // If our own caller repeats its request, this call is made again too.
     this.#transaction.noteWork()
     if (status === 429 && this.#target) this.#transaction.foreignBranches.unsafeToRepeat.add(this.#target)
@@ -126,6 +142,8 @@ export class Call {
   #error(reason: string, advice = '', cause?: unknown): SeataError {
     const text = `${this.#origin} ${reason}`
     const error = new SeataError('SEATA_CALL_FAILED', text + advice, { xid: this.#transaction.xid, cause })
-    return withReason(error, `${error.code}: ${text}`)
+    const failure = `${error.code}: ${text}`
+    this.#logged.failure ||= failure
+    return withReason(error, failure)
   }
 }

@@ -10,6 +10,18 @@ export const ROLLBACK_ONLY_HEADER = 'seata-rollback-only'
 /** In the answer of a participant that has changed data. The coordinator cannot tell which call a branch belongs to. */
 export const HAS_WORKED_HEADER = 'seata-has-worked'
 
+/** In a request, it asks for a report, and in the answer it has one: see tc-core/wire/work-report.ts. */
+export const WORK_HEADER = 'seata-work'
+/** In the same answer: who has refused, and with which code. */
+export const REASON_HEADER = 'seata-reason'
+/** The client removes them from an answer, because the app may relay that to an outside caller. */
+export const REPORT_HEADERS: readonly string[] = [WORK_HEADER, REASON_HEADER]
+
+/** For a call whose answer the client reads. */
+export function callHeaders(xid: string): Record<string, string> {
+  return { ...xidHeaders(xid), [WORK_HEADER]: 'report' }
+}
+
 export function xidHeaders(xid: string): Record<string, string> {
   return Object.fromEntries(XID_HEADERS.map((name) => [name, xid]))
 }
@@ -19,4 +31,23 @@ export function traceHeaders(): Record<string, string> {
   const headers = {}
   propagation.inject(context.active(), headers)
   return headers
+}
+
+/** @param headers by their names in lower case, or names and values in turn */
+export function headerIn(headers: object, name: string): unknown {
+  if (!Array.isArray(headers)) return Reflect.get(headers, name)
+  const at = indexOf(headers, name)
+  return at < 0 ? undefined : headers[at + 1]
+}
+
+/** @param headers see `headerIn` */
+export function removeReport(headers: object): void {
+  for (const name of REPORT_HEADERS) {
+    if (!Array.isArray(headers)) Reflect.deleteProperty(headers, name)
+    else if (indexOf(headers, name) >= 0) headers.splice(indexOf(headers, name), 2)
+  }
+}
+
+function indexOf(headers: readonly (string | Buffer)[], name: string): number {
+  return headers.findIndex((one, i) => i % 2 === 0 && one.length === name.length && String(one).toLowerCase() === name)
 }

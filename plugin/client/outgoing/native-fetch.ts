@@ -35,7 +35,7 @@ async function send(native: typeof fetch, input: string | URL | Request, init?: 
     // A copy would lose the fields of a Request that is given as the options, because they are getters.
     const options = init instanceof Request ? new Request(init, { headers }) : { ...init, headers }
     const response = await native(input, options as RequestInit)
-    call.checkAnswer(response.status, (name) => response.headers.has(name))
+    call.checkAnswer(response.status, (name) => response.headers.get(name))
     call.end(response.status)
     return response
   } catch (error) {

@@ -7,7 +7,7 @@ import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { FORWARD_HEADER, marksForward } from './attempts.ts'
 import type { Call } from './call.ts'
 import type { Calls } from './calls.ts'
-import { traceHeaders, XID_SPELLINGS, xidHeaders } from './headers.ts'
+import { callHeaders, removeReport, traceHeaders, WORK_HEADER, XID_SPELLINGS } from './headers.ts'
 
 /** Newer versions of Node.js keep the real host and port of a request under a symbol of this name. */
 const AUTHORITY = 'kAuthority'
@@ -59,8 +59,12 @@ export function watchNodeHttp(calls: Calls): () => void {
   function onResponse(message: unknown): void {
     const { request, response } = message as { request: ClientRequest; response: IncomingMessage }
     const call = running.get(request)
-    call?.checkAnswer(response.statusCode!, (name) => Boolean(response.headers[name]))
-    call?.end(response.statusCode!)
+    if (!call) return
+    call.checkAnswer(response.statusCode!, (name) => response.headers[name])
+    // Node.js builds these from the raw headers at their first use, and relies on the original number of those.
+    if (response.headers[WORK_HEADER])
+      for (const form of [response.headersDistinct ?? {}, response.headers, response.rawHeaders]) removeReport(form)
+    call.end(response.statusCode!)
   }
 
   subscribe('http.client.request.created', onRequest)
@@ -97,7 +101,7 @@ function holdBack(request: ClientRequest, permit: Promise<unknown>): void {
 
 function setHeaders(request: ClientRequest, xid: string): void {
   for (const name of XID_SPELLINGS) request.removeHeader(name)
-  for (const [name, value] of Object.entries(xidHeaders(xid))) request.setHeader(name, value)
+  for (const [name, value] of Object.entries(callHeaders(xid))) request.setHeader(name, value)
   for (const [name, value] of Object.entries(traceHeaders())) {
     if (!request.hasHeader(name)) request.setHeader(name, value)
   }

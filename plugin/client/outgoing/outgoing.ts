@@ -2,7 +2,9 @@
 
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { OTHER_RUNTIME } from '../../../tc-core/base/node-version.ts'
+import { sendTraceHeadersOnce } from '../../../tc-core/base/trace-headers.ts'
 import type { UndiciRequest } from '../../../tc-core/base/undici-request.ts'
+import { UPSTREAM } from '../transactions/call-log.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { Attempts, watchAttempts } from './attempts.ts'
 import type { CallKind } from './call.ts'
@@ -24,6 +26,7 @@ export class Outgoing {
   readonly #calls: Calls
   readonly #log: Logger
   readonly #warnedOf = new Set<string>()
+  readonly #stopMerging: () => void
   #unwatch: (() => void)[] | undefined
   #hasWarnedOfUnlisted = false
   #isClosed = false
@@ -32,6 +35,7 @@ export class Outgoing {
     const calls = new Calls(transactions, propagateTo)
     this.#calls = calls
     this.#log = log
+    this.#stopMerging = sendTraceHeadersOnce()
     this.api = { interceptor: createInterceptor(calls), mayFail: (work) => calls.mayFail(work) }
   }
 
@@ -58,7 +62,7 @@ export class Outgoing {
   /** Begins a call whose request `reply.from` sends. A proxy needs no `propagateTo`, not even for redirects. */
   forward(transaction: ManagedTransaction, isProxy: boolean, kind: CallKind): Attempts {
     this.#watch()
-    return new Attempts(this.#calls.begin(transaction, 'the upstream', kind), isProxy ? 'any' : this.#calls.origins)
+    return new Attempts(this.#calls.begin(transaction, UPSTREAM, kind), isProxy ? 'any' : this.#calls.origins)
   }
 
   /** Only once, because callers may be able to choose the origin. */
@@ -88,6 +92,7 @@ export class Outgoing {
 
   close(): void {
     this.#isClosed = true
+    this.#stopMerging()
     stopIntercepting(this.api.interceptor)
     for (const unwatch of this.#unwatch ?? []) unwatch()
   }

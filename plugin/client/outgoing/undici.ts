@@ -3,9 +3,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { pairsOf } from '../../../tc-core/base/undici-request.ts'
 import { SeataError } from '../common/errors.ts'
-import { Attempts, CALL_HEADER, marksForward, traceHeadersForUndici } from './attempts.ts'
+import { Attempts, CALL_HEADER, marksForward } from './attempts.ts'
 import type { Calls } from './calls.ts'
-import { XID_SPELLINGS, xidHeaders } from './headers.ts'
+import { callHeaders, traceHeaders, WORK_HEADER, XID_SPELLINGS } from './headers.ts'
 
 interface DispatchOptions {
   readonly origin?: string | URL | undefined
@@ -105,15 +105,15 @@ function withoutXid(headers: unknown): Header[] {
   if (Array.isArray(headers) && !Array.isArray(headers[0])) pairs = pairsOf(headers)
   else if (Symbol.iterator in Object(headers)) pairs = [...(headers as Iterable<Header>)]
   else pairs = Object.entries(headers ?? {})
-  return pairs.filter(([name]) => !XID_SPELLINGS.includes(name.toLowerCase()))
+  return pairs.filter(([name]) => !XID_SPELLINGS.includes(name.toLowerCase()) && name !== WORK_HEADER)
 }
 
 function withXid(headers: unknown, xid: string): Header[] {
   const given = withoutXid(headers)
-  const trace = Object.entries(traceHeadersForUndici()).filter(([name]) =>
+  const trace = Object.entries(traceHeaders()).filter(([name]) =>
     given.every(([other]) => other.toLowerCase() !== name)
   )
-  return [...given, ...trace, ...Object.entries(xidHeaders(xid))]
+  return [...given, ...trace, ...Object.entries(callHeaders(xid))]
 }
 
 /** The form that undici's own interceptors understand. A repeated name gets a list of values. */

@@ -9,6 +9,7 @@ import type { Handler, ManagedTransaction, Transactions } from '../transactions/
 import { inviteRetry, isPermanent, isTemporary } from './busy.ts'
 import { Checkpoint } from './checkpoint.ts'
 import { type AnswerOptions, readBody, type UpstreamAnswer } from './commit-if.ts'
+import { setReport } from './report.ts'
 import {
   checkSendable,
   discard,
@@ -400,6 +401,7 @@ export class Exchange implements Handler {
       // A launcher in Java reads only the status.
       this.#reply.code(500)
     }
+    setReport(this.#reply, this.transaction, this.#failure?.cause)
   }
 
   /** Answers in place of the handler, as at the timeout. */

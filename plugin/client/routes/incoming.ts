@@ -2,13 +2,28 @@
 import type { FastifyRequest } from 'fastify'
 import { SeataError } from '../common/errors.ts'
 import { checkXid, XID_HEADERS } from '../common/xid.ts'
-import { XID_SPELLINGS } from '../outgoing/headers.ts'
+import { WORK_HEADER, XID_SPELLINGS } from '../outgoing/headers.ts'
 
 /** Says whether the caller may make this request a part of its transaction. It runs after all `preHandler` hooks. */
 export type Trust = (request: FastifyRequest) => boolean | Promise<boolean>
 
 const NAMES = XID_HEADERS.map((name) => name.toLowerCase())
 const offers = new WeakMap<FastifyRequest, unknown[]>()
+const arrivals = new WeakMap<FastifyRequest, number>()
+
+/** Notes when a request arrived that asks for a report. A proxy must not pass the question of an outsider on. */
+export function noteArrival(request: FastifyRequest): void {
+  const { headers } = request.raw
+  if (headers[WORK_HEADER] === undefined) return
+  delete headers[WORK_HEADER]
+  arrivals.set(request, performance.now())
+}
+
+/** Undefined if the caller has not asked for a report. */
+export function msSinceArrival(request: FastifyRequest): number | undefined {
+  const arrival = arrivals.get(request)
+  return arrival === undefined ? undefined : performance.now() - arrival
+}
 
 /** A proxy forwards all headers, and Java services join any XID that they get. */
 export function hideXid(request: FastifyRequest): void {

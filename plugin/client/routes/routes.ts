@@ -13,7 +13,7 @@ import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
 import { Exchange, type ExchangeOptions, isCallerGone } from './exchange.ts'
 import { checkMethods, exemptionOf, explainExemption, type MethodOptions, READ_METHODS } from './exemptions.ts'
 import { Idempotency, type IdempotencyOptions } from './idempotency.ts'
-import { hideXid, type Trust, trustedXid } from './incoming.ts'
+import { hideXid, noteArrival, type Trust, trustedXid } from './incoming.ts'
 import { forbidRetryIfEscaped, forwardInTransaction, passXid } from './proxy.ts'
 import { hasReplyFrom } from './reply-from.ts'
 import { withStatus } from './response.ts'
@@ -75,6 +75,7 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
   // On the root, because a proxy outside the plugin's scope must not forward an XID either.
   rootOf(app).addHook('onRequest', (request, _reply, done) => {
     hideXid(request)
+    noteArrival(request)
     const { transactions } = services
     // A request from app.inject starts in the context of its caller.
     if (transactions.current()) transactions.outside(() => done(missedRoute(request)))
@@ -135,6 +136,7 @@ function addHooks(
     if (request.raw.headers.upgrade && request.raw.socket.listenerCount('error') === 0)
       request.raw.socket.on('error', () => {})
     const name = options.name ?? `${request.method} ${url}`.slice(0, MAX_NAME_LENGTH)
+    const forwards = isProxy || ('from' in reply && hasReplyFrom(scope))
     let transaction: ManagedTransaction | undefined
     // A proxy asks commitIf about the answer of its upstream.
     let answerOptions: ExchangeOptions = isProxy ? { bufferLimit: options.bufferLimit } : options
@@ -146,7 +148,9 @@ function addHooks(
       const propagation = isProxy && exemption ? 'notSupported' : (exemption ?? options.propagation)
       const claim = !exemption && idempotency && (await idempotency.claimOf(request))
       if (claim && (await idempotency.replay(reply, claim, xid))) return
-      transaction = await transactions.open({ name, timeout: options.timeout, propagation }, xid)
+      // Even without an SDK here, the upstream gets this header and continues its trace.
+      const traceparent = forwards ? String(request.headers.traceparent ?? '') : ''
+      transaction = await transactions.open({ name, timeout: options.timeout, propagation }, xid, traceparent)
       if (claim) answerOptions = await idempotency.claim(reply, transaction!, claim, answerOptions)
     } catch (error) {
       if (hasCode(error, 'SEATA_KEY_IN_USE')) inviteRetry(reply)
@@ -157,8 +161,7 @@ function addHooks(
       return void transaction.rollback(withReason(new Error('the request ended early')))
     const exchange = new Exchange(reply, transaction, transactions, answerOptions)
     exchanges.set(request, exchange)
-    if (isProxy || ('from' in reply && hasReplyFrom(scope)))
-      forwardInTransaction({ reply, exchange, options, isProxy }, services)
+    if (forwards) forwardInTransaction({ reply, exchange, options, isProxy }, services)
     transaction.enter(done)
   }
 

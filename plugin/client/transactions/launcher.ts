@@ -1,12 +1,11 @@
 // A transaction that this process has begun, and decides.
 import type { Span } from '@opentelemetry/api'
-import { inline } from '../../../tc-core/base/texts.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { statusName } from '../../../tc-core/wire/messages/codes.ts'
-import { MAX_REASON } from '../../../tc-core/wire/own-client.ts'
+import { REASON } from '../../../tc-core/wire/own-client.ts'
+import { withWork } from '../../../tc-core/wire/work-report.ts'
 import { hasCode, type Outcome, SeataError, type SeataErrorCode } from '../common/errors.ts'
 import { MAX_NUMBER } from '../common/options.ts'
-import { messageOf, reasonOf } from '../common/reasons.ts'
 import { endSpan, inSpan, traceparentOf } from '../common/tracing.ts'
 import { type Decision, Scope, type Shared } from './scope.ts'
 import type { Verdict } from './transaction.ts'
@@ -22,6 +21,7 @@ export class Launcher extends Scope {
   isCommittedEarly = false
   readonly #timeout: number
   readonly #deadline: number
+  readonly #workingSince: number
   readonly #stopTimer: () => void
 
   /** @param startedAt before the begin was executed, so that the client gives up before the coordinator does */
@@ -29,7 +29,8 @@ export class Launcher extends Scope {
     super(xid, shared, span)
     this.#timeout = timeout
     this.#deadline = startedAt + timeout
-    const left = Math.max(0, this.#deadline - shared.clock.steady())
+    this.#workingSince = shared.clock.steady()
+    const left = Math.max(0, this.#deadline - this.#workingSince)
     this.#stopTimer = shared.clock.timer(left, () => void this.abandon(this.#timedOut()))
   }
 
@@ -67,11 +68,10 @@ export class Launcher extends Scope {
 
   protected async succeed(): Promise<Decision> {
     const { xid, span, shared, foreignBranches } = this
+    const extraData = withWork(foreignBranches.condition, this.workSince(this.#workingSince))
     let verdict: Verdict
     try {
-      verdict = await inSpan(span, () =>
-        shared.requests.commit(xid, traceparentOf(span), true, foreignBranches.condition)
-      )
+      verdict = await inSpan(span, () => shared.requests.commit(xid, traceparentOf(span), true, extraData))
     } catch (cause) {
       return this.#end(this.#unknown(cause))
     }
@@ -87,9 +87,10 @@ export class Launcher extends Scope {
   protected fail(cause: unknown): Promise<Decision> {
     const { requests, log, clock } = this.shared
     const { xid } = this
-    const reason = inline(messageOf(this.statedReason) || reasonOf(cause), MAX_REASON)
+    const reason = this.reasonFor(cause)
+    const extraData = withWork(reason && REASON + reason, this.workSince(this.#workingSince))
     if (reason) this.span?.setAttribute('seata.cause.reason', reason)
-    const send = () => inSpan(this.span, () => requests.rollback(xid, traceparentOf(this.span), reason))
+    const send = () => inSpan(this.span, () => requests.rollback(xid, traceparentOf(this.span), extraData))
     const isTimeout = hasCode(cause, 'SEATA_TIMEOUT') && cause.xid === xid
     const answer = isTimeout
       ? new Promise<void>((resolve) => clock.timer(COORDINATOR_LAG_MS, resolve)).then(send)
@@ -99,7 +100,7 @@ export class Launcher extends Scope {
       // No commit was sent, so without an answer the outcome is still certain.
       (err: unknown) => {
         if (this.timeLeft > 0) log.warn({ xid, err }, 'a rollback got no answer: the client keeps trying')
-        void this.#retryRollback(cause, reason)
+        void this.#retryRollback(cause, extraData)
         return this.#rollingBack(cause)
       }
     )
@@ -107,12 +108,12 @@ export class Launcher extends Scope {
   }
 
   /** The caller does not wait for this. Without it, a lost request would leave the rows locked until the timeout. */
-  async #retryRollback(cause: unknown, reason: string): Promise<void> {
+  async #retryRollback(cause: unknown, extraData: string): Promise<void> {
     const { requests, log } = this.shared
     const { xid } = this
     try {
       await this.#resultOfRollback(
-        await requests.retryRollback(xid, this.timeLeft, traceparentOf(this.span), reason),
+        await requests.retryRollback(xid, this.timeLeft, traceparentOf(this.span), extraData),
         cause
       )
     } catch (err) {
@@ -163,7 +164,7 @@ export class Launcher extends Scope {
 
   #end(decision: Decision): Decision {
     const { span, xid } = this
-    if (span) endSpan(span, { 'seata.xid': xid, 'seata.outcome': decision.outcome }, decision.error !== undefined)
+    if (span) endSpan(span, { 'seata.xid': xid, 'seata.outcome': decision.outcome }, decision.error?.code)
     return decision
   }
 }

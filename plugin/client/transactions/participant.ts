@@ -1,6 +1,7 @@
 // Work in a transaction that somebody else decides: another process, or an outer call in this one.
 
 import { SeataError } from '../common/errors.ts'
+import type { CallLog } from './call-log.ts'
 import type { ForeignBranches } from './foreign-branches.ts'
 import { type Decision, Scope, type Shared } from './scope.ts'
 import type { ManagedTransaction, OpenBranch } from './transaction.ts'
@@ -94,6 +95,10 @@ export class NestedParticipant extends Participant {
 
   override get awaitedLocals(): Set<object> {
     return this.#outer.awaitedLocals
+  }
+
+  override get callLog(): CallLog {
+    return this.#outer.callLog
   }
 
   override get foreignBranches(): ForeignBranches {

@@ -1,12 +1,17 @@
 // What a launcher and a participant have in common: the context, the work in progress, and a decision that is made only once.
+
 import type { AsyncLocalStorage } from 'node:async_hooks'
 import type { Span } from '@opentelemetry/api'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
+import { inline } from '../../../tc-core/base/texts.ts'
+import { MAX_REASON } from '../../../tc-core/wire/own-client.ts'
 import { Activity } from '../common/activity.ts'
 import { type Outcome, SeataError } from '../common/errors.ts'
+import { messageOf, reasonOf } from '../common/reasons.ts'
 import type { Running } from '../common/running.ts'
 import { inSpan } from '../common/tracing.ts'
+import { CallLog } from './call-log.ts'
 import { ForeignBranches } from './foreign-branches.ts'
 import type { LateWork } from './late-work.ts'
 import type { MixedJobs } from './mixed-jobs.ts'
@@ -15,6 +20,7 @@ import { checkWork, type Handler, type ManagedTransaction, type OpenBranch, type
 
 /** What the transactions of one client share. */
 export interface Shared {
+  readonly applicationId: string
   readonly storage: AsyncLocalStorage<Scope | undefined>
   readonly open: Running<Scope>
   readonly requests: Requests
@@ -68,7 +74,8 @@ export abstract class Scope implements ManagedTransaction {
   /** `setRollbackOnly` was called, as opposed to work that has only failed. */
   #isMarked = false
   /** The first text that the app has given for the rollback. */
-  protected statedReason = ''
+  #statedReason = ''
+  #callLog: CallLog | undefined
   #stopListening: (() => void) | undefined
 
   constructor(xid: string, shared: Shared, span: Span | undefined) {
@@ -146,7 +153,7 @@ export abstract class Scope implements ManagedTransaction {
 
   setRollbackOnly(cause?: unknown, isThrown = false): void {
     if (this.isLauncher && this.isEnded) return
-    if (typeof cause === 'string' && !isThrown) this.statedReason ||= cause
+    if (typeof cause === 'string' && !isThrown) this.#statedReason ||= cause
     this.#isMarked = true
     this.#doom ??= { cause }
   }
@@ -154,6 +161,21 @@ export abstract class Scope implements ManagedTransaction {
   /** Work goes on in this context after its end. That is to be expected after a failure, as in a `Promise.all`. */
   noteLateWork(): void {
     if (!this.#doom) this.shared.lateWork.warn(this.xid, this.route)
+  }
+
+  get callLog(): CallLog {
+    return (this.#callLog ??= new CallLog(this.shared.applicationId, this.shared.clock))
+  }
+
+  /** Without calls, there is nothing that the coordinator does not see itself. */
+  protected workSince(start: number): string {
+    return this.#callLog?.work(this.shared.clock.steady() - start) ?? ''
+  }
+
+  reasonFor(error: unknown, status = 0): string {
+    const code = messageOf(this.#statedReason) || reasonOf(this.#doom?.cause ?? error)
+    const own = status > 0 && (code === '' || code === 'Error') ? `HTTP ${status}` : code
+    return inline(this.isLauncher && !this.#callLog ? own : this.callLog.reason(own, !this.isLauncher), MAX_REASON)
   }
 
   get foreignBranches(): ForeignBranches {

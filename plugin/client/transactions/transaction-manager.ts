@@ -1,7 +1,9 @@
 // The TM of a client: finds the transaction of the calling code, applies the propagation, and runs work.
+
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { clientClosed, hasCode, invalidOption, SeataError } from '../common/errors.ts'
 import { checkKeys, checkPositive } from '../common/options.ts'
+import { reasonOf } from '../common/reasons.ts'
 import { Running } from '../common/running.ts'
 import { activeSpan, checkSdk, endSpan, inSpan, startSpan, traceparentOf } from '../common/tracing.ts'
 import { checkXid } from '../common/xid.ts'
@@ -48,6 +50,7 @@ export class TransactionManager implements Transactions {
     const { requests } = this
     const lateWork = new LateWork(settings.log)
     this.#shared = {
+      applicationId: settings.applicationId,
       storage: new AsyncLocalStorage(),
       open: new Running(),
       requests,
@@ -150,10 +153,10 @@ export class TransactionManager implements Transactions {
     return traceparentOf(activeSpan() ?? this.current()?.span)
   }
 
-  async open(options: TransactionOptions, incomingXid?: string): Promise<Scope | undefined> {
+  async open(options: TransactionOptions, incomingXid?: string, traceparent = ''): Promise<Scope | undefined> {
     checkTransactionOptions(options)
     if (incomingXid !== undefined) checkXid(incomingXid)
-    return this.#open(options, incomingXid)
+    return this.#open(options, incomingXid, traceparent)
   }
 
   async transaction<T>(options: TransactionOptions, work: Work<T, Transaction | undefined>): Promise<T> {
@@ -176,13 +179,17 @@ export class TransactionManager implements Transactions {
   }
 
   /** @param outer a transaction of this process, or the XID of another's */
-  #open(options: TransactionOptions, outer: Scope | string | undefined): Promise<Scope> | Scope | undefined {
+  #open(
+    options: TransactionOptions,
+    outer: Scope | string | undefined,
+    traceparent = ''
+  ): Promise<Scope> | Scope | undefined {
     const { propagation = 'required', signal } = options
-    if (propagation === 'requiresNew') return unlessAborted(this.#begin(options), signal)
+    if (propagation === 'requiresNew') return unlessAborted(this.#begin(options, traceparent), signal)
     if (propagation === 'notSupported') return undefined
     if (outer === undefined) {
       if (propagation === 'mandatory') throw noTransaction()
-      return propagation === 'required' ? unlessAborted(this.#begin(options), signal) : undefined
+      return propagation === 'required' ? unlessAborted(this.#begin(options, traceparent), signal) : undefined
     }
     if (propagation !== 'never') return this.#join(outer, signal)
     const xid = typeof outer === 'string' ? outer : outer.xid
@@ -200,11 +207,14 @@ export class TransactionManager implements Transactions {
     return scope
   }
 
-  async #begin({ name = 'default', timeout = DEFAULT_TIMEOUT_MS, signal }: TransactionOptions): Promise<Scope> {
+  async #begin(
+    { name = 'default', timeout = DEFAULT_TIMEOUT_MS, signal }: TransactionOptions,
+    traceparent: string
+  ): Promise<Scope> {
     if (this.#isClosing && !this.#isLateWork()) throw clientClosed()
     if (signal?.aborted) throw abortedEarly(signal)
     checkSdk(this.#shared.log)
-    const span = startSpan('seata.client.transaction')?.setAttribute('seata.transaction.name', name)
+    const span = startSpan('seata.client.transaction', traceparent)?.setAttribute('seata.transaction.name', name)
     const sentAt = this.#shared.clock.steady()
     const begin = inSpan(span, () => this.requests.begin(name, timeout, traceparentOf(span)))
     this.#beginning.set(begin, begin)
@@ -216,7 +226,7 @@ export class TransactionManager implements Transactions {
       else if (signal) scope.follow(signal)
       return scope
     } catch (error) {
-      if (span) endSpan(span, {}, true)
+      if (span) endSpan(span, {}, reasonOf(error))
       throw error
     } finally {
       this.#beginning.delete(begin)

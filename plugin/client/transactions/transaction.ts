@@ -1,5 +1,7 @@
 // A global transaction as users see it, and what routes and branches need beyond that.
+
 import { invalidOption, type Outcome } from '../common/errors.ts'
+import type { CallLog } from './call-log.ts'
 import type { ForeignBranches } from './foreign-branches.ts'
 
 export const PROPAGATIONS = ['required', 'requiresNew', 'supports', 'notSupported', 'mandatory', 'never'] as const
@@ -76,6 +78,9 @@ export interface ManagedTransaction extends Transaction {
   readonly hasWorked: boolean
   /** Nested transactions share them. */
   readonly foreignBranches: ForeignBranches
+  readonly callLog: CallLog
+  /** Why the work has failed, for operators. @param status of the route's answer */
+  reasonFor(error: unknown, status?: number): string
   /** Until its timeout, in ms. Infinite if another process has begun it. */
   readonly timeLeft: number
   /** Rejects at the timeout. For the `prepare` of an open branch, which nothing else interrupts. */
@@ -159,8 +164,9 @@ export interface Transactions {
   /**
    * Applies the propagation: begins a transaction, joins `incomingXid`, or resolves with undefined for work without a transaction. It ignores the
    * context of the caller. The caller must end the result with `complete` or `rollback`, because closing the client waits for that.
+   * @param traceparent a new transaction joins this trace if the process has no SDK
    */
-  open(options: TransactionOptions, incomingXid?: string): Promise<ManagedTransaction | undefined>
+  open(options: TransactionOptions, incomingXid?: string, traceparent?: string): Promise<ManagedTransaction | undefined>
   /** Calls a function outside any transaction. */
   outside<T>(callback: () => T): T
   /** Runs work whose writes check global locks, unless it is in a transaction. */

@@ -32,7 +32,9 @@ export function eventsOf(
   const isEarly = ({ kind }: Note) => kind === 'refused' || kind === 'report'
   events.push(...noted.filter(isEarly).map(eventOf))
   const decided = decisionTime(session, end)
-  if (decided !== 0) events.push({ at: decided, kind: 'decision', status: statusName(decisionStatus(session, end)) })
+  const work = notes?.work ? { work: notes.work } : undefined
+  if (decided !== 0)
+    events.push({ at: decided, kind: 'decision', status: statusName(decisionStatus(session, end)), ...work })
   events.push(...noted.filter((note) => !isEarly(note)).map(eventOf))
   for (const { branchId, until, took, call } of branches) {
     const branch = String(branchId)

@@ -41,6 +41,8 @@ export class Notes<B> {
   /** When it was decided (Unix ms); 0 if nobody has, or an earlier leader did. */
   decidedAt = 0
   cause: Cause | null = null
+  /** The report that came with the decision: see wire/work-report.ts. */
+  work = ''
   /** How often phase two was tried without success. */
   attempts = 0
   /** Only what is unusual. The times of other events are at the branches. */

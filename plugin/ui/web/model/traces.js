@@ -48,7 +48,9 @@ export function ticksOf(from, to, most, steps = []) {
 
 /** @param {import('../../../admin/traces/views.ts').Cause} cause */
 export function causeText({ code, text, values }) {
-  const parts = [Reflect.get(values, 'first'), code].filter(Boolean).map((one) => Reflect.get(CAUSES_ZH, String(one)))
+  const parts = [Reflect.get(values, 'first'), code, Reflect.get(values, 'last')]
+    .filter(Boolean)
+    .map((one) => Reflect.get(CAUSES_ZH, String(one)))
   const known = language.value === 'zh' && parts.every(Boolean) && parts.join('。')
   return visible(known ? known.replace(/\{(\w+)\}/g, (_, name) => Reflect.get(values, name) || '?') : text)
 }

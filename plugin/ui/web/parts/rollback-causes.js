@@ -16,6 +16,11 @@ function labelOf({ kind, subject }) {
   return [t(`why.${/** @type {Cause['kind']} */ (kind)}`), subject].filter(Boolean).join(': ')
 }
 
+/** @param {Causes['items'][number]} cause */
+function launchersOf({ applications }) {
+  return applications.length > 0 ? t('why.begunBy', { applications: applications.join(', ') }) : ''
+}
+
 /** @param {{ of: Causes, query: URLSearchParams }} props */
 export function RollbackCauses({ of: { items, examined, sampled }, query }) {
   const chosen = query.get('cause')
@@ -35,7 +40,7 @@ export function RollbackCauses({ of: { items, examined, sampled }, query }) {
       ${chosen && html`<a href=${filtered(query, { cause: '' })}>${t('why.clear')}</a>`}
     </p>
     <ul class="shares">
-      ${items.map((one) => row(one.key, html`<a href=${filtered(query, { cause: one.key })} aria-current=${one.key === chosen ? 'true' : undefined}><${Name} text=${labelOf(one)} /></a>`, one.count))}
+      ${items.map((one) => row(one.key, html`<a href=${filtered(query, { cause: one.key })} aria-current=${one.key === chosen ? 'true' : undefined}><${Name} text=${labelOf(one)} /></a> <span class="quiet"><${Name} text=${launchersOf(one)} /></span>`, one.count))}
       ${rest > 0 && row('', t('why.others'), rest)}
     </ul>
   </div>`

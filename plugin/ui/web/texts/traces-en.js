@@ -41,6 +41,7 @@ export const traces = {
   'why.title': 'Why transactions roll back',
   'why.all': 'Click a cause to list its transactions.',
   'why.sample': 'Based on a sample of {number} {count|rollback|rollbacks}.',
+  'why.begunBy': '(begun by {applications})',
   'why.clear': 'Show all causes',
   'why.others': 'Other causes',
   'why.requested': 'Requested without a reason',
@@ -98,7 +99,7 @@ export const traces = {
   'trace.lost': 'missing',
   'trace.attempt': 'attempt {n}',
   'trace.method':
-    'Phase one is measured up to the registration of an AT branch, and from the registration of any other branch. It includes time spent in the caller.',
+    'Services in Node.js report their own time in phase one. For others, it is inferred from the registrations of branches, and may include time spent in the caller.',
   'trace.services': 'Services',
   'trace.noService': 'Coordinator and other',
   'trace.hops': 'Spans ({number})',

@@ -22,7 +22,7 @@ trace.setGlobalTracerProvider(
 const server = sharedCoordinator()
 const TRACE_ID = 'a'.repeat(32)
 
-test.serial('an order is one trace', async (t) => {
+test.serial('an order is one trace without any instrumentation of HTTP', async (t) => {
   const callee = await startCallee(t)
   const service = await createService(t, server(), { trust: () => true, propagateTo: [callee.origin] })
   service.app.get('/', TRANSACTIONAL, async () => {
@@ -47,17 +47,17 @@ test.serial('an order is one trace', async (t) => {
   )
 })
 
-test.serial('the traceparent of an instrumentation of undici is not doubled', async (t) => {
+test.serial('an instrumentation of undici that starts after the client does not double the traceparent', async (t) => {
   const instrument = (message: unknown) =>
     (message as { request: { addHeader(name: string, value: string): void } }).request.addHeader(
       'traceparent',
       'its own'
     )
-  subscribe('undici:request:create', instrument)
   t.teardown(() => unsubscribe('undici:request:create', instrument))
   const { origin, requests } = await startCallee(t)
   const { app } = await createService(t, server(), { propagateTo: [origin] })
   await app.ready()
+  subscribe('undici:request:create', instrument)
   await app.seata.transaction({}, () => fetch(origin))
   t.is(requests[0]!.headers.traceparent, 'its own')
 })

@@ -1,0 +1,107 @@
+// What a service knows of its calls in a transaction: whom it has waited for, and who has refused.
+import type { Clock } from '../../../tc-core/base/runtime.ts'
+import { inline } from '../../../tc-core/base/texts.ts'
+import { MAX_REASON } from '../../../tc-core/wire/own-client.ts'
+import { formatWork, parseWork, totalOf, type WorkPart } from '../../../tc-core/wire/work-report.ts'
+
+export const MAX_CALLS = 1_000
+/** Stands for the origin of a forwarded request, which is known only when it is sent. */
+export const UPSTREAM = 'the upstream'
+const AFTER = ', after '
+
+export interface LoggedCall {
+  origin: string
+  readonly start: number
+  /** Infinite while it runs. */
+  end: number
+  /** 0 without an answer. */
+  status: number
+  /** What the called service has reported. */
+  work: string
+  reason: string
+  /** The reason of the error with which this call has made the transaction rollback-only. */
+  failure: string
+}
+
+export class CallLog {
+  /** Then nobody knows whether the time between the calls was this service's own. */
+  lacksCalls = false
+  readonly #service: string
+  readonly #clock: Pick<Clock, 'steady'>
+  readonly #calls: LoggedCall[] = []
+
+  constructor(service: string, clock: Pick<Clock, 'steady'>) {
+    this.#service = service
+    this.#clock = clock
+  }
+
+  begin(origin: string): LoggedCall {
+    const call = { origin, start: this.#clock.steady(), end: Infinity, status: 0, work: '', reason: '', failure: '' }
+    if (this.#calls.push(call) > MAX_CALLS) {
+      this.#calls.shift()
+      this.lacksCalls = true
+    }
+    return call
+  }
+
+  end(call: LoggedCall, status: number): void {
+    call.end = this.#clock.steady()
+    call.status = status
+  }
+
+  /** The report on the last `ms`. It goes back in time: of parallel calls, the service waited for the last to end. */
+  work(ms: number): string {
+    const own = { kind: this.lacksCalls ? 'unreported' : 'own', service: this.#service } as const
+    const parts: WorkPart[] = []
+    const now = this.#clock.steady()
+    let at = now
+    const goBack = (part: Omit<WorkPart, 'ms'>, to: number) => {
+      const step = Math.max(0, Math.round(at - to))
+      parts.push({ ...part, ms: step })
+      at -= step
+    }
+    for (const call of this.#calls.toReversed().sort((a, b) => b.end - a.end)) {
+      let end = Math.min(call.end, now)
+      goBack(own, end)
+      for (const part of partsOf(call, end - call.start).reverse()) goBack(part, Math.max(call.start, (end -= part.ms)))
+    }
+    goBack(own, now - ms)
+    // A report begins with its author.
+    return formatWork(withoutRepeats(parts.reverse()))
+  }
+
+  /**
+   * Why the work has failed. The service may have tolerated a refusal, so its own reason stays unless it only repeats
+   * the result of a call.
+   * @param isSigned it goes to a caller, so it must name this service
+   */
+  reason(own: string, isSigned: boolean): string {
+    const signed = isSigned ? `${own} in ${this.#service}` : own
+    const failed = this.#calls.find(({ failure }) => failure !== '' && failure === own)
+    if (failed) return failed.reason || own.replace(UPSTREAM, failed.origin)
+    const refused = this.#calls.filter(({ status }) => status >= 400)
+    const repeated = refused.findLast(({ status }) => own === `HTTP ${status}`)
+    const call = repeated ?? refused.at(-1)
+    if (!call) return signed
+    const theirs = call.reason || `HTTP ${call.status} in ${call.origin}`
+    if (repeated || own === '' || theirs.startsWith(`${own} in `)) return theirs
+    const first = inline(theirs.split(AFTER).at(-1)!, (2 * MAX_REASON) / 3)
+    return inline(signed, MAX_REASON - AFTER.length - first.length) + AFTER + first
+  }
+}
+
+function partsOf({ origin, work }: LoggedCall, ms: number): WorkPart[] {
+  const parts = parseWork(work)
+  if (!parts[0]) return [{ kind: 'unreported', service: origin, ms }]
+  return [{ kind: 'transit', service: parts[0].service, ms: Math.max(0, ms - totalOf(parts)) }, ...parts]
+}
+
+/** Leaves out the empty parts that tell nothing new. */
+function withoutRepeats(parts: readonly WorkPart[]): WorkPart[] {
+  const seen = new Set<string>()
+  return parts.filter(({ kind, service, ms }) => {
+    const isNew = kind !== 'transit' && !seen.has(service)
+    if (isNew) seen.add(service)
+    return isNew || ms > 0
+  })
+}

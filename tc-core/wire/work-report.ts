@@ -1,0 +1,72 @@
+// Which service a transaction has waited for in phase one, as our client has measured it. A called service reports to
+// its caller, and the launcher to the coordinator. A report has only durations, because clocks differ.
+import { inline } from '../base/texts.ts'
+import { REASON } from './own-client.ts'
+
+const SUFFIXES = { own: '', transit: 't', unreported: 'u' } as const
+
+/** The parts of a report follow each other without gaps. One of 0 ms only says that its service took part. */
+export interface WorkPart {
+  /**
+   * `own`: the service was at work, and had no call open. `transit`: the rest of a call to it, such as the network.
+   * `unreported`: it, or anything that it has called.
+   */
+  readonly kind: keyof typeof SUFFIXES
+  /** An application id, or the origin of a service that sends no report. */
+  readonly service: string
+  readonly ms: number
+}
+
+/** Characters of a report. The console keeps no more of a span's attribute. */
+export const MAX_REPORT = 400
+const MAX_SERVICE = 100
+const OTHERS = 'other services'
+/** Precedes the report in the `extraData` of a decision. With the comma, nodes of 0.8 still read ONLY_BRANCHES. */
+export const WORK = ',\nwork='
+/** Nodes of 0.8 show the start of all that follows REASON, without the spaces at its end. They never get this far. */
+const REASON_WIDTH = 640
+
+const textOf = (parts: readonly WorkPart[]): string =>
+  String(new URLSearchParams(parts.map(({ kind, service, ms }): [string, string] => [service, ms + SUFFIXES[kind]])))
+
+export const totalOf = (parts: readonly WorkPart[]): number => parts.reduce((sum, { ms }) => sum + ms, 0)
+
+/** Such as `orders=12&payment=2t&payment=300`. If that is too long, it has sums, and then names only the largest. */
+export function formatWork(parts: readonly WorkPart[]): string {
+  let text = textOf(parts)
+  if (text.length <= MAX_REPORT) return text
+  const groups = Map.groupBy(parts, ({ kind, service }) => `${kind} ${service}`)
+  const sums = Array.from(groups.values(), (same) => ({ ...same[0]!, ms: totalOf(same) }))
+  text = textOf(sums)
+  // The first part names the author.
+  sums.push(...sums.splice(1).sort((a, b) => b.ms - a.ms))
+  for (let count = 16; text.length > MAX_REPORT; count--)
+    text = textOf([...sums.slice(0, count), { kind: 'unreported', service: OTHERS, ms: totalOf(sums.slice(count)) }])
+  return text
+}
+
+/** Empty if the text is no valid report. */
+export function parseWork(text: string): WorkPart[] {
+  const parts: WorkPart[] = []
+  for (const [name, value] of new URLSearchParams(text.length <= MAX_REPORT ? text : '')) {
+    const [, ms, suffix] = /^(\d{1,10})([tu]?)$/.exec(value) ?? []
+    const service = inline(name, MAX_SERVICE)
+    if (ms === undefined || service === '') return []
+    parts.push({ kind: suffix === 't' ? 'transit' : suffix === 'u' ? 'unreported' : 'own', service, ms: Number(ms) })
+  }
+  return parts
+}
+
+/** The `extraData` of a commit or rollback, with a report if there is one. */
+export function withWork(extraData: string, report: string): string {
+  if (report === '') return extraData
+  return (extraData.startsWith(REASON) ? extraData.padEnd(REASON_WIDTH) : extraData) + WORK + report
+}
+
+/** The report in an `extraData`; empty if there is none. */
+export function workIn(extraData: string): string {
+  const at = extraData.indexOf(WORK)
+  const report = at < 0 ? '' : extraData.slice(at + WORK.length)
+  // A copy, because a slice would keep the whole request in memory.
+  return report.length <= MAX_REPORT && /^[!-~]+$/.test(report) ? Buffer.from(report).toString() : ''
+}
