@@ -279,9 +279,12 @@ export class Intake {
     ...details: unknown[]
   ): void {
     const { id, messageType } = frame
+    // The other limits of a registration are no options.
+    const isLongName = code === 'SEATA_REGISTRATION_TOO_LARGE' && details.at(-1) === this.#target.maxNameBytes
+    const option = isLongName ? 'maxNameBytes' : undefined
     // An unreadable response of an RM ends its call.
     if (messageType === MessageType.Response) this.#target.phaseTwo.lost(session, id)
-    else this.#target.metrics.rejected(type, ERRORS[code].exception, errorText(code, ...details))
+    else this.#target.metrics.rejected(type, ERRORS[code].exception, errorText(code, ...details), option)
     const body = failedBody(this.#scratch, type, session.client?.version ?? 0, dialect, code, ...details)
     session.answer(frame, body)
   }

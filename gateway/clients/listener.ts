@@ -3,6 +3,7 @@
 import type { AddressInfo } from 'node:net'
 import { type ErrorCode, errorText } from '../../tc-core/base/errors.ts'
 import { lazy } from '../../tc-core/base/lazy.ts'
+import type { Usage } from '../../tc-core/base/limits.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import { type ByteServer, type ByteStream, every, type Runtime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
@@ -56,6 +57,7 @@ export class Listener implements SessionOwner {
   #sweptAt = 0
   /** Bytes of unfinished frames, including those of connections that are being closed. */
   #held = 0
+  #turnedAway = 0
 
   constructor(options: ListenerOptions) {
     this.#options = options
@@ -69,6 +71,10 @@ export class Listener implements SessionOwner {
     const address = await this.#server.listen(port, host, true)
     this.#stopSweeps = every(this.#options.runtime, SWEEP_MS, () => this.#sweep())
     return address
+  }
+
+  get usage(): Usage {
+    return { used: this.#sessions.size + this.#unused.size, limit: this.#options.maxClients, refused: this.#turnedAway }
   }
 
   get sessions(): ReadonlySet<ClientSession> {
@@ -114,10 +120,11 @@ export class Listener implements SessionOwner {
 
   /** Null if there is room for one more client. Otherwise the reason is also logged. */
   #whyFull(): string | null {
-    const { maxClients } = this.#options
-    if (this.#sessions.size + this.#unused.size < maxClients) return null
+    const { used, limit } = this.usage
+    if (used < limit) return null
+    this.#turnedAway++
     const code = 'SEATA_TOO_MANY_CLIENTS'
-    const text = errorText(code, maxClients)
+    const text = errorText(code, limit)
     this.#log(code, 'warn', { code }, text)
     return text
   }

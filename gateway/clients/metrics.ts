@@ -22,8 +22,14 @@ import {
   RegisterRM,
   RegisterTM
 } from '../../tc-core/wire/messages/index.ts'
+import { limitIn } from './request-limits.ts'
 
 const NO_EXCEPTIONS = Object.values(ERRORS).flatMap((one) => ('exception' in one ? [[one.exception, 0] as const] : []))
+
+const OPTION_OF_BEGIN_ERROR: Partial<Record<AnswerCode, string>> = {
+  SEATA_RATE_LIMITED: 'beginRate',
+  SEATA_OVERLOADED: 'maxWaiting'
+}
 
 /** A family with one sample, without labels. */
 function single(kind: typeof gauge, name: string, help: string, value: () => number): Family {
@@ -78,6 +84,8 @@ export class GatewayMetrics {
   #lateCommits = 0
   /** By the type of request. */
   readonly attempts = new Attempts()
+  /** Only refusals, by the option of the limit. One kind of transaction may always fail among many others. */
+  readonly overLimits = new Attempts()
 
   /** Prometheus misses the first increase of a series that does not start at 0. */
   constructor() {
@@ -98,7 +106,8 @@ export class GatewayMetrics {
     const requests = this.#of(type)
     requests.seconds.add(seconds, traceId)
     // Clients try again after a conflict, so only the end of the transaction tells whether they have failed.
-    if (failure && !isLockConflict(failure.exception)) this.attempts.count(requests.name, 'refusals', failure.message)
+    if (failure && !isLockConflict(failure.exception))
+      this.#countRefusal(requests.name, failure.message, limitIn(failure.message))
     else this.attempts.count(requests.name)
     if (failure === null) {
       requests.ok++
@@ -106,6 +115,13 @@ export class GatewayMetrics {
     }
     requests.failed++
     this.exceptions.add(failure.exception)
+  }
+
+  /** @param option of the limit that has refused it, if any */
+  #countRefusal(type: string, reason: string, option?: string): void {
+    const isDeliberate = option === 'beginRate' || option === 'loadControl'
+    this.attempts.count(type, isDeliberate ? 'throttled' : 'refusals', reason)
+    if (option && !isDeliberate) this.overLimits.count(option, 'request-limit', reason)
   }
 
   registered(type: number): void {
@@ -117,17 +133,17 @@ export class GatewayMetrics {
   }
 
   /** Counts a request that was refused before any work was done, so it has no duration. Unknown message types count as type 0. */
-  rejected(type: number, exception: ExceptionName, reason?: string): void {
+  rejected(type: number, exception: ExceptionName, reason?: string, option?: string): void {
     const requests = this.#of(messages.find(type) ? type : 0)
     requests.failed++
-    if (reason) this.attempts.count(requests.name, 'refusals', reason)
+    if (reason) this.#countRefusal(requests.name, reason, option)
     this.exceptions.add(exception)
   }
 
   beginRefused(code: AnswerCode): void {
     if (code === 'SEATA_RATE_LIMITED') this.rateLimited++
     else this.overloaded++
-    this.rejected(GlobalBegin.code, ERRORS[code].exception, code)
+    this.rejected(GlobalBegin.code, ERRORS[code].exception, code, OPTION_OF_BEGIN_ERROR[code])
   }
 
   refused(reason: Refusal): void {

@@ -14,11 +14,13 @@ import type { Config } from '../config/config.ts'
 import { folderOf } from '../config/options/values.ts'
 import type { Finding } from '../problems/finding.ts'
 import type { Tls } from '../security/tls/tls.ts'
+import { httpUsageOf } from '../system/open-files.ts'
 import type { Shutdown } from '../system/shutdown.ts'
 import { type AlertSource, Alerts } from './alerts.ts'
 import { type CertificateContext, watchCertificate } from './certificate.ts'
 import { type Advice, FailingCallers, SAMPLE_MS } from './failing-callers.ts'
 import type { GatewaySourceOptions } from './gateway-source.ts'
+import { LimitWatch } from './limit-watch.ts'
 import type { NodeSourceOptions } from './node-source.ts'
 import type { OpenAlerts } from './open-alerts.ts'
 import { processSource } from './process-source.ts'
@@ -49,7 +51,7 @@ interface NodeContext extends AlertsContext {
 }
 
 interface GatewayContext extends AlertsContext {
-  readonly gateway: Pick<Gateway, 'metrics' | 'serverCounts'>
+  readonly gateway: Pick<Gateway, 'metrics' | 'clientUsage' | 'serverCounts'>
   readonly backend: Backend
   readonly worker: AlertsContext['worker'] & { readonly registries: readonly RegistrationHealth[] }
   readonly security: { readonly tls: Tls | null }
@@ -58,7 +60,7 @@ interface GatewayContext extends AlertsContext {
   readonly consoleUrl: () => string
 }
 
-export async function nodeAlerts(_scope: FastifyInstance, context: NodeContext): Promise<void> {
+export async function nodeAlerts(scope: FastifyInstance, context: NodeContext): Promise<void> {
   const { name, node, databases, config } = context
   const { NodeSource } = await import('./node-source.ts')
   // A node whose key is refused has read the store.
@@ -66,26 +68,30 @@ export async function nodeAlerts(_scope: FastifyInstance, context: NodeContext):
     node.linkTrouble !== null || node.health.members.some((member) => member.name === name) ? null : node.health.trouble
   const store = { starting, since: performance.now() }
   const certificate = context.hasGateway ? null : watchCertificate(context)
-  const callers = watchCallers(context, context.attempts)
+  const resources = watchResources(context, () => node.health.stores)
+  const watchers = [
+    watchCallers(context, context.attempts),
+    ...(context.hasGateway ? [] : watchFiles(scope, name, resources))
+  ]
   const source = new NodeSource({
     node,
     transactions: watchTransactions(context, name),
     store,
     databases,
-    resources: watchResources(context, () => node.health.stores),
-    facts: () => ({ ...certificate?.(), findings: callers.findings }),
+    resources,
+    facts: () => ({ ...certificate?.(), findings: watchers.flatMap(({ findings }) => findings) }),
     sends: config.alertUrl !== ''
   })
   await startAlerts(context, source, () => '')
 }
 
-export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayContext): Promise<void> {
+export async function gatewayAlerts(scope: FastifyInstance, context: GatewayContext): Promise<void> {
   const { name, backend, others, consoleUrl } = context
   const { local, nodes } = backend
   const resources = watchResources(context, () => local?.health.stores ?? [])
   const unsharedFolder = context.config.needsSharedStore ? folderOf(context.config.kv) : null
   const certificate = watchCertificate(context)
-  const watchers = await watchAtGateway(context)
+  const watchers = [...(await watchAtGateway(context)), ...watchFiles(scope, name, resources)]
   const facts = () => ({
     findings: watchers.flatMap(({ findings }) => findings),
     ...certificate(),
@@ -114,20 +120,30 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
 }
 
 async function watchAtGateway(context: GatewayContext): Promise<Watcher[]> {
-  const { gateway, backend, security } = context
+  const { name, config, gateway, backend, security } = context
   const { local } = backend
-  const takeUnexplained = () => {
-    const requests = gateway.metrics.attempts.take()
+  const takeUnexplained = (attempts: Attempts) => () => {
+    const requests = attempts.take()
     // A missing store, leader or upstream has an alert of its own.
     return backend.troubles().length > 0 ? new Map() : requests
   }
+  const setting = gateway.clientUsage.limit < config.maxClients ? 'ulimit -n' : 'maxClients'
   return [
-    watchCallers(context, { take: takeUnexplained }),
+    new LimitWatch({ name, setting, what: 'client connections', usage: () => gateway.clientUsage }),
+    watchCallers(context, { take: takeUnexplained(gateway.metrics.attempts) }),
+    watchCallers(context, { take: takeUnexplained(gateway.metrics.overLimits) }),
     security.tls && watchCallers(context, security.tls.attempts, { refusals: 'tls' }),
     local && watchCallers(context, local.attempts),
     gateway.serverCounts && watchCallers(context, gateway.serverCounts.attempts, { 'lock-conflicts': 'java-rows' }),
     ...(await watchJavaServers(context))
   ].filter((watcher) => !!watcher)
+}
+
+function watchFiles({ server }: FastifyInstance, name: string, { files }: Resources): Watcher[] {
+  return [
+    new LimitWatch({ name, setting: 'ulimit -n', what: 'open files', usage: () => files }),
+    new LimitWatch({ name, setting: 'ulimit -n', what: 'HTTP connections', usage: () => httpUsageOf(server) })
+  ]
 }
 
 async function watchJavaServers(context: GatewayContext): Promise<Watcher[]> {

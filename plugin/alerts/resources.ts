@@ -1,15 +1,18 @@
-// Measures what this process may run out of: processor time, memory, and the disks of stores in folders.
-import { statfs } from 'node:fs/promises'
+// Measures what this process may run out of: processor time, memory, open files, and the disks of stores in folders.
+import { readdir, statfs } from 'node:fs/promises'
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { measureBusy } from '../../tc-core/telemetry/busy.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { folderOf } from '../config/options/values.ts'
 import type { Disk } from '../problems/rules.ts'
+import { openFiles } from '../system/open-files.ts'
 
 const PERIOD_MS = 5_000
 
 export class Resources {
   disks: readonly Disk[] = []
+  /** Nothing counts as used where the system does not tell. */
+  readonly files = { used: 0, limit: openFiles(), refused: 0 }
   readonly stop: () => void
   /** The work of the start is no load, so it is 0 until the first measurement. */
   #cpu = 0
@@ -20,6 +23,7 @@ export class Resources {
     const busy = measureBusy()
     this.stop = every(runtime, PERIOD_MS, () => {
       this.#cpu = busy()
+      void this.#countFiles()
       // A disk that hangs must not take all threads.
       if (!this.#isAsking) void this.#askDisks(urls())
     })
@@ -28,6 +32,17 @@ export class Resources {
   /** In percent. */
   get load(): { cpu: number; memory: number } {
     return { cpu: this.#cpu, memory: Math.round(memory.saturation * 100) }
+  }
+
+  async #countFiles(): Promise<void> {
+    const { files } = this
+    try {
+      files.used = (await readdir('/proc/self/fd')).length
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EMFILE') return
+      files.used = files.limit
+      files.refused++
+    }
   }
 
   async #askDisks(urls: readonly string[]): Promise<void> {

@@ -29,6 +29,10 @@ export const SENTENCES = {
   'room-redis': 'Raise maxmemory, or move other data out of the store.',
   'room-disk': "Free space on the store's disk, or enlarge it.",
   less: 'To use less space, lower maxOutcomes, historyBytes and snapshotBytes.',
+  'more-clients':
+    'At this limit, new connections of services are refused. Raise maxClients, or add servers. `fastify-seata clients` shows who is connected.',
+  'more-files':
+    'At this limit, new connections are refused. Raise the limit on open files (ulimit -n, or LimitNOFILE in systemd), and restart the process. Clients may use three quarters of it, and HTTP an eighth.',
   java: "Phase two does not succeed at a Java server, and rows may stay locked. Look for the XID in the log of the service, and act in Seata's own console.",
   'java-console':
     "Stuck transactions at Java servers raise no alert meanwhile. Check Seata's console, and its login and HTTP port in the option upstream.",

@@ -88,6 +88,12 @@ const OF_TRANSACTIONS = { resolveMs: 10_000, page: 'transactions' } as const
 /** Their findings have lasted already. */
 const OF_CALLERS = { ...CRITICAL, openMs: 0, resolveMs: 10_000 } as const
 
+const OF_LIMITS = {
+  detail: ({ used, limit, what }: Values) => `${used} of at most ${limit} ${what}`,
+  advice: SENTENCES['more-clients'],
+  page: 'applications'
+} as const
+
 /** In the order in which they are shown: causes before their effects, and both before mere risks. */
 const KINDS = {
   'store-replies': {
@@ -145,6 +151,12 @@ const KINDS = {
     detail: ({ ms, where }) => `a call takes ${ms} ms${where && ` for ${where}`}`,
     advice:
       'Transactions take longer, because each step waits for the store. Check the load and the disks of the store, and the network to it. Restarting the coordinator does not help.'
+  },
+  'limit-reached': {
+    ...CRITICAL,
+    ...OF_LIMITS,
+    openMs: 2_000,
+    title: (subjects) => `New connections are refused at the ${list(subjects)}`
   },
   'gateway-lost': {
     ...CRITICAL,
@@ -239,12 +251,29 @@ const KINDS = {
       '`locks --hot` shows the rows and their holders. Shorten these transactions, or let them take turns with the option loadControl.',
     page: 'locks'
   },
+  'request-limit': {
+    ...OF_CALLERS,
+    severity: 'warning',
+    title: (subjects) => `Some requests are refused at the ${list(subjects)}`,
+    detail: ({ example }) => `such as ${example}`,
+    advice: 'Raise that option, or let the services send less. docs/reference/configuration.md says what it limits.',
+    page: 'overview'
+  },
   refusals: {
     ...OF_CALLERS,
     title: (subjects) => `Requests of ${list(subjects)} keep being refused`,
     detail: ({ percent, example }) => `${percent} % of them, such as ${example}`,
     advice:
       'The callers get this error. Look it up in docs/reference/errors.md. If a Java server has sent it, check the log and the database of that server.',
+    page: 'overview'
+  },
+  throttled: {
+    ...OF_CALLERS,
+    severity: 'warning',
+    title: () => 'New transactions are refused by a limit that you have set',
+    detail: ({ percent, example }) => `${percent} % of them, such as ${example}`,
+    advice:
+      'If that is not intended, raise beginRate and beginBurst, the rate in the access file, or the limit in loadControl.',
     page: 'overview'
   },
   registry: {
@@ -325,6 +354,22 @@ const KINDS = {
     advice:
       'At its quota the store refuses writes, and no transaction can begin or end. Raise the quota, or lower maxOutcomes, historyBytes and snapshotBytes.'
   },
+  'store-too-small': {
+    ...WARNING,
+    openMs: 1_000,
+    needsStore: true,
+    title: (subjects) => `${they(subjects, 'is', 'are')} too small for the settings`,
+    detail: ({ needed, quota, maxOutcomes }) =>
+      `they need ${needed} in the end, and the quota is ${quota}${maxOutcomes ? `; maxOutcomes=${maxOutcomes} would fit` : ''}`,
+    advice:
+      'The store will fill up, because snapshots grow with each remembered outcome. Raise the quota, or lower maxOutcomes and historyBytes.'
+  },
+  'limit-near': {
+    ...WARNING,
+    ...OF_LIMITS,
+    openMs: 2_000,
+    title: (subjects) => `Little room is left below the ${list(subjects)}`
+  },
   'disk-space': {
     ...WARNING,
     openMs: 1_000,
@@ -336,9 +381,10 @@ const KINDS = {
   certificate: {
     ...WARNING,
     openMs: 0,
-    title: (subjects) => `The certificate of ${list(subjects)} must be renewed`,
-    detail: ({ expires }) => `it is valid until ${expires}`,
-    advice: 'After that time, new TLS connections fail. Replace the files of the certificate; no restart is needed.'
+    title: (subjects) => `A certificate of ${list(subjects)} must be renewed`,
+    detail: ({ file, expires, others }) => `${file} is valid until ${expires}${others ? `; also renew ${others}` : ''}`,
+    advice:
+      'After that time, new TLS connections fail. Replace the files of the certificate; no restart is needed. Remove an authority that nobody uses any more.'
   },
   'missing-replicas': {
     ...WARNING,

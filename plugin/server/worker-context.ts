@@ -25,7 +25,11 @@ export class WorkerContext {
   /** `host:port` of the HTTP server with which this worker answers other gateways, and of the one that all workers share. */
   #control = { own: '', shared: '' }
 
-  constructor(number = 0) {
+  /** The store of the whole command. A worker's own option leads to the main process instead. */
+  readonly kv: string | undefined
+
+  constructor(number = 0, kv?: string) {
+    this.kv = kv
     this.number = number
   }
 

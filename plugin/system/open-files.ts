@@ -1,7 +1,9 @@
 // Divides the limit on open files among the kinds of connections. If none are left, the system drops new connections silently. With
 // limits of our own, refused connections are logged.
 import { readFileSync } from 'node:fs'
+import type { Server } from 'node:http'
 import type { FastifyInstance } from 'fastify'
+import type { Usage } from '../../tc-core/base/limits.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 
 /** The share for Seata clients. The rest is for HTTP, where waiting clients hold connections too, and for everything else. */
@@ -13,7 +15,7 @@ const MAX_UNFINISHED = 1_000
 const MAX_UNFINISHED_IN_RUSH = 10_000
 
 /** Infinity if the limit is unknown. */
-function openFiles(): number {
+export function openFiles(): number {
   try {
     const [, limit] = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []
     return Number(limit ?? Number.POSITIVE_INFINITY)
@@ -37,9 +39,21 @@ export function limitUnfinished(files = openFiles()): { readonly places: number;
   return { places: atMost(MAX_UNFINISHED), placesInRush: atMost(MAX_UNFINISHED_IN_RUSH) }
 }
 
+const httpUsages = new WeakMap<Server, Usage>()
+
+/** Undefined for the server of an app, which we do not limit. */
+export const httpUsageOf = (server: Server): Usage | undefined => httpUsages.get(server)
+
 export function limitHttp(app: FastifyInstance, files = openFiles()): void {
   if (files === Number.POSITIVE_INFINITY) return
   const max = (app.server.maxConnections = Math.max(1, Math.floor(files * HTTP_SHARE)))
+  const usage = { used: 0, limit: max, refused: 0 }
+  httpUsages.set(app.server, usage)
+  app.server.on('connection', (socket) => {
+    usage.used++
+    socket.once('close', () => usage.used--)
+  })
+  app.server.on('drop', () => usage.refused++)
   const logLimit = new RateLimited()
   app.server.on('drop', () =>
     logLimit.pass(performance.now(), (held) =>

@@ -65,7 +65,7 @@ class Worker {
     this.#assignment = assignment
     const { number, linkKey } = assignment
     if (linkKey !== '') this.#wiring = wiringOf(workerName(number), linkKey, systemRuntime, new PrivateTls(linkKey))
-    this.#context = new WorkerContext(number)
+    this.#context = new WorkerContext(number, assignment.config.kv)
     this.#context.onIdle = () => sendToPrimary({ idle: true })
     this.#app = this.#newApp()
     memory.sharedBy = assignment.workers

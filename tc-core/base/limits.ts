@@ -24,6 +24,14 @@ export interface Limits {
   maxParked: number
 }
 
+/** How close a process is to one of its limits. */
+export interface Usage {
+  readonly used: number
+  readonly limit: number
+  /** How often the limit has refused something since the start. */
+  readonly refused: number
+}
+
 export const DEFAULT_LIMITS: Readonly<Limits> = {
   maxTransactions: 500_000,
   maxBranches: 5_000,

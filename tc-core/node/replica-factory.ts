@@ -8,6 +8,7 @@ import { type Runtime, systemRuntime } from '../base/runtime.ts'
 import { asTrouble, type StoreFailure } from '../base/store-failure.ts'
 import { withDeadline } from '../base/timing.ts'
 import { ListedNames } from '../base/transaction-names.ts'
+import { type SpaceSettings, spacePlan } from '../cluster/stores/space-plan.ts'
 import type { StoreHealth } from '../cluster/stores/store-health.ts'
 import type { StoreAccess } from '../cluster/stores/stores.ts'
 import { DEFAULT_SETTINGS, type Settings } from '../core/step/settings.ts'
@@ -131,13 +132,14 @@ export class ReplicaFactory {
     return this.repair.rollCall.isOpen || this.losses.errors.size > 0
   }
 
-  /** What the calls of this process have shown of a store. */
-  healthOf(store: StoreHealth): StoreHealth {
+  /** What the calls of this process have shown of a store, and whether its settings fit into it. */
+  healthOf(store: StoreHealth, shards: number, history: SpaceSettings['history']): StoreHealth {
     const { metrics, openFailure } = this.#options
     const { failure = null, ...seen } = metrics?.seenOf(store.store) ?? {}
     const unopened = store.store === 0 ? openFailure?.() : null
     const trouble = store.trouble === null && asTrouble(unopened ?? failure)
-    return { ...store, ...seen, ...trouble, ...this.repair.report }
+    const plan = spacePlan(store, { maxOutcomes: this.limits.maxOutcomes, shards, history })
+    return { ...store, ...seen, ...plan, ...trouble, ...this.repair.report }
   }
 
   optionsFor({

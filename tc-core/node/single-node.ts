@@ -249,7 +249,7 @@ export class SingleNode implements Upstream {
           ...asTrouble(this.#layout.storeFailure),
           fragments: fragments.map(({ fragment }) => fragment)
         })
-      ].map((store) => this.#factory.healthOf(store)),
+      ].map((store) => this.#factory.healthOf(store, this.#members.shards, this.#historySettings)),
       fsyncs: flushes ?? null,
       fragments
     }

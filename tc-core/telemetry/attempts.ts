@@ -1,6 +1,6 @@
 // Counts what callers have tried and how it has failed, until the alerts take the counts.
 
-export const FAILURE_KINDS = ['timeouts', 'lock-conflicts', 'refusals'] as const
+export const FAILURE_KINDS = ['timeouts', 'lock-conflicts', 'refusals', 'throttled', 'request-limit'] as const
 export type FailureKind = (typeof FAILURE_KINDS)[number]
 
 export type Tried = { total: number } & { [Kind in FailureKind]?: { count: number; readonly example: string } }
@@ -12,7 +12,7 @@ const MAX_EXAMPLE = 300
 export class Attempts {
   #counts = new Map<string, Tried>()
 
-  /** @param subject an application, or a type of request */
+  /** @param subject an application, a type of request, or an option */
   count(subject: string, failure?: FailureKind, example = ''): void {
     let tried = this.#counts.get(subject)
     if (!tried && this.#counts.size >= MAX_SUBJECTS) return

@@ -30,6 +30,10 @@ export interface Incident {
   readonly losesLeader?: boolean
   /** A rollback has failed before, and must never seem to be solved. */
   readonly hidesFailure?: boolean
+  /** The options that run out. The first problem must name them. */
+  readonly limits?: readonly string[]
+  /** Default: any. With `warning`, nothing may be critical. */
+  readonly severity?: 'critical' | 'warning'
   /** Rules of Prometheus that must fire. */
   readonly rules?: readonly string[]
   /** It runs only with LONG_TESTS=1. */

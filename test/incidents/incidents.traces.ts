@@ -15,6 +15,8 @@ const { RULES, violationsInPrometheus } = await import('./promtool.ts')
 const { record } = await import('./record.ts')
 const { DEPLOYMENTS } = await import('./site.ts')
 const { INCIDENTS, UNEVEN_STORE } = await import('./table.ts')
+const { OPTIONS } = await import('../../plugin/config/options/options.ts')
+const { WITHOUT_PROBLEM } = await import('./limits.ts')
 const { removeFiles } = await import('./procedures.ts')
 
 test.after.always(removeFiles)
@@ -64,4 +66,12 @@ test('each rule fires in some incident', (t) => {
   const fired = new Set(INCIDENTS.flatMap(({ rules = [], isLong }) => (isLong ? [] : rules)))
   const others = RULES.match(/(?<=alert: )\w+/g)!.filter((rule) => !fired.has(rule))
   t.deepEqual(others, [])
+})
+
+test('each number, file and store of the option table runs out in some incident, or has a reason not to', (t) => {
+  const options = OPTIONS.filter(
+    (one) => one.type === 'integer' || ('form' in one && /file|etcd/.test(`${one.form}`))
+  ).map(({ key }) => key)
+  const caused = new Set(INCIDENTS.flatMap(({ limits = [] }) => limits))
+  t.deepEqual(options.filter((key) => !caused.has(key)).sort(), Object.values(WITHOUT_PROBLEM).flat().sort())
 })

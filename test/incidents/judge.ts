@@ -50,6 +50,17 @@ function* namesTheCause(recording: Recording): Iterable<string> {
     yield `no alert for ${code}`
 }
 
+function* namesTheLimit(recording: Recording): Iterable<string> {
+  const { limits = [], severity } = recording.incident
+  const { status, screen } = looksDuring(recording).at(-1)!
+  const problems = status?.details ?? []
+  const first = problems.map(wordsOf)[0] ?? ''
+  for (const option of limits) if (!first.includes(option)) yield `${option} is not named: ${first}`
+  const worst = problems.some((one) => one.severity === 'critical') ? 'critical' : 'warning'
+  if (severity && worst !== severity) yield `the severity is ${worst}`
+  if (first.startsWith('limit-') && /sufficient/.test(screen)) yield 'status calls the capacity sufficient'
+}
+
 function* fitsTheDeployment(recording: Recording): Iterable<string> {
   const { deployment, store, javaServer } = recording.site
   const wrong = [
@@ -146,6 +157,7 @@ function* endsInTime(recording: Recording): Iterable<string> {
 export function violationsIn(recording: Recording): string[] {
   const demands = [
     namesTheCause,
+    namesTheLimit,
     fitsTheDeployment,
     blamesNoNode,
     claimsNoFailure,

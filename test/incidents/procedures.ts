@@ -14,7 +14,7 @@ const FOLDER = mkdtempSync(join(tmpdir(), 'seata-incidents-'))
 export const removeFiles = () => rmSync(FOLDER, { recursive: true })
 const newPath = (ending: string) => join(FOLDER, `${randomUUID()}.${ending}`)
 
-function fileWith(text: string, ending: string): string {
+export function fileWith(text: string, ending: string): string {
   const path = newPath(ending)
   writeFileSync(path, text)
   return path
@@ -23,12 +23,12 @@ function fileWith(text: string, ending: string): string {
 const AUTHORITY = createCertificate({ name: 'authority' })
 
 /** OpenSSL has the real clock, so certificates must be made before virtual time begins. */
-function certified(options: CertificateOptions = {}): object {
+export function certified(options: CertificateOptions = {}): object {
   const { cert, key } = createCertificate({ by: AUTHORITY, names: ['seata.shop.svc'], ...options })
   return { tlsCert: fileWith(cert + key, 'pem'), tlsCa: fileWith(AUTHORITY.cert, 'pem') }
 }
 
-const TLS = certified()
+export const TLS = certified()
 const WITH_TLS = { door: TLS, node: TLS }
 const nodesOf = ({ servers }: Site) => servers.filter(({ isNode }) => isNode)
 

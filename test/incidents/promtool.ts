@@ -16,7 +16,8 @@ function* objections(recording: Recording, seconds: number): Iterable<string> {
   const range = `${seconds}s`
   const fired = (names: string) => `max_over_time(ALERTS{alertstate="firing",alertname=~"${names}"}[${range}])`
   for (const rule of incident.rules ?? []) yield `absent(${fired(rule)})`
-  if (!incident.fails) yield fired(expectedOf(recording) || incident.rules ? CLAIM_FAILURE : '.+')
+  if (!incident.fails || incident.severity === 'warning')
+    yield fired(expectedOf(recording) || incident.rules ? CLAIM_FAILURE : '.+')
   yield 'ALERTS{alertname=~"SeataUnavailable|SeataAtRisk|SeataDataInDanger|SeataCallersFailing|Seata.*Down"}'
   yield* wrongFigures(recording, seconds)
 }

@@ -23,6 +23,8 @@ export const USUAL = {
   row: '',
   /** How often a refused branch is tried, 20 ms apart. */
   attempts: 1,
+  /** Further branches of each order. */
+  moreBranches: 0,
   resources: ['stock-db'],
   decision: 'commit' as 'commit' | 'rollback',
   stock: 'works' as 'works' | 'gone' | 'hangs' | 'fails once' | 'cannot roll back',
@@ -138,7 +140,10 @@ export class Shop {
     this.orders.push({ at: this.#site.time.now, ok })
   }
 
-  async #order({ timeout, workMs, row, attempts, resources, decision }: Habits, turn: number): Promise<boolean> {
+  async #order(
+    { timeout, workMs, row, attempts, moreBranches, resources, decision }: Habits,
+    turn: number
+  ): Promise<boolean> {
     const since = this.#site.time.now
     const xid = await this.#begin(timeout, turn)
     // A begin that fails after a long wait may still be written.
@@ -154,6 +159,7 @@ export class Shop {
     }
     let left = attempts
     while (!(await this.#ask('stock', turn, branch)) && --left > 0) await this.#host.sleep(20)
+    for (let i = 0; i < moreBranches; i++) if (!(await this.#ask('stock', turn, branch))) left = 0
     if (left > 0) await this.#host.sleep(workMs)
     const { code: type } = left > 0 && decision === 'commit' ? m.GlobalCommit : m.GlobalRollback
     const answer = await this.#ask('orders', turn, { type, xid })

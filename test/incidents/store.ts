@@ -47,7 +47,8 @@ export class Store {
     return this.product === 'redis' ? `redis://${STORE_HOST}:6380` : `${this.url}_restored`
   }
 
-  async open(host: Host, url: string): Promise<Storage> {
+  async open(host: Host, address: string): Promise<Storage> {
+    const url = address.split('?')[0]!.replace('rediss:', 'redis:')
     const data = this.#databases.get(url) ?? new MemoryData()
     this.#databases.set(url, data)
     const lane = () => new RemoteLane(data, host, this)

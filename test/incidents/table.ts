@@ -18,6 +18,7 @@ import {
   store
 } from './incident.ts'
 import { JAVA_HOST } from './java.ts'
+import { OF_LIMITS } from './limits.ts'
 import { OF_PROCEDURES } from './procedures.ts'
 import type { Site } from './site.ts'
 import { STORE_HOST } from './store.ts'
@@ -80,6 +81,7 @@ const QUIET: readonly Incident[] = [
   },
   {
     title: 'the store is small',
+    options: { node: { maxOutcomes: 1_000 } },
     on: OWN,
     cause: both(store({ quotaBytes: 300_000 }), callers({ perSecond: 30 }))
   }
@@ -398,6 +400,7 @@ const SLIPS: readonly Incident[] = [
   },
   {
     title: 'maxTransactions is too low',
+    limits: ['maxTransactions'],
     on: OWN,
     fails: true,
     options: { node: { maxTransactions: 10 } },
@@ -433,7 +436,7 @@ const RARE_SLIPS: readonly Incident[] = [
     title: 'a rate is too low',
     on: ['single'],
     cause: both(doorsWith({ access: join(import.meta.dirname, 'low-rate.yml') }), callers({ perSecond: 5 })),
-    first: /^refusals.*rate/i
+    first: /^throttled.*rate in the access file/
   },
   {
     ...OUTAGE,
@@ -441,7 +444,9 @@ const RARE_SLIPS: readonly Incident[] = [
     on: ['cluster'],
     seconds: 90,
     cause: both(setting('loadControl.order', 1, 0), callers({ workMs: 2_000 })),
-    first: /^refusals.*(queue|turn|loadControl)/i
+    limits: ['loadControl'],
+    severity: 'warning',
+    first: /^throttled.*their turn/
   },
   {
     ...OUTAGE,
@@ -588,5 +593,6 @@ export const INCIDENTS: readonly Incident[] = [
   SLIPS,
   OF_PROCEDURES,
   LASTING,
+  OF_LIMITS,
   RARE_SLIPS.map((slip) => ({ ...slip, title: `by a slip, ${slip.title}`, isLong: true }))
 ].flat()

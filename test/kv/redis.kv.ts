@@ -1,11 +1,16 @@
 // The Redis engine with a real redis-server: the conformance suite, kill -9 during writes, credentials and TLS.
+
+import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { MemberWatch } from '../../tc-core/cluster/stores/member-watch.ts'
 import { writeSlot } from '../../tc-core/replication/slot.ts'
 import type { Storage } from '../../tc-core/storage/common/port.ts'
 import { CHECKS } from '../../tc-core/storage/conformance.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
+import { eventually } from '../support/eventually.ts'
 import { RedisServer } from './redis-server.ts'
 
 async function start(t: ExecutionContext, ...how: Parameters<typeof RedisServer.start>): Promise<RedisServer> {
@@ -111,4 +116,29 @@ test.serial('TLS with certificates of server and client', async (t) => {
   const large = Buffer.alloc(1024 * 1024, 7)
   t.true(await storage.lane('0').setIfAbsent('k', large))
   t.true((await storage.lane('1').get('k'))?.equals(large))
+})
+
+test('a cache that keeps Redis at maxmemory leaves the logs their room, if it may be evicted', async (t) => {
+  const quota = 8 * 2 ** 20
+  const redis = await RedisServer.start([
+    '--maxmemory',
+    `${quota}`,
+    '--maxmemory-policy',
+    'volatile-lru',
+    '--appendonly',
+    'no'
+  ])
+  t.teardown(() => redis.end())
+  const storage = await openStorage(`redis://127.0.0.1:${redis.port}`)
+  t.teardown(() => storage.close())
+  const roomAfter = async (...lines: string[]) => {
+    execFileSync('redis-cli', ['-p', `${redis.port}`], { input: lines.join('\n') })
+    const watch = new MemberWatch(storage, systemRuntime)
+    watch.start()
+    await eventually(() => watch.quotaBytes !== null)
+    watch.stop()
+    return watch.logRoom / quota
+  }
+  t.is(await roomAfter(...Array.from({ length: 500 }, (_, i) => `SETEX c${i} 3600 ${'x'.repeat(20_000)}`)), 0.15)
+  t.true((await roomAfter('CONFIG SET maxmemory-policy noeviction')) < 0.05)
 })

@@ -36,7 +36,7 @@ test('the docs name every metric, and no others', (t) => {
     registeredFamily(() => []),
     ...clusterFamilies('n', () => ({}) as ClusterNodeHealth, {} as Automation, zero),
     ...transactionGauges('n', { overviews: [], isComplete: true }, zero),
-    certificateGauge(() => ''),
+    certificateGauge(() => 0),
     problemFamily(() => [])
   ]
   t.true(families.length > 20)

@@ -41,14 +41,17 @@ export function problemsOf(answers: Answers, now: number): Problem[] {
   })
 }
 
-/** The alert that a store is nearly full stays open when it is full. */
+/** The alert that a store is nearly full stays open when it is full, and the same holds for a limit. */
 function withoutOutdated(findings: readonly Finding[]): Finding[] {
   const full = subjectsOf(
     findings.filter(
       ({ kind, detail, values }) => kind === 'store-outage' && outageOf(detail, values?.outage) === 'full'
     )
   )
-  return findings.filter(({ kind, subject }) => kind !== 'store-space' || !full.includes(subject))
+  full.push(...subjectsOf(findings.filter(({ kind }) => kind === 'limit-reached')))
+  return findings.filter(
+    ({ kind, subject }) => !['store-space', 'limit-near'].includes(kind) || !full.includes(subject)
+  )
 }
 
 function factsOf({ cluster, status, overview, conflicts }: Answers, now: number): Facts {

@@ -32,7 +32,7 @@ export function statusScreen(report: Report, problems: readonly Problem[], now: 
     ['last minute', report.rates ? [ratesText(report.rates)] : unknown('rates')],
     ['hot row', report.conflicts ? hotText(report.conflicts, report.overview?.lacksJavaLocks) : unknown('conflicts')],
     ['concurrency', report.conflicts ? limitsText(report.conflicts) : []],
-    ['capacity', report.status ? capacityText(report.status, cluster) : unknown('status')],
+    ['capacity', report.status ? capacityText(report.status, cluster, problems) : unknown('status')],
     ['events', report.events ? eventsText(report.events, now) : unknown('events')]
   ]
   return [
@@ -125,14 +125,17 @@ function hotText({ rows: [row], holders, unavailable }: NonNullable<Report['conf
 
 function capacityText(
   { tightest: { level, process, resource, percent }, unavailable }: NonNullable<Report['status']>,
-  { members, fragments, stores = [] }: Report['cluster']
+  { members, fragments, stores = [] }: Report['cluster'],
+  problems: readonly Problem[]
 ): string[] {
   if (lacksStore({ stores })) return [`none: ${NO_STORE}`]
   const space = stores.map(spaceTrouble).find(Boolean)
   if (members.length > 0 && fragments.every(({ leader }) => leader === null)) return ['none: no fragment has a leader']
+  const limit = problems.find(({ code }) => code === 'limit-reached' || code === 'limit-near')
+  const shortage = limit ? plain(limit.detail) : space && `in the store, ${space}`
   return [
-    space && level !== 'full'
-      ? `low; in the store, ${space}`
+    shortage && level !== 'full'
+      ? `low; ${shortage}`
       : `${LEVELS[level]}; highest utilization: ${resource} of ${plain(process)}, ${percent} %`,
     ...(unavailable.length === 0 ? [] : [`load and alerts are not known of ${unavailable.map(plain).join(', ')}`])
   ]

@@ -9,7 +9,7 @@ export interface Expiry {
 }
 
 const DAY_MS = 24 * 60 * 60 * 1000
-const SOON_MS = 14 * DAY_MS
+export const SOON_MS = 14 * DAY_MS
 
 export class ExpiryWatch {
   readonly #identity: () => Identity

@@ -49,7 +49,7 @@ function readKey(pem: string): KeyObject {
   return createPrivateKey(pem)
 }
 
-function certificatesIn(file: Buffer, what: string): X509Certificate[] {
+export function certificatesIn(file: Buffer, what: string): X509Certificate[] {
   const certificates = blocksIn(file, /CERTIFICATE$/).map((pem) => new X509Certificate(pem))
   if (certificates.length === 0) throw new Error(`${what} has no certificate in PEM format`)
   // Otherwise a file that is only half written would be used, without the rest of the chain or some authorities.

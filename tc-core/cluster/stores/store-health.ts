@@ -45,6 +45,13 @@ export const STORE = object(
   {
     troubleKind: oneOf(STORE_FAILURES, 'The kind of the `trouble`. Processes before 0.9 send none'),
     wrongReply: text('Only while its replies keep failing to fit their requests: the last one'),
+    tooSmall: object(
+      {
+        neededBytes: whole('What the settings need in the end'),
+        maxOutcomes: whole('A value of that option that fits; 0 if none does')
+      },
+      'Only if the settings cannot fit the quota'
+    ),
     repaired: REPAIRED,
     latencyMs: whole('How long its calls have taken in the last seconds; missing if there were too few'),
     slowFor: list(text('Name of a node'), 'Only if it is slow: the nodes that have measured that'),

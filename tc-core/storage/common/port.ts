@@ -40,6 +40,8 @@ export interface StoreMember {
   readonly usedBytes: number | null
   /** The size at which it refuses writes. */
   readonly quotaBytes: number | null
+  /** The part of `usedBytes` that it gives up when it needs room, such as the entries of a cache. */
+  readonly evictableBytes?: number
   /** It needs no majority of its shard, unlike the member of a Raft group. */
   readonly servesAlone?: boolean
   /** Why it refuses new logins. Open connections may still work. */

@@ -57,6 +57,7 @@ export class RedisSurvey {
         usedBytes: bytes('used_memory'),
         quotaBytes: bytes('maxmemory'),
         unsafe: unsafeSettings(info, config, this.#address.isDurable),
+        ...evictableIn(info),
         ...(refusedLogin && { refusedLogin }),
         ...(this.#isCluster && { servesAlone: true })
       }
@@ -105,6 +106,14 @@ export class RedisSurvey {
     this.#isClosed = true
     for (const node of this.#connections.keys()) this.#drop(node)
   }
+}
+
+/** Redis tells only how many keys expire, and not their size. As it evicts them, the estimate falls to 0. */
+function evictableIn(info: string): Pick<StoreMember, 'evictableBytes'> {
+  const sum = (pattern: RegExp) => [...info.matchAll(pattern)].reduce((total, [, n]) => total + Number(n), 0)
+  const expiring = sum(/,expires=(\d+)/g)
+  if (expiring === 0 || !/^maxmemory_policy:(volatile|allkeys)/m.test(info)) return {}
+  return { evictableBytes: Math.floor((sum(/^used_memory_dataset:(\d+)/gm) * expiring) / sum(/:keys=(\d+)/g)) }
 }
 
 /** CLUSTER SLOTS leaves them out. A line of CLUSTER NODES begins with id, address, flags, and the id of the leader. */

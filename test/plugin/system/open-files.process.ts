@@ -24,6 +24,28 @@ test('connections beyond the limit of files are closed, and the log says so', as
     await once(socket, 'connect')
   }
   await eventually(() => /there are 150 connections and that is the limit/.test(server.stderr))
+  await eventually(() => /150 of at most 150 client connections.*refused at the limit ulimit -n/.test(server.stderr))
   t.truthy((await client.begin()).xid)
   t.is((await server.kill('SIGTERM')).code, 0)
+})
+
+test('HTTP connections beyond their share raise an alert', async (t) => {
+  const server = new NodeProgram(t, ['--input-type=module', '-e', LIMITED])
+  const [, port] = await server.line(/HTTP on \S+:(\d+)/)
+  const sockets = Array.from({ length: 30 }, () => dial(Number(port), '127.0.0.1').on('error', () => {}))
+  await eventually(() => server.stderr.includes('default/limit-reached'))
+  for (const socket of sockets) socket.destroy()
+  await eventually(() => server.stderr.includes('Solved: New connections'))
+  t.regex(server.stderr, /25 of at most 25 HTTP connections/)
+})
+
+test('files that other code of the process leaks raise an alert', async (t) => {
+  const leak = `import { openSync } from 'node:fs'
+    process.on('SIGUSR2', () => setInterval(() => { try { for (;;) openSync('/dev/null') } catch {} }, 100))`
+  const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(leak)}`
+  const server = new NodeProgram(t, ['--input-type=module', '-e', LIMITED], { NODE_OPTIONS })
+  await server.line(/HTTP on/)
+  server.child.kill('SIGUSR2')
+  await eventually(() => server.stderr.includes('default/limit-reached'))
+  t.regex(server.stderr, /200 of at most 200 open files/)
 })

@@ -1,5 +1,7 @@
 // The detail and the advice of each kind of problem, in Chinese. The English ones come from the server.
 
+const MORE_CLIENTS =
+  '达到上限后，服务的新连接会被拒绝。请调高 maxClients，或增加服务器。`fastify-seata clients` 会显示已连接的客户端。'
 const REPLIES =
   '存储或它前面的代理很可能没有按顺序应答。失败的写入可能被当成成功，事务的决定可能丢失。请运行 `fastify-seata kv-check`，并去掉代理或改用安全的存储。'
 
@@ -78,7 +80,21 @@ export const PROBLEMS_ZH = {
     '成员 {member}：{reason}',
     '现有连接一旦断开，事务就会停止。请更正存储 URL 中的用户名和密码，然后逐个重启进程。'
   ],
-  certificate: ['有效期至 {expires}', '过期后，新的 TLS 连接会失败。请替换证书文件，无需重启。'],
+  'limit-reached': ['已使用 {used} 个，上限为 {limit}。', MORE_CLIENTS],
+  'limit-near': ['已使用 {used} 个，上限为 {limit}。', MORE_CLIENTS],
+  'request-limit': ['例如 {example}', '请调高该选项，或让服务减少发送量。配置参考说明了它限制的内容。'],
+  throttled: [
+    '占 {percent} %，例如 {example}',
+    '如果这不是你的本意，请调高 beginRate 和 beginBurst、访问文件中的速率，或 loadControl 中的上限。'
+  ],
+  'store-too-small': [
+    '最终需要 {needed}，配额为 {quota}。合适的 maxOutcomes：{maxOutcomes}。',
+    '快照随记住的事务结果增长，存储终将写满。请调高配额，或调低 maxOutcomes 和 historyBytes。'
+  ],
+  certificate: [
+    '{file} 有效期至 {expires}。其他需要续期的文件：{others}',
+    '过期后，新的 TLS 连接会失败。请替换证书文件，无需重启。不再使用的证书颁发机构请删除。'
+  ],
   'disk-space': [
     '{folder} 所在磁盘共 {size}，剩余 {free}。',
     '磁盘写满后，事务无法开始或结束。请删除其他文件、扩容，或调低 historyBytes。'
@@ -118,6 +134,9 @@ export const ADVICE_ZH = {
   'room-redis': '请调高 maxmemory，或把其他数据移出该存储。',
   'room-disk': '请释放存储所在磁盘的空间，或扩容。',
   less: '要减少占用，请调低 maxOutcomes、historyBytes 和 snapshotBytes。',
+  'more-clients': MORE_CLIENTS,
+  'more-files':
+    '达到上限后，新连接会被拒绝。请调高打开文件数的上限（ulimit -n，或 systemd 的 LimitNOFILE），然后重启进程。客户端最多可用其四分之三，HTTP 可用八分之一。',
   java: 'Java 服务端上的二阶段未能成功，行可能一直被锁定。请在服务的日志中查找该 XID，并在 Seata 自己的控制台中处理。',
   'java-console':
     '在此期间，Java 服务端上卡住的事务不会触发告警。请检查 Seata 的控制台，以及 upstream 选项中的登录信息和 HTTP 端口。',

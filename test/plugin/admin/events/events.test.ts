@@ -4,6 +4,7 @@ import type { ClusterAnswer, MemberView } from '../../../../plugin/admin/api/clu
 import { EventLog, MAX_EVENTS, merged } from '../../../../plugin/admin/events/event-log.ts'
 import { Events, LOOK_MS } from '../../../../plugin/admin/events/events.ts'
 import { RmWatch } from '../../../../plugin/admin/events/rms.ts'
+import { UNOPENED } from '../../../../tc-core/cluster/stores/store-health.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { at, startApi } from '../api/app.ts'
 
@@ -77,6 +78,16 @@ test('lost nodes, their successors, troubles, moves and upgrades are noticed', a
     'group moved shop nodes',
     'upgrade confirmed  5'
   ])
+})
+
+test('an election in the store is told as that, and no node is blamed for it', async (t) => {
+  const led = (leader: string, node = member('n3')): ClusterAnswer => {
+    const members = ['a', 'b'].map((name) => ({ name, role: name === leader ? 'leader' : 'follower' })) as never
+    return { ...cluster([node], 'n3'), stores: [{ ...UNOPENED, fragments: [0], members }] }
+  }
+  const replicas = [{ fragment: 0, role: 'leader', trouble: 'closed', troubleKind: 'unreachable' }] as never
+  const seen = await noticed(led('a'), led('', member('n3', { trouble: 'the store: closed', replicas })), led('b'))
+  t.deepEqual(seen.slice(0, -2), ['trouble began store closed', 'store leader store b', 'trouble ended store closed'])
 })
 
 test('tables that move, spread and return are noticed, and silent nodes do not make them return', async (t) => {
