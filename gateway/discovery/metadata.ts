@@ -82,12 +82,15 @@ export class Metadata {
   cluster(group: string, client: string, overSeataPort = false): object {
     this.wasAsked = true
     const leader = leaderFor(client, this.#gateways)!
-    const node = ({ transaction, control }: GatewayAddress, role: string) => ({
-      control: endpoint(overSeataPort ? transaction : control),
-      transaction: endpoint(transaction),
-      group: group || DEFAULT_GROUP,
-      role
-    })
+    const node = (gateway: GatewayAddress, role: string) => {
+      const transaction = endpoint(gateway.transaction)
+      const control = overSeataPort ? transaction : endpoint(gateway.control)
+      // A client with `registry.preferredNetworks` uses only these, and fails if any node has none.
+      const external = gateway.external?.split(',').map(externalEndpoint) ?? [
+        { host: transaction.host, controlPort: control.port, transactionPort: transaction.port }
+      ]
+      return { control, transaction, group: group || DEFAULT_GROUP, role, metadata: { external } }
+    }
     const nodes = this.#gateways.map((gateway) => node(gateway, gateway === leader ? 'LEADER' : 'FOLLOWER'))
     const learners = Array.from({ length: this.#learners }, () => node(leader, 'LEARNER'))
     // Java forgets its configured address, and asks only those in this list. Of entries with the same `transaction`, it
@@ -138,4 +141,11 @@ function leaderFor(client: string, gateways: readonly GatewayAddress[]): Gateway
 
 function endpoint(address: string): Address {
   return parseAddress(address) ?? { host: address, port: 0 }
+}
+
+/** @param address `host:httpPort:port` */
+function externalEndpoint(address: string): { host: string; controlPort: number; transactionPort: number } {
+  const colon = address.lastIndexOf(':')
+  const { host, port } = endpoint(address.slice(0, colon))
+  return { host, controlPort: port, transactionPort: Number(address.slice(colon + 1)) }
 }

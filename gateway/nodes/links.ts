@@ -204,9 +204,15 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   /** Tells every node where clients reach this gateway. */
-  announce(transaction: string, control: string, direct = ''): void {
-    this.#ownAddress = { name: this.#options.name, transaction, control, ...(direct && { direct }) }
-    this.#broadcast({ type: f.GatewayAt.code, transaction, control, direct })
+  announce(transaction: string, control: string, direct = '', external = ''): void {
+    this.#ownAddress = {
+      name: this.#options.name,
+      transaction,
+      control,
+      ...(direct && { direct }),
+      ...(external && { external })
+    }
+    this.#broadcast({ type: f.GatewayAt.code, transaction, control, direct, external })
     this.gatewaysChanged()
   }
 
@@ -214,7 +220,7 @@ export class Links implements Upstream, NodeLinkOwner {
   withdraw(): void {
     this.#ownAddress = null
     this.#hasWithdrawn = true
-    this.#broadcast({ type: f.GatewayAt.code, transaction: '', control: '', direct: '' })
+    this.#broadcast({ type: f.GatewayAt.code, transaction: '', control: '', direct: '', external: '' })
   }
 
   /** All gateways of the cluster, this one first. */
@@ -252,7 +258,7 @@ export class Links implements Upstream, NodeLinkOwner {
   up(link: NodeLink): void {
     this.reachedAt = this.runtime.steady()
     this.#refusals.delete(link.address)
-    if (this.#ownAddress) link.send({ type: f.GatewayAt.code, direct: '', ...this.#ownAddress })
+    if (this.#ownAddress) link.send({ type: f.GatewayAt.code, direct: '', external: '', ...this.#ownAddress })
     else if (this.#hasWithdrawn) this.withdraw()
     this.#options.logger.info({ node: link.node, address: link.address }, 'the link to a node is up')
     for (const frame of this.#rms.frames()) link.send(frame)

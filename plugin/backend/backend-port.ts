@@ -88,8 +88,8 @@ export interface Backend {
   open(): Promise<void>
   /** Resolves when the backend serves, or is found to be unable to: see `health`. This may take any time. */
   start(): Promise<void>
-  /** Tells clients where to connect: `host:port` for Seata's protocol and for HTTP. See GatewayAddress for `direct`. */
-  announce(transaction: string, control: string, direct?: string): void
+  /** Tells clients where to connect: `host:port` for Seata's protocol and for HTTP. See GatewayAddress for the rest. */
+  announce(transaction: string, control: string, direct?: string, external?: string): void
   /** Sends clients to other gateways. */
   withdraw(): void
   /** Waits up to `ms` for requests in flight. */

@@ -71,9 +71,9 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     join: (http) => moves?.join(http),
     open: async () => own?.open(),
     start: async () => own?.start(),
-    announce: (transaction, control, direct) => {
-      if (own) own.announce(transaction, control, direct)
-      else metadata.set([{ name: 'local', transaction, control }])
+    announce: (transaction, control, direct, external) => {
+      if (own) own.announce(transaction, control, direct, external)
+      else metadata.set([{ name: 'local', transaction, control, ...(external && { external }) }])
     },
     withdraw: () => own?.withdraw(),
     stop: async (ms) => {

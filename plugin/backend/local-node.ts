@@ -58,8 +58,8 @@ export function localBackend({ config, logger, metadata, tracing, audit }: Local
     ],
     open: () => node.open(),
     start: () => node.start(),
-    announce: (transaction, control) => {
-      gateways[0] = { name: 'local', transaction, control }
+    announce: (transaction, control, _direct, external) => {
+      gateways[0] = { name: 'local', transaction, control, ...(external && { external }) }
       metadata.set(gateways)
     },
     withdraw: () => {},

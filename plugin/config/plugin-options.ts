@@ -24,6 +24,8 @@ export type PluginOptions = {
   discoveryGroups?: List
   /** A permanent address, such as a Kubernetes Service, that forwards to the HTTP ports of your servers. A Java client with `registry.type = "raft"` gets new server addresses from a server that it already knows. If all servers change their addresses, the client has nobody to ask. With this option, each server also tells clients the permanent address, so that they can always ask there. Allowed: HOST:PORT. */
   discoveryAddress?: string
+  /** Addresses of this server in other networks, such as outside Kubernetes. A Java client with `registry.type = "raft"` chooses among them (docs/guides/java/connect.md#clients-in-another-network) with `registry.preferredNetworks`. Default: the advertised address. Allowed: HOST:HTTP_PORT:PORT,… with up to 16 addresses. */
+  externalAddresses?: List
   /** Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another server. The server waits only if those clients find their servers through a service registry or with `registry.type = "raft"`. Ctrl-C stops the server without this wait. Allowed: a whole number of seconds, 0 to 3600. Default: `13`. */
   shutdownWait?: Duration
   /** Seconds for which a begin or a branch waits during an outage of the store or a failover. Once the outage has lasted this long, new ones fail at once. A shorter time frees the threads of your services sooner. Keep it below the request timeout of your clients, which is 15 s for a branch in Java. Allowed: a whole number of seconds, 1 to 25. Default: `13`. */

@@ -31,6 +31,14 @@ const MAX_WATCH_HEAD_BYTES = 8 * 1024
 const STRING_OVERHEAD_BYTES = 32
 
 const ENDPOINT = object({ host: text('Host name or IP address'), port: whole('Port') }, 'An address')
+const EXTERNAL = object(
+  {
+    host: text('Host name or IP address'),
+    controlPort: whole('Port for HTTP'),
+    transactionPort: whole('Port for clients')
+  },
+  'An address'
+)
 const DISCOVERY = object(
   {
     nodes: list(
@@ -39,7 +47,11 @@ const DISCOVERY = object(
           control: ENDPOINT,
           transaction: ENDPOINT,
           group: text('The group of the request'),
-          role: oneOf(['LEADER', 'FOLLOWER', 'LEARNER'], 'Clients connect to the LEADER')
+          role: oneOf(['LEADER', 'FOLLOWER', 'LEARNER'], 'Clients connect to the LEADER'),
+          metadata: object(
+            { external: list(EXTERNAL, 'For clients with registry.preferredNetworks') },
+            'Further addresses'
+          )
         },
         'A gateway'
       ),

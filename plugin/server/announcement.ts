@@ -49,7 +49,8 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
   const announce = () => {
     if (isStopping || state !== 'serving' || !server.server.listening) return
     const direct = served.has('api') ? routesAddress.direct : routesAddress.withoutApi
-    backend.announce(gateway.advertised, worker.control || routesAddress.control, worker.control ? '' : direct)
+    const control = worker.control || routesAddress.control
+    backend.announce(gateway.advertised, control, worker.control ? '' : direct, config.externalAddresses)
     followReadiness()
     stopLooking ??= every(systemRuntime, LOOK_MS, followReadiness)
   }

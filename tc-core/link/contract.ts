@@ -111,6 +111,8 @@ export interface GatewayAddress {
   readonly control: string
   /** Where its HTTP server listens, if `control` is another address, such as that of a load balancer. */
   readonly direct?: string
+  /** See the option `externalAddresses`. Nodes before 0.9 do not pass it on. */
+  readonly external?: string
 }
 
 /** A gateway without the API announces the port 0 in `direct`, which nodes of earlier versions also pass on. */

@@ -196,11 +196,16 @@ export const Follows = schema(19, 'follows', {
   fullMemory
 })
 
-/** For the end of a frame. Versions before 0.4 neither write nor read it. */
+/** For the end of a frame. Earlier versions neither write nor read it. */
 const textOrNone: typeof text16 = { ...text16, read: (r, dialect) => (r.left > 0 ? text16.read(r, dialect) : '') }
 
 /** The addresses of a gateway for clients, `host:port` each. Sent by the gateway to the nodes. Empty: the gateway is stopping. */
-export const GatewayAt = schema(20, 'gatewayAt', { transaction: text16, control: text16, direct: textOrNone })
+export const GatewayAt = schema(20, 'gatewayAt', {
+  transaction: text16,
+  control: text16,
+  direct: textOrNone,
+  external: textOrNone
+})
 /** All gateways that have a link to this node, as JSON: see GatewayAddress in contract.ts. */
 export const Gateways = schema(21, 'gateways', { json: str32 })
 

@@ -159,6 +159,7 @@ function sample(key: string): string {
     name: 'n1',
     link: 'n1:9091',
     routes: 'health,api',
+    externalAddresses: 'outside:7091:8091',
     traceKeep: 'rollback,slow',
     traceUrl: 'https://traces.example/trace/{trace}',
     workers: '2',

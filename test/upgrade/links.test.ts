@@ -90,7 +90,10 @@ const FRAMES: readonly (readonly [frame: f.LinkFrame, hex: string])[] = [
     '010001000100000000000002' + '000100010000000000000300000000000004'
   ],
   // `direct` follows the bytes of 0.3.
-  [{ type: f.GatewayAt.code, transaction: 't', control: 'c', direct: 'd' }, '000174000163' + '000164'],
+  [
+    { type: f.GatewayAt.code, transaction: 't', control: 'c', direct: 'd', external: 'e' },
+    '000174000163' + '000164' + '000165'
+  ],
   [{ type: f.Gateways.code, json: '[]' }, '000000025b5d'],
   [{ type: f.Proof.code, mac: bytes('m') }, '6d'],
   [{ type: f.Relay.code, link: 'l' }, '00016c'],
@@ -119,7 +122,7 @@ test('the frame of 0.2 about followed fragments ends after their list', (t) => {
 
 test('a gateway of 0.3 names no direct address', (t) => {
   const fields = readFields(f.GatewayAt, new Reader(Buffer.from('000174000163', 'hex')), OWN_DIALECT)
-  t.like(fields, { control: 'c', direct: '' })
+  t.like(fields, { control: 'c', direct: '', external: '' })
 })
 
 test('a node tells gateways of its cluster and of each other in the words that they know', async (t) => {
@@ -129,7 +132,14 @@ test('a node tells gateways of its cluster and of each other in the words that t
   const told = new Map<number, unknown>()
   const identity = { role: f.LinkRole.Gateway, cluster: 'test', name: 'g1', writer: 1n, protocol: new Protocol() }
   const gateway: DialledLink = new DialledLink(link, identity, systemRuntime, {
-    up: () => gateway.send({ type: f.GatewayAt.code, transaction: '127.0.0.1:1', control: '127.0.0.1:2', direct: '' }),
+    up: () =>
+      gateway.send({
+        type: f.GatewayAt.code,
+        transaction: '127.0.0.1:1',
+        control: '127.0.0.1:2',
+        direct: '',
+        external: ''
+      }),
     frame: (frame) => 'json' in frame && told.set(frame.type, JSON.parse(frame.json)),
     down: () => {},
     refused: () => {},

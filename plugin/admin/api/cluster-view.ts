@@ -51,6 +51,7 @@ export const CLUSTER = object(
         },
         'A gateway',
         {
+          external: text('Its option externalAddresses, if that is set'),
           direct: text(
             'host:port where its HTTP server listens, if that is not `control`. The port is 0 if it serves no API'
           )

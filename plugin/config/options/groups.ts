@@ -44,6 +44,7 @@ const GROUPS: Readonly<Record<string, readonly (keyof Config)[]>> = {
     'resolveAdvertise',
     'discoveryGroups',
     'discoveryAddress',
+    'externalAddresses',
     'shutdownWait',
     'outageWait',
     'participants',

@@ -23,6 +23,7 @@ const MAX_DAYS = 36_500
 const PORT = '([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])'
 const HOST = '[^\\s,/|]+'
 const WEB_HOST = '(\\[[0-9A-Fa-f:.]+\\]|[A-Za-z0-9_.-]+)(:[0-9]{1,5})?'
+const EXTERNAL = `(\\[[0-9A-Fa-f:.]{2,45}\\]|[A-Za-z0-9_.-]{1,253}):${PORT}:${PORT}`
 const NETWORK_STORE = storePattern('servers', '\\S+')
 const URL_PATTERN = '^(https?://.+)?$'
 const TLS_MODES = ['optional', 'required', 'verified'] as const
@@ -156,6 +157,14 @@ const TABLE = [
     pattern: `^(${HOST}:${PORT})?$`,
     form: 'HOST:PORT',
     doc: 'A permanent address, such as a Kubernetes Service, that forwards to the HTTP ports of your servers. A Java client with `registry.type = "raft"` gets new server addresses from a server that it already knows. If all servers change their addresses, the client has nobody to ask. With this option, each server also tells clients the permanent address, so that they can always ask there.',
+    of: FRONT
+  }),
+  text({
+    key: 'externalAddresses',
+    holds: 'addresses',
+    pattern: `^(${EXTERNAL}(,${EXTERNAL}){0,15})?$`,
+    form: 'HOST:HTTP_PORT:PORT,… with up to 16 addresses',
+    doc: 'Addresses of this server in other networks, such as outside Kubernetes. A Java client with `registry.type = "raft"` [chooses among them](guides/java/connect.md#clients-in-another-network) with `registry.preferredNetworks`. Default: the advertised address.',
     of: FRONT
   }),
   integer(

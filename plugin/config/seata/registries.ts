@@ -1,6 +1,6 @@
 // Makes URLs for the option `registry` out of Seata's `registry.*`.
 import { NETWORKS_ROW } from './networks.ts'
-import { OF_CLIENTS, type Row, type Values } from './row.ts'
+import { OF_CLIENTS, type Row, same, type Values } from './row.ts'
 import type { Settings } from './settings.ts'
 
 interface Kind {
@@ -168,6 +168,7 @@ export const REGISTRY_ROWS: readonly Row[] = [
     unused: OF_CLIENTS
   },
   NETWORKS_ROW,
+  same('registry.metadata.external', 'externalAddresses'),
   {
     keys: ['registry.metadata.*', 'server.registry.metadata.*'],
     doc: 'a server does not publish custom metadata in registries'

@@ -75,8 +75,9 @@ export class GatewayLink {
         return this.#owner.resources(resourceIds)
       }
       case f.GatewayAt.code: {
-        const { transaction, control, direct } = frame
-        this.place = transaction === '' ? null : { name: this.name, transaction, control, ...(direct && { direct }) }
+        const { transaction, control, direct, external } = frame
+        const further = { ...(direct && { direct }), ...(external && { external }) }
+        this.place = transaction === '' ? null : { name: this.name, transaction, control, ...further }
         return this.#owner.placeChanged()
       }
       case f.RmDrops.code:

@@ -70,7 +70,7 @@ test('the cluster has exactly the properties that every Java client can read, an
     t.regex(String(response.headers['content-type']), /^application\/json/)
     t.is(response.headers['cache-control'], 'no-store')
     const of = (host: string, role: string) =>
-      `{"control":{"host":"${host}","port":7091},"transaction":{"host":"${host}","port":8091},"group":"${group}","role":"${role}"}`
+      `{"control":{"host":"${host}","port":7091},"transaction":{"host":"${host}","port":8091},"group":"${group}","role":"${role}","metadata":{"external":[{"host":"${host}","controlPort":7091,"transactionPort":8091}]}}`
     const either = [
       `[${of('10.1.1.1', 'LEADER')},${of('fd00::2', 'FOLLOWER')}]`,
       `[${of('10.1.1.1', 'FOLLOWER')},${of('fd00::2', 'LEADER')}]`
@@ -140,8 +140,8 @@ test("requests that Seata's raft server was sent get the same answer, byte for b
   t.is(ours.storeMode, seatas.storeMode)
   t.is(ours.term, metadata.term)
   for (const node of ours.nodes) {
-    // The Java server also has `internal`, `version` and `metadata`. Clients before 2.1 know neither `internal` nor `version`.
-    t.deepEqual(Object.keys(node), ['control', 'transaction', 'group', 'role'])
+    // The Java server also has `internal` and `version`. Clients before 2.1 know neither `internal` nor `version`.
+    t.deepEqual(Object.keys(node), ['control', 'transaction', 'group', 'role', 'metadata'])
     t.true(Object.keys(node).every((key) => key in seatas.nodes[0]))
     t.deepEqual(Object.keys(node.control), Object.keys(seatas.nodes[0].control))
     t.is(node.group, seatas.nodes[0].group)
@@ -329,7 +329,8 @@ test('a single process names itself with its own ports, and nothing before it ca
   await eventually(async () => (await app.inject('/metadata/v1/cluster')).statusCode === 200)
   const place = (at: number) => ({ host: '127.0.0.1', port: at })
   const node = { control: place(Number(new URL(url).port)), transaction: place(port), group: 'default', role: 'LEADER' }
-  t.deepEqual((await ask(url)).nodes as unknown, [node])
+  const external = [{ host: '127.0.0.1', controlPort: node.control.port, transactionPort: node.transaction.port }]
+  t.deepEqual((await ask(url)).nodes as unknown, [{ ...node, metadata: { external } }])
 })
 
 test('the transaction groups of connected clients are listed', async (t) => {

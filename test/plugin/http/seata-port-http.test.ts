@@ -100,7 +100,8 @@ test('who asks the Seata port for the gateways is told to ask there again, becau
     const response = await fetch(`http://127.0.0.1:${asked}/metadata/v1/cluster`)
     const { nodes } = (await response.json()) as { nodes: object[] }
     const [control, transaction] = [asked, port].map((port) => ({ host: '127.0.0.1', port }))
-    t.deepEqual(nodes, [{ control, transaction, group: 'default', role: 'LEADER' }])
+    const metadata = { external: [{ host: '127.0.0.1', controlPort: asked, transactionPort: port }] }
+    t.deepEqual(nodes, [{ control, transaction, metadata, group: 'default', role: 'LEADER' }])
   }
 })
 

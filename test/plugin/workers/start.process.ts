@@ -42,7 +42,10 @@ test.serial('all workers serve one address, and tell people of everything', asyn
   t.deepEqual(live.map(({ xid }) => xid).sort(), [...xids].sort())
   const { nodes } = await server.get<{ nodes: object[] }>('/metadata/v1/cluster')
   const at = (port: number) => ({ host: '127.0.0.1', port })
-  t.deepEqual(nodes, [{ control: at(server.httpPort), transaction: at(port), group: 'default', role: 'LEADER' }])
+  const metadata = { external: [{ host: '127.0.0.1', controlPort: server.httpPort, transactionPort: port }] }
+  t.deepEqual(nodes, [
+    { control: at(server.httpPort), transaction: at(port), metadata, group: 'default', role: 'LEADER' }
+  ])
 
   for (const [i, client] of clients.entries())
     t.is((await (i % 2 === 0 ? client.commit(xids[i]!) : client.rollback(xids[i]!))).resultCode, 1)

@@ -99,6 +99,7 @@ test('a number of groups that is not that of the listed ones is refused', (t) =>
 function valueFor(key: string): string {
   if (/Enable|Check$|Enabled$/.test(key)) return 'true'
   if (/^(store.*\.mode|(registry|config)\.type)$/.test(key)) return 'file'
+  if (key.endsWith('.external')) return 'outside:7091:8091'
   if (/^logging\.level/.test(key)) return 'info'
   return key.endsWith('strategy') ? 'default' : /Period|Timeout/.test(key) ? '1000' : '100'
 }
