@@ -1,5 +1,7 @@
 // A service in AT mode, which locks the rows that it changes. The demo has no database, so this sends what Seata's Java client would.
+
 import { setTimeout as sleep } from 'node:timers/promises'
+import Fastify from 'fastify'
 import { BranchType, ResultCode } from '../../tc-core/wire/messages/codes.ts'
 import { SeataClient } from '../../test/client/client.ts'
 
@@ -7,9 +9,8 @@ const DATABASE = 'jdbc:mysql://db/stock'
 const LOCK_ATTEMPTS = 7
 const LOCK_RETRY_MS = 50
 
-export class RowLocked extends Error {}
-
-export async function openStock(port: number): Promise<(xid: string, product: number) => Promise<void>> {
+/** Resolves with its origin. */
+export async function openStock(port: number): Promise<string> {
   let client: SeataClient
   const connect = async () => {
     client = (await SeataClient.connect({ port, applicationId: 'stock' })).keepAlive()
@@ -18,12 +19,14 @@ export async function openStock(port: number): Promise<(xid: string, product: nu
     await client.registerRM(DATABASE)
   }
   await connect()
-  return async (xid, product) => {
+  const app = Fastify().post('/:product', async ({ headers, url }, reply) => {
+    const [xid, product] = [String(headers.tx_xid), url.slice(1)]
     for (let attempt = 0; attempt < LOCK_ATTEMPTS; attempt++) {
       const { resultCode } = await client.register(xid, DATABASE, BranchType.AT, `product:${product}`)
-      if (resultCode === ResultCode.Success) return
+      if (resultCode === ResultCode.Success) return {}
       await sleep(LOCK_RETRY_MS)
     }
-    throw new RowLocked()
-  }
+    return reply.code(409).send()
+  })
+  return app.listen({ host: '127.0.0.1', port: 0 })
 }

@@ -44,7 +44,7 @@ test('the demo prints the address of its traces, which show its problems', async
   await causes.locator('[aria-current]').waitFor()
   const listed = () => page.getByRole('region', { name: 'Rolled back' }).locator('.why').allTextContents()
   await eventually(
-    async () => /^(orders rolled back: CARD_.*\n?)+$/.test((await listed()).join('\n')),
+    async () => /^(orders rolled back: CARD_\w+ in payment.*\n?)+$/.test((await listed()).join('\n')),
     'declined cards'
   )
   t.deepEqual(problems, [])
