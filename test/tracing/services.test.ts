@@ -49,6 +49,7 @@ test('a report names one service, and an inference names all candidates', (t) =>
   t.is(text('orders=40&stock=20&pay=880t&pay=60'), 'pay, its caller or the network between them')
   t.is(text('orders=40&stock=20&bank=880u&pay=60'), 'bank, or a service that it called')
   t.is(text('orders=40&java=960u'), `${inferred} java, pay`)
+  t.regex(text('orders=40&stock=20&http://pay=940u'), /^pay, phase one\. .* also be http:\/\/pay$/)
   for (const work of ['', 'orders=x', 'orders=940&pay=60']) t.is(text(work), `${inferred} orders, pay`)
 })
 

@@ -85,7 +85,16 @@ export class PhaseOne {
     }
     const isInside = (span: SpanNode) =>
       span.end >= part.from && span.start <= part.to && this.#silent.includes(serviceOf(span))
-    return { part, ...inferred(this.#requests.filter(isInside), at), candidates: [part.service, ...this.#silent] }
+    const inside = this.#requests.filter(isInside)
+    const { began, finished } = inferred(inside, at)
+    // The only service that registers during a call is likely the one behind its origin.
+    const isAlone = !finished && part.service.includes('://') && new Set(inside.map(serviceOf)).size === 1
+    return {
+      part,
+      began: began ?? (isAlone ? inside[0] : undefined),
+      finished,
+      candidates: [part.service, ...this.#silent]
+    }
   }
 }
 

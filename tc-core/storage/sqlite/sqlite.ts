@@ -1,10 +1,12 @@
 // The SQLite engine, embedded, for one machine: Node's own node:sqlite in WAL mode, in a separate thread.
 // A commit flushes one file, which does not grow. LMDB needs two flushes, so an append is confirmed here in less than half the time.
+
 import module from 'node:module'
 import { resolve } from 'node:path'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { clearList } from '../../base/collections.ts'
 import { SeataError } from '../../base/errors.ts'
+import { refuseOnDeno } from '../../base/node-version.ts'
 import type { StoreFailure } from '../../base/store-failure.ts'
 import { onAnswer } from '../../base/thread-answer.ts'
 import { flushDirectories, makePrivateDirectory, makePrivateFile } from '../common/directory.ts'
@@ -44,6 +46,7 @@ const CHECKPOINT_PAGES = 2_000
 export async function openSqlite(directory: string, checkpointPages = CHECKPOINT_PAGES): Promise<Storage> {
   const url = `sqlite:${directory}`
   try {
+    refuseOnDeno('this store')
     warnOfVersion()
     makePrivateDirectory(directory, ['seata.db', 'seata.db-wal', 'seata.db-shm'])
     // SQLite gives its other files the permissions of this one.
