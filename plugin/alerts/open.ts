@@ -5,6 +5,7 @@ import type { RegistrationHealth } from '../../gateway/discovery/registry/regist
 import type { Gateway } from '../../gateway/gateway.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
+import { storeKindOf } from '../../tc-core/base/store-kinds.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
 import type { Attempts } from '../../tc-core/telemetry/attempts.ts'
 import type { Backend } from '../backend/backend-port.ts'
@@ -13,11 +14,12 @@ import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
 import { folderOf } from '../config/options/values.ts'
 import type { Finding } from '../problems/finding.ts'
+import type { Facts } from '../problems/rules.ts'
 import type { Tls } from '../security/tls/tls.ts'
 import { httpUsageOf } from '../system/open-files.ts'
 import type { Shutdown } from '../system/shutdown.ts'
 import { type AlertSource, Alerts } from './alerts.ts'
-import { type CertificateContext, watchCertificate } from './certificate.ts'
+import type { CertificateContext } from './certificate.ts'
 import { type Advice, FailingCallers, SAMPLE_MS } from './failing-callers.ts'
 import type { GatewaySourceOptions } from './gateway-source.ts'
 import { LimitWatch } from './limit-watch.ts'
@@ -67,7 +69,7 @@ export async function nodeAlerts(scope: FastifyInstance, context: NodeContext): 
   const starting = () =>
     node.linkTrouble !== null || node.health.members.some((member) => member.name === name) ? null : node.health.trouble
   const store = { starting, since: performance.now() }
-  const certificate = context.hasGateway ? null : watchCertificate(context)
+  const certificate = context.hasGateway ? null : await watchCertificates(context)
   const resources = watchResources(context, () => node.health.stores)
   const watchers = [
     watchCallers(context, context.attempts),
@@ -90,7 +92,7 @@ export async function gatewayAlerts(scope: FastifyInstance, context: GatewayCont
   const { local, nodes } = backend
   const resources = watchResources(context, () => local?.health.stores ?? [])
   const unsharedFolder = context.config.needsSharedStore ? folderOf(context.config.kv) : null
-  const certificate = watchCertificate(context)
+  const certificate = await watchCertificates(context)
   const watchers = [...(await watchAtGateway(context)), ...watchFiles(scope, name, resources)]
   const facts = () => ({
     findings: watchers.flatMap(({ findings }) => findings),
@@ -137,6 +139,13 @@ async function watchAtGateway(context: GatewayContext): Promise<Watcher[]> {
     gateway.serverCounts && watchCallers(context, gateway.serverCounts.attempts, { 'lock-conflicts': 'java-rows' }),
     ...(await watchJavaServers(context))
   ].filter((watcher) => !!watcher)
+}
+
+/** A process without TLS and with an embedded store does not load the code for this. */
+async function watchCertificates(context: AlertsContext): Promise<() => Facts> {
+  const { config, worker, security } = context
+  const hasServers = config.stores || storeKindOf(worker.kv ?? config.kv ?? '')?.place === 'servers'
+  return security.tls || hasServers ? (await import('./certificate.ts')).watchCertificate(context) : () => ({})
 }
 
 function watchFiles({ server }: FastifyInstance, name: string, { files }: Resources): Watcher[] {

@@ -220,6 +220,17 @@ export function limitOf(heapLimit: number, flags: string): number {
 /** Flags on the command line override those in NODE_OPTIONS, so they come last. */
 const FLAGS = [process.env.NODE_OPTIONS ?? '', ...process.execArgv].join(' ')
 
+let lastResidentBytes = 0
+
+function residentBytes(): number {
+  try {
+    lastResidentBytes = process.memoryUsage.rss()
+  } catch {
+    // On Linux this opens a file, and a process that has run out of them must not crash here.
+  }
+  return lastResidentBytes
+}
+
 function measure(): MemoryReading {
   const { heap_size_limit, total_physical_size: held } = getHeapStatistics()
   // Young objects were created since the collection, and most are garbage already: tens of MiB while a log is read.
@@ -228,7 +239,7 @@ function measure(): MemoryReading {
   const heapLimit = limitOf(heap_size_limit, FLAGS)
   // Without a limit, the system returns 0 or more than the machine has.
   const available = Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem()) / memory.sharedBy
-  return { heap, heapLimit, outside: Math.max(0, process.memoryUsage.rss() - held), available }
+  return { heap, heapLimit, outside: Math.max(0, residentBytes() - held), available }
 }
 
 /** The instance for this process. */

@@ -8,12 +8,14 @@ import { DatabaseSync } from 'node:sqlite'
 import test, { type ExecutionContext } from 'ava'
 import mysql2 from 'mysql2/promise'
 import pg from 'pg'
+import type { Problem } from '../../plugin/problems/list.ts'
 import type { StoreFailure } from '../../tc-core/base/store-failure.ts'
 import { failureOf } from '../../tc-core/storage/common/port.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
+import { ServerProcess } from '../support/processes.ts'
 import { runSql, SqlServer } from '../support/sql-server.ts'
 import { TOLD, toldOf } from '../tc-core/storage/told.ts'
 import { EtcdServers } from './etcd.ts'
@@ -161,3 +163,24 @@ test('SQLite: locked', async (t) => {
   other.exec('BEGIN IMMEDIATE')
   await writesAs('locked')
 })
+
+for (const flags of [[], ['--peers']])
+  test(`start ${flags}: the first problem says why the store cannot be opened`, async (t) => {
+    const redis = await RedisServer.start(['--maxmemory', '1'])
+    t.teardown(() => redis.end())
+    const server = new ServerProcess(t, [
+      'start',
+      '--port',
+      '0',
+      '--http-port',
+      '0',
+      '--kv',
+      `redis://127.0.0.1:${redis.port}`,
+      ...flags
+    ])
+    await eventually(() => server.stderr.includes('"The store is full"'), 'the alert')
+    // The node of a peer listens first.
+    const at = server.stderr.match(/(?<=HTTP listens on )[^"]+/g)!.at(-1)
+    const { items } = (await (await fetch(`${at}/api/v1/problems`)).json()) as { items: Problem[] }
+    t.regex(`${items[0]!.title}: ${items[0]!.advice}`, TOLD.full)
+  })

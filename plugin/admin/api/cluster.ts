@@ -13,7 +13,8 @@ import type { ClusterAnswer, MemberView } from './cluster-view.ts'
 export type ClusterReport = Pick<
   Backend,
   'store' | 'local' | 'nodes' | 'leaders' | 'troubles' | 'upstreamTroubles' | 'gateways'
->
+> &
+  Partial<Pick<Backend, 'health'>>
 
 const REQUEST_TIMEOUT_MS = 2_000
 
@@ -50,7 +51,14 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
   const store = answers.find((answer) => answer !== null)?.store ?? backend.store
   // Nodes before version 0.3 report neither tables nor stores.
   const tables = answers.find((answer) => answer?.tables)?.tables ?? []
-  return { ...common, store, stores: storesOf(answers.filter((answer) => answer !== null)), tables, members }
+  const stores = nodes.length > 0 ? storesOf(answers.filter((answer) => answer !== null)) : unopenedStores(backend)
+  return { ...common, store, stores, tables, members }
+}
+
+/** A peer links to its own node only when the store is open. Until then, only its health says why that fails. */
+function unopenedStores(backend: ClusterReport): StoreHealth[] {
+  const { stores = [] } = (backend.health?.() ?? {}) as Partial<ClusterNodeHealth>
+  return stores.filter(({ trouble }) => trouble !== null)
 }
 
 /** A store that only some nodes have lost names them, and has its members as the others see them. */

@@ -166,6 +166,7 @@ export function rowName({ table, key }: RowName): string {
 export function inWords(one: RecentEvent): RecentEvent & { readonly what: string } {
   const { kind, event, text } = one
   const fragments = text && `${text.includes(',') ? 'fragments' : 'fragment'} ${text}`
+  if (kind === 'store') return { ...one, what: 'new leader of' }
   if (kind !== 'leader') return { ...one, what: `${kind} ${event}`, text: kind === 'table' ? fragments : text }
   return { ...one, what: event === 'leads' ? 'new leader' : 'no leader', text: fragments }
 }

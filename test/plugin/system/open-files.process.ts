@@ -39,10 +39,10 @@ test('HTTP connections beyond their share raise an alert', async (t) => {
   t.regex(server.stderr, /25 of at most 25 HTTP connections/)
 })
 
-test('files that other code of the process leaks raise an alert', async (t) => {
+test('files that other code of the process leaks raise an alert, and do not crash it', async (t) => {
   const leak = `import { openSync } from 'node:fs'
-    process.on('SIGUSR2', () => setInterval(() => { try { for (;;) openSync('/dev/null') } catch {} }, 100))`
-  const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(leak)}`
+    process.on('SIGUSR2', () => setInterval(() => { try { for (;;) openSync('/dev/null') } catch { gc() } }, 500))`
+  const NODE_OPTIONS = `--expose-gc --import=data:text/javascript,${encodeURIComponent(leak)}`
   const server = new NodeProgram(t, ['--input-type=module', '-e', LIMITED], { NODE_OPTIONS })
   await server.line(/HTTP on/)
   server.child.kill('SIGUSR2')

@@ -1,8 +1,9 @@
 // Foresees that a store will fill up. Logs and the history adapt to a quota. Remembered outcomes do not, because an
 // operator has to decide for how long repeated requests get the true answer.
-import { OUTCOME_BYTES } from '../../core/state/outcomes.ts'
-import type { HistorySettings } from '../../history/settings.ts'
-import type { StoreHealth } from './store-health.ts'
+
+import type { StoreHealth } from '../cluster/stores/store-health.ts'
+import { OUTCOME_BYTES } from '../core/state/outcomes.ts'
+import type { HistorySettings } from '../history/settings.ts'
 
 /** The last snapshot, the next one, and between them a log that may grow as large as a snapshot. */
 const COPIES = 3
