@@ -1,6 +1,6 @@
 // The storage port: the five operations that a fragment's log needs from a key-value store.
 import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
-import { kindOfSystemCode } from './system-errors.ts'
+import { kindOfSystemCode } from '../../base/system-errors.ts'
 
 /**
  * An ordered sequence of calls; each fragment has its own lane. Calls take effect in the order in which they were made, except those whose outcome is

@@ -4,6 +4,7 @@ import { constants } from 'node:os'
 import { join, resolve } from 'node:path'
 import { open, type RootDatabase } from 'lmdb'
 import { SeataError } from '../../base/errors.ts'
+import { kindOfSystemCode } from '../../base/system-errors.ts'
 import { flushDirectories, flushPath, makePrivateDirectory, OpenFiles, PRIVATE_FILE } from '../common/directory.ts'
 import {
   checkExpected,
@@ -15,7 +16,6 @@ import {
   type Storage,
   StorageError
 } from '../common/port.ts'
-import { kindOfSystemCode } from '../common/system-errors.ts'
 
 type Database = RootDatabase<Buffer, Buffer>
 

@@ -2,7 +2,7 @@
 import { accessSync, constants, statfsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
-import { kindOfSystemCode } from '../common/system-errors.ts'
+import { kindOfSystemCode } from '../../base/system-errors.ts'
 
 const Code = { Busy: 5, Locked: 6, ReadOnly: 8, IoError: 10, Full: 13, CannotOpen: 14 } as const
 /** The index of the write-ahead log grows in such steps. */
