@@ -16,8 +16,9 @@ import { invalid } from '../system/invalid.ts'
 import { limitClients } from '../system/open-files.ts'
 import { Shutdown } from '../system/shutdown.ts'
 import { WatchedFiles } from '../system/watched-files.ts'
-import { type Arguments, notesOf, peekArguments, shownOptions } from './common/arguments.ts'
+import { type Arguments, peekArguments, shownOptions } from './common/arguments.ts'
 import type { Context } from './common/command.ts'
+import { notesOf } from './common/notes.ts'
 import { plain } from './common/terminal.ts'
 
 /** Rejects with SEATA_OPTION_INVALID. */

@@ -27,7 +27,8 @@ import { invalid } from '../system/invalid.ts'
 import { logTo } from '../system/log-stream.ts'
 import { VERSION } from '../system/version.ts'
 import { startSdk } from '../telemetry/telemetry.ts'
-import { type Arguments, loadArguments, notesOf } from './common/arguments.ts'
+import { type Arguments, loadArguments } from './common/arguments.ts'
+import { notesOf } from './common/notes.ts'
 
 export async function serve(command: Command, args: readonly string[], loaded: Arguments): Promise<void> {
   refuseOnDeno('a server')

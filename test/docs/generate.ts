@@ -13,7 +13,7 @@ import {
 import { CLUSTER_SETTINGS, SETTING_NAMES } from '../../tc-core/cluster/metadata/cluster-settings.ts'
 import { parseVersion } from '../../tc-core/wire/messages/version.ts'
 import { savedResults } from '../interop/matrix.ts'
-import { SCENARIOS, SETTINGS } from '../interop/rounds.ts'
+import { GRPC, SCENARIOS, SETTINGS } from '../interop/rounds.ts'
 import { commandsPage } from './commands.ts'
 import { errorsPage } from './errors.ts'
 import { ROOT, read } from './markdown.ts'
@@ -156,7 +156,12 @@ function testedClients(): string {
   const number = (client: string) => parseVersion(client.replace(/^\D+/, ''))
   const isJava = (client: string) => /^\d/.test(client)
   const clients = Object.keys(results).sort((a, b) => Number(isJava(b)) - Number(isJava(a)) || number(a) - number(b))
-  const features = [...SCENARIOS, ...SETTINGS.map(({ feature }) => feature), 'cluster', 'registry raft'].filter(
+  const features = [
+    ...SCENARIOS,
+    ...[GRPC, ...SETTINGS].map(({ feature }) => feature),
+    'cluster',
+    'registry raft'
+  ].filter(
     // These check the coordinator, not the client.
     (feature) => feature !== 'gateways' && feature !== 'dirty'
   )

@@ -4,7 +4,7 @@ import { IS_MEASURING } from '../support/measuring.ts'
 import { attack, type Progress } from './attack.ts'
 
 const GROWTH = 1.5
-const enough = ({ answers, grpcAnswers, attacked }: Progress) => answers > 500 && grpcAnswers > 50 && attacked > 10
+const enough = ({ answers, attacked }: Progress) => answers > 500 && attacked > 10
 
 test('damaged frames: a client beside them sees no failure, all that comes back are frames, and memory returns', async (t) => {
   const report = await attack(t, {

@@ -18,7 +18,6 @@ import { Mutator, REGISTRATION } from './mutate.ts'
 /** What has happened so far. */
 export interface Progress {
   readonly answers: number
-  readonly grpcAnswers: number
   /** Transactions that the client that behaves has ended beside the frames. */
   readonly attacked: number
 }
@@ -63,6 +62,7 @@ export interface Report {
 
 const CONNECTIONS = 8
 const GRPC_CONNECTIONS = 3
+const LEAST_GRPC_ROUNDS = 40
 /**
  * Frames come evenly: what many at once do to the others is a matter of load, and not of damage. So a late tick is not made up for, and a connection
  * gets its next frame when the coordinator could answer the last one.
@@ -106,7 +106,8 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
   })()
   const grpc = { frames: 0, answers: 0 }
   const overGrpc = Array.from({ length: GRPC_CONNECTIONS }, async (_, i) => {
-    for (const mutator = new Mutator(options.seed + i); attacking; ) {
+    const mutator = new Mutator(options.seed + i)
+    for (let round = 0; attacking || round < LEAST_GRPC_ROUNDS; round++) {
       const { sent, received } = await sendDamagedGrpc(port, mutator)
       const plain = envelopesIn(received).filter(
         ({ body, headMap }) => body.length > 0 && headMap['compress-type'] === '0'
@@ -123,8 +124,7 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
   const sum = (of: (attacker: Attacker) => number) => attackers.reduce((total, attacker) => total + of(attacker), 0)
   const answers = () => sum((attacker) => attacker.answers)
   const { enough = () => true, maxFrames = options.frames } = options
-  const isEnough = () =>
-    enough({ answers: answers(), grpcAnswers: grpc.answers, attacked: client.ended - alone.times.length })
+  const isEnough = () => enough({ answers: answers(), attacked: client.ended - alone.times.length })
   client.start()
   let sent = 0
   let last = performance.now()

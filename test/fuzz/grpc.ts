@@ -1,7 +1,7 @@
 // Damaged gRPC against a live coordinator: recorded connections of real clients, with some frames or messages changed.
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Http2Type, http2Frame, http2Frames, withPrefix } from '../client/grpc.ts'
+import { envelopesIn, Http2Type, http2Frame, http2Frames, withPrefix } from '../client/grpc.ts'
 import { grpcCaptures } from '../golden/grpc.ts'
 import type { Mutator } from './mutate.ts'
 
@@ -34,15 +34,20 @@ function damaged(frame: Buffer, mutator: Mutator): Buffer {
 /** Sends one connection, and ends or resets it. Resolves with the number of frames sent, and what came back. */
 export async function sendDamagedGrpc(port: number, mutator: Mutator): Promise<{ sent: number; received: Buffer }> {
   const { preface, frames } = RECORDED[mutator.draw(RECORDED.length)]!
-  const pieces = frames.map((frame) => ({ bytes: damaged(frame, mutator), pauses: mutator.draw(3) === 0 }))
+  // Most connections register first, so that their damaged requests are read.
+  const intact = mutator.draw(4) === 0 ? 0 : frames.findIndex((frame) => frame[3] === Http2Type.Data) + 1
+  const pieces = frames
+    .slice(intact)
+    .map((frame) => ({ bytes: damaged(frame, mutator), pauses: mutator.draw(3) === 0 }))
   const resets = mutator.draw(4) === 0
   const received: Buffer[] = []
   const socket = connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => {})
   const closed = new Promise((resolve) => socket.on('close', resolve))
   socket.setMaxListeners(0)
-  socket.on('data', (chunk: Buffer) => received.push(chunk)).write(preface)
+  socket.on('data', (chunk: Buffer) => received.push(chunk)).write(Buffer.concat([preface, ...frames.slice(0, intact)]))
   const reaction = () => Promise.race([closed, new Promise((resolve) => socket.once('data', resolve))])
-  await reaction()
+  do await reaction()
+  while (intact > 0 && !socket.destroyed && envelopesIn(Buffer.concat(received)).length === 0)
   for (const { bytes, pauses } of pieces) {
     socket.write(bytes)
     if (pauses) await Promise.race([reaction(), sleep(MAX_PAUSE_MS)])
@@ -50,5 +55,5 @@ export async function sendDamagedGrpc(port: number, mutator: Mutator): Promise<{
   if (resets && !socket.destroyed && socket.writable) socket.resetAndDestroy()
   else socket.end()
   await closed
-  return { sent: pieces.length, received: Buffer.concat(received) }
+  return { sent: frames.length, received: Buffer.concat(received) }
 }

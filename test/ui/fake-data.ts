@@ -272,7 +272,7 @@ export function clients(now = Date.now()): ClientView[] {
   return [
     client('order-service', '10.0.2.10', 'TM'),
     client('order-service', '10.0.2.9', 'TM'),
-    client('storage-service', '10.0.2.11', 'RM', [STORAGE]),
+    { ...client('storage-service', '10.0.2.11', 'RM', [STORAGE]), transport: 'gRPC' },
     client('account-service', '10.0.2.14', 'RM', [ACCOUNT]),
     client(EVIL, '10.0.2.15', 'RM', [EVIL])
   ]

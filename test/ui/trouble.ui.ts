@@ -201,3 +201,14 @@ longTest('a page that does not understand the server says so, and the others wor
   await page.getByRole('cell', { name: 'storage_tbl:4711', exact: true }).waitFor()
   t.pass()
 })
+
+test('Applications shows the transport, which is TCP at a gateway that names none', async (t) => {
+  const { page } = await open(t, `${(await startFake(t)).url}#/applications`)
+  const transportOf = (hasText: string) =>
+    page
+      .getByRole('row')
+      .filter({ hasText })
+      .getByRole('cell', { name: /^(TCP|gRPC)$/ })
+      .innerText()
+  t.deepEqual([await transportOf('storage-service'), await transportOf('order-service')], ['gRPC', 'TCP'])
+})

@@ -20,7 +20,6 @@ import type { Note } from '../../config/seata/row.ts'
 import { NO_SHARING, type Sharing } from '../../config/seata/shared-store.ts'
 import { NACOS_FAILED, optionsOf, readSources, type Sources, withConfigCenter } from '../../config/seata/sources.ts'
 import { isOfKubernetes, OWN_VARIABLES } from '../../config/seata/variables.ts'
-import { weakTlsWarnings } from '../../config/weak-tls.ts'
 import { refuseNewFolder } from '../../shared-state/rule.ts'
 import { readFlags } from './flags.ts'
 
@@ -99,13 +98,6 @@ export async function peekArguments(
   const flags = readFlags(args, command)
   const sources = await withConfigCenter(localSources(command, flags, env, SEATA_HOME))
   return combine(command, flags, env, sources, (folder) => holdsStore(folder))
-}
-
-/** All that a server says about its arguments when it starts. */
-export function notesOf({ config, unknownVariables, notes }: Arguments): Note[] {
-  const warning = (text: string): Note => ({ level: 'warn', text })
-  const unknown = unknownVariables.map((name) => warning(`the variable ${name} is not an option and is ignored`))
-  return [...unknown, ...notes, ...weakTlsWarnings(config).map(warning)]
 }
 
 /** As `loadArguments`, but without the configuration center, and without a look into stores. */
