@@ -130,16 +130,30 @@ test('the large branch of a TCP client that is gone waits for an RM that can rea
   t.deepEqual(calls, ['rollback 20000'])
 })
 
-test('Java sends nothing if its handler fails, so the call is repeated after its timeout', async (t) => {
-  const java = javaOverGrpc(t, (await startApp(t, { retryPeriod: 20, rpcTcRequestTimeout: 100 })).port)
-  await java.registerRM('a')
-  java.onBranch = () => 'silent'
-  const calls = callsOf(java)
-  const { xid } = await java.begin()
-  await java.register(xid, 'a', TCC)
-  await java.rollback(xid)
-  await eventually(() => calls.length > 1)
-  t.is(calls[1], 'rollback 0')
+test('Java sends nothing if its handler fails, so only its calls count as failed after their timeout', async (t) => {
+  const { port, gateway, clock } = await start(t)
+  const outcomes: string[] = []
+  const call = {
+    kind: 'rollback',
+    xid: 'x',
+    branchId: 1n,
+    branchType: TCC,
+    applicationData: '',
+    timeout: 1_000
+  } as const
+  for (const [resourceId, rm] of Object.entries({
+    java: javaOverGrpc(t, port),
+    other: grpcChannel(t, port).client()
+  })) {
+    rm.onBranch = () => 'silent'
+    await rm.registerRM(resourceId)
+    gateway.call(
+      { ...call, id: 1, resourceId, clientId: '', anyApplication: true },
+      (outcome) => void outcomes.push(`${resourceId} ${outcome}`)
+    )
+  }
+  clock.pass(2_000)
+  t.deepEqual(outcomes, ['java no-answer'])
 })
 
 test('a long error is cut, so that Java can read it', async (t) => {
