@@ -14,20 +14,11 @@ export class LateWork {
     this.#log = log
   }
 
-  /** See `MixedJobs`. */
-  warnOfMixedJobs(xid: string, route: string | undefined): void {
-    this.#warnOnce(xid, route, `work of ${route} seems to run in the transaction of another request`)
-  }
-
+  /** Once for each route, and once for all transactions outside of routes. */
   warn(xid: string, route: string | undefined): void {
     const subject = route
       ? `work of ${route} has outlasted its request`
       : 'work has outlasted the function of its transaction'
-    this.#warnOnce(xid, route, subject)
-  }
-
-  /** Once for each route, and once for all transactions outside of routes. */
-  #warnOnce(xid: string, route: string | undefined, subject: string): void {
     if (this.#warned.has(route)) return
     this.#warned.add(route)
     this.#log.warn({ xid, route }, `${subject}. ${REMEDIES}`)

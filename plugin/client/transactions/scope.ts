@@ -14,7 +14,6 @@ import { inSpan } from '../common/tracing.ts'
 import { CallLog } from './call-log.ts'
 import { ForeignBranches } from './foreign-branches.ts'
 import type { LateWork } from './late-work.ts'
-import type { MixedJobs } from './mixed-jobs.ts'
 import type { Requests } from './requests.ts'
 import { checkWork, type Handler, type ManagedTransaction, type OpenBranch, type Work } from './transaction.ts'
 
@@ -27,7 +26,6 @@ export interface Shared {
   readonly clock: Clock
   readonly log: Logger
   readonly lateWork: LateWork
-  readonly mixedJobs: MixedJobs
   /** What the phase-two calls to this process have shown. */
   calledFor(xid: string): Outcome
 }
@@ -49,11 +47,6 @@ export abstract class Scope implements ManagedTransaction {
   route: string | undefined
   handler: Handler | undefined
   hasWorked = false
-  /** See `Worker`. */
-  readonly begunAt: number
-  writes = 0
-  wroteAgainAt = 0
-  steps = 0
   protected readonly shared: Shared
   /** Set when the transaction can no longer commit. */
   #doom: { readonly cause: unknown } | undefined
@@ -82,7 +75,6 @@ export abstract class Scope implements ManagedTransaction {
     this.xid = xid
     this.shared = shared
     this.span = span
-    this.begunAt = shared.mixedJobs.writes
     shared.open.set(this, this)
   }
 
@@ -186,10 +178,6 @@ export abstract class Scope implements ManagedTransaction {
     return this
   }
 
-  get isBusy(): boolean {
-    return this.#activity.isBusy
-  }
-
   noteWork(): void {
     this.outermost.hasWorked = true
   }
@@ -225,7 +213,6 @@ export abstract class Scope implements ManagedTransaction {
 
   hold(): () => void {
     this.assertOpen()
-    this.steps++
     return this.#activity.begin()
   }
 
@@ -274,7 +261,6 @@ export abstract class Scope implements ManagedTransaction {
     this.#stopListening?.()
     this.beforeDecision()
     this.#phase = 'ended'
-    if (!this.#doom) this.shared.mixedJobs.noteSuccess(this)
     const branches = this.#openBranches && [...this.#openBranches.values()]
     if (branches && !this.#doom) await Promise.all(branches.map((branch) => this.#prepare(branch)))
     const doom = this.#doom

@@ -10,7 +10,6 @@ import { checkXid } from '../common/xid.ts'
 import type { Servers } from '../connection/servers.ts'
 import { LateWork } from './late-work.ts'
 import { Launcher } from './launcher.ts'
-import { MixedJobs } from './mixed-jobs.ts'
 import { LockCheck, NestedParticipant, Participant } from './participant.ts'
 import { Requests } from './requests.ts'
 import type { Scope, Shared } from './scope.ts'
@@ -48,7 +47,6 @@ export class TransactionManager implements Transactions {
     this.requests = new Requests(servers)
     const { runtime: clock, settings } = servers
     const { requests } = this
-    const lateWork = new LateWork(settings.log)
     this.#shared = {
       applicationId: settings.applicationId,
       storage: new AsyncLocalStorage(),
@@ -56,11 +54,7 @@ export class TransactionManager implements Transactions {
       requests,
       clock,
       log: settings.log,
-      lateWork,
-      mixedJobs: new MixedJobs(
-        () => this.current()?.outermost,
-        ({ xid, route }) => lateWork.warnOfMixedJobs(xid, route)
-      ),
+      lateWork: new LateWork(settings.log),
       calledFor
     }
     // Closing the client must not wait for it.
@@ -142,8 +136,6 @@ export class TransactionManager implements Transactions {
   }
 
   extending(xid: string): void {
-    const scope = this.current()
-    if (scope) this.#shared.mixedJobs.noteWrite(scope.outermost)
     const phaseOne = this.#phaseOne.getStore()
     if (phaseOne?.xid === xid) phaseOne.onNested()
   }
@@ -247,7 +239,6 @@ export class TransactionManager implements Transactions {
       await this.#beginning.ended()
       await this.#shared.open.ended()
     } while (this.#beginning.size > 0)
-    this.#shared.mixedJobs.close()
   }
 
   /** Rolls back what is not decided yet, and what is still beginning. */
