@@ -10,7 +10,8 @@ const UNUSED = [
   /gateway\/(nodes|migration|java\/(?!java-url)|discovery\/registry\/(?!url|kinds))/,
   // A single process reports on its store too, and its API has the same schemas.
   /tc-core\/(node\/cluster-|cluster\/(?!metadata|stores\/(store-health|store-metrics|member-watch)|admin\/table-view))/,
-  /plugin\/(commands|workers|managed-etcd|security\/(tls|clients))\//
+  // The certificates of stores are watched even without TLS of our own.
+  /plugin\/(commands|workers|managed-etcd|security\/(tls(?!\/expiry|\/identity)|clients))\//
 ]
 
 test('with default options, nothing of a cluster is loaded', async (t) => {

@@ -6,7 +6,7 @@ import { CountedNames } from '../../tc-core/telemetry/counted-names.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 
 function gateway() {
-  const clock = { time: 0, now: () => clock.time, defer: queueMicrotask.bind(globalThis) }
+  const clock = { time: 0, now: () => clock.time, steady: () => clock.time, defer: queueMicrotask.bind(globalThis) }
   const counts = new ServerCounts(new CountedNames(), clock)
   const names = { application: 'shop', group: '', name: 'pay', services: [] }
   // All XIDs end alike, so they compete for one slot.

@@ -2,6 +2,7 @@
 
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { mock } from 'node:test'
 import test from 'ava'
 import type { Alert } from '../../../plugin/alerts/alert.ts'
 import { Alerts } from '../../../plugin/alerts/alerts.ts'
@@ -159,36 +160,44 @@ test('limit: only the beginning of an endless answer is read', async (t) => {
   t.is(text, `it answers with HTTP 200: ${'x'.repeat(500)}`)
 })
 
-test('Alertmanager is reminded of a problem every minute, also by the process that has taken it over', async (t) => {
-  const receiver = await Receiver.start(t)
-  const clock = new TestClock()
-  const others = new Map<string, ReportedProblem[]>([['n1', [{ kind: 'no-leader', subjects: ['fragment 1'], age: 0 }]]])
-  const findings = [{ kind: 'no-leader', subject: 'fragment 1', detail: '' } as const]
-  const alerts = new Alerts({
-    name: 'n2',
-    cluster: 'shop',
-    webhook: new Webhook({ url: receiver.url, format: 'alertmanager', secret: '', logger: silentLog, clock }),
-    console: () => '',
-    logger: silentLog,
-    runtime: clock,
-    source: { observe: () => ({ findings, others, isReporter: true }) }
-  })
-  t.teardown(() => alerts.close())
-  const pass = async (seconds: number, expected: number) => {
-    for (let i = 0; i < 2 * seconds; i++) clock.pass(500)
-    await eventually(() => receiver.received.length >= expected)
+test.serial(
+  'Alertmanager is reminded of a problem every minute, also by the process that has taken it over',
+  async (t) => {
+    const receiver = await Receiver.start(t)
+    const clock = new TestClock()
+    // Alertmanager compares these times with its own, so they come from the system clock.
+    const { mock: systemClock } = mock.method(Date, 'now', () => clock.now())
+    t.teardown(() => systemClock.restore())
+    const others = new Map<string, ReportedProblem[]>([
+      ['n1', [{ kind: 'no-leader', subjects: ['fragment 1'], age: 0 }]]
+    ])
+    const findings = [{ kind: 'no-leader', subject: 'fragment 1', detail: '' } as const]
+    const alerts = new Alerts({
+      name: 'n2',
+      cluster: 'shop',
+      webhook: new Webhook({ url: receiver.url, format: 'alertmanager', secret: '', logger: silentLog, clock }),
+      console: () => '',
+      logger: silentLog,
+      runtime: clock,
+      source: { observe: () => ({ findings, others, isReporter: true }) }
+    })
+    t.teardown(() => alerts.close())
+    const pass = async (seconds: number, expected: number) => {
+      for (let i = 0; i < 2 * seconds; i++) clock.pass(500)
+      await eventually(() => receiver.received.length >= expected)
+    }
+    await pass(90, 0)
+    others.clear()
+    await pass(60, 1)
+    await pass(60, 2)
+    findings.length = 0
+    await pass(5, 3)
+    const sent = receiver.received.map(({ body }) => JSON.parse(body)[0])
+    t.deepEqual(
+      sent.map(({ annotations }) => annotations.summary),
+      ['Fragment 1 has no leader', 'Fragment 1 has no leader', 'Solved: Fragment 1 has no leader']
+    )
+    t.true(Date.parse(sent[1].endsAt) > Math.max(Date.parse(sent[0].endsAt), clock.now()))
+    t.true(Date.parse(sent[2].endsAt) <= clock.now())
   }
-  await pass(90, 0)
-  others.clear()
-  await pass(60, 1)
-  await pass(60, 2)
-  findings.length = 0
-  await pass(5, 3)
-  const sent = receiver.received.map(({ body }) => JSON.parse(body)[0])
-  t.deepEqual(
-    sent.map(({ annotations }) => annotations.summary),
-    ['Fragment 1 has no leader', 'Fragment 1 has no leader', 'Solved: Fragment 1 has no leader']
-  )
-  t.true(Date.parse(sent[1].endsAt) > Math.max(Date.parse(sent[0].endsAt), clock.now()))
-  t.true(Date.parse(sent[2].endsAt) <= clock.now())
-})
+)
