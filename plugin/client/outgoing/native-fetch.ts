@@ -1,4 +1,4 @@
-// The XID on calls of fetch in Bun and Deno. Theirs is not undici's, so it passes no dispatcher.
+// The XID on calls of fetch in Bun. It is not undici's, so it passes no dispatcher.
 import { OTHER_RUNTIME } from '../../../tc-core/base/node-version.ts'
 import type { UndiciRequest } from '../../../tc-core/base/undici-request.ts'
 import { SeataError } from '../common/errors.ts'
@@ -6,10 +6,11 @@ import type { ManagedTransaction } from '../transactions/transaction.ts'
 import type { Calls } from './calls.ts'
 import { XID_SPELLINGS, xidHeaders } from './headers.ts'
 
+const ON_BUN = 'use node:http or the global fetch, and import the client before code that keeps fetch'
 const watching = new Set<Calls>()
 
 // At the import, because libraries keep the function that they find when they are loaded.
-if (OTHER_RUNTIME)
+if (OTHER_RUNTIME === 'Bun')
   globalThis.fetch = new Proxy(fetch, { apply: (native, _self, [input, init]) => send(native, input, init) })
 
 /** Returns a function that undoes it. */
@@ -52,7 +53,7 @@ export function refuseBypass(request: UndiciRequest, transaction: ManagedTransac
   const { xid } = transaction
   for (const [name, value] of Object.entries(xidHeaders(xid))) request.addHeader(name, value)
   if (request.method === 'GET' || request.method === 'HEAD') return
-  const message = `this call to ${request.origin} needs Node.js: on Bun, use the global fetch or node:http`
+  const message = `this call to ${request.origin} needs Node.js: on Bun, ${ON_BUN}`
   transaction.noteBranch()
   transaction.setRollbackOnly(new SeataError('SEATA_OPTION_INVALID', message, { xid }))
 }

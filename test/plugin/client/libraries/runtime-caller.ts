@@ -1,25 +1,27 @@
 // Runs on Bun and Deno. Calls a service in several ways, and prints how each transaction has ended.
 import { request } from 'node:http'
 import undici from 'undici'
-import { createClient } from '../../../../plugin/client/index.ts'
 
-const [server, origin] = process.argv.slice(2) as [string, string]
+const [server, origin, ...propagateTo] = process.argv.slice(2) as [string, string, ...string[]]
+const early = fetch
+const { createClient } = await import('../../../../plugin/client/index.ts')
 const kept = fetch
-const seata = await createClient({ servers: [server], applicationId: 'orders', propagateTo: [origin] })
+const seata = await createClient({ servers: [server], applicationId: 'orders', propagateTo })
 const POST = { method: 'POST', headers: { 'content-type': 'text/plain' }, body: 'book' }
 const ways: Record<string, () => Promise<unknown>> = {
   fetch: () => kept(`${origin}/200`, POST),
+  early: () => early(`${origin}/200`, POST),
   request: () => fetch(new Request(`${origin}/200`, POST)),
   options: () => fetch(`${origin}/200`, new Request(`${origin}/200`, POST) as RequestInit),
   byHand: () => fetch(`${origin}/200`, { ...POST, headers: { ...POST.headers, ...seata.headers() } }),
   http: () => new Promise((resolve) => request(`${origin}/200`, POST, resolve).end(POST.body)),
-  refused: () => fetch(`${origin}/200`, POST).then(() => Promise.reject(new Error('sold out'))),
+  refused: () => ways.byHand!().then(() => Promise.reject(new Error('sold out'))),
   failed: () => fetch(`${origin}/500`, POST),
   undici: () => undici.request(`${origin}/200`, POST)
 }
 const results: Record<string, string> = {}
-for (const [name, call] of Object.entries(ways))
-  results[name] = await seata.transaction({}, call).then(
+for (const name of propagateTo.length > 0 ? Object.keys(ways) : ['byHand', 'refused'])
+  results[name] = await seata.transaction({}, ways[name]!).then(
     () => 'committed',
     ({ message }) => message
   )

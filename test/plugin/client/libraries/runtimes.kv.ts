@@ -11,6 +11,7 @@ const RUNTIMES = {
   Bun: ['@oven/bun-linux-x64', 'bin/bun', '--no-install'],
   Deno: ['@deno/linux-x64-glibc', 'deno', 'run', '-A', '--node-modules-dir=manual']
 } as const
+const CALLER = join(import.meta.dirname, 'runtime-caller.ts')
 const onLinux = process.platform === 'linux' && process.arch === 'x64' ? test.serial : test.serial.skip
 const server = sharedCoordinator()
 
@@ -33,8 +34,11 @@ for (const runtime of ['Bun', 'Deno'] as const)
         return reply.code(Number(params.status)).send()
       }
     )
-    const output = await run(t, runtime, join(import.meta.dirname, 'runtime-caller.ts'), server(), await listen())
-    const errors = { refused: /sold out/, failed: /answered 500/, undici: runtime === 'Bun' && /needs Node\.js/ }
+    const origin = await listen()
+    const call = (...propagateTo: string[]) => run(t, runtime, CALLER, server(), origin, ...propagateTo)
+    if (runtime === 'Deno') await t.throwsAsync(call(origin), { message: /propagateTo needs Node\.js/ })
+    const output = await (runtime === 'Deno' ? call() : call(origin))
+    const errors = { refused: /sold out/, failed: /answered 500/, early: /needs Node\.js/, undici: /needs Node\.js/ }
     for (const [index, [way, result]] of Object.entries<string>(JSON.parse(output)).entries()) {
       const error = Reflect.get(errors, way)
       t.regex(result, error || /^committed$/, way)
