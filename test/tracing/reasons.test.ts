@@ -9,7 +9,7 @@ import { reasonIn } from '../../tc-core/link/rollback-causes.ts'
 import { newHead, type TraceHead } from '../../tc-core/telemetry/trace-head.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { BranchReport } from '../../tc-core/wire/messages/index.ts'
-import { createService, TRANSACTIONAL } from '../plugin/client/routes/service.ts'
+import { createService, startCallee, TRANSACTIONAL } from '../plugin/client/routes/service.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
 import { startClient } from '../support/node-client.ts'
@@ -123,7 +123,9 @@ test('only a caller with our client gets a report, and its app cannot relay that
   const headersOf = async (headers = {}) => [...(await fetch(origin, { headers })).headers]
   const seen: unknown[] = [
     await headersOf({ 'seata-work': 'report' }),
-    await headersOf({ tx_xid: await shop.begin('java') })
+    await headersOf({ tx_xid: await shop.begin('java') }),
+    // A proxy in Java, or with an older client, adds its XID to the headers of an outsider.
+    await headersOf({ tx_xid: await shop.begin('proxy'), 'seata-work': 'report' })
   ]
   let xid = ''
   const order = app.seata.transaction({}, async (transaction) => {
@@ -135,6 +137,21 @@ test('only a caller with our client gets a report, and its app cannot relay that
   await t.throwsAsync(order, { instanceOf: Declined })
   t.notRegex(JSON.stringify(seen), /seata-/)
   t.is((await shown(xid)).cause?.reason, 'Declined, after DECLINED in 支付')
+})
+
+test('a service that crashes is named, although a call in mayFail has failed with the same status', async (t) => {
+  const { at, shown } = await start(t)
+  const { origin: optional } = await startCallee(t, (_, response) => response.writeHead(500).end())
+  const payment = await createService(t, at, { applicationId: 'payment', trust: () => true, propagateTo: [optional] })
+  payment.app.get('/', TRANSACTIONAL, async () => {
+    await payment.app.seata.mayFail(() => fetch(optional))
+    throw new Error(PERSONAL)
+  })
+  const origin = await payment.listen()
+  const { app, work, xids } = await createService(t, at, { propagateTo: [origin] })
+  await app.ready()
+  await t.throwsAsync(app.seata.transaction({}, () => work().then(() => fetch(origin))))
+  t.is((await shown(xids[0]!)).cause?.reason, `HTTP 500 in payment, after HTTP 500 in ${optional}`)
 })
 
 test('the error of a handler reaches the command and the trace, whether or not it is retried', async (t) => {

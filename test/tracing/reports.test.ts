@@ -44,10 +44,16 @@ test('a report of many calls keeps their sums, and admits what it has forgotten'
 test('a refusal replaces only a reason that repeats it', (t) => {
   const log = logOf({ status: 402, reason: 'DECLINED in pay' }, { status: 404 }, { status: 200 })
   t.is(log.reason('HTTP 402', true), 'DECLINED in pay')
-  t.is(log.reason('SOLD_OUT', false), 'SOLD_OUT, after HTTP 404 in java')
+  t.is(log.reason('SOLD_OUT', false), 'SOLD_OUT, after HTTP 404 in java and DECLINED in pay')
+  t.is(log.reason('DECLINED', true), 'DECLINED in pay')
   const deep = logOf({ status: 409, reason: 'UNPAID in pay, after DECLINED in bank' })
-  t.is(deep.reason('FAILED', true), 'FAILED in orders, after DECLINED in bank')
-  t.regex(deep.reason('x'.repeat(500), true), /^x{95}…, after DECLINED in bank$/)
+  t.is(deep.reason('FAILED', true), 'FAILED in orders, after UNPAID in pay, after DECLINED in bank')
+  t.regex(deep.reason('x'.repeat(500), true), /^x{74}…, after UNPAID in pay, after DECLINED in bank$/)
+})
+
+test('a refusal after which the service has made another call is not blamed alone', (t) => {
+  const log = logOf({ start: 0, end: 1, status: 404 }, { start: 2, end: 3, status: 200 })
+  t.is(log.reason('HTTP 404', true), 'HTTP 404 in orders, after HTTP 404 in java')
 })
 
 test('a report does not change what a node of 0.8 reads from a decision', (t) => {

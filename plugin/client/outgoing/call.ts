@@ -43,7 +43,7 @@ export class Call {
     // A retry could forbid a commit that mayFail allows.
     this.kind = kind === 'read' && (mayFail || !transaction.foreignBranches.canBeForbidden) ? 'forward' : kind
     transaction.foreignBranches.calls++
-    this.#logged = transaction.callLog.begin(origin)
+    this.#logged = transaction.callLog.begin(origin, mayFail)
   }
 
   sentTo(url: string): void {

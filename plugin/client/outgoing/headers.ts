@@ -17,9 +17,9 @@ export const REASON_HEADER = 'seata-reason'
 /** The client removes them from an answer, because the app may relay that to an outside caller. */
 export const REPORT_HEADERS: readonly string[] = [WORK_HEADER, REASON_HEADER]
 
-/** For a call whose answer the client reads. */
+/** For a call whose answer the client reads. It asks with the XID, which an outsider before a proxy cannot know. */
 export function callHeaders(xid: string): Record<string, string> {
-  return { ...xidHeaders(xid), [WORK_HEADER]: 'report' }
+  return { ...xidHeaders(xid), [WORK_HEADER]: xid }
 }
 
 export function xidHeaders(xid: string): Record<string, string> {

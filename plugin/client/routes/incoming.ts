@@ -11,12 +11,12 @@ const NAMES = XID_HEADERS.map((name) => name.toLowerCase())
 const offers = new WeakMap<FastifyRequest, unknown[]>()
 const arrivals = new WeakMap<FastifyRequest, number>()
 
-/** Notes when a request arrived that asks for a report. A proxy must not pass the question of an outsider on. */
+/** After `hideXid`: notes when a request arrived that asks for a report. A proxy must not pass the question on. */
 export function noteArrival(request: FastifyRequest): void {
   const { headers } = request.raw
   if (headers[WORK_HEADER] === undefined) return
+  if (offers.get(request)?.includes(headers[WORK_HEADER])) arrivals.set(request, performance.now())
   delete headers[WORK_HEADER]
-  arrivals.set(request, performance.now())
 }
 
 /** Undefined if the caller has not asked for a report. */

@@ -11,6 +11,7 @@ const AFTER = ', after '
 
 export interface LoggedCall {
   origin: string
+  readonly mayFail: boolean
   readonly start: number
   /** Infinite while it runs. */
   end: number
@@ -35,8 +36,9 @@ export class CallLog {
     this.#clock = clock
   }
 
-  begin(origin: string): LoggedCall {
-    const call = { origin, start: this.#clock.steady(), end: Infinity, status: 0, work: '', reason: '', failure: '' }
+  begin(origin: string, mayFail = false): LoggedCall {
+    const start = this.#clock.steady()
+    const call = { origin, mayFail, start, end: Infinity, status: 0, work: '', reason: '', failure: '' }
     if (this.#calls.push(call) > MAX_CALLS) {
       this.#calls.shift()
       this.lacksCalls = true
@@ -72,7 +74,7 @@ export class CallLog {
 
   /**
    * Why the work has failed. The service may have tolerated a refusal, so its own reason stays unless it only repeats
-   * the result of a call.
+   * the result of a call that it needed, and after which it began no other.
    * @param isSigned it goes to a caller, so it must name this service
    */
   reason(own: string, isSigned: boolean): string {
@@ -80,15 +82,18 @@ export class CallLog {
     const failed = this.#calls.find(({ failure }) => failure !== '' && failure === own)
     if (failed) return failed.reason || own.replace(UPSTREAM, failed.origin)
     const refused = this.#calls.filter(({ status }) => status >= 400)
-    const repeated = refused.findLast(({ status }) => own === `HTTP ${status}`)
-    const call = repeated ?? refused.at(-1)
-    if (!call) return signed
-    const theirs = call.reason || `HTTP ${call.status} in ${call.origin}`
-    if (repeated || own === '' || theirs.startsWith(`${own} in `)) return theirs
-    const first = inline(theirs.split(AFTER).at(-1)!, (2 * MAX_REASON) / 3)
-    return inline(signed, MAX_REASON - AFTER.length - first.length) + AFTER + first
+    if (refused.length === 0) return signed
+    const repeated = refused.findLast((call) => own === `HTTP ${call.status}` || call.reason.startsWith(`${own} in `))
+    if (repeated && !repeated.mayFail && repeated.end >= this.#calls.at(-1)!.start) return refusalOf(repeated)
+    const likeliestFirst = refused.concat(repeated ?? []).reverse()
+    const all = [...new Set(likeliestFirst.map(refusalOf))].join(' and ')
+    if (own === '') return all
+    const theirs = inline(all, Math.max((2 * MAX_REASON) / 3, MAX_REASON - AFTER.length - signed.length))
+    return inline(signed, MAX_REASON - AFTER.length - theirs.length) + AFTER + theirs
   }
 }
+
+const refusalOf = ({ reason, status, origin }: LoggedCall): string => reason || `HTTP ${status} in ${origin}`
 
 function partsOf({ origin, work }: LoggedCall, ms: number): WorkPart[] {
   const parts = parseWork(work)
