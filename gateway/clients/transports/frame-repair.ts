@@ -37,22 +37,25 @@ export class FrameRepair {
   /** The id of Java's only stream; 0 for any other client. */
   javaStream = 0
   #prefaceLeft = PREFACE
+  #hasSeenHeaders = false
   #acksToClient = 0
   readonly #input = new Splitter(HEAD_BYTES, frameBytes)
   readonly #output = new Splitter(HEAD_BYTES, (head) => HEAD_BYTES + head.readUIntBE(0, 3))
   readonly #messages = new Splitter(GRPC_PREFIX_BYTES, grpcMessageBytes)
 
-  /** Throws FrameError. */
-  fromClient(chunk: Buffer): Buffer {
+  /** Each frame has its own buffer, so that a few unread bytes cannot keep a whole packet. Throws FrameError. */
+  fromClient(chunk: Buffer): Buffer[] {
     const preface = chunk.subarray(0, this.#prefaceLeft.length)
     if (this.#prefaceLeft.indexOf(preface) !== 0) throw new FrameError('the preface of HTTP/2 is wrong')
     this.#prefaceLeft = this.#prefaceLeft.subarray(preface.length)
     const frames = this.#input.push(chunk.subarray(preface.length))
-    return Buffer.concat(frames.flatMap((frame) => (frame.equals(SETTINGS_ACK) ? [] : this.#asRequest(frame))))
+    return frames.flatMap((frame) => (frame.equals(SETTINGS_ACK) ? [] : Buffer.from(this.#asRequest(frame))))
   }
 
   #asRequest(frame: Buffer): Buffer {
-    if (frame[3] !== TYPE.headers || this.javaStream !== 0) return frame
+    // Later headers may name a stream whose output is in the middle of a message.
+    if (frame[3] !== TYPE.headers || this.#hasSeenHeaders) return frame
+    this.#hasSeenHeaders = true
     if (frame[HEAD_BYTES + (frame[4]! & FLAG.priority ? PRIORITY_BYTES : 0)] !== STATUS_200) return frame
     this.javaStream = frame.readUInt32BE(5)
     return frameOf(TYPE.headers, FLAG.endHeaders, this.javaStream, REQUEST_HEADERS)
