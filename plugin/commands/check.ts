@@ -5,7 +5,9 @@ import { unusedSecret } from '../alerts/delivery.ts'
 import type { Config } from '../config/config.ts'
 import { type Command, optionsFor } from '../config/options/options.ts'
 import { routeGroupsOf } from '../config/options/routes.ts'
-import { urlsOf } from '../config/options/values.ts'
+import { isManagedEtcd, urlsOf } from '../config/options/values.ts'
+import { checkEtcd } from '../managed-etcd/check.ts'
+import { findTopology, withListenAddress } from '../managed-etcd/topology.ts'
 import { warnIfServicesOpen } from '../participants/feature.ts'
 import { parseParticipants } from '../participants/participants-file.ts'
 import { warnIfOpen } from '../server/features.ts'
@@ -16,6 +18,7 @@ import { invalid } from '../system/invalid.ts'
 import { limitClients } from '../system/open-files.ts'
 import { Shutdown } from '../system/shutdown.ts'
 import { WatchedFiles } from '../system/watched-files.ts'
+import { readSdkSettings } from '../telemetry/telemetry.ts'
 import { type Arguments, peekArguments, shownOptions } from './common/arguments.ts'
 import type { Context } from './common/command.ts'
 import { notesOf } from './common/notes.ts'
@@ -24,14 +27,18 @@ import { plain } from './common/terminal.ts'
 /** Rejects with SEATA_OPTION_INVALID. */
 export async function check(command: Command, { args, env, terminal: { print } }: Context): Promise<void> {
   const loaded = await peekArguments(command, args, env)
-  for (const line of settingLines(command, loaded.config)) print(line)
+  const topology = isManagedEtcd(loaded.config.kv) ? await findTopology(loaded.config) : null
+  const config = topology ? withListenAddress(topology, loaded.config) : loaded.config
+  for (const line of settingLines(command, config)) print(line)
   print('')
   const say = (label: string) => (_: object, text: string) => print(`${label}: ${plain(text)}`)
   const logger: Logger = { debug() {}, info: say('note'), warn: say('warning'), error: say('warning') }
   for (const { level, text } of notesOf(loaded)) logger[level]({}, text)
+  readSdkSettings(env, logger)
   try {
     await checkStores(command, loaded, logger)
-    await checkServer(command, loaded.config, logger)
+    await checkServer(command, config, logger)
+    if (topology) await checkEtcd(config, topology, logger)
   } catch (error) {
     throw invalid((error as Error).message)
   }

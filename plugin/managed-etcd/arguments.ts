@@ -1,5 +1,6 @@
 // The command line of a managed etcd, with the settings that docs/reference/stores.md recommends.
 import { formatAddress, parseAddress } from '../../tc-core/base/address.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Config } from '../config/config.ts'
 import type { EtcdTopology } from './topology.ts'
 
@@ -83,4 +84,10 @@ export function environmentFor(args: readonly string[]): NodeJS.ProcessEnv {
 export function ignoredVariables(args: readonly string[]): string[] {
   const used = [...Object.keys(environmentFor(args)), ...Object.keys(TUNING).map(variableOf)]
   return Object.keys(process.env).filter((name) => name.startsWith('ETCD_') && !used.includes(name))
+}
+
+export function warnOfIgnoredVariables(args: readonly string[], logger: Logger): void {
+  const variables = ignoredVariables(args)
+  if (variables.length > 0)
+    logger.warn({ variables }, `these variables are ignored: the node decides them for etcd (${variables.join(', ')})`)
 }

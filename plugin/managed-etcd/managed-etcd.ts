@@ -8,7 +8,7 @@ import { backoff } from '../../tc-core/base/timing.ts'
 import type { Member } from '../../tc-core/cluster/metadata/cluster-state.ts'
 import type { TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 import type { Config } from '../config/config.ts'
-import { argumentsOf, environmentFor, ignoredVariables, peerUrlOf } from './arguments.ts'
+import { argumentsOf, environmentFor, peerUrlOf, warnOfIgnoredVariables } from './arguments.ts'
 import { bootstrapMember, MAX_MEMBERS } from './bootstrap.ts'
 import { logAccess, requiredName } from './certificate-name.ts'
 import { Folder } from './folder.ts'
@@ -261,8 +261,7 @@ export class ManagedEtcd {
     this.#clearTrouble()
     folder.note({ etcd: { pid: this.#process.pid, args, cwd: process.cwd() }, certificateName })
     logAccess(this.#options, certificateName)
-    const variables = ignoredVariables(args)
-    if (variables.length > 0) logger.warn({ variables }, 'these variables are ignored: the node decides them for etcd')
+    warnOfIgnoredVariables(args, logger)
     void this.#becomeVoter(folder, this.#process)
   }
 

@@ -32,6 +32,22 @@ const HARMLESS = /^process\.(pid|owner|command|executable\.(name|path)|runtime\.
 /** The SDK of this process is a command's, whose sampler need not be asked. */
 let isOwnSdk = false
 
+/** Warns of the values that are ignored, even if tracing stays off: one of them may be the reason. */
+export function readSdkSettings(env: Env, logger: Logger) {
+  const otel = new OtelEnv(env)
+  const { wanted, protocol, sampling, secrets } = otel
+  const maxLength = otel.number('OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT', Number.POSITIVE_INFINITY)
+  const spanLimits = { attributeValueLengthLimit: otel.number('OTEL_SPAN_ATTRIBUTE_VALUE_LENGTH_LIMIT', maxLength) }
+  const batching = {
+    maxQueueSize: otel.number('OTEL_BSP_MAX_QUEUE_SIZE', QUEUE),
+    maxExportBatchSize: otel.number('OTEL_BSP_MAX_EXPORT_BATCH_SIZE', BATCH),
+    scheduledDelayMillis: otel.number('OTEL_BSP_SCHEDULE_DELAY', DELAY_MS),
+    exportTimeoutMillis: otel.number('OTEL_BSP_EXPORT_TIMEOUT', EXPORT_MS)
+  }
+  for (const warning of otel.warnings) logger.warn({}, warning)
+  return { wanted, protocol, sampling, spanLimits, batching, secrets }
+}
+
 /**
  * Starts the SDK of a command if the variables ask for one, and loads its packages only then. Resolves with a function that sends the last spans and
  * stops the SDK.
@@ -43,15 +59,14 @@ export async function startSdk(
   version: string,
   logger: Logger
 ): Promise<() => Promise<void>> {
-  const otel = new OtelEnv(env)
-  const { wanted, protocol, sampling } = otel
+  const { wanted, protocol, sampling, spanLimits, batching, secrets } = readSdkSettings(env, logger)
   if (!wanted || !sampling) return async () => {}
   const { DiagLogLevel, diag, trace } = openTelemetry()
   const logLimit = new RateLimited(DIAG_MS)
   // The collector's reason for refusing a part of the spans is in the second argument.
   const warn = (...parts: unknown[]) =>
     logLimit.pass(performance.now(), (held) =>
-      logger.warn({ held }, `OpenTelemetry: ${redacted(parts.join(' '), otel.secrets).slice(0, MAX_DIAG)}`)
+      logger.warn({ held }, `OpenTelemetry: ${redacted(parts.join(' '), secrets).slice(0, MAX_DIAG)}`)
     )
   const ignore = () => {}
   diag.setLogger({ error: warn, warn: warn, info: ignore, debug: ignore, verbose: ignore }, DiagLogLevel.WARN)
@@ -63,7 +78,6 @@ export async function startSdk(
   const harmless = Object.entries(processDetector.detect().attributes ?? {}).filter(([key]) => HARMLESS.test(key))
   const ofProcess = { detect: () => ({ attributes: Object.fromEntries(harmless) }) }
   const detected = detectResources({ detectors: [hostDetector, ofProcess, envDetector] })
-  const maxLength = otel.number('OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT', Number.POSITIVE_INFINITY)
   const service = command === 'start' ? 'fastify-seata' : `fastify-seata-${command}`
   const own = { 'service.name': service, 'service.version': version, 'service.instance.id': name }
   const provider = new TracerProvider({
@@ -71,19 +85,10 @@ export async function startSdk(
     // Whether a transaction is traced is decided before its first span: see joinTracing.
     sampler: new AlwaysOnSampler(),
     idGenerator: transactionIds,
-    spanLimits: { attributeValueLengthLimit: otel.number('OTEL_SPAN_ATTRIBUTE_VALUE_LENGTH_LIMIT', maxLength) },
-    spanProcessors: [
-      new BatchSpanProcessor({
-        exporter,
-        maxQueueSize: otel.number('OTEL_BSP_MAX_QUEUE_SIZE', QUEUE),
-        maxExportBatchSize: otel.number('OTEL_BSP_MAX_EXPORT_BATCH_SIZE', BATCH),
-        scheduledDelayMillis: otel.number('OTEL_BSP_SCHEDULE_DELAY', DELAY_MS),
-        exportTimeoutMillis: otel.number('OTEL_BSP_EXPORT_TIMEOUT', EXPORT_MS)
-      })
-    ]
+    spanLimits,
+    spanProcessors: [new BatchSpanProcessor({ exporter, ...batching })]
   })
   isOwnSdk = trace.setGlobalTracerProvider(provider)
-  for (const warning of otel.warnings) logger.warn({}, warning)
   logger.info({ protocol, ratio: sampling.ratio }, 'transactions are traced')
   const end = async () => {
     // The process may start again, under another name.

@@ -58,3 +58,26 @@ test('the gateway and the node of a command know what was given, even if it equa
   for (const { sources } of [config, pluginConfig(config), nodeConfig(config)])
     t.deepEqual(sources, { traceKeep: '--trace-keep' })
 })
+
+test("it warns of OpenTelemetry's variables, also of one that leaves tracing off", async (t) => {
+  const env = { OTEL_TRACES_EXPORTER: 'otlp', OTEL_TRACES_SAMPLER: 'xray', OTEL_BSP_SCHEDULE_DELAY: '1s' }
+  t.regex(await check('start', env), /^warning: OTEL_TRACES_SAMPLER is .*\nwarning: OTEL_BSP_SCHEDULE_DELAY is/m)
+  t.regex(await check('start', { OTEL_TRACES_EXPORTER: 'zipkin' }), /^warning: OTEL_TRACES_EXPORTER is ignored/m)
+})
+
+test.serial('it warns of the settings of a managed etcd, and finds the host as a start does', async (t) => {
+  const folder = temporaryDirectory(t)
+  const { PATH } = process.env
+  Object.assign(process.env, { PATH: folder, ETCD_DATA_DIR: folder })
+  t.teardown(() => {
+    process.env.PATH = PATH
+    delete process.env.ETCD_DATA_DIR
+  })
+  const text = await check(`node --kv etcd:${folder}/etcd --join 127.0.0.1 --cluster-key key`)
+  t.regex(text, /^warning: the cluster key does not protect etcd/m)
+  t.regex(text, /^warning: these variables are ignored.*ETCD_DATA_DIR/m)
+  t.regex(text, /^warning: .*no etcd on the PATH/m)
+  t.regex(text, /^host +127.0.0.1 /m)
+  t.notRegex(text, /have no login/)
+  t.deepEqual(readdirSync(folder), [])
+})
