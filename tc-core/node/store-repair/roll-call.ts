@@ -29,6 +29,8 @@ export class RollCall {
   readonly xids = new Set<string>()
   readonly #options: RollCallOptions
   #round = 0
+  /** `seenAt` is on the steady clock. */
+  #last: { readonly report: Repaired; readonly seenAt: number; readonly tookPart: boolean } | null = null
   // Times on the steady clock (ms).
   #startedAt = Number.POSITIVE_INFINITY
   /** No call was open yet. */
@@ -119,6 +121,21 @@ export class RollCall {
   async #end(call: Call, answers: readonly (Answer | null)[]): Promise<void> {
     await this.#writeReport(call, answers)
     await this.#write(this.#options.keys.rollCall, { ...call, isOver: true })
+  }
+
+  /** The last repair, while operators are told of it. Its time may come from a wrong clock. */
+  get report(): Repaired | null {
+    if (!this.#last) return null
+    const { clock } = this.#options
+    const { report, seenAt, tookPart } = this.#last
+    const age = Math.max(clock.steady() - seenAt, tookPart ? 0 : clock.now() - report.at)
+    return age < REPORTED_MS ? report : null
+  }
+
+  /** Takes a call that is over. */
+  async noteEnd(call: Call): Promise<void> {
+    const report = await this.reportOf(call)
+    this.#last = report && { report, seenAt: this.#options.clock.steady(), tookPart: this.isOpen }
   }
 
   /** Of a call that is over. A second failover may have taken the report just before the end was written. */
