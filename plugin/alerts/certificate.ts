@@ -1,7 +1,8 @@
 // The ends of the certificates that this process uses, as a metric and as a fact for the alerts.
+import { RENEWAL_MS } from '../../tc-core/base/limits.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 import type { Facts } from '../problems/rules.ts'
-import { type Expiry, SOON_MS } from '../security/tls/expiry.ts'
+import type { Expiry } from '../security/tls/expiry.ts'
 import { type CertificateOptions, certificateFilesOf } from './certificate-files.ts'
 
 export interface CertificateContext {
@@ -34,7 +35,7 @@ export function watchCertificate({
   const ends = () => files.map((file) => ({ file: file.name, at: file.expires() })).sort((a, b) => a.at - b.at)
   families.push(certificateGauge(() => ends()[0]!.at))
   return () => {
-    const [first, ...others] = ends().filter(({ at }) => at - Date.now() <= SOON_MS)
+    const [first, ...others] = ends().filter(({ at }) => at - Date.now() <= RENEWAL_MS)
     if (!first) return {}
     const expires = new Date(first.at).toISOString()
     return { expiring: { name, file: first.file, expires, others: others.map(({ file }) => file).join(', ') } }

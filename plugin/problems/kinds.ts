@@ -384,7 +384,7 @@ const KINDS = {
     title: (subjects) => `A certificate of ${list(subjects)} must be renewed`,
     detail: ({ file, expires, others }) => `${file} is valid until ${expires}${others ? `; also renew ${others}` : ''}`,
     advice:
-      'After that time, new TLS connections fail. Replace the files of the certificate; no restart is needed. Remove an authority that nobody uses any more.'
+      'After that time, new TLS connections fail. Replace the files of the certificate; the coordinator needs no restart. That of a store member is renewed on that server. Remove an authority that nobody uses any more.'
   },
   'missing-replicas': {
     ...WARNING,

@@ -22,6 +22,16 @@ export function certificateOf(stream: ByteStream): PeerCertificate | null {
   return { commonName: [subject.CN ?? ''].flat()[0] ?? '', dnsNames: dnsNamesIn(subjectaltname) }
 }
 
+/** When a certificate expires (Unix ms). */
+export function endOf(certificate: PeerCertificateOfNode | null): number | undefined {
+  return Date.parse(certificate?.valid_to ?? '') || undefined
+}
+
+/** The same for the other end of a connection; undefined if it is not encrypted. */
+export function peerEndOf(socket: unknown): number | undefined {
+  return socket instanceof TLSSocket ? endOf(socket.getPeerCertificate()) : undefined
+}
+
 /**
  * @param text the alternative names of a certificate as Node.js writes them. It puts a name with special characters into quotes, so that it cannot look
  * like several names; such a name is left out.

@@ -163,3 +163,6 @@ export const MAX_I32 = 2 ** 31 - 1
 
 /** The stores of a cluster, with the first one. Every node has connections to each. */
 export const MAX_STORES = 32
+
+/** Operators are warned so long before a certificate expires (ms). */
+export const RENEWAL_MS = 14 * 24 * 60 * 60 * 1000

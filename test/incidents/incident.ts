@@ -34,6 +34,8 @@ export interface Incident {
   readonly limits?: readonly string[]
   /** Default: any. With `warning`, nothing may be critical. */
   readonly severity?: 'critical' | 'warning'
+  /** What `events` must list in the end. No node may have a trouble there. */
+  readonly event?: RegExp
   /** Rules of Prometheus that must fire. */
   readonly rules?: readonly string[]
   /** It runs only with LONG_TESTS=1. */

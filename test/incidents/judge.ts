@@ -91,6 +91,12 @@ function* blamesNoNode({ incident, looks, from, to }: Recording): Iterable<strin
         yield `after ${Math.round(look.at - from)} ms, it blames nodes: ${wordsOf(problem)}`
 }
 
+function* listsTheEvent({ incident: { event: expected }, events }: Recording): Iterable<string> {
+  const lines = events.map(({ kind, event, subject, text }) => `${kind} ${event} ${subject}: ${text}`)
+  if (expected && !lines.some((line) => expected.test(line))) yield `the events are: ${lines.join('; ')}`
+  for (const line of lines) if (/^(node|trouble) \S+ (?!store)/.test(line)) yield `an event blames a node: ${line}`
+}
+
 function* claimsNoFailure(recording: Recording): Iterable<string> {
   const { incident, scrapes, site, from, to } = recording
   if (incident.fails || incident.losesLeader) return
@@ -160,6 +166,7 @@ export function violationsIn(recording: Recording): string[] {
     namesTheLimit,
     fitsTheDeployment,
     blamesNoNode,
+    listsTheEvent,
     claimsNoFailure,
     admitsIgnorance,
     chartsAgree,

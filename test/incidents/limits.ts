@@ -73,6 +73,13 @@ const OF_REQUESTS = Object.entries({
 
 const ALL: readonly Incident[] = [
   ...OF_CERTIFICATES,
+  {
+    ...RISK,
+    title: 'the certificate that the store presents ends',
+    on: ['single', 'cluster'],
+    cause: (site) => store({ certificateEnd: Date.now() + 86_400_000 })(site),
+    first: /^certificate: A certificate of store member 10.0.9.1 .* is valid until.*on that server/
+  },
   ...OF_REQUESTS,
   {
     ...RISK,

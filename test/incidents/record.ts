@@ -1,4 +1,5 @@
 // Causes an incident, and records all that operators are told before, during and after it.
+import type { Change } from '../../plugin/backend/change.ts'
 import type { Report } from '../../plugin/commands/operate/status-views.ts'
 import type { Problem } from '../../plugin/problems/list.ts'
 import type { Host } from './host.ts'
@@ -46,6 +47,8 @@ export interface Recording {
   readonly repaired: number
   readonly looks: readonly Look[]
   readonly scrapes: readonly Scrape[]
+  /** Only if the incident expects one. */
+  readonly events: readonly Change[]
 }
 
 export const isOfStore = ({ first }: Incident): boolean => first?.source.startsWith('^store-') ?? false
@@ -80,7 +83,8 @@ export async function record(incident: Incident, deployment: Deployment): Promis
   while (time.now < repaired + (incident.recovery ?? 40) * 1_000) await step(false)
   scrapes.push(await scrape(site))
   looks.push(look(site))
-  return { incident, site, from, to, repaired, scrapes, looks: await site.settle(Promise.all(looks)) }
+  const events = incident.event ? JSON.parse(await site.settle(site.command('events', '--json'))).items : []
+  return { incident, site, from, to, repaired, scrapes, events, looks: await site.settle(Promise.all(looks)) }
 }
 
 async function look(site: Site): Promise<Look> {

@@ -30,6 +30,8 @@ export class Store {
   /** Each write takes up to this much longer. */
   jitterMs = 0
   quotaBytes: number | null = null
+  leader = STORE_HOST
+  certificateEnd: number | undefined
   /** By URL. */
   readonly #databases = new Map<string, MemoryData>()
   #usedBytes = 0
@@ -59,9 +61,10 @@ export class Store {
     this.#usedBytes = 0
     if (this.quotaBytes) for (const [key, value] of data.values) this.#usedBytes += key.length + value.length
     const { error: trouble } = this.reaction(host, 'get')
-    const { quotaBytes } = this
+    const { leader: name, quotaBytes, certificateEnd } = this
     const usedBytes = quotaBytes && this.#usedBytes
-    return { name: STORE_HOST, address: STORE_HOST, role: 'leader', lag: null, trouble, usedBytes, quotaBytes }
+    const certificate = certificateEnd && { certificateEnd }
+    return { name, address: name, role: 'leader', lag: null, trouble, usedBytes, quotaBytes, ...certificate }
   }
 
   reaction({ host, site }: Host, call: keyof Lane): { ms: number; error: string | null; kind?: StoreFailure['kind'] } {

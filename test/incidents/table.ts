@@ -191,6 +191,18 @@ const OF_STORES: readonly Incident[] = [
     first: /^store-outage: The store is locked.*holds the lock/
   },
   {
+    title: 'the store elects another leader',
+    on: SEVERAL,
+    seconds: 20,
+    recovery: 10,
+    cause: ({ store, time }) => {
+      store.fault = 'away'
+      time.after(1_500, () => Object.assign(store, { fault: null, leader: 'second' }))
+      return NOTHING
+    },
+    event: /^store leader store: second/
+  },
+  {
     title: 'some replies of the store belong to other requests',
     on: OWN,
     seconds: 30,

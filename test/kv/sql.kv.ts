@@ -13,6 +13,7 @@ import { runSql } from '../support/databases.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
 import { SqlServer } from '../support/sql-server.ts'
+import { certificateDays } from '../tc-core/storage/told.ts'
 
 const VALUE = Buffer.from('value')
 const teardowns: (() => unknown)[] = []
@@ -224,7 +225,7 @@ for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
       `${url}?sslmode=verify-full&sslrootcert=${ca}`,
       `${byName}?sslmode=verify-ca&ca=${ca}`
     ])
-      await open(t, good)
+      t.is(await certificateDays(await open(t, good)), good.includes('verify') ? 365 : undefined, good)
     await isRefused(t, `${url}?sslaccept=strict`, /certificate/)
     await isRefused(t, `${byName}?ca=${ca}`, /certificate/)
   })

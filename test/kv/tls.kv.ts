@@ -10,7 +10,7 @@ import { type Certificate, createCertificate } from '../plugin/security/tls/cert
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
-import { TOLD, toldOf } from '../tc-core/storage/told.ts'
+import { certificateDays, TOLD, toldOf } from '../tc-core/storage/told.ts'
 import { findEtcd } from './etcd.ts'
 
 const authority = createCertificate({ name: 'authority', names: [] })
@@ -102,5 +102,11 @@ for (const [scheme, commandOf] of Object.entries(STORES)) {
     write('client', known)
     await eventually(async () => (await read()) === 'v', 'the return of the store')
     t.is(child.exitCode, null)
+
+    await eventually(async () => (await certificateDays(storage)) === 365, 'the end of its own certificate')
+    write('server', createCertificate({ name: 'store', by: authority, days: 3 }))
+    // etcd reads its files for each connection, and leaves the open ones alone.
+    if (scheme !== 'etcds') await restarted(t, commandOf(port), folder, child)
+    await eventually(async () => (await certificateDays(storage)) === 3, 'the end of its next certificate')
   })
 }

@@ -1,4 +1,5 @@
 // Says in time that the certificate of this process is about to expire.
+import { RENEWAL_MS } from '../../../tc-core/base/limits.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import type { Identity } from './identity.ts'
 
@@ -9,7 +10,6 @@ export interface Expiry {
 }
 
 const DAY_MS = 24 * 60 * 60 * 1000
-export const SOON_MS = 14 * DAY_MS
 
 export class ExpiryWatch {
   readonly #identity: () => Identity
@@ -28,7 +28,7 @@ export class ExpiryWatch {
     const date = new Date(expires).toISOString()
     const left = expires - Date.now()
     const trouble =
-      left > SOON_MS
+      left > RENEWAL_MS
         ? null
         : left <= 0
           ? `the certificate has expired on ${date}`

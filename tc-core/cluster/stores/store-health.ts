@@ -15,6 +15,7 @@ const MEMBER = object(
   'A server of the store',
   {
     unsafe: list(text('A setting and its remedy'), 'Settings with which it can lose confirmed writes'),
+    certificateEnd: time('When the certificate that it presents expires, if that is verified'),
     refusedLogin: text('Why it refuses new logins. Open connections may still work')
   }
 )

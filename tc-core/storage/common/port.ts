@@ -44,6 +44,8 @@ export interface StoreMember {
   readonly evictableBytes?: number
   /** It needs no majority of its shard, unlike the member of a Raft group. */
   readonly servesAlone?: boolean
+  /** When the certificate that it presents expires (Unix ms). Only if we verify it. */
+  readonly certificateEnd?: number
   /** Why it refuses new logins. Open connections may still work. */
   readonly refusedLogin?: string
   /** Its settings that can lose confirmed writes, each with its remedy: `it has no append-only file: set appendonly yes`. */

@@ -10,6 +10,8 @@ import { QUOTA, readMetric, SIZE } from './metric.ts'
 const ANSWER_MS = 1_000
 /** A member that is further behind does not help to commit (entries). Members answer at different moments, so a busy one is always a little behind. */
 const MAX_LAG = 10_000
+/** About once a minute. */
+const ROUNDS_PER_HANDSHAKE = 30
 
 interface Connected {
   readonly member: EtcdMember
@@ -34,6 +36,7 @@ export class EtcdSurvey {
   #listed: readonly ListedMember[] = []
   /** The addresses at which members have answered last time. */
   #reached: readonly string[] = []
+  #rounds = 0
   #isClosed = false
 
   constructor(address: EtcdAddress, login: () => Metadata) {
@@ -49,6 +52,8 @@ export class EtcdSurvey {
 
   /** Empty until a member has named the others. */
   async members(): Promise<StoreMember[]> {
+    if (++this.#rounds % ROUNDS_PER_HANDSHAKE === 0)
+      await Promise.all([...this.#connections.values()].map(({ member }) => member.rereadCertificate(ANSWER_MS)))
     const results = new Map<string, Answer | Error>()
     const ask = (addresses: readonly string[]) =>
       Promise.all(
@@ -68,7 +73,9 @@ export class EtcdSurvey {
     const newest = Math.max(...answers().map(({ status }) => status?.index ?? 0))
     return this.#listed.map((listed) => {
       const answer = answerOf(listed)
-      return answer ? living(listed, answer, newest) : silent(listed, results.get(listed.addresses[0] ?? ''))
+      if (!answer) return silent(listed, results.get(listed.addresses[0] ?? ''))
+      const certificateEnd = this.#connections.get(answer.address)?.member.certificateEnd
+      return { ...living(listed, answer, newest), ...(certificateEnd && { certificateEnd }) }
     })
   }
 

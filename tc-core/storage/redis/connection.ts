@@ -4,6 +4,7 @@
 import { isIP } from 'node:net'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { createClient, ErrorReply, RESP_TYPES } from 'redis'
+import { endOf } from '../../base/certificate.ts'
 import { systemRuntime } from '../../base/runtime.ts'
 import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
 import { withDeadline } from '../../base/timing.ts'
@@ -48,8 +49,9 @@ type Login = Pick<RedisAddress, 'username' | 'password' | 'tls'> & {
   readonly aliases?: readonly string[]
 }
 type Limits = Pick<RedisTuning, 'connectMs' | 'commandMs'>
+type OnCertificate = (certificate: PeerCertificate) => void
 
-function clientTo(node: string, address: Login, tuning: Limits) {
+function clientTo(node: string, address: Login, tuning: Limits, seen: OnCertificate) {
   const { host, port } = splitNode(node)
   const { username, password, tls, aliases = [] } = address
   // A host that has vanished does not also get the time of the login, because that delays a failover.
@@ -57,16 +59,17 @@ function clientTo(node: string, address: Login, tuning: Limits) {
   const socket = { host, port, connectTimeout, reconnectStrategy: false as const }
   return template.duplicate({
     ...(password === undefined ? {} : { username, password }),
-    socket: tls ? { ...socket, ...readTlsFiles(tls), tls: true, ...identityOf([host, ...aliases]) } : socket
+    socket: tls ? { ...socket, ...readTlsFiles(tls), tls: true, ...identityOf([host, ...aliases], seen) } : socket
   })
 }
 
-function identityOf(hosts: readonly string[]) {
+function identityOf(hosts: readonly string[], seen: OnCertificate) {
   // TLS allows no IP address here.
   const servername = hosts.find((host) => isIP(host) === 0)
   return {
     ...(servername && { servername }),
     checkServerIdentity: (_: string, certificate: PeerCertificate) => {
+      seen(certificate)
       const errors = hosts.map((host) => checkServerIdentity(host, certificate))
       return errors.includes(undefined) ? undefined : errors[0]
     }
@@ -75,6 +78,8 @@ function identityOf(hosts: readonly string[]) {
 
 export class Connection {
   readonly node: string
+  /** See StoreMember. */
+  readonly certificateEnd: number | undefined
   readonly #client: ReturnType<typeof clientTo>
   readonly #commandMs: number
   /** Send times of the commands in flight, oldest first. */
@@ -82,7 +87,8 @@ export class Connection {
   #deadline: NodeJS.Timeout | null = null
   #fault: StoreFailure | null = null
 
-  private constructor(node: string, client: ReturnType<typeof clientTo>, commandMs: number) {
+  private constructor(node: string, client: ReturnType<typeof clientTo>, commandMs: number, certificateEnd?: number) {
+    this.certificateEnd = certificateEnd
     this.node = node
     this.#client = client
     this.#commandMs = commandMs
@@ -91,7 +97,8 @@ export class Connection {
 
   /** Rejects with CredentialsRefused, or with another error if the node cannot be reached. */
   static async open(node: string, address: Login, tuning: Limits): Promise<Connection> {
-    const client = clientTo(node, address, tuning)
+    let certificateEnd: number | undefined
+    const client = clientTo(node, address, tuning, (certificate) => (certificateEnd = endOf(certificate)))
     client.on('error', ignore)
     let timedOut = false
     const connecting = client.connect()
@@ -109,7 +116,7 @@ export class Connection {
       const kind = error instanceof ErrorReply ? kindOfReply(error.message) : kindOfError(error)
       throw new StorageError(messageOf(error as Error), { kind })
     }
-    return new Connection(node, client, tuning.commandMs)
+    return new Connection(node, client, tuning.commandMs, certificateEnd)
   }
 
   get up(): boolean {

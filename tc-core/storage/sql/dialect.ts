@@ -25,6 +25,8 @@ export interface Settings {
 }
 
 export interface Connection {
+  /** When the server's certificate expires (Unix ms). */
+  readonly certificateEnd?: number | undefined
   /** Finds or creates the table, and checks it. To be called once, before all calls that use it. */
   prepare(): Promise<void>
   isReadOnly(): Promise<boolean>

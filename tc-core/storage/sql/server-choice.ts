@@ -25,6 +25,8 @@ export class ServerChoice {
   server: Server
   /** Set while another server accepts writes, and has other data. */
   conflict: string | null = null
+  /** See StoreMember. As of the last login to the chosen server. */
+  certificateEnd: number | undefined
   readonly #dialect: Dialect
   readonly #address: SqlAddress
   readonly #sessions = new Set<Session>()
@@ -60,6 +62,8 @@ export class ServerChoice {
     const session: Session = new Session(server, () => owner.delete(session))
     owner.add(session)
     await session.open(this.#dialect, this.#address, ms)
+    if (server === this.server && this.#address.tlsMode.startsWith('verify'))
+      this.certificateEnd = session.connection.certificateEnd
     return session
   }
 

@@ -93,7 +93,7 @@ export const PROBLEMS_ZH = {
   ],
   certificate: [
     '{file} 有效期至 {expires}。其他需要续期的文件：{others}',
-    '过期后，新的 TLS 连接会失败。请替换证书文件，无需重启。不再使用的证书颁发机构请删除。'
+    '过期后，新的 TLS 连接会失败。请替换证书文件，协调者无需重启。存储成员的证书请在该服务器上更新。不再使用的证书颁发机构请删除。'
   ],
   'disk-space': [
     '{folder} 所在磁盘共 {size}，剩余 {free}。',
