@@ -23,7 +23,7 @@ const PAUSE_MS = 50
 const UNKNOWN = [errorText('SEATA_BODY_UNREADABLE', ''), errorText('SEATA_NOT_A_REQUEST', Operate.code)]
 
 const NO_NODE = 'this gateway has not reached any node yet'
-const PARTIAL = 'the search ran out of time, and covers only the oldest transactions: name an XID, or a shorter period'
+const PARTIAL = 'the search ran out of time, and covers only the oldest transactions: name a whole XID to find another'
 
 type Ask = FragmentRequest['ask']
 type RequestOf<A extends Ask> = Extract<FragmentRequest, { ask: A }>

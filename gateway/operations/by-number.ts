@@ -34,6 +34,9 @@ async function search(operations: Operations, number: string, ended: boolean): P
   }
   const fragment = fragmentOf(number)
   if (items.length === 0 && (next !== null || unavailable.includes(fragment)))
-    throw new NotAnswered('unavailable', `fragment ${fragment} did not complete the search for this number: try again`)
+    throw new NotAnswered(
+      'unavailable',
+      `fragment ${fragment} did not complete the search for this number: try again, or give the whole XID`
+    )
   return items[0]?.xid
 }

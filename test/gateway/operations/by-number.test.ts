@@ -25,5 +25,5 @@ test('an ambiguous number, a silent fragment and an unfinished search are errors
   const items = [summary(XID, 1), summary(`g1:8091:${NUMBER}`, 1)]
   await t.throwsAsync(find({ items }), { message: `several transactions have this number: ${XID}, g1:8091:${NUMBER}` })
   for (const page of [{ unavailable: [3] }, { next: { begun: 1, xid: '' } }])
-    await t.throwsAsync(find(page), { message: /^fragment 3 did not complete the search/ })
+    await t.throwsAsync(find(page), { message: /^fragment 3 did not complete the search.*whole XID/ })
 })

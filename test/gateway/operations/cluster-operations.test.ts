@@ -72,7 +72,7 @@ test('a search that ran out of time shows what it has found, and says so', async
   const fake = new FakeFragments(2, ({ fragment }) => (fragment === 1 ? found : { items: [], matches: 0 }))
   const { items, unavailable, reasons } = await fake.operations.transactions({ name: 'a' }, { limit: 9, ended: false })
   t.deepEqual([items, unavailable], [found.items, [1]])
-  t.regex(reasons!.join(), /ran out of time/)
+  t.regex(reasons!.join(), /ran out of time.*whole XID/)
 })
 
 test('an action is planned first, and a refused one is not sent', async (t) => {
