@@ -9,7 +9,13 @@ async function resourcesOf(...registered: string[]): Promise<readonly string[]> 
   const resources = new ResourceList()
   for (const list of registered) resources.add(splitResourceIds(list))
   const client = { applicationId: 'shop', transactionServiceGroup: 'g', version: 2_000_000 }
-  const session = { client, resources, calls: new Set(), connectedAt: 0 } as unknown as ClientSession
+  const session = {
+    client,
+    resources,
+    calls: new Set(),
+    transport: { name: 'tcp' },
+    connectedAt: 0
+  } as unknown as ClientSession
   const [view] = await clientsOf([session], 'g1', systemRuntime)
   return view!.resources
 }
@@ -34,6 +40,7 @@ test('thousands of clients do not hold up others', async (t) => {
     client,
     resources: new ResourceList(),
     calls: new Set(),
+    transport: { name: 'tcp' },
     connectedAt: 0
   } as unknown as ClientSession
   let pauses = 0

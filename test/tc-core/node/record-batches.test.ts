@@ -33,7 +33,8 @@ async function batchesInHalfASecond(quorumWrites: boolean): Promise<number> {
 
 test('followers get records less often only if the store cannot lose them', async (t) => {
   const [safe, other] = [await batchesInHalfASecond(true), await batchesInHalfASecond(false)]
-  t.true(safe >= 9 && safe <= 15, `${safe} batches`)
+  // Other frames on the link, such as the heartbeat with the time, take waiting records along.
+  t.true(safe >= 9 && safe <= 16, `${safe} batches`)
   t.true(other >= 30, `${other} batches`)
 })
 

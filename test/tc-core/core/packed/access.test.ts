@@ -172,7 +172,10 @@ test('others get their turn while the rows of packed transactions are listed', (
   for (let n = 0; n < 5_000; n++) state.locks.lock(`x:1:${n}`, 1n, 'r', [{ table: 't', pk: `${n}` }], 0)
   packAll(state)
   const settings = { rpcTcRequestTimeout: 1, protocol: { inUse: 1 } } as LeaderView['settings']
-  const list = locks({ state, settings, conflicts: new Conflicts(), since: 0, inherited: 0 }, { filter: {}, limit: 10 })
+  const list = locks(
+    { state, settings, conflicts: new Conflicts(), since: 0, inherited: 0 },
+    { filter: { table: 't' }, limit: 10 }
+  )
   let turns = 1
   let answer = list.next()
   for (; !answer.done; answer = list.next()) turns++
