@@ -18,6 +18,8 @@ test('a tenth must keep failing, and a burst does not count', (t) => {
   t.is(detailAfter('222222222222222'), '10 % of them, such as x')
   t.is(detailAfter('111111111111111'), undefined)
   t.is(detailAfter('000009999999999'), undefined)
+  for (const burst of ['999991111111111', '111119999911111', '111111111199999'])
+    t.is(detailAfter(burst), undefined, burst)
   t.is(detailAfter('000999999999900'), undefined, 'it begins after the last failure')
   t.is(detailAfter('99999999999999900'), '27 % of them, such as x')
   t.is(detailAfter('99999999999999900000'), undefined)

@@ -6,7 +6,7 @@ import { statusOf } from '../../../plugin/admin/api/status.ts'
 import { found } from '../../../plugin/problems/finding.ts'
 import { KIND_NAMES } from '../../../plugin/problems/kinds.ts'
 import { listOf } from '../../../plugin/problems/list.ts'
-import { type Facts, findProblems } from '../../../plugin/problems/rules.ts'
+import { areLedWithout, type Facts, findProblems } from '../../../plugin/problems/rules.ts'
 import { errorText } from '../../../tc-core/base/errors.ts'
 import { DatabaseUses, MAX_USES, REMEMBERED_MS } from '../../../tc-core/replica/common/database-uses.ts'
 import { summary } from '../../gateway/operations/fake-fragments.ts'
@@ -152,4 +152,16 @@ test('the manual explains every kind, in both languages', (t) => {
       []
     )
   }
+})
+
+test('others serve only if they lead every fragment', (t) => {
+  const othersServe = (...leaders: (string | null)[]) =>
+    areLedWithout(
+      ['n1'],
+      leaders.map((leader, fragment) => ({ fragment, leader }))
+    )
+  t.true(othersServe('n2', 'n3'))
+  t.false(othersServe('n2', null))
+  t.false(othersServe('n2', 'n1'))
+  t.false(othersServe())
 })

@@ -280,6 +280,16 @@ test('only-branches: an unlisted branch is told of and refuses the commit, unles
   }
 })
 
+test('only-branches: an XA branch may have only read, but does not hide a branch of another mode', (t) => {
+  const h = new Harness()
+  const xid = h.begin()
+  const finding = () => h.request({ type: 15, xid, extraData: ONLY_BRANCHES })!.transactionExceptionCode
+  h.register(xid, BranchType.XA)
+  t.is(finding(), FOREIGN_BRANCH.unclear)
+  h.tcc(xid)
+  t.is(finding(), FOREIGN_BRANCH.found)
+})
+
 test('sure-commit: without it a branch that cannot be committed is left out of a commit', (t) => {
   const h = new Harness({ without: 'sure-commit' })
   const xid = h.begin()
