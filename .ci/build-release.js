@@ -16,6 +16,8 @@ const USAGE = `npm run release -- [options]
 const env = { ...process.env, TZ: 'UTC' }
 const run = (cwd, command, ...args) =>
   execFileSync(command, args, { cwd, env, encoding: 'utf8', maxBuffer: 2 ** 26, stdio: ['ignore', 'pipe', 'inherit'] })
+// Standard output has only the paths of the files, for scripts.
+const announce = (step) => console.error(`${step} ...`)
 const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'))
 
 function check({ out, tag }) {
@@ -66,11 +68,16 @@ function sbomOf(clone, work, file) {
 function build(work, { repository, image }) {
   const [clone, files] = [join(work, 'clone'), join(work, 'files')]
   mkdirSync(files)
+  announce('Cloning the last commit')
   run('.', 'git', '-c', 'advice.detachedHead=false', 'clone', '--quiet', '.', clone)
   if (repository) run(clone, 'npm', 'pkg', 'set', 'repository.type=git', `repository.url=git+${repository}`)
+  announce('Installing the dependencies and building')
   run(clone, 'npm', 'ci', '--no-audit')
+  announce('Packing fastify-seata')
   run(clone, 'npm', 'pack', '--pack-destination', files)
+  announce('Packing fastify-seata-client')
   run(clone, 'npm', 'run', 'pack:client', files)
+  announce('Writing the SBOMs, the Helm chart and the checksums')
   for (const name of readdirSync(files))
     writeFileSync(join(files, name.replace(/tgz$/, 'cdx.json')), sbomOf(clone, work, join(files, name)))
   packChart(clone, work, join(files, `fastify-seata-chart-${readJson(clone, 'package.json').version}.tgz`), image)

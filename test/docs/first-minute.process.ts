@@ -1,12 +1,13 @@
 // Follows README.md and the first tutorials.
 import { spawnSync } from 'node:child_process'
-import { cpSync, writeFileSync } from 'node:fs'
+import { cpSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { connect, startApp } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { NodeProgram } from '../support/processes.ts'
 import { Guide } from './guide.ts'
 import { blocksOf, commandsOf, ROOT } from './markdown.ts'
 
@@ -21,6 +22,18 @@ test('npm ci does not warn if the Node.js of the system is too old', (t) => {
   t.regex(warnings(), /EBADENGINE/)
   cpSync(join(ROOT, '.npmrc'), join(cwd, '.npmrc'))
   t.is(warnings(), '')
+})
+
+test('the program of the README prints a commit, a rollback and the address of its console', async (t) => {
+  const folder = temporaryDirectory(t)
+  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
+  writeFileSync(join(folder, 'app.mjs'), blocksOf('README.md', 'js')[0]!)
+  const program = new NodeProgram(t, ['--import', join(ROOT, 'test/docs/from-source.ts'), 'app.mjs'], {}, folder)
+  const [output, url] = await program.line(/^.*console: (\S+)\n/s)
+  t.is(output, blocksOf('README.md', 'text')[0]!.replace(/:\d+/, `:${new URL(url!).port}`))
+  t.regex(await (await fetch(url!)).text(), /<!doctype html>/i)
+  const traces = await fetch(new URL('/api/v1/traces', url))
+  t.like(await traces.json(), { total: { count: 2 } })
 })
 
 test('the start prints what the tutorial shows, and SIGTERM to npm stops the server', async (t) => {

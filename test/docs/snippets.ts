@@ -48,7 +48,7 @@ export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^npm (ci|test)$/, '.ci/run'],
   [/^npm run release$/, 'test/package/release.upgrade.ts'],
   [/^npm install --global/, 'test/upgrade/package.upgrade.ts'],
-  [/^npm install \.\/fastify-seata-/, 'test/upgrade/package.upgrade.ts'],
+  [/^npm install (\.\/fastify-seata-|git\+)/, 'test/upgrade/package.upgrade.ts'],
   [/^cd examples\/first-transaction/, 'test/interop/example.ts'],
   [/^npm run demo:cluster$/, 'test/kv/example-cluster.kv.ts'],
   [/^npx node examples\/automation\//, 'test/kv/automation-example.kv.ts'],

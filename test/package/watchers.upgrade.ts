@@ -12,8 +12,8 @@ import { eventually } from '../support/eventually.ts'
 import { connect } from '../support/processes.ts'
 import { ROOT, run } from './project.ts'
 
-const README = read('README.md')
-const REGISTER = /await app.register\(seata.*/.exec(README)![0].replace(/[78]091/g, '0')
+const REGISTER = /await app.register\(seata.*/.exec(read('README.md'))![0].replace(/[78]091/g, '0')
+const IGNORE_STORE = /--ignore-watch=[\w-]+/.exec(read('docs/guides/node/plugin.md'))![0]
 
 const pluginOf = (edition: string) => `import seata from '${join(ROOT, 'plugin/index.ts')}'
 export default async function plugin(app, options) {
@@ -68,7 +68,7 @@ test('node --watch, with workers', async (t) => {
 test('fastify start -w', async (t) => {
   const folder = temporaryDirectory(t)
   await run(folder, 'npm', 'install', '--prefix', folder, '--prefer-offline', '--no-audit', 'fastify-cli@8')
-  const flags = [/--ignore-watch=[\w-]+/.exec(README)![0], '--verbose-watch', '-T', '0', '-s', 'node_modules/app.sock']
+  const flags = [IGNORE_STORE, '--verbose-watch', '-T', '0', '-s', 'node_modules/app.sock']
   const output = await edit(t, folder, ['node_modules/fastify-cli/cli.js', 'start', '-w', ...flags, 'plugin.mjs'])
   t.regex(output, /occurred on 'plugin.mjs'/)
   t.notRegex(output, /occurred on 'seata-data/)
