@@ -10,7 +10,7 @@ export type PluginOptions = {
   routes?: Choices<'all' | 'none' | 'health' | 'metrics' | 'discovery' | 'api' | 'console' | 'services'>
   /** Serves the HTTP routes at this separate address, instead of adding them to your app. With the port `0`, the system chooses a free port. Allowed: HOST:PORT. */
   routesAddress?: string
-  /** Name of this process. The name of a node must be unique in the cluster and stay the same after a restart. Default: the host name. Allowed: up to 64 letters, digits, dots, dashes and underscores. */
+  /** Name of this process. The name of a node must be unique in the cluster and stay the same after a restart. Default: the host name, to which gateways and peers add a random suffix. Allowed: up to 64 letters, digits, dots, dashes and underscores. */
   name?: string
   /** Addresses of the nodes to which this gateway connects. A node's address is the value of its `link` option. One address is enough, because the gateway discovers the other nodes. If you set this option in a Fastify app, the plugin runs only a gateway and opens no store. Allowed: HOST:PORT,HOST:PORT,…. */
   nodes?: List

@@ -16,7 +16,7 @@ for (const [block, product] of (['PostgreSQL', 'MariaDB'] as const).entries())
     await shop.end('SIGKILL', production)
     const copied = await shop.notes()
 
-    await runSql(shop.url, blocksOf('docs/guides/operate/copy-a-database.md', 'sql')[block]!)
+    await runSql(shop.url, blocksOf('docs/guides/operate/backup.md', 'sql')[block]!)
     const staging = await shop.startReplica()
     await fetch(`${staging.url}/retry`, { method: 'POST' })
     await shop.order(staging)

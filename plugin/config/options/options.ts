@@ -102,7 +102,7 @@ const TABLE = [
     key: 'name',
     pattern: '^[A-Za-z0-9_.-]{0,64}$',
     form: 'up to 64 letters, digits, dots, dashes and underscores',
-    doc: 'Name of this process. The name of a node must be unique in the cluster and stay the same after a restart. Default: the host name.',
+    doc: 'Name of this process. The name of a node must be unique in the cluster and stay the same after a restart. Default: the host name, to which gateways and peers add a random suffix.',
     of: ['node', 'gateway']
   }),
   {

@@ -1,4 +1,4 @@
-// A line of the audit log. docs/reference/audit-log.md describes it for the programs that read it: fields may be added, but none is removed or changed.
+// A line of the audit log. docs/guides/operate/access.md describes it for the programs that read it: fields may be added, but none is removed or changed.
 import type { AuditRecord } from '../../../tc-core/base/audit.ts'
 import { safeJson } from '../../../tc-core/base/one-line.ts'
 

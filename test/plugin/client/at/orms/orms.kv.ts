@@ -1,4 +1,4 @@
-// Automatic rollback under real ORMs, and the walk-through of docs/guides/node/at.md. The first run installs the ORMs from the npm registry.
+// Automatic rollback under real ORMs, and the walk-through of docs/reference/at.md. The first run installs the ORMs from the npm registry.
 
 import { exec } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -194,9 +194,9 @@ async function walkThrough(t: ExecutionContext, database: AtDatabase): Promise<v
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
 
   const section = /^## From a Drizzle app.*?(?=^## )/ms.exec(
-    readFileSync(join(ROOT, 'docs/guides/node/at.md'), 'utf8')
+    readFileSync(join(ROOT, 'docs/reference/at.md'), 'utf8')
   )![0]
-  const commands = commandsOf('docs/guides/node/at.md')
+  const commands = commandsOf('docs/reference/at.md')
   const env = { ...process.env, DATABASE_URL: database.url, PORT: '0', npm_config_offline: 'true' }
   const shell = async (line: string) => (await promisify(exec)(line, { cwd, env })).stdout
   const curl = commands.pop()!
