@@ -197,7 +197,8 @@ async function walkThrough(t: ExecutionContext, database: AtDatabase): Promise<v
     readFileSync(join(ROOT, 'docs/reference/at.md'), 'utf8')
   )![0]
   const commands = commandsOf('docs/reference/at.md')
-  const env = { ...process.env, DATABASE_URL: database.url, PORT: '0', npm_config_offline: 'true' }
+  const PATH = `${join(cwd, 'node_modules/.bin')}:${process.env.PATH}`
+  const env = { ...process.env, PATH, DATABASE_URL: database.url, PORT: '0' }
   const shell = async (line: string) => (await promisify(exec)(line, { cwd, env })).stdout
   const curl = commands.pop()!
   for (const line of commands) await shell(line)
