@@ -78,10 +78,6 @@ for (const [name, delay] of Object.entries(DELAYS)) {
   })
 }
 
-function lastWrite(this: WriteTimes): number {
-  return this.latest.at(-1) ?? 0
-}
-
 const PLANTED_BUGS = [
   {
     bug: 'a slow leader never gives way',
@@ -108,7 +104,7 @@ const PLANTED_BUGS = [
     bug: 'one quick write lets a follower depose a stalled leader',
     plant: () =>
       mock.method(StoreHeartbeat.prototype, 'writeMs', function (this: StoreHeartbeat) {
-        return lastWrite.call(this.times)
+        return this.times.latest.at(-1) ?? 0
       }),
     run: (seed: number) => slowForAll(seed, twoSpeeds),
     fault: 'a lead has moved'
