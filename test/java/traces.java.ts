@@ -37,7 +37,7 @@ test('a slow RM and a lock conflict are found, and the server ignores the report
   app.get('/:status', TRANSACTIONAL, ({ url }) => fetch(origin + url))
   for (const url of ['/200', '/402']) await app.inject(url)
   t.deepEqual([await payment.fate(0), await payment.fate(1)], ['committed', 'rolled back'])
-  const [paid, declined] = await Promise.all(payment.xids.map(tracesAt(port).trace))
+  const [paid, declined] = await Promise.all(payment.xids.map(tracesAt(port).ended))
   t.regex(paid!.spans.map(({ attributes }) => Reflect.get(attributes, 'seata.work')).join(), /&payment=\d/)
   t.regex(declined!.cause.text, /rolled back: HTTP 402 in payment/)
 })
