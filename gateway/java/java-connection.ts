@@ -109,6 +109,10 @@ export class JavaConnection {
     return this.#transport.unsent
   }
 
+  get isFlushDue(): boolean {
+    return this.#transport.isFlushDue
+  }
+
   #tick(): void {
     const now = ++this.#ticks
     if (!this.#isConnected && now >= CONNECT_TICKS) this.close('it does not accept the connection')

@@ -136,6 +136,7 @@ export class JavaServer {
     const { application, more } = entry
     const now = this.#owner.runtime.steady()
     if (more.size + 1 >= MAX_CONNECTIONS || now < entry.moreAt) return
+    for (const one of more) if (one.isReady && one.waiting < BUSY_REQUESTS) return
     entry.moreAt = now + CONNECT_MS
     const connection = new JavaConnection(this.endpoint, application.identity, [], {
       ...this.#handler,
@@ -176,7 +177,7 @@ export class JavaServer {
     return entry
   }
 
-  /** The connection for a request: the one with the fewest under way. Null if there is none now. */
+  /** The connection for a request: the best one that is ready. Null if there is none now. */
   #connectionFor(request: LinkRequest): JavaConnection | null {
     if (request.client === GATEWAY_CLIENT) return this.#gateway.connection
     const entry = this.#entryOf(request.client)
@@ -186,8 +187,8 @@ export class JavaServer {
     // In phase two, it first looks for the connection over which the branch was registered, among those with the resource.
     if (!first || typeOf(request) === BranchRegister.code) return first
     let best = first
-    for (const one of entry.more) if (one.isReady && one.waiting < best.waiting) best = one
-    if (best.waiting >= BUSY_REQUESTS) this.#connectMore(entry)
+    for (const one of entry.more) if (one.isReady && isBetter(one, best)) best = one
+    if (first.waiting >= BUSY_REQUESTS) this.#connectMore(entry)
     return best
   }
 
@@ -306,6 +307,14 @@ export class JavaServer {
       close(entry)
     }
   }
+}
+
+/**
+ * Writes to sockets are the gateway's largest cost, so the requests of one turn stay together. They are not merged into
+ * one message, because the server would then answer them only when the slowest is done.
+ */
+function isBetter(one: JavaConnection, other: JavaConnection): boolean {
+  return one.isFlushDue === other.isFlushDue ? one.waiting < other.waiting : one.isFlushDue
 }
 
 function close({ application, more }: Entry): void {

@@ -90,6 +90,11 @@ export class Transport {
     return this.#out.unsent
   }
 
+  /** Whether it will write at the end of this turn, so that a further frame costs no system call. */
+  get isFlushDue(): boolean {
+    return this.#isFlushDue
+  }
+
   /** All frames of one turn of the event loop leave in one write. */
   send(messageType: number, id: number, body: Buffer, traceparent = ''): void {
     if (this.#isClosed) return

@@ -96,3 +96,34 @@ test('requests that were answered, or have timed out, no longer make a connectio
   await world.advance(100)
   t.is(java.of('shop').length, 1)
 })
+
+const batchOf = (messages: Message[]): Message => ({ type: 59, messages, msgIds: messages.map((_, i) => 1_000 + i) })
+
+test('the requests of a batch share one connection, and the next batch takes a free one', async (t) => {
+  const { world, java, client } = await setUp()
+  const sent = new Map<unknown, number>()
+  java.on.set(1, (_message, _id, from) => void sent.set(from, (sent.get(from) ?? 0) + 1))
+  for (const size of [12, 7]) {
+    void client.request(batchOf(Array(size).fill(BEGIN)))
+    await world.advance(100)
+  }
+  t.deepEqual([...sent.values()], [12, 7])
+})
+
+test('if the server dies in the middle of a batch, only its unanswered begins are repeated, and no branch', async (t) => {
+  const { world, java, client } = await setUp()
+  const branch = { type: 11, xid: await client.begin(), branchType: 1, resourceId: 'tcc' }
+  let answers = 2
+  for (const type of [1, 11])
+    java.on.set(type, (message, id, from) => void (answers-- > 0 && from.answer(id, java.resultOf(message, from))))
+  const result = client.request(batchOf([branch, BEGIN, branch, BEGIN]))
+  await world.advance(100)
+  java.machine.kill()
+  const again = world.java(java.host)
+  const { messages } = await world.settle(result)
+  t.deepEqual(
+    messages.map(({ resultCode }: Message) => resultCode),
+    [1, 1, 0, 1]
+  )
+  t.deepEqual([again.count(1), again.count(11)], [1, 0])
+})
