@@ -1,13 +1,16 @@
 // `npm run bench`: the command line of the benchmarks. results/README.md describes the method.
 
 import { mkdirSync } from 'node:fs'
+import { namesOf } from './arguments.ts'
 import { compare } from './compare.ts'
 import { measureFar } from './far.ts'
 import { COORDINATORS } from './hot-row/coordinators.ts'
 import { measureHotRow, SALES } from './hot-row/hot-row.ts'
+import { measureLong } from './long.ts'
 import { useSeata } from './peer-side.ts'
 import { DATA } from './servers.ts'
 import { COMPARISONS, SIDES } from './sides.ts'
+import { measureSnapshot } from './snapshot.ts'
 import { measureStock } from './stock.ts'
 import { WORKLOADS } from './workloads.ts'
 
@@ -20,11 +23,15 @@ npm run bench -- hot-row [--sides LIST] [--only LIST] [--client java,node]
   --sides  ${Object.keys(COORDINATORS)}
   --only   ${Object.keys(SALES)}
 npm run bench -- stock
-  Java's client deducts random stock in MariaDB: without a coordinator, with Seata in db mode, and with two peers
+  Java's client deducts random stock in MariaDB: without a coordinator, with Seata in raft mode, and with our cluster
+npm run bench -- long
+  12 minutes of empty transactions with Seata in raft mode, and as many with our cluster
+npm run bench -- snapshot
+  the latency of our cluster while it takes snapshots of 100,000 open transactions
 npm run bench -- far
   the wait of a caller if the coordinator's database is 40 ms away
 npm run bench -- all
-  all of the above with their defaults
+  all of the above with their defaults. A list such as raft,stock,long also shares its warm servers
 These also take:
   --seata PATH     the folder or class path of an installed Seata server; default: 2.0.0 from Maven
   --seconds S      the length of a measurement
@@ -34,13 +41,26 @@ npm run bench -- scale [--only LIST] [--nodes LIST] [--seed N] [--lock-wait MS] 
   clusters of 3, 6 and 12 nodes on virtual time: tcc, tables, hot, order, and row if named. --grown: from a single fragment.
   --uneven: all clients at one gateway. --events: what the cluster changes. --prices: instead, check the prices of the simulation against real processes on Redis`
 
-async function measureAll(options: string[]): Promise<void> {
-  await compare(['raft', ...options])
-  await measureFar(options)
-  await compare(['file,gateway', ...options])
-  await measureHotRow(options)
-  await compare(['db', ...options])
-  await measureStock(options)
+const comparison = (name: keyof typeof COMPARISONS) => (options: string[]) => compare(name, options)
+
+/** In the order in which they run. Seata's raft group comes last, because it cannot be paused while it is needed. */
+const PARTS = {
+  snapshot: measureSnapshot,
+  far: measureFar,
+  sync: comparison('sync'),
+  file: comparison('file'),
+  gateway: comparison('gateway'),
+  'hot-row': measureHotRow,
+  db: comparison('db'),
+  raft: comparison('raft'),
+  stock: measureStock,
+  long: measureLong
+}
+
+async function measure(args: string[]): Promise<void> {
+  const [list, ...options] = /^\w/.test(args[0] ?? '') ? args : ['file', ...args]
+  const names: string[] = list === 'all' ? Object.keys(PARTS) : namesOf(list!, PARTS)
+  for (const [name, part] of Object.entries(PARTS)) if (names.includes(name)) await part(options)
 }
 
 const args = process.argv.slice(2).flatMap((arg) => arg.split(/(?<=^--seata)=/))
@@ -48,11 +68,7 @@ try {
   mkdirSync(DATA, { recursive: true })
   if (args.includes('--seata')) useSeata(args.splice(args.indexOf('--seata'), 2)[1] ?? '')
   if (args.includes('--help')) console.log(USAGE)
-  else if (args[0] === 'hot-row') await measureHotRow(args.slice(1))
-  else if (args[0] === 'stock') await measureStock(args.slice(1))
-  else if (args[0] === 'far') await measureFar(args.slice(1))
-  else if (args[0] === 'all') await measureAll(args.slice(1))
-  else if (args[0] !== 'scale') await compare(args)
+  else if (args[0] !== 'scale') await measure(args)
   else if (!(await (await import('./scale/scale.ts')).measureScale(args.slice(1)))) process.exitCode = 1
 } catch (error) {
   console.error(`\n${(error as Error).message}`)

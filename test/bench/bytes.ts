@@ -61,15 +61,14 @@ function bytesOf(workload: Workload, count: number): { live: number; remembered:
   const fragment = new Fragment(state, settings)
   fragment.lead(NOW)
   const rows = new Rows(workload)
-  const fields = branchFields(workload)
+  const fields = branchFields(workload.branchType)
   const first = transactionId(0, NOW, 0)
   const xidOf = (i: number) => `127.0.0.1:8091:${first + BigInt(i)}`
   for (let i = 0; i < count; i++) {
     const xid = xidOf(i)
     ask(fragment, { type: m.GlobalBegin.code, timeout: 60_000, transactionName: 'bench' }, xid)
     if (workload.branches === 0) continue
-    const { branchType } = workload
-    ask(fragment, { type: m.BranchRegister.code, xid, branchType, lockKey: rows.next(), ...fields })
+    ask(fragment, { type: m.BranchRegister.code, xid, lockKey: rows.next(), ...fields })
   }
   const live = (heapBytes() - before) / count
   if (workload.branches > 0) return { live, remembered: 0 }
@@ -84,7 +83,7 @@ export function measureReplicas(count: number): { running: number; restored: num
   const settings = { ...DEFAULT_SETTINGS, limits: DEFAULT_LIMITS }
   const log = new Writer(count * 512)
   const rows = new Rows(WORKLOADS.at!)
-  const fields = branchFields(WORKLOADS.at!)
+  const fields = branchFields(WORKLOADS.at!.branchType)
   const first = transactionId(0, NOW, 0)
   /** Of a state alone: what led it is gone. */
   const bytesOfState = (fill: (state: State) => void): [number, State] => {
@@ -99,7 +98,7 @@ export function measureReplicas(count: number): { running: number; restored: num
     for (let i = 0; i < count; i++) {
       const xid = `127.0.0.1:8091:${first + BigInt(i)}`
       ask(fragment, { type: m.GlobalBegin.code, timeout: 60_000, transactionName: 'bench' }, xid, log)
-      const branch = { type: m.BranchRegister.code, xid, branchType: BranchType.AT, lockKey: rows.next(), ...fields }
+      const branch = { type: m.BranchRegister.code, xid, lockKey: rows.next(), ...fields }
       ask(fragment, branch, '', log)
     }
   })

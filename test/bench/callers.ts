@@ -4,6 +4,7 @@ import { createHistogram, type RecordableHistogram } from 'node:perf_hooks'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
 import {
   BranchStatus,
+  BranchType,
   exceptionOrdinal,
   GlobalStatus,
   MessageType,
@@ -77,6 +78,8 @@ const micros = (since: number) => Math.max(1, Math.round((performance.now() - si
 export class Callers {
   /** Of whole transactions that ended in the window. */
   readonly latency = times()
+  /** If it is set, each of those latencies is also added here (µs). */
+  recent: number[] | null = null
   /** What went wrong, with how often. */
   readonly errors = new Map<string, number>()
   /** Transactions that ended well, inside the window or not. */
@@ -91,7 +94,6 @@ export class Callers {
   givenUp = 0
   readonly #options: CallersOptions
   readonly #rows: Rows
-  readonly #fields: { resourceId: string; applicationData: string }
   readonly #callers: Caller[] = []
   /** Who has nothing to do, in an open loop. */
   readonly #free: Caller[] = []
@@ -109,7 +111,6 @@ export class Callers {
   constructor(options: CallersOptions, tms: readonly Channel[], rms: readonly Channel[]) {
     this.#options = options
     this.#rows = new Rows(options.workload)
-    this.#fields = branchFields(options.workload)
     for (let i = 0; i < options.callers; i++) {
       this.#callers.push(new Caller(i, this.#rows.table(i), tms[i % tms.length]!, rms[i % rms.length]!))
     }
@@ -195,10 +196,14 @@ export class Callers {
     else caller.tm.send(message, MessageType.Request, caller.nextId())
   }
 
+  #isSlow({ slot }: Caller): boolean {
+    return slot === 0 && this.#options.workload.slowMs !== undefined
+  }
+
   #register(caller: Caller): void {
-    const { branchType } = this.#options.workload
+    const branchType = this.#isSlow(caller) ? BranchType.TCC : this.#options.workload.branchType
     const { xid, lockKey } = caller
-    const message = { type: m.BranchRegister.code, xid, branchType, lockKey, ...this.#fields }
+    const message = { type: m.BranchRegister.code, xid, lockKey, ...branchFields(branchType) }
     if (this.#options.merge) caller.rm.merge(message, caller.nextId(), this.#envelopeId)
     else caller.rm.send(message, MessageType.Request, caller.nextId())
   }
@@ -217,7 +222,11 @@ export class Callers {
   #end(caller: Caller): void {
     this.finished++
     this.inFlight--
-    if (this.#measuring) this.latency.record(micros(caller.startedAt))
+    if (this.#measuring && !this.#isSlow(caller)) {
+      const took = micros(caller.startedAt)
+      this.latency.record(took)
+      this.recent?.push(took)
+    }
     const now = performance.now()
     for (const id of caller.branches) {
       if (!this.#branches.has(id)) continue
@@ -299,6 +308,10 @@ export class Callers {
     const rollback = type === m.BranchRollback.code
     if (rollback && this.#options.workload.hot === 0) this.error('a branch was rolled back')
     const branchStatus = rollback ? BranchStatus.PhaseTwo_Rollbacked : BranchStatus.PhaseTwo_Committed
-    rm.send({ type: type + 1, resultCode: ResultCode.Success, xid, branchId, branchStatus }, MessageType.Response, id)
+    const result = { type: type + 1, resultCode: ResultCode.Success, xid, branchId, branchStatus }
+    const { slowMs } = this.#options.workload
+    if (slowMs && request.branchType === BranchType.TCC)
+      setTimeout(() => rm.send(result, MessageType.Response, id), slowMs)
+    else rm.send(result, MessageType.Response, id)
   }
 }

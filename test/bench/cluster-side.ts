@@ -8,6 +8,13 @@ const NODES = 3
 /** After a pause, the store may elect a leader, and fragments return to their nodes. */
 const RESUME_SECONDS = 8
 const NODE = ['plugin/cli.ts', 'node', '--link', '127.0.0.1:0', '--http-port', '0']
+/** As in docs/reference/stores.md. */
+const ETCD_FLAGS = [
+  '--auto-compaction-mode=periodic',
+  '--auto-compaction-retention=5m',
+  '--quota-backend-bytes=8589934592',
+  '--snapshot-count=2000'
+]
 
 async function startRaftkv(cwd?: string) {
   const ends: (() => unknown)[] = []
@@ -20,18 +27,21 @@ async function startRaftkv(cwd?: string) {
   return { url, pids, stop }
 }
 
-/** @param cwd the checkout that it runs from; default: this one */
-export function ourCluster(store: 'etcd' | 'raftkv', cwd?: string): Side {
+/**
+ * @param cwd the checkout that it runs from; default: this one
+ * @param options of the nodes
+ */
+export function ourCluster(store: 'etcd' | 'raftkv', cwd?: string, options: readonly string[] = []): Side {
   return {
     name: 'cluster',
     what: `fastify-seata, three nodes and a gateway on three members of ${store}`,
     async start() {
-      const kv = await (store === 'etcd' ? EtcdServers.start() : startRaftkv(cwd))
+      const kv = await (store === 'etcd' ? EtcdServers.start(3, ETCD_FLAGS) : startRaftkv(cwd))
       const killStore = () => kv.pids.forEach(kill)
       process.once('exit', killStore)
       const started: Server[] = []
       for (let i = 1; i <= NODES; i++) {
-        started.push(await startNode(`n${i}`, [...NODE, '--name', `n${i}`, '--kv', kv.url], null, {}, cwd))
+        started.push(await startNode(`n${i}`, [...NODE, '--name', `n${i}`, '--kv', kv.url, ...options], null, {}, cwd))
       }
       const links = started.map(({ host, port }) => `${host}:${port}`).join(',')
       const front = await startGateway(['--nodes', links], cwd)

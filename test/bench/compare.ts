@@ -1,11 +1,11 @@
 // Compares servers under the same load: each is started once, warmed for each workload, and measured in turn with the others.
 import { parseArgs } from 'node:util'
 import { namesOf, positive } from './arguments.ts'
-import { javaVersion } from './java-server/peer.ts'
-import { describeMachine, sampleProcesses } from './proc.ts'
+import { describeSetup } from './peer-side.ts'
+import { sampleProcesses } from './proc.ts'
 import { table } from './report.ts'
 import { type WorkloadResult, writeResult } from './results.ts'
-import { type Round, runRound } from './round.ts'
+import { type Round, type RoundOptions, runRound } from './round.ts'
 import { DATA, type Server } from './servers.ts'
 import { COMPARISONS, SIDES } from './sides.ts'
 import { giveTurn } from './turns.ts'
@@ -21,10 +21,9 @@ const NEW_JVM_SECONDS = 120
 
 const warmed = new Set<number>()
 
-function readOptions(args: string[]) {
-  const { values, positionals } = parseArgs({
+function readOptions(part: keyof typeof COMPARISONS, args: string[]) {
+  const { values } = parseArgs({
     args,
-    allowPositionals: true,
     options: {
       sides: { type: 'string' },
       only: { type: 'string' },
@@ -38,8 +37,7 @@ function readOptions(args: string[]) {
   })
   if (values.publish && (values.sides || values.only || values.callers || values.rate))
     throw new Error('--publish takes the sides, workloads and callers of its comparison')
-  return namesOf(positionals[0] ?? 'file', COMPARISONS).map((part) => ({
-    part,
+  return {
     publish: values.publish,
     sides: namesOf(values.sides ?? COMPARISONS[part].sides, SIDES),
     workloads: namesOf(values.only ?? COMPARISONS[part].only, WORKLOADS),
@@ -48,7 +46,7 @@ function readOptions(args: string[]) {
     rounds: positive(values.rounds),
     seconds: positive(values.seconds ?? COMPARISONS[part].seconds),
     maxWarmup: positive(values['max-warmup'])
-  }))
+  }
 }
 
 /** Rejects after a wrong answer, or if a branch gets no phase two. */
@@ -58,9 +56,9 @@ export async function run(
   callers: number | null,
   seconds: number,
   number = 0,
-  rate: number | null = null
+  more: Partial<Pick<RoundOptions, 'rate' | 'slices'>> = {}
 ) {
-  const load = { workload, callers, connections: null, merge: WORKLOADS[workload]!.mergeRm, rate }
+  const load = { workload, callers, connections: null, merge: WORKLOADS[workload]!.mergeRm, rate: null, ...more }
   const warmup = LEAD_SECONDS + (giveTurn(server) ? (server.resumeSeconds ?? 0) : 0)
   const round = await runRound(server, { ...load, warmup, seconds }, number)
   if (round.errors > 0) throw new Error(`${server.name}: ${JSON.stringify(round.errorTexts)}`)
@@ -80,12 +78,9 @@ export async function warmServer(server: Server, workload: string, maxSeconds: n
   return { name: server.name, ...result }
 }
 
-export async function compare(args: string[]): Promise<void> {
-  for (const options of readOptions(args)) await comparePart(options)
-}
-
-async function comparePart(o: ReturnType<typeof readOptions>[number]): Promise<void> {
-  const machine = { ...describeMachine(DATA), java: javaVersion() }
+export async function compare(part: keyof typeof COMPARISONS, args: string[]): Promise<void> {
+  const o = readOptions(part, args)
+  const machine = describeSetup()
   if (o.publish) checkPublishable(machine.commit, [])
   console.log(`commit ${machine.commit}, ${machine.cores} cores, load average ${machine.loadAverage.toFixed(1)}`)
   const sides = o.sides.map((name) => ({ ...SIDES[name](), name }))
@@ -105,14 +100,14 @@ async function comparePart(o: ReturnType<typeof readOptions>[number]): Promise<v
     const rounds: Round[] = []
     for (let number = 1; number <= o.rounds; number++)
       for (const server of number % 2 === 1 ? servers : servers.toReversed())
-        rounds.push(await run(server, workload, o.callers, o.seconds, number, o.rate))
+        rounds.push(await run(server, workload, o.callers, o.seconds, number, { rate: o.rate }))
     console.log(table(rounds))
     result[workload] = { what, warmUps, rounds }
   }
   giveTurn(null)
   for (const server of servers) await server.stop()
   const head = {
-    part: o.part,
+    part,
     date: new Date().toISOString(),
     machine,
     sides: sides.map(({ name, what }) => ({ name, what }))

@@ -16,6 +16,7 @@ const USAGE = `node test/bench/load.ts --port PORT [options]
   --rate N            an open loop: so many transactions begin per second, whatever becomes of them
   --warmup SECONDS    default 3
   --seconds SECONDS   the measured window; default 10
+  --slice SECONDS     also prints the latencies of each such part of the window
   --drain SECONDS     how long to wait for branches still owed; default 60`
 
 const { values } = parseArgs({
@@ -30,6 +31,7 @@ const { values } = parseArgs({
     rate: { type: 'string', default: '' },
     warmup: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '10' },
+    slice: { type: 'string', default: '' },
     drain: { type: 'string', default: '60' },
     help: { type: 'boolean', default: false }
   }
@@ -47,6 +49,13 @@ interface Percentiles {
   readonly max: number
 }
 
+/** The transactions that ended in a part of the window. */
+export interface Slice {
+  readonly seconds: number
+  /** In µs. */
+  readonly latencies: readonly number[]
+}
+
 /** What counts was in the window. */
 export interface LoadResult {
   readonly workload: string
@@ -55,6 +64,8 @@ export interface LoadResult {
   readonly merge: boolean
   /** Of an open loop, transactions that were to begin per second; null: a closed loop. */
   readonly rate: number | null
+  /** How long the load ran before the window (s). */
+  readonly warmup: number
   readonly seconds: number
   readonly transactions: number
   readonly txPerSecond: number
@@ -117,6 +128,17 @@ function percentiles(histogram: RecordableHistogram): Percentiles {
   return { p50: ms(50), p90: ms(90), p99: ms(99), max: histogram.count === 0 ? 0 : histogram.max / 1000 }
 }
 
+async function printSlices(callers: Callers, sliceMs: number, windowMs: number): Promise<void> {
+  const start = performance.now()
+  for (let end = sliceMs, from = start; end <= windowMs; end += sliceMs) {
+    const latencies = (callers.recent = [])
+    await sleep(Math.max(1, start + end - performance.now()))
+    const now = performance.now()
+    console.log(JSON.stringify({ seconds: (now - from) / 1000, latencies } satisfies Slice))
+    from = now
+  }
+}
+
 let window = { seconds: 0, owed: 0, owedSeconds: 0, cpuSeconds: 0, bytesSent: 0, bytesReceived: 0 }
 
 function finish(callers: Callers): never {
@@ -128,6 +150,7 @@ function finish(callers: Callers): never {
     connections: connectionCount,
     merge: values.merge,
     rate,
+    warmup: Number(values.warmup),
     ...window,
     transactions: latency.count,
     txPerSecond: window.seconds === 0 ? 0 : latency.count / window.seconds,
@@ -161,7 +184,8 @@ const cpuBefore = process.cpuUsage()
 const { sent, received } = traffic
 const began = performance.now()
 callers.measure()
-await sleep(Number(values.seconds) * 1000)
+const windowMs = Number(values.seconds) * 1000
+await (values.slice === '' ? sleep(windowMs) : printSlices(callers, Number(values.slice) * 1000, windowMs))
 callers.measured()
 const ended = performance.now()
 const cpu = process.cpuUsage(cpuBefore)

@@ -3,8 +3,9 @@ import type { ChildProcess } from 'node:child_process'
 import { Processes } from '../interop/processes.ts'
 import { startSeataDatabase } from './java-server/database.ts'
 import { type Installed, installedAt } from './java-server/installed.ts'
-import { type PeerOptions, startPeer } from './java-server/peer.ts'
-import { makeDir, removeDir, type Side, started, startGateway, stop } from './servers.ts'
+import { javaVersion, type PeerOptions, startPeer } from './java-server/peer.ts'
+import { describeMachine, type Machine } from './proc.ts'
+import { DATA, makeDir, removeDir, type Side, started, startGateway, stop } from './servers.ts'
 import { pausable } from './turns.ts'
 
 interface Store {
@@ -32,6 +33,7 @@ export const STORES: { readonly [Mode in PeerOptions['mode']]?: (dir: string) =>
 
 const MODES = {
   file: 'file mode, which answers before it flushes',
+  sync: 'file mode with `flushDiskMode=sync`, which flushes before it answers',
   db: 'db mode, one server with one MariaDB, which flushes every commit',
   raft: 'raft mode, three servers, which flush every write'
 }
@@ -40,8 +42,12 @@ const MODES = {
 export type WayToStore = (port: number) => Promise<number>
 export const DIRECTLY: WayToStore = async (port) => port
 
-/** On two cores, Java's common pool starts a thread for each part of a merged request if they run in parallel. */
-const TUNING = ['-Dseata.server.enable-parallel-request-handle=false']
+/**
+ * On two cores, Java's common pool starts a thread for each part of a merged request if they run in parallel. That only
+ * pays if the parts wait for other processes.
+ */
+const isParallel = (mode: keyof typeof MODES): boolean =>
+  process.env.PARALLEL ? process.env.PARALLEL === '1' : mode === 'db' || mode === 'raft'
 
 let installed: Installed | undefined
 
@@ -50,26 +56,32 @@ export function useSeata(place: string): void {
   installed = installedAt(place)
 }
 
-/** @param java in file mode */
-export function behindGateway(java: Side): Side {
+const seataVersion = (): string => installed?.version ?? '2.0.0'
+
+export const describeSetup = (): Machine => ({ ...describeMachine(DATA), java: javaVersion(), seata: seataVersion() })
+
+/** @param cwd the checkout that the gateway runs from; default: this one */
+export function behindGateway(java: Side, mode: 'file' | 'db', cwd?: string): Side {
   return {
-    name: 'seata-gateway',
+    name: `gateway-${mode}`,
     what: `a gateway of fastify-seata in front of ${java.what}`,
     async start() {
       const server = await java.start()
-      const gateway = await startGateway(['--upstream', `java:file://${server.host}:${server.port}`])
+      const gateway = await startGateway(['--upstream', `java:${mode}://${server.host}:${server.port}`], cwd)
       const roles = { gateway: gateway.pids, server: server.pids }
       return { ...gateway, pids: Object.values(roles).flat(), roles, stop: () => gateway.stop().then(server.stop) }
     }
   }
 }
 
-export function seata(root: string, mode: keyof typeof MODES, way = DIRECTLY): Side {
-  const name = `seata-${mode}`
-  const options = { installed, mode, logLevel: 'WARN', heap: '2048m', flush: 'async', jvm: TUNING } as const
+export function seata(root: string, kind: keyof typeof MODES, way = DIRECTLY): Side {
+  const name = `seata-${kind}`
+  const [mode, flush] = kind === 'sync' ? (['file', 'sync'] as const) : ([kind, 'async'] as const)
+  const jvm = [`-Dseata.server.enable-parallel-request-handle=${isParallel(kind)}`]
+  const options = { installed, mode, logLevel: 'WARN', heap: '2048m', flush, jvm } as const
   return {
     name,
-    what: `Seata ${installed?.version ?? '2.0.0'}, ${MODES[mode]}`,
+    what: `Seata ${seataVersion()}, ${MODES[kind]}`,
     async start() {
       const dir = makeDir(root, 'peer')
       const store = await STORES[mode]?.(dir)

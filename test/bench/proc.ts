@@ -101,6 +101,8 @@ export interface Machine {
   /** Of the project, with a + when the checkout differs from it. */
   readonly commit: string
   readonly java?: string | null
+  /** The version of Seata's server. */
+  readonly seata?: string
 }
 
 /** What the bench itself changes does not make another product. */

@@ -1,6 +1,24 @@
-// What the gate of the bench takes for a loss.
+// How the bench computes its figures, and what its gate takes for a loss.
 import test from 'ava'
-import { isLoss } from './report.ts'
+import { isLoss, percentile, spreadOf, variation } from './report.ts'
+import type { Round } from './round.ts'
+
+test('the finished rate spreads a late phase two over the whole time of the load', (t) => {
+  const round = { server: 'a', txPerSecond: 900, warmup: 2, seconds: 8, owedSeconds: 5 } as Round
+  t.is(spreadOf([round], 'a', 'finished tx/s')!.median, 600)
+})
+
+test('percentiles and the variation, where a stall has no percentile', (t) => {
+  t.is(
+    percentile(
+      Array.from({ length: 200 }, (_, i) => 200 - i),
+      0.99
+    ),
+    198
+  )
+  t.is(percentile([], 0.99), null)
+  t.is(variation([90, 110]), 0.1)
+})
 
 test('a loss that nearly every round shows is one', (t) => {
   t.true(isLoss([0.7, 0.72, 0.69, 0.8, 0.71, 0.7, 0.95, 0.7], 0.85))

@@ -14,8 +14,8 @@ export const FIGURES: readonly Figure[] = [
   { name: 'tx/s', digits: 0, of: (r) => r.txPerSecond },
   { name: 'p50 ms', digits: 2, of: (r) => r.latencyMs.p50 },
   { name: 'p99 ms', digits: 2, of: (r) => r.latencyMs.p99 },
-  // A commit of AT is answered before its phase two: who leaves that for later is not done with the window.
-  { name: 'tx/s with phase two', digits: 0, of: (r) => (r.txPerSecond * r.seconds) / (r.seconds + r.owedSeconds) },
+  // An AT commit is answered before its phase two. What is left of that has piled up since the load began.
+  { name: 'finished tx/s', digits: 0, of: (r) => r.txPerSecond / (1 + r.owedSeconds / (r.warmup + r.seconds)) },
   { name: 'server CPU s per 1,000 tx', digits: 4, of: (r) => perThousand(r.serverCpuSeconds, r) },
   ...['gateway', 'nodes', 'store'].map((role) => ({
     name: `of that, ${role}`,
@@ -52,6 +52,18 @@ export function spread(values: readonly number[]): Spread | null {
   const middle = sorted.length >> 1
   const median = sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2
   return { median, min: sorted[0]!, max: sorted.at(-1)! }
+}
+
+/** The value that this share of all values does not exceed; null if there are none. */
+export function percentile(values: readonly number[], share: number): number | null {
+  return Float64Array.from(values).sort()[Math.ceil(share * values.length) - 1] ?? null
+}
+
+/** The standard deviation as a share of the mean. */
+export function variation(values: readonly number[]): number {
+  const meanOf = (all: readonly number[]) => all.reduce((sum, value) => sum + value, 0) / all.length
+  const mean = meanOf(values)
+  return Math.sqrt(meanOf(values.map((value) => (value - mean) ** 2))) / mean
 }
 
 /** In the order in which they ran. */

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { type Counters, difference, readCounters } from './counters.ts'
-import type { LoadResult } from './load.ts'
+import type { LoadResult, Slice } from './load.ts'
 import { machineBusySeconds, type ProcessSample, sampleProcesses } from './proc.ts'
 import type { Server } from './servers.ts'
 
@@ -15,6 +15,7 @@ export interface RoundOptions {
   readonly rate: number | null
   readonly warmup: number
   readonly seconds: number
+  readonly slices?: { readonly seconds: number; add(slice: Slice): void }
   /** Gets the load program when it starts. */
   readonly onSpawn?: (load: ChildProcess) => void
 }
@@ -65,6 +66,7 @@ function loadArguments(server: Server, o: RoundOptions): string[] {
     if (o[name] !== null) args.push(`--${name}`, String(o[name]))
   }
   if (!o.merge) args.push('--no-merge')
+  if (o.slices) args.push('--slice', String(o.slices.seconds))
   return args
 }
 
@@ -87,11 +89,12 @@ export async function runRound(
   const samples: Promise<Sample>[] = []
   let load: LoadResult | null = null
   for await (const line of createInterface({ input: child.stdout })) {
-    const message = JSON.parse(line) as LoadResult | { event: string }
+    const message = JSON.parse(line) as LoadResult | Slice | { event: string }
     if ('event' in message) {
       samples.push(sample(server))
       onEvent(message.event)
-    } else load = message
+    } else if ('latencies' in message) o.slices?.add(message)
+    else load = message
   }
   process.off('exit', kill)
   if (load === null) throw new Error(`the load program gave no result against ${server.name}`)

@@ -12,6 +12,7 @@ function keptWarm(side: () => Side): () => Side {
 }
 
 const seataFile = keptWarm(() => seata(DATA, 'file'))
+const seataDb = keptWarm(() => seata(DATA, 'db'))
 
 export const SIDES = {
   ours: () => ours(DATA),
@@ -22,16 +23,21 @@ export const SIDES = {
   'released-cluster': () => ourCluster('etcd', checkout(RELEASED.at(-1)!)),
   'released-raftkv': () => ourCluster('raftkv', checkout(RELEASED.at(-1)!)),
   'seata-file': seataFile,
-  'seata-gateway': () => behindGateway(seataFile()),
-  'seata-db': keptWarm(() => seata(DATA, 'db')),
-  'seata-raft': () => seata(DATA, 'raft'),
+  'seata-sync': () => seata(DATA, 'sync'),
+  'seata-db': seataDb,
+  'seata-raft': keptWarm(() => seata(DATA, 'raft')),
+  'gateway-file': () => behindGateway(seataFile(), 'file'),
+  'gateway-db': () => behindGateway(seataDb(), 'db'),
+  'released-gateway-file': () => behindGateway(seataFile(), 'file', checkout(RELEASED.at(-1)!)),
+  'released-gateway-db': () => behindGateway(seataDb(), 'db', checkout(RELEASED.at(-1)!)),
   stub: () => flushingStub(DATA)
 } satisfies Record<string, () => Side>
 
 /** What is published for each mode of Seata's server. The second side is that server, and the others are compared with it. */
 export const COMPARISONS = {
-  db: { sides: 'peers,seata-db', only: 'at', seconds: '10' },
+  db: { sides: 'peers,seata-db,gateway-db', only: 'at', seconds: '10' },
   raft: { sides: 'cluster,seata-raft,raftkv', only: 'at', seconds: '10' },
-  file: { sides: 'ours,seata-file', only: 'at,tcc,unmerged,empty', seconds: '6' },
-  gateway: { sides: 'seata-gateway,seata-file', only: 'at', seconds: '6' }
+  sync: { sides: 'ours,seata-sync', only: 'at', seconds: '10' },
+  file: { sides: 'ours,seata-file', only: 'at,tcc,empty', seconds: '6' },
+  gateway: { sides: 'gateway-file,seata-file', only: 'at', seconds: '6' }
 } as const

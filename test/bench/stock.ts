@@ -23,9 +23,9 @@ const PARSER = 'com.alibaba:druid:1.2.23'
 export async function measureStock(args: string[]): Promise<void> {
   const { seconds, maxWarmup, save } = tablePart('stock', args)
   const [relay, inventory] = [await startRelay(), await startInventory(makeDir(DATA, 'mariadb'), true, ROWS)]
-  const [seata, peers] = [await SIDES['seata-db']().start(), await SIDES.peers().start()]
-  const warmUps = [await warmServer(seata, 'at', maxWarmup), await warmServer(peers, 'at', maxWarmup)]
-  relay.use([peers])
+  const [seata, cluster] = [await SIDES['seata-raft']().start(), await SIDES.cluster().start()]
+  const warmUps = [await warmServer(seata, 'at', maxWarmup), await warmServer(cluster, 'at', maxWarmup)]
+  relay.use([cluster])
   const program = ['-cp', await buildJavaClient(makeDir(DATA, 'java'), [PARSER]), 'RandomStock', relay.addresses[0]!]
   const callers = new Dialogue(findTool('java'), [...program, inventory.url, String(CALLERS), String(ROWS)])
   started.add(callers.child.pid!)
@@ -58,7 +58,11 @@ export async function measureStock(args: string[]): Promise<void> {
     server,
     rounds: [] as Awaited<ReturnType<typeof run>>[]
   })
-  const sides = [side('no global transaction', null), side('Seata, db mode', seata), side('two peers', peers)]
+  const sides = [
+    side('no global transaction', null),
+    side('Seata, raft mode', seata),
+    side('a gateway and three nodes on etcd', cluster)
+  ]
   for (const { name, server } of sides.toReversed()) {
     await turnTo(server)
     warmUps.push({ name, ...(await warmUp(`Java with ${name}`, maxWarmup, () => run(server, PERIOD_MS))) })
@@ -71,7 +75,7 @@ export async function measureStock(args: string[]): Promise<void> {
     }
   await inventory.check(allCommits)
   await stop(callers.child, 'SIGKILL')
-  for (const one of [peers, seata, inventory]) await one.stop()
+  for (const one of [cluster, seata, inventory]) await one.stop()
 
   const rows = sides.map(({ name, rounds }) => {
     const rate = spread(rounds.map(({ perSecond }) => perSecond))!

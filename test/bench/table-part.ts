@@ -1,22 +1,21 @@
 // The options and the result file of a benchmark whose result is one table.
 import { parseArgs } from 'node:util'
 import { positive } from './arguments.ts'
-import { javaVersion } from './java-server/peer.ts'
-import { describeMachine } from './proc.ts'
+import { describeSetup } from './peer-side.ts'
 import { addMeasured, type Table, type WorkloadResult } from './results.ts'
 import { DATA } from './servers.ts'
 import { checkPublishable } from './warm-up.ts'
 
-export function tablePart(part: string, args: string[]) {
+export function tablePart(part: string, args: string[], seconds = 10) {
   const { values } = parseArgs({
     args,
     options: {
-      seconds: { type: 'string', default: '10' },
+      seconds: { type: 'string', default: String(seconds) },
       'max-warmup': { type: 'string', default: '600' },
       publish: { type: 'boolean', default: false }
     }
   })
-  const machine = { ...describeMachine(DATA), java: javaVersion() }
+  const machine = describeSetup()
   const { commit } = machine
   if (values.publish) checkPublishable(commit, [])
   return {

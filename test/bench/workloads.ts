@@ -18,6 +18,8 @@ export interface Workload {
   readonly mergeTm: boolean
   /** TM connections, and as many RM connections. */
   readonly connections: number
+  /** The first caller has TCC branches instead, whose commit takes this long. Its transactions are not measured. */
+  readonly slowMs?: number
 }
 
 const EMPTY: Workload = {
@@ -46,6 +48,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   tcc: { ...EMPTY, what: 'begin, one TCC branch, commit', callers: 32, branches: 1, branchType: BranchType.TCC },
   at: AT,
   unmerged: { ...AT, what: 'as `at`, but the RM does not merge its requests', mergeRm: false },
+  slow: { ...AT, what: 'as `at`, but one caller has a TCC branch that needs 200 ms to commit', slowMs: 200 },
   at4: {
     ...AT,
     what: 'begin, four AT branches that lock four rows each, commit; no lock conflicts',
@@ -82,9 +85,9 @@ const TCC_CONTEXT = JSON.stringify({
 })
 
 /** What a branch of each type says of itself. */
-export function branchFields({ branchType }: Workload): { resourceId: string; applicationData: string } {
-  if (branchType === BranchType.TCC) return { resourceId: RESOURCES.tcc, applicationData: TCC_CONTEXT }
-  return { resourceId: RESOURCES.at, applicationData: '' }
+export function branchFields(branchType: number): { branchType: number; resourceId: string; applicationData: string } {
+  if (branchType === BranchType.TCC) return { branchType, resourceId: RESOURCES.tcc, applicationData: TCC_CONTEXT }
+  return { branchType, resourceId: RESOURCES.at, applicationData: '' }
 }
 
 /** Lock keys of one workload. */

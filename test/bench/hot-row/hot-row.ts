@@ -6,8 +6,8 @@ import { findTool } from '../../interop/processes.ts'
 import { buildJavaClient, Dialogue } from '../../java/java-client.ts'
 import { namesOf, positive } from '../arguments.ts'
 import { warmServer } from '../compare.ts'
-import { javaVersion } from '../java-server/peer.ts'
-import { describeMachine, sampleProcesses } from '../proc.ts'
+import { describeSetup } from '../peer-side.ts'
+import { sampleProcesses } from '../proc.ts'
 import { writeResult } from '../results.ts'
 import { DATA, makeDir, type Server, started, stop } from '../servers.ts'
 import { SIDES } from '../sides.ts'
@@ -43,9 +43,9 @@ type Client = 'java' | 'node'
 
 /** The sales that confirm the targets. Seata comes late, because the clients still get faster. */
 const PLAN: Record<keyof typeof COORDINATORS, Partial<Record<Client, string>>> = {
-  ours: { java: 'local' },
-  two: { java: 'some,search,work,auto,local', node: 'local' },
-  split: { java: 'local', node: 'local' },
+  ours: { java: 'search,work,auto,local', node: 'local' },
+  two: { java: 'local' },
+  split: {},
   seata: { java: 'work,auto,local', node: 'local' },
   front: { java: 'local' },
   fronts: {},
@@ -169,7 +169,7 @@ function readOptions(args: string[]) {
 
 export async function measureHotRow(args: string[]): Promise<void> {
   const o = readOptions(args)
-  const machine = { ...describeMachine(DATA), java: javaVersion() }
+  const machine = describeSetup()
   if (o.publish) checkPublishable(machine.commit, [])
   const relay = await startRelay()
   const shops = await Promise.all(o.clients.map((client) => prepare(client, relay.addresses)))
