@@ -3,7 +3,7 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import { checkStoreUrl } from '../../tc-core/storage/check-url.ts'
 import { unusedSecret } from '../alerts/delivery.ts'
 import type { Config } from '../config/config.ts'
-import { type Command, optionsFor } from '../config/options/options.ts'
+import { type Command, defaultOf, optionsFor } from '../config/options/options.ts'
 import { routeGroupsOf } from '../config/options/routes.ts'
 import { isManagedEtcd, urlsOf } from '../config/options/values.ts'
 import { checkEtcd } from '../managed-etcd/check.ts'
@@ -23,6 +23,8 @@ import { type Arguments, peekArguments, shownOptions } from './common/arguments.
 import type { Context } from './common/command.ts'
 import { notesOf } from './common/notes.ts'
 import { plain } from './common/terminal.ts'
+
+const DERIVED = 'derived from other settings'
 
 /** Rejects with SEATA_OPTION_INVALID. */
 export async function check(command: Command, { args, env, terminal: { print } }: Context): Promise<void> {
@@ -47,14 +49,16 @@ export async function check(command: Command, { args, env, terminal: { print } }
 
 /** The given options come last, where a terminal still shows them. */
 function settingLines(command: Command, config: Config): string[] {
-  const { sources } = config
-  const defaults = optionsFor(command).flatMap(({ key, isObsolete }) => (isObsolete || key in sources ? [] : key))
-  const keys = [...defaults, ...Object.keys(sources)]
+  const implicit = optionsFor(command)
+    .filter(({ key, isObsolete }) => !isObsolete && !(key in config.sources))
+    .map((option) => [option.key, Reflect.get(config, option.key) === defaultOf(command, option) ? 'default' : DERIVED])
+  const sources: Record<string, string> = { ...Object.fromEntries(implicit), ...config.sources }
+  const keys = Object.keys(sources)
   const shown = shownOptions(config, keys)
   const width = Math.max(...keys.map(({ length }) => length))
   return keys.map((key) => {
     const value = String(shown[key]) || '""'
-    return plain(`${key.padEnd(width)}  ${value.padEnd(width)}  (${sources[key as keyof typeof sources] ?? 'default'})`)
+    return plain(`${key.padEnd(width)}  ${value.padEnd(width)}  (${sources[key]})`)
   })
 }
 

@@ -53,6 +53,12 @@ test('it fails for what would prevent a start', async (t) => {
     await t.throwsAsync(check(words), { code: 'SEATA_OPTION_INVALID', message })
 })
 
+test('a value that follows from another setting is not called a default', async (t) => {
+  const text = await check('start --http-port 7000 --kv postgres://127.0.0.1/seata')
+  t.deepEqual(text.match(/^\w+(?= .*\(derived from other settings\)$)/gm)?.sort(), ['peers', 'port'])
+  t.notRegex(await check('start'), /derived/)
+})
+
 test('the gateway and the node of a command know what was given, even if it equals the default', (t) => {
   const { config } = readArguments('start', ['--trace-keep', 'rollback,timeout,slow'], { SEATA_PORT: '' })
   for (const { sources } of [config, pluginConfig(config), nodeConfig(config)])
