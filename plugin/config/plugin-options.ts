@@ -2,7 +2,7 @@
 import type { Choice, Choices, Duration, Integer, List, Size, Switch } from './options/written.ts'
 
 export type PluginOptions = {
-  /** Address to listen on. Set `0.0.0.0` to accept connections from other machines. Allowed: an address or host name, without a port. Default: `127.0.0.1`. */
+  /** Address to listen on. Set `0.0.0.0` to accept connections from other machines, and then set up a login (docs/guides/operate/access.md). Allowed: an address or host name, without a port. Default: `127.0.0.1`. */
   host?: string
   /** Port for Seata clients. Set `0` to let the system choose a free port. Allowed: a whole number, 0 to 65535. Default: `8091`. */
   port?: Integer

@@ -49,8 +49,6 @@ function sectionOf(command: Command): string {
     code(command.createHelp().commandUsage(command)),
     command.name() === 'cluster' ? CLUSTER : marked(description),
     ['```text', ...command.examples, '```'].join('\n'),
-    command.examples.some((example) => example.includes('0.0.0.0')) &&
-      'With `--host 0.0.0.0`, the server listens on all addresses, so it needs [a login](../guides/operate/access.md).',
     subcommands.length > 0 && tableOf(['command', 'what it does'], subcommands),
     rows.length > 0 && tableOf(['argument or option', 'meaning'], rows),
     isServer(command) && '[Configuration](./configuration.md) describes every option.',

@@ -68,7 +68,7 @@ const TABLE = [
     // A single colon would separate a port.
     pattern: '^([^\\s/:]+|[^\\s/:]*:[^\\s/:]*:[^\\s/]*)$',
     form: 'an address or host name, without a port',
-    doc: 'Address to listen on. Set `0.0.0.0` to accept connections from other machines.'
+    doc: 'Address to listen on. Set `0.0.0.0` to accept connections from other machines, and then set up [a login](guides/operate/access.md).'
   },
   integer(
     'port',
