@@ -1,4 +1,5 @@
-// A leader's appends: pipelined up to the window, confirmed in order, ended for good by the first index that another writer has.
+// A leader's appends: confirmed in order, and ended for good by the first index that another writer has.
+// A node keeps one append in flight. Tests also use two, as the leaders of older releases do.
 import { invariant } from '../base/invariant.ts'
 import { type Anchor, anchorOf, recordAnchor, writeAnchored } from './anchor.ts'
 import type { LogContext } from './context.ts'
