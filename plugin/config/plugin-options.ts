@@ -22,13 +22,13 @@ export type PluginOptions = {
   resolveAdvertise?: Switch
   /** Makes the server refuse discovery requests for unknown names, which reveals misconfigured clients. A Java client with `registry.type = "raft"` asks for the addresses of the servers under the name in its `service.vgroupMapping` setting. By default, the server answers for any name. With this option, it answers only for `default` and the names that you list. Allowed: NAME,NAME,…. */
   discoveryGroups?: List
-  /** A permanent address, such as a Kubernetes Service, that forwards to the HTTP ports of your servers. A Java client with `registry.type = "raft"` gets new server addresses from a server that it already knows. If all servers change their addresses, the client has nobody to ask. With this option, each server also tells clients the permanent address, so that they can always ask there. Allowed: HOST:PORT. */
+  /** A permanent address, such as a Kubernetes Service, that forwards to the HTTP ports of your servers. Java clients ask there (docs/guides/java/connect.md#several-gateways) if all servers have changed their addresses. Allowed: HOST:PORT. */
   discoveryAddress?: string
   /** Addresses of this server in other networks, such as outside Kubernetes. A Java client with `registry.type = "raft"` chooses among them (docs/guides/java/connect.md#clients-in-another-network) with `registry.preferredNetworks`. Default: the advertised address. Allowed: HOST:HTTP_PORT:PORT,… with up to 16 addresses. */
   externalAddresses?: List
-  /** Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another server. The server waits only if those clients find their servers through a service registry or with `registry.type = "raft"`. Ctrl-C stops the server without this wait. Allowed: a whole number of seconds, 0 to 3600. Default: `13`. */
+  /** Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another server. See stopping a server (docs/concepts/failover.md#stopping-a-server). Allowed: a whole number of seconds, 0 to 3600. Default: `13`. */
   shutdownWait?: Duration
-  /** Seconds for which a begin or a branch waits during an outage of the store or a failover. Once the outage has lasted this long, new ones fail at once. A shorter time frees the threads of your services sooner. Keep it below the request timeout of your clients, which is 15 s for a branch in Java. Allowed: a whole number of seconds, 1 to 25. Default: `13`. */
+  /** Seconds for which a begin or a branch waits during an outage of the store or a failover. See how to choose it (docs/concepts/failover.md#while-the-store-is-away). Allowed: a whole number of seconds, 1 to 25. Default: `13`. */
   outageWait?: Duration
   /** URL template with which the web console links to a trace in your tracing system. Write `{trace}` where the trace id belongs. Allowed: a URL with {trace}. */
   traceUrl?: string
@@ -42,15 +42,15 @@ export type PluginOptions = {
   needsSharedStore?: Switch
   /** A separate address on which this peer accepts connections from other peers. The peer uses both the given port and the next higher port. Default: other peers connect to the port for Seata clients. Allowed: HOST:PORT. */
   peerLink?: string
-  /** The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. To find the id, read the field `storeId` of `GET /health/detail`. Update this option after you restore a backup, because each restore gives the id a new suffix, called the generation. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation. */
+  /** The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. See the id of a store (docs/reference/stores.md#the-id-of-a-store). Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation. */
   storeId?: string
   /** Name of the cluster. Coordinators with different names keep separate data, even in the same store. Allowed: up to 64 letters, digits, dots, dashes and underscores. Default: `default`. */
   cluster?: string
   /** Secret with which all peers, nodes and gateways authenticate each other. Without a key, the nodes of a cluster accept connections from any process. See the cluster key (docs/guides/operate/security.md#the-cluster-key). */
   clusterKey?: string
-  /** Whether connections must be encrypted. This option applies once you have set a certificate in `tlsCert`. The value `optional` accepts both TLS and unencrypted connections, while `required` accepts only TLS. The value `verified` requires TLS and a client certificate signed by an authority in `tlsCa`. Default: `optional`. */
+  /** Whether connections must be encrypted. This option applies once you have set a certificate in `tlsCert`. See TLS (docs/guides/operate/security.md#tls). Default: `optional`. */
   tls?: Choice<'optional' | 'required' | 'verified'>
-  /** Overrides the option `tls` for the connections of Seata clients. Java and Go clients do not support TLS, so either set this option to `optional`, or connect those clients through a TLS tunnel. Default: the value of `tls`. */
+  /** Overrides the option `tls` for the connections of Seata clients. Java and Go clients need `optional`, or a tunnel (docs/guides/operate/security.md#tls-for-java-and-go-clients). Default: the value of `tls`. */
   tlsClients?: Choice<'optional' | 'required' | 'verified' | ''>
   /** PEM file with the certificate chain of this process. If you set this option, all ports accept TLS. The process reloads the file when it changes. Allowed: the path of a file. */
   tlsCert?: string
@@ -110,7 +110,7 @@ export type PluginOptions = {
   rollbackFailedXa?: Switch
   /** Lets an application commit or roll back only the transactions that it began. This option also prevents an application from reporting that another application's branch has succeeded or failed. See rules for clients (docs/guides/operate/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
-  /** Limits how many transactions of a given name run at once, so that they do not compete for the same hot row (docs/guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. If you give a name without a number, the coordinator finds a limit by itself once it sees lock conflicts. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers. Allowed: transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none. */
+  /** Limits how many transactions of a given name run at once, so that they do not compete for the same hot row (docs/guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers. Allowed: transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none. */
   loadControl?: List
   /** Lets a branch wait at the coordinator for a row that another transaction has locked. The branch gives up if one transaction keeps the lock for this many ms. With the value `0`, the branch gets a lock conflict at once. See waiting for a lock (docs/guides/operate/hot-rows.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
@@ -122,7 +122,7 @@ export type PluginOptions = {
   undoLogSaveDays?: Duration
   /** Interval in ms at which the coordinator tells services in AT mode to delete old undo logs. Allowed: a whole number of ms, 1000 to 2147483647. Default: `86400000`. */
   undoLogDeletePeriod?: Duration
-  /** Seconds after which a leader takes the next snapshot. A new leader starts counting again. The coordinator appends every change to a log in its store. A snapshot saves the complete current state, so that the older log records can be deleted. Allowed: a whole number of seconds, 1 to 86400. Default: `600`. */
+  /** Seconds after which a leader takes the next snapshot (docs/reference/glossary.md). A new leader starts counting again. Allowed: a whole number of seconds, 1 to 86400. Default: `600`. */
   snapshotInterval?: Duration
   /** Maximum number of log records between two snapshots. Allowed: a whole number, 1 or more. Default: `200000`. */
   snapshotRecords?: Integer
@@ -132,7 +132,7 @@ export type PluginOptions = {
   historyDays?: Duration
   /** Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. In a store that is too small for it, a quarter of the quota is used. The value `0` turns the history off. Allowed: a whole number of bytes, 0 or more. Default: `268435456`. */
   historyBytes?: Size
-  /** Maximum number of open transactions in one fragment (docs/reference/glossary.md). When a fragment is full, new transactions begin in other fragments. When all fragments are full, new transactions are refused. In an existing cluster, change the cluster setting of the same name (docs/guides/operate/cluster.md#settings) instead. Allowed: a whole number, 1 to 2147483647. Default: `500000`. */
+  /** Maximum number of open transactions in one fragment (docs/reference/glossary.md). In an existing cluster, change the cluster setting of the same name (docs/guides/operate/cluster.md#settings) instead. Allowed: a whole number, 1 to 2147483647. Default: `500000`. */
   maxTransactions?: Integer
   /** Maximum number of branches in one transaction. The coordinator refuses further ones. Allowed: a whole number, 1 to 2147483647. Default: `5000`. */
   maxBranches?: Integer

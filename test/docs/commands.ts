@@ -30,6 +30,13 @@ const allRows = [...commands.values()].flatMap(ownRowsOf)
 const isShared = (row: string[]) => allRows.filter((other) => other.join() === row.join()).length >= MIN_SHARING
 const sharedRows = [...new Map(allRows.filter(isShared).map((row) => [row.join(), row])).values()]
 
+const CONFIGURATION = '[Configuration](./configuration.md) describes every option.'
+const GUIDES: Readonly<Record<string, string>> = {
+  tx: 'See [actions](../guides/operate/on-call.md#actions), also for changing several transactions at once.',
+  move: 'Follow [the migration guide](../guides/java/migration.md#4-move-the-groups).',
+  rescue: 'Follow [the steps for a lost majority](./managed-etcd.md).'
+}
+
 function sectionOf(command: Command): string {
   const own = ownRowsOf(command)
   const shared = own.filter(isShared).map(([flags]) => `[${flags}](#shared-options)`)
@@ -42,8 +49,9 @@ function sectionOf(command: Command): string {
     ...own.filter((row) => !isShared(row))
   ]
   const subcommands = command.commands.map((one) => [code(`${one.name()} ${one.usage()}`), marked(one.description())])
-  // The second paragraph of a server's help only leads to the manual.
-  const description = isServer(command) ? command.description().split('\n')[0]! : command.description()
+  // The further paragraphs of these helps only repeat the manual, or lead to it.
+  const page = isServer(command) ? CONFIGURATION : GUIDES[command.name()]
+  const description = page ? command.description().split('\n')[0]! : command.description()
   return [
     `### ${command.name()}`,
     code(command.createHelp().commandUsage(command)),
@@ -51,7 +59,7 @@ function sectionOf(command: Command): string {
     ['```text', ...command.examples, '```'].join('\n'),
     subcommands.length > 0 && tableOf(['command', 'what it does'], subcommands),
     rows.length > 0 && tableOf(['argument or option', 'meaning'], rows),
-    isServer(command) && '[Configuration](./configuration.md) describes every option.',
+    page,
     shared.length > 0 && `It also takes ${new Intl.ListFormat('en-GB').format(shared)}.`
   ]
     .filter(Boolean)

@@ -53,9 +53,7 @@ neither true nor false causes a warning. Add \`--check\` to see all this without
 
 - Seata's server listens on all addresses, but fastify-seata only on 127.0.0.1. Add \`--host 0.0.0.0\` if clients are on
   other machines, and set up [a login](guides/operate/access.md).
-- If your configuration has \`store.mode: db\`, the fastify-seata processes that you start with it run as
-  [peers](guides/java/migration.md#servers-in-db-mode) on your existing database. To use another store, set the option
-  [\`kv\`](reference/stores.md), which overrides \`store.mode\`.
+- \`store.mode\` [chooses the store](#settings-with-an-effect), unless you set the option [\`kv\`](reference/stores.md).
 - Seata's settings for the console's login and for TLS have no effect. The log warns about these settings until you set
   up fastify-seata's own [logins](guides/operate/access.md) and [TLS](guides/operate/security.md#tls).
 

@@ -219,7 +219,7 @@ test.serial('a backup of running peers is restored in another kind of database',
 
 test.serial('the command of the manual, given twice, serves the same transactions', async (t) => {
   const peers = new Peers(t, (await database(t, 'MariaDB')).url)
-  const [, rest] = /^fastify-seata start --kv mysql:\S+ (.*)/.exec(commandsOf('docs/guides/operate/peers.md')[0]!)!
+  const [, rest] = /^fastify-seata start --kv mysql:\S+ (.*)/m.exec(commandsOf('README.md').join('\n'))!
   const { isHeldAt } = await holdRow(t, await peers.start(...rest!.split(' ')))
   await isHeldAt(await peers.start(...rest!.split(' ')))
   await peers.settled()

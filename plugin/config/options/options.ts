@@ -156,7 +156,7 @@ const TABLE = [
     holds: 'address',
     pattern: `^(${HOST}:${PORT})?$`,
     form: 'HOST:PORT',
-    doc: 'A permanent address, such as a Kubernetes Service, that forwards to the HTTP ports of your servers. A Java client with `registry.type = "raft"` gets new server addresses from a server that it already knows. If all servers change their addresses, the client has nobody to ask. With this option, each server also tells clients the permanent address, so that they can always ask there.',
+    doc: 'A permanent address, such as a Kubernetes Service, that forwards to the HTTP ports of your servers. Java clients [ask there](guides/java/connect.md#several-gateways) if all servers have changed their addresses.',
     of: FRONT
   }),
   text({
@@ -172,7 +172,7 @@ const TABLE = [
     13,
     0,
     3_600,
-    'Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another server. The server waits only if those clients find their servers through a service registry or with `registry.type = "raft"`. Ctrl-C stops the server without this wait.',
+    'Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another server. See [stopping a server](concepts/failover.md#stopping-a-server).',
     FRONT,
     'seconds'
   ),
@@ -181,7 +181,7 @@ const TABLE = [
     OUTAGE_WAIT_MS / 1_000,
     1,
     DECISION_MS / 1_000,
-    'Seconds for which a begin or a branch waits during an outage of the store or a failover. Once the outage has lasted this long, new ones fail at once. A shorter time frees the threads of your services sooner. Keep it below the request timeout of your clients, which is 15 s for a branch in Java.',
+    'Seconds for which a begin or a branch waits during an outage of the store or a failover. See [how to choose it](concepts/failover.md#while-the-store-is-away).',
     FRONT,
     'seconds'
   ),
@@ -243,7 +243,7 @@ const TABLE = [
     key: 'storeId',
     pattern: '^([0-9a-f]{4}(-[0-9a-f]{4}){3}(\\.[1-9][0-9]{0,14})?)?$',
     form: 'four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation',
-    doc: 'The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. To find the id, read the field `storeId` of `GET /health/detail`. Update this option after you restore a backup, because each restore gives the id a new suffix, called the generation.'
+    doc: 'The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. See [the id of a store](reference/stores.md#the-id-of-a-store).'
   }),
   text({
     key: 'join',
@@ -286,20 +286,20 @@ const TABLE = [
     pattern: '^(auto|[1-9][0-9]?)$',
     form: 'auto, or a whole number, 1 to 99',
     commandOnly: true,
-    doc: 'Number of worker processes to start, so that the coordinator can use several CPU cores. The workers share the same ports and store. The value `auto` means the number of cores minus one, but at least one. Peers cannot have workers. See [workers](reference/processes.md#workers).'
+    doc: 'Number of worker processes to start, so that the coordinator can use several CPU cores. The value `auto` means the number of cores minus one, but at least one. Peers cannot have workers. See [workers](reference/processes.md#workers).'
   },
   {
     key: 'tls',
     type: 'string',
     default: 'optional',
     values: TLS_MODES,
-    doc: 'Whether connections must be encrypted. This option applies once you have set a certificate in `tlsCert`. The value `optional` accepts both TLS and unencrypted connections, while `required` accepts only TLS. The value `verified` requires TLS and a client certificate signed by an authority in `tlsCa`.'
+    doc: 'Whether connections must be encrypted. This option applies once you have set a certificate in `tlsCert`. See [TLS](guides/operate/security.md#tls).'
   },
   text({
     key: 'tlsClients',
     values: [...TLS_MODES, ''],
     form: `one of ${TLS_MODES.join(', ')}`,
-    doc: 'Overrides the option `tls` for the connections of Seata clients. Java and Go clients do not support TLS, so either set this option to `optional`, or connect those clients through a TLS tunnel. Default: the value of `tls`.',
+    doc: 'Overrides the option `tls` for the connections of Seata clients. Java and Go clients need `optional`, or [a tunnel](guides/operate/security.md#tls-for-java-and-go-clients). Default: the value of `tls`.',
     of: ['start', 'gateway']
   }),
   file(
@@ -533,7 +533,7 @@ const TABLE = [
     default: DEFAULT_POLICY.loadControl,
     holds: 'transactions',
     form: 'transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none',
-    doc: "Limits how many transactions of a given name run at once, so that they do not compete for the same [hot row](guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. If you give a name without a number, the coordinator finds a limit by itself once it sees lock conflicts. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers."
+    doc: "Limits how many transactions of a given name run at once, so that they do not compete for the same [hot row](guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers."
   },
   integer(
     'lockWait',
@@ -586,7 +586,7 @@ const TABLE = [
     DEFAULT_SNAPSHOTS.ms / 1000,
     1,
     86_400,
-    'Seconds after which a leader takes the next snapshot. A new leader starts counting again. The coordinator appends every change to a log in its store. A snapshot saves the complete current state, so that the older log records can be deleted.',
+    'Seconds after which a leader takes the next [snapshot](reference/glossary.md). A new leader starts counting again.',
     CORE,
     'seconds'
   ),
@@ -628,7 +628,7 @@ const TABLE = [
   limit(
     'maxTransactions',
     CORE,
-    'Maximum number of open transactions in one [fragment](reference/glossary.md). When a fragment is full, new transactions begin in other fragments. When all fragments are full, new transactions are refused. In an existing cluster, change the [cluster setting of the same name](guides/operate/cluster.md#settings) instead.'
+    'Maximum number of open transactions in one [fragment](reference/glossary.md). In an existing cluster, change the [cluster setting of the same name](guides/operate/cluster.md#settings) instead.'
   ),
   limit('maxBranches', CORE, 'Maximum number of branches in one transaction. The coordinator refuses further ones.'),
   limit(
