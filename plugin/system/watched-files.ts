@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from '../../tc-core/base/logger.ts'
+import { backgroundClock, type Clock, every } from '../../tc-core/base/runtime.ts'
 import { invalid } from './invalid.ts'
 
 /** How often the files are read (ms). File events would miss the symbolic links that Kubernetes and certbot change. */
@@ -13,8 +14,9 @@ export class WatchedFiles<Content> {
   readonly #paths: readonly string[]
   readonly #parse: (bytes: readonly Buffer[]) => Content
   readonly #logger: Logger
-  readonly #timer: NodeJS.Timeout
-  #settling: NodeJS.Timeout | undefined
+  readonly #clock: Pick<Clock, 'timer'>
+  readonly #stopChecking: () => void
+  #cancelSettling = () => {}
   #bytes: readonly Buffer[]
   #content: Content
   #trouble = ''
@@ -23,17 +25,23 @@ export class WatchedFiles<Content> {
   #named: ReadonlyMap<string, string | null> = new Map()
 
   /** @param parse throws an error that says what is wrong. Throws SEATA_OPTION_INVALID if the files cannot be used now. */
-  constructor(paths: readonly string[], parse: (bytes: readonly Buffer[]) => Content, logger: Logger) {
+  constructor(
+    paths: readonly string[],
+    parse: (bytes: readonly Buffer[]) => Content,
+    logger: Logger,
+    clock = backgroundClock
+  ) {
     this.#paths = paths
     this.#parse = parse
     this.#logger = logger
+    this.#clock = clock
     try {
       this.#bytes = this.#read()
       this.#content = parse(this.#bytes)
     } catch (error) {
       throw invalid(`${paths.join(', ')}: ${(error as Error).message}`)
     }
-    this.#timer = setInterval(() => this.#check(), CHECK_MS).unref()
+    this.#stopChecking = every(clock, CHECK_MS, () => this.#check())
   }
 
   get content(): Content {
@@ -60,8 +68,8 @@ export class WatchedFiles<Content> {
       const found = [bytes, [...this.#named.keys()].map(readIfPossible)]
       if (isDeepStrictEqual(found, [this.#bytes, [...this.#named.values()]])) return this.#reportTrouble('')
       if (!isDeepStrictEqual(found, seen)) {
-        clearTimeout(this.#settling)
-        this.#settling = setTimeout(() => this.#check(found), SETTLE_MS).unref()
+        this.#cancelSettling()
+        this.#cancelSettling = this.#clock.timer(SETTLE_MS, () => this.#check(found))
         return
       }
       // A certificate is replaced before its key, or the other way round: then both are read again at the next check.
@@ -85,8 +93,8 @@ export class WatchedFiles<Content> {
   }
 
   close(): void {
-    clearInterval(this.#timer)
-    clearTimeout(this.#settling)
+    this.#stopChecking()
+    this.#cancelSettling()
   }
 }
 

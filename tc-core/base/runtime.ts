@@ -127,11 +127,19 @@ export const systemRuntime: Runtime = {
   }
 }
 
+/** For periodic checks. Its timers do not keep the process alive. */
+export const backgroundClock: Pick<Clock, 'timer'> = {
+  timer(ms, then) {
+    const timer = setTimeout(then, ms).unref()
+    return () => clearTimeout(timer)
+  }
+}
+
 /**
  * Calls `then` every `ms`. If it returns a promise, rounds are skipped until that has settled, so that slow work does
  * not pile up. Returns a function that stops it.
  */
-export function every(clock: Clock, ms: number, then: () => unknown): () => void {
+export function every(clock: Pick<Clock, 'timer'>, ms: number, then: () => unknown): () => void {
   let stop = clock.timer(ms, tick)
   let isRunning = false
   function tick(): void {

@@ -1,6 +1,6 @@
 // Lets a start wait for a store that does not answer, so that the processes of a site can be started in any order.
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '../base/logger.ts'
+import { type Clock, systemRuntime } from '../base/runtime.ts'
 import type { StoreFailure } from '../base/store-failure.ts'
 import { Abandoned } from '../replication/slot.ts'
 import { failureOf, kindOfError, StoreUnavailable } from '../storage/common/port.ts'
@@ -11,6 +11,7 @@ export interface StoreWaitOptions {
   readonly signal?: AbortSignal | undefined
   /** Receives the reason before each retry. */
   readonly onRetry?: ((why: StoreFailure) => void) | undefined
+  readonly clock?: Pick<Clock, 'timer'>
 }
 
 const PAUSE_MS = 500
@@ -18,7 +19,7 @@ const PAUSE_MS = 500
 /** Retries `open`, which gives up after some seconds, until the store answers. Errors that waiting cannot solve are thrown at once. */
 export async function whenStoreAnswers<T>(
   open: () => Promise<T>,
-  { logger, signal, onRetry }: StoreWaitOptions
+  { logger, signal, onRetry, clock = systemRuntime }: StoreWaitOptions
 ): Promise<T> {
   for (;;) {
     try {
@@ -27,10 +28,24 @@ export async function whenStoreAnswers<T>(
       if (signal?.aborted || !isTemporary(error)) throw error
       logger.warn({ err: error }, 'the store does not answer: retrying')
       onRetry?.(failureOf(error))
-      await sleep(PAUSE_MS, undefined, { ref: true, ...(signal && { signal }) }).catch(() => {})
+      await pause(clock, signal)
       if (signal?.aborted) throw error
     }
   }
+}
+
+/** Ends early if the start is given up. */
+function pause(clock: Pick<Clock, 'timer'>, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal?.aborted) return resolve()
+    const cancel = clock.timer(PAUSE_MS, end)
+    signal?.addEventListener('abort', end)
+    function end(): void {
+      cancel()
+      signal?.removeEventListener('abort', end)
+      resolve()
+    }
+  })
 }
 
 /** The store did not answer, or stopped answering after it was opened. A full or locked one recovers too. */

@@ -3,7 +3,7 @@
 import { finished } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Audit } from '../../../tc-core/base/audit.ts'
-import { every, systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { backgroundClock, every } from '../../../tc-core/base/runtime.ts'
 import { type Caller, PAGE_HEADER, ROLES, SERVICE, setCaller } from '../../http/caller.ts'
 import { refusedRequest, routeOf } from '../../http/route-name.ts'
 import { type Need, needOf, type Openable } from '../../http/route-options.ts'
@@ -70,7 +70,7 @@ export class HttpAccess {
   #watch(reply: FastifyReply, { name, role }: Caller, identify: () => Promise<Identity | null>): void {
     // A signature is only valid for a minute, but the key stays.
     if (name === '') return
-    const stop = every(systemRuntime, RECHECK_MS, async () => {
+    const stop = every(backgroundClock, RECHECK_MS, async () => {
       if ((await identify())?.role !== role) reply.raw.destroy()
     })
     // The caller may have left while the login was checked.

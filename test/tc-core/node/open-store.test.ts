@@ -8,6 +8,7 @@ import { whenStoreAnswers } from '../../../tc-core/node/open-store.ts'
 import { SingleNode } from '../../../tc-core/node/single-node.ts'
 import { Abandoned } from '../../../tc-core/replication/slot.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
+import { TestClock } from '../../support/clock.ts'
 import { recordingLog } from '../../support/log.ts'
 
 const away = () => new SeataError('SEATA_STORE_OPEN_FAILED', ['etcd:', 'nobody answers'], new Abandoned())
@@ -19,7 +20,10 @@ test('opening is retried until the store answers, and this is logged', async (t)
     if (++tries < 3) throw away()
     return 'open'
   }
-  t.is(await whenStoreAnswers(open, { logger }), 'open')
+  const clock = new TestClock()
+  const start = clock.steady()
+  t.is(await clock.run(whenStoreAnswers(open, { logger, clock })), 'open')
+  t.is(clock.steady() - start, 1_000)
   t.is(logger.lines.filter(({ level, text }) => level === 'warn' && /the store does not answer/.test(text)).length, 2)
 })
 
@@ -39,8 +43,10 @@ test('a start that is given up reports why the store was not opened', async (t) 
     setImmediate(() => giveUp.abort())
     throw away()
   }
-  const waiting = whenStoreAnswers(open, { logger: recordingLog(), signal: giveUp.signal })
+  const clock = new TestClock()
+  const waiting = whenStoreAnswers(open, { logger: recordingLog(), signal: giveUp.signal, clock })
   await t.throwsAsync(waiting, { code: 'SEATA_STORE_OPEN_FAILED', message: /nobody answers/ })
+  t.is(clock.timers, 0)
 })
 
 for (const engine of ['etcd', 'redis']) {

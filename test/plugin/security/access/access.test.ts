@@ -6,7 +6,7 @@ import { authorization } from '../../../../gateway/http/signature.ts'
 import seata from '../../../../plugin/index.ts'
 import type { HttpRules } from '../../../../plugin/security/access/schema.ts'
 import { connect, startApp } from '../../../support/app.ts'
-import { eventually } from '../../../support/eventually.ts'
+import { replaceBackgroundClock } from '../../../support/background-clock.ts'
 import { silentServer } from '../../../support/ports.ts'
 import { accessFile, bearer, PASSWORD, RULES, TOKENS, userOf } from '../access-files.ts'
 
@@ -137,7 +137,8 @@ test('a login with a cookie counts beside the header of somebody else', async (t
     t.is(await statusOf(app, { ...READ, headers: { cookie, authorization } }), 200, authorization)
 })
 
-test('a file that gets its first users later is reported, because HTTP stays open', async (t) => {
+test.serial('a file that gets its first users later is reported, because HTTP stays open', async (t) => {
+  const clock = replaceBackgroundClock(t)
   const lines: string[] = []
   const path = accessFile(t, '{}')
   const app = Fastify({ logger: { level: 'error', stream: { write: (line: string) => void lines.push(line) } } })
@@ -145,11 +146,12 @@ test('a file that gets its first users later is reported, because HTTP stays ope
   await app.register(seata, { port: 0, kv: 'memory:', access: path })
   await app.ready()
   writeFileSync(path, JSON.stringify(RULES))
-  await eventually(() => lines.some((line) => line.includes('restart this process')), 'the error in the log')
+  await clock.until(() => lines.some((line) => line.includes('restart this process')), 'the error in the log')
   t.is(await statusOf(app, READ), 200)
 })
 
-test('a login ends with its user and with the password', async (t) => {
+test.serial('a login ends with its user and with the password', async (t) => {
+  const clock = replaceBackgroundClock(t)
   const { app, path } = await start(t)
   const { cookie } = await logIn(app, 'vera')
   const { cookie: other } = await logIn(app, 'ada')
@@ -159,15 +161,18 @@ test('a login ends with its user and with the password', async (t) => {
   // Nobody knows this password, but the format is right.
   const changed = userOf('vera', 'viewer', users[0]!.password.replace(/.{4}$/, 'AAAA'))
   writeFileSync(path, JSON.stringify({ ...rest, users: [changed, users[1]] }))
-  await eventually(async () => (await read({ cookie })) === 401)
+  clock.pass(2_500)
+  t.is(await read({ cookie }), 401)
   t.is(await read({ cookie: other }), 401)
   t.is(await read(bearer(TOKENS.viewer)), 200)
   // A mistake leaves everything as it was.
   writeFileSync(path, 'users:\n\t- name')
+  clock.pass(2_500)
   t.is(await read(bearer(TOKENS.viewer)), 200)
 })
 
-test('an event stream ends with the login', async (t) => {
+test.serial('an event stream ends with the login', async (t) => {
+  const clock = replaceBackgroundClock(t)
   const { app, path } = await start(t)
   const url = `${await app.listen({ host: '127.0.0.1', port: 0 })}/api/v1/stream`
   const stream = await fetch(url, { headers: bearer(TOKENS.viewer) })
@@ -177,7 +182,7 @@ test('an event stream ends with the login', async (t) => {
     () => 'ended'
   )
   writeFileSync(path, JSON.stringify({ users: RULES.users }))
-  t.is(await ended, 'ended')
+  t.is(await clock.run(ended), 'ended')
   t.is((await fetch(url, { headers: bearer(TOKENS.viewer) })).status, 401)
 })
 

@@ -10,6 +10,7 @@ import { openAdmission } from '../../../../plugin/security/open-clients.ts'
 import { NO_AUDIT } from '../../../../tc-core/base/audit.ts'
 import { RawClient } from '../../../client/raw.ts'
 import { begin, start } from '../../../gateway/fake-upstream.ts'
+import { replaceBackgroundClock } from '../../../support/background-clock.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -60,24 +61,27 @@ test('a node needs no secrets of access keys, and the option beginRate needs no 
   t.truthy(openAdmission(config({ beginRate: 5 }), null, NO_AUDIT, recordingLog()))
 })
 
-test('a changed file is used from then on, and one with a mistake is not', async (t) => {
+test.serial('a changed file is used from then on, and one with a mistake is not', async (t) => {
+  const clock = replaceBackgroundClock(t)
   const { path, log, admission } = open(t, 'clients: { rates: [{ perSecond: 0.001 }] }', { beginRate: 1_000 })
   const { client } = await start(t, {}, 0, admission)
   const one = await client()
   const begins = async () => (await one.request(begin, { id: 2 })).resultCode === 1
   t.deepEqual([await begins(), await begins()], [true, false])
   writeFileSync(path, 'clients: { allow: [{ networks: [wrong] }] }')
-  await eventually(() => log.lines.some(({ text }) => text === 'the rules for clients stay as they were'))
+  await clock.until(() => log.lines.some(({ text }) => text === 'the rules for clients stay as they were'))
   t.false(await begins())
   writeFileSync(path, 'clients: { allow: [{ applications: [raw-app] }] }')
+  clock.pass(2_500)
   await eventually(begins)
   t.like(await one.request(tm({ applicationId: 'other' }), { id: 3 }), { identified: false })
   writeFileSync(path, 'clients: { allow: [{ applications: [other] }] }')
-  await one.closed
+  await clock.run(one.closed)
   t.pass()
 })
 
-test('a secret in a file is read again when it changes, and when a missing file appears', async (t) => {
+test.serial('a secret in a file is read again when it changes, and when a missing file appears', async (t) => {
+  const clock = replaceBackgroundClock(t)
   const folder = temporaryDirectory(t)
   const [first, second] = [join(folder, 'first'), join(folder, 'second')]
   writeFileSync(first, 'old\n')
@@ -96,11 +100,12 @@ test('a secret in a file is read again when it changes, and when a missing file 
   const before = await connect()
   t.true(await registers('old', before))
   writeFileSync(first, 'new\n')
-  await before.closed
+  await clock.run(before.closed)
   t.deepEqual([await registers('old'), await registers('new')], [false, true])
   writeFileSync(path, rules(second))
-  await eventually(() => log.lines.some(({ text }) => text === 'the rules for clients stay as they were'))
+  await clock.until(() => log.lines.some(({ text }) => text === 'the rules for clients stay as they were'))
   t.true(await registers('new'))
   writeFileSync(second, 'third')
-  await eventually(() => registers('third'))
+  clock.pass(2_500)
+  t.true(await registers('third'))
 })

@@ -7,8 +7,8 @@ import { ExpiryWatch } from '../../../../plugin/security/tls/expiry.ts'
 import { readIdentity } from '../../../../plugin/security/tls/identity.ts'
 import { openTls } from '../../../../plugin/security/tls/tls.ts'
 import { NO_AUDIT } from '../../../../tc-core/base/audit.ts'
+import { replaceBackgroundClock } from '../../../support/background-clock.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
-import { eventually } from '../../../support/eventually.ts'
 import { silentLog } from '../../../support/log.ts'
 import { createCertificate } from './certificates.ts'
 
@@ -102,7 +102,8 @@ test('a certificate that is about to expire is a warning', (t) => {
   t.regex(state.trouble!, /in 3 days/, 'the chain counts too')
 })
 
-test('files are read again when they change, also if the certificate is replaced before its key', async (t) => {
+test.serial('files are read again when they change, also if the certificate is replaced before its key', async (t) => {
+  const clock = replaceBackgroundClock(t)
   const folder = temporaryDirectory(t)
   const [tlsCert, tlsKey] = [join(folder, 'cert.pem'), join(folder, 'key.pem')]
   const replace = (path: string, text: string) => {
@@ -118,9 +119,9 @@ test('files are read again when they change, also if the certificate is replaced
   const before = tls.health.expires
   const next = createCertificate({ days: 30 })
   replace(tlsCert, next.cert)
-  await eventually(() => errors.length > 0, 'the message that both do not fit')
+  await clock.until(() => errors.length > 0, 'the message that both do not fit')
   t.is(tls.health.expires, before)
   replace(tlsKey, next.key)
-  await eventually(() => tls.health.expires !== before, 'the new certificate')
+  await clock.until(() => tls.health.expires !== before, 'the new certificate')
   t.is(tls.health.trouble, null)
 })
