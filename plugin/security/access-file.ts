@@ -1,5 +1,5 @@
 // The access file: who may use the HTTP routes, and which Seata clients may do what.
-import { Ajv, type ErrorObject } from 'ajv'
+import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { decoded } from '../config/files/config-file.ts'
 import { parseYamlDocuments, syntaxError } from '../config/files/yaml-document.ts'
@@ -19,9 +19,12 @@ const SCHEMA = {
 
 export type AccessFile = WatchedFiles<AccessRules>
 
+let compiled: ValidateFunction<AccessRules> | undefined
+
 /** Throws SEATA_OPTION_INVALID. */
 export function openAccessFile(path: string, logger: Logger): AccessFile {
-  const validate = new Ajv({ allErrors: true, verbose: true, allowUnionTypes: true }).compile<AccessRules>(SCHEMA)
+  compiled ??= new Ajv({ allErrors: true, verbose: true, allowUnionTypes: true }).compile<AccessRules>(SCHEMA)
+  const validate = compiled
   return new WatchedFiles(
     [path],
     ([bytes]) => {
