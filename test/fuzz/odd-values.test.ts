@@ -1,7 +1,6 @@
 // Readable messages with unusual values, in any order, and RMs that answer anything. A client beside them sees no failure, and nothing in the process
 // breaks. A gateway and its nodes run here, so an exception that nobody handles fails the test.
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
-import test from 'ava'
 import { transactionIds } from '../../plugin/telemetry/trace-ids.ts'
 import type { AnyMessage } from '../../tc-core/base/schema.ts'
 import { Tracing } from '../../tc-core/telemetry/tracing.ts'
@@ -9,6 +8,7 @@ import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { messages } from '../../tc-core/wire/messages/index.ts'
 import type { SeataClient } from '../client/client.ts'
 import { runs } from '../support/runs.ts'
+import { slowTest } from '../support/slow-test.ts'
 import { TestCluster } from '../tc-core/cluster/cluster.ts'
 import { type Random, random } from '../tc-core/core/random.ts'
 
@@ -98,7 +98,7 @@ class Values {
   }
 }
 
-test('unusual values in readable messages affect nobody else', async (t) => {
+slowTest('unusual values in readable messages affect nobody else', async (t) => {
   const spanProcessors = [new SimpleSpanProcessor({ exporter: new InMemorySpanExporter() })]
   const provider = new TracerProvider({ idGenerator: transactionIds, spanProcessors })
   const tracing = new Tracing({ provider, ids: transactionIds, keep: ['rollback'] })

@@ -8,6 +8,7 @@ import type { LinkRequest } from '../../tc-core/link/contract.ts'
 import { parseVersion } from '../../tc-core/wire/messages/version.ts'
 import { frameOf, identity, RawClient } from '../client/raw.ts'
 import { eventually, turns } from '../support/eventually.ts'
+import { slowTest } from '../support/slow-test.ts'
 import { begin, begun, bodyOf, start } from './fake-upstream.ts'
 
 test('a request is parked while no node serves its fragment, and then sent unchanged', async (t) => {
@@ -250,7 +251,7 @@ test('limit: requests in flight; the connection is not read until some are answe
   for (let i = 0; i < 30; i++) t.is((await c.answer(100 + i)).message!.resultCode, 1)
 })
 
-test('a client that sends requests and reads no answers is held back alone', async (t) => {
+slowTest('a client that sends requests and reads no answers is held back alone', async (t) => {
   const { upstream, client, gateway } = await start(t)
   const greedy = await client()
   const other = await client()
@@ -351,7 +352,7 @@ test('many connections with invalid frames cause one log line', async (t) => {
   t.is(logger.lines.filter((line) => line.text.includes('not a valid frame')).length, 1)
 })
 
-test('begins that arrive together go to one fragment, and over time every fragment gets its share', async (t) => {
+slowTest('begins that arrive together go to one fragment, and over time every fragment gets its share', async (t) => {
   const { upstream, gateway, client } = await start(t)
   upstream.openFragments = () => [0, 1, 2, 3]
   upstream.exists = (fragment) => fragment < 4

@@ -11,6 +11,7 @@ import { State } from '../../tc-core/core/state/state.ts'
 import { weightOf } from '../../tc-core/history/ended.ts'
 import { IdlePacker } from '../../tc-core/replica/common/idle-packer.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
+import { slowTest } from '../support/slow-test.ts'
 import { restore } from '../support/state.ts'
 import { Harness, packAll } from '../tc-core/core/harness.ts'
 import { Walk } from '../tc-core/core/walk.ts'
@@ -65,7 +66,7 @@ test('one Chinese character doubles the bytes of its text', (t) => {
   t.is(needed(filled('data with one Chinese character', 1)) - needed(filled('ASCII data', 1)), 2 * 2002 - 2001)
 })
 
-test('the running totals agree with the contents, whatever happens', (t) => {
+slowTest('the running totals agree with the contents, whatever happens', (t) => {
   for (let seed = 1; seed <= 5; seed++) {
     const walk = new Walk(seed)
     for (let n = 0; n < 300; n++) walk.step()
@@ -132,7 +133,7 @@ test('the history counts two bytes for each character of a text with a Chinese o
   t.is(weight('data with one Chinese character') - weight('ASCII data'), 2 * 2002 - 2001)
 })
 
-test('while memory is short, most transactions that time out stay packed until their RM is back', (t) => {
+slowTest('while memory is short, most transactions that time out stay packed until their RM is back', (t) => {
   const state = filled('one row', 3000)
   packAll(state)
   const fragment = leading(state, SHORT)

@@ -1,9 +1,10 @@
 // The simulator: one run with faults, and its virtual time. `npm run test:sim` has more runs.
 import test from 'ava'
+import { slowTest } from '../support/slow-test.ts'
 import { outcomesOf, seeds } from './pool.ts'
 import { Time } from './time.ts'
 
-test('a run with faults has no breach', async (t) => {
+slowTest('a run with faults has no breach', async (t) => {
   const [outcome] = await outcomesOf(seeds(1_000_001, 1), 1)
   t.is(outcome!.breach, null, `npm run sim -- --seed ${outcome!.seed} --trace`)
   t.true(outcome!.counts.committed! > 10)

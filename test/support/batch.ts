@@ -18,7 +18,7 @@ const TESTS = join(import.meta.dirname, '..')
 export const BATCHES = 4
 /** In place of a line for each skipped test. */
 const LEFT_OUT =
-  '  Long tests run only with LONG_TESTS=1, measurements only with MEASURE=1, and a few tests only on Linux.'
+  '  Slow tests need `npm test -- --slow`, long ones LONG_TESTS=1, measurements MEASURE=1, and a few tests Linux.'
 
 /** The test files of a batch. A file's batch follows from its name alone, so adding a file moves no other. */
 export function filesOf(batch: number): string[] {

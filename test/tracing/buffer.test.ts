@@ -9,6 +9,7 @@ import { mergeHeads } from '../../tc-core/telemetry/trace-head.ts'
 import { Tracing } from '../../tc-core/telemetry/tracing.ts'
 import { collectGarbage } from '../support/garbage.ts'
 import { measurement } from '../support/measuring.ts'
+import { slowTest } from '../support/slow-test.ts'
 
 const T = 1_800_000_000_000
 const MIB = 2 ** 20
@@ -42,7 +43,7 @@ function waterfall(...buffers: SpanBuffer[]) {
   return waterfallOf({ head: buffers.flatMap(({ heads }) => heads).reduce(mergeHeads), spans }, [])
 }
 
-test('a full buffer keeps old slow and failed traces', (t) => {
+slowTest('a full buffer keeps old slow and failed traces', (t) => {
   const { buffer, transaction } = recorder(2 * MIB)
   const count = 10_000
   for (let i = 0; i < count; i++)

@@ -9,9 +9,10 @@ import { isTraced } from '../../tc-core/wire/xid.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
 import { connect } from '../support/processes.ts'
+import { slowTest } from '../support/slow-test.ts'
 import { startShop } from './shop.ts'
 
-test.serial('traces are filtered and printed, without the password of a resource', async (t) => {
+slowTest('traces are filtered and printed, without the password of a resource', async (t) => {
   const { port, shop, api } = await startShop(t)
   const { xid, holder } = await shop.conflict('buy\u001b', 'stock:7')
   await shop.begin('browse')
@@ -110,7 +111,7 @@ test.serial('a transaction that hangs is found by its age', async (t) => {
   t.true((await api.trace(xid)).ms >= 150)
 })
 
-test.serial('both lists are paged, also without a history, and the counts are metrics', async (t) => {
+slowTest('both lists are paged, also without a history, and the counts are metrics', async (t) => {
   for (const historyDays of [30, 0]) {
     const { port, shop, api } = await startShop(t, { historyDays })
     const xids: string[] = []
@@ -155,7 +156,7 @@ test.serial('a blocker has its name, however briefly it held the row', async (t)
   t.like(ranking, { holders: [{ transaction: { name: 'repricing' } }] })
 })
 
-test.serial('the map covers the whole period, and not only its latest transactions', async (t) => {
+slowTest('the map covers the whole period, and not only its latest transactions', async (t) => {
   const { shop, api } = await startShop(t)
   for (const [action, length] of [
     ['addPoints', 50],

@@ -10,6 +10,7 @@ import { Tracing, type TracingOptions } from '../../tc-core/telemetry/tracing.ts
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { RETRY_ROLLBACK } from '../gateway/java/fake-server.ts'
 import { type Client, World } from '../gateway/java/world.ts'
+import { slowTest } from '../support/slow-test.ts'
 import { Buyers, javaWithRow } from '../tc-core/load-control/buyers.ts'
 import { complaints, edges, stories } from './judge.ts'
 import type { ReceivedSpan, Values } from './receiver.ts'
@@ -126,7 +127,7 @@ for (const [what, options] of Object.entries({ all: {}, none: { provider: null }
   })
 }
 
-test('the ratio decides by XID, equally at all gateways', async (t) => {
+slowTest('the ratio decides by XID, equally at all gateways', async (t) => {
   for (const ratio of [0, 0.5, 1]) {
     const { world, gateway, connect, spans, wrong } = traced({ ratio })
     const java = world.java()
@@ -243,7 +244,7 @@ test('failures: a begin without a server, a rollback, and an RM that is gone', a
   t.true(inner.length > 0 && inner.every(({ parentId }) => parentId === failed!.spanId))
 })
 
-test('a begin that has waited for its turn names the hot row', async (t) => {
+slowTest('a begin that has waited for its turn names the hot row', async (t) => {
   const { world, gateway, connect, named } = traced()
   const front = await gateway(`java:file://${javaWithRow(world).address}`)
   new Buyers(world, [await connect({ gateway: front, resources: ['db'] })])

@@ -12,6 +12,7 @@ import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { connect } from '../support/app.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
+import { slowTest } from '../support/slow-test.ts'
 
 const CLIENT = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01'
 
@@ -53,22 +54,19 @@ async function start(t: TestContext, traced: boolean) {
   return { tm, about }
 }
 
-test.serial(
-  'with an SDK: xid, fragment and trace_id, which derives from the XID or comes from the client',
-  async (t) => {
-    const { tm, about } = await start(t, true)
-    const { xid } = await tm.begin('late', 100)
-    const late = await about(xid, /is timeout/)
-    t.like(late, { level: 40, fragment: fragmentOf(xid), trace_id: traceIdOf(xid) })
-    tm.traceparent = CLIENT
-    const failing = await tm.begin('failing')
-    await tm.register(failing.xid, 'db', 0, 't:1')
-    tm.onBranch = () => BranchStatus.PhaseTwo_RollbackFailed_Unretryable
-    await tm.rollback(failing.xid)
-    const failed = await about(failing.xid, /rollback/i)
-    t.like(failed, { level: 50, fragment: fragmentOf(failing.xid), trace_id: CLIENT.slice(3, 35) })
-  }
-)
+slowTest('with an SDK: xid, fragment and trace_id, which derives from the XID or comes from the client', async (t) => {
+  const { tm, about } = await start(t, true)
+  const { xid } = await tm.begin('late', 100)
+  const late = await about(xid, /is timeout/)
+  t.like(late, { level: 40, fragment: fragmentOf(xid), trace_id: traceIdOf(xid) })
+  tm.traceparent = CLIENT
+  const failing = await tm.begin('failing')
+  await tm.register(failing.xid, 'db', 0, 't:1')
+  tm.onBranch = () => BranchStatus.PhaseTwo_RollbackFailed_Unretryable
+  await tm.rollback(failing.xid)
+  const failed = await about(failing.xid, /rollback/i)
+  t.like(failed, { level: 50, fragment: fragmentOf(failing.xid), trace_id: CLIENT.slice(3, 35) })
+})
 
 test.serial('without an SDK: xid and fragment', async (t) => {
   const { tm, about } = await start(t, false)

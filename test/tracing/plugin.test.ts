@@ -20,6 +20,7 @@ import { BranchStatus, GlobalStatus } from '../../tc-core/wire/messages/codes.ts
 import { startApp } from '../support/app.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
+import { slowTest } from '../support/slow-test.ts'
 import { parseMetrics } from './prometheus-text.ts'
 
 const CLIENT = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01'
@@ -224,7 +225,7 @@ test.serial(
   }
 )
 
-test.serial('transactions that are always kept are limited as well, and each is kept completely', async (t) => {
+slowTest('transactions that are always kept are limited as well, and each is kept completely', async (t) => {
   const limit = 3
   const { tm, spans, named } = await start(t, 'ours', OFF, { traceLimit: limit })
   await quickly(async () => {

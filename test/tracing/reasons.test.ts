@@ -13,6 +13,7 @@ import { createService, startCallee, TRANSACTIONAL } from '../plugin/client/rout
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
 import { startClient } from '../support/node-client.ts'
+import { slowTest } from '../support/slow-test.ts'
 import { startShop } from './shop.ts'
 
 class Declined extends Error {}
@@ -165,7 +166,7 @@ test('the error of a handler reaches the command and the trace, whether or not i
   }
 })
 
-test('the page ranks the causes, each leads to its transactions, and a sample is called one', async (t) => {
+slowTest('the page ranks the causes, each leads to its transactions, and a sample is called one', async (t) => {
   const { shop, api, run } = await start(t)
   const decline = () => run(() => Promise.reject(new Declined()))
   const [failed, silent] = [await shop.begin('order'), await shop.begin('order')]

@@ -4,6 +4,7 @@ import { gunzipSync } from 'node:zlib'
 import test from 'ava'
 import Fastify from 'fastify'
 import { type UiOptions, uiRoutes } from '../../plugin/ui/routes.ts'
+import { captureWarnings } from '../support/warnings.ts'
 
 async function serve(prefix = '', options: UiOptions = {}) {
   const app = Fastify()
@@ -97,6 +98,8 @@ test('traces are linked only to a web address', async (t) => {
 })
 
 test('apps that ignore a slash at the end start, and their page has one', async (t) => {
+  // The first form is deprecated.
+  captureWarnings(t)
   for (const options of [{ ignoreTrailingSlash: true }, { routerOptions: { ignoreTrailingSlash: true } }]) {
     const app = Fastify(options)
     await app.register(async (scope) => uiRoutes(scope, { config: {} }))

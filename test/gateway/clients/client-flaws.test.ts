@@ -7,6 +7,7 @@ import { BranchStatus, BranchType, GlobalStatus, MessageType } from '../../../tc
 import { identity, RawClient } from '../../client/raw.ts'
 import { connect } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { bodyOf, start as startGateway } from '../fake-upstream.ts'
 
 const BEGIN = { type: 1, timeout: 60_000, transactionName: 'tx' }
@@ -70,19 +71,22 @@ for (const registration of ['TM', 'RM'])
     t.like(await logged(/a commit of seata-go/), { application: 'raw-app' })
   })
 
-test('after a reconnect, seata-go gets phase two of its earlier branches, and other applications do not', async (t) => {
-  const { go } = await start(t, { retryPeriod: 10 })
-  const before = await go()
-  await before.registerRM('stock', '1.5.2')
-  const { xid } = await before.request(BEGIN, { id: 3 })
-  await before.request({ type: 11, xid, branchType: BranchType.TCC, resourceId: 'stock' }, { id: 4 })
-  before.destroy()
-  const other = await go('other')
-  t.like(await other.request({ type: 7, xid }, { id: 2 }), { globalStatus: GlobalStatus.CommitRetrying })
-  const call = await (await go()).next(({ message }) => message?.type === 3)
-  t.like(call.message, { xid, resourceId: 'stock' })
-  t.deepEqual(other.received, [])
-})
+slowTest(
+  'after a reconnect, seata-go gets phase two of its earlier branches, and other applications do not',
+  async (t) => {
+    const { go } = await start(t, { retryPeriod: 10 })
+    const before = await go()
+    await before.registerRM('stock', '1.5.2')
+    const { xid } = await before.request(BEGIN, { id: 3 })
+    await before.request({ type: 11, xid, branchType: BranchType.TCC, resourceId: 'stock' }, { id: 4 })
+    before.destroy()
+    const other = await go('other')
+    t.like(await other.request({ type: 7, xid }, { id: 2 }), { globalStatus: GlobalStatus.CommitRetrying })
+    const call = await (await go()).next(({ message }) => message?.type === 3)
+    t.like(call.message, { xid, resourceId: 'stock' })
+    t.deepEqual(other.received, [])
+  }
+)
 
 test('seata-go serves the resource of its branch, although it has registered it elsewhere', async (t) => {
   const client = await (await start(t)).go()

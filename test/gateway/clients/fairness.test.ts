@@ -11,9 +11,10 @@ import { FrameReader } from '../../../tc-core/wire/frame.ts'
 import { frameOf, identity } from '../../client/raw.ts'
 import { eventually } from '../../support/eventually.ts'
 import { longTest } from '../../support/long-test.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { begin, begun, bodyOf, start } from '../fake-upstream.ts'
 
-test('a flood of requests leaves other clients their turn', async (t) => {
+slowTest('a flood of requests leaves other clients their turn', async (t) => {
   const { upstream, client } = await start(t)
   const [flood, other] = [await client(), await client()]
   const frames = Buffer.concat(Array.from({ length: 20_000 }, (_, i) => frameOf(begin, { id: i + 1 })))

@@ -4,6 +4,7 @@ import { every } from '../../../tc-core/base/runtime.ts'
 import { BranchStatus, BranchType, GlobalStatus, MessageType } from '../../../tc-core/wire/messages/codes.ts'
 import { Machine } from '../../sim/machine.ts'
 import { Steady } from '../../sim/steady.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { random } from '../../tc-core/core/random.ts'
 import { type Message, Peer } from '../java/peer.ts'
 
@@ -39,19 +40,22 @@ async function unanswered(isGo: boolean) {
   return { steady, calls, until, status, confirm }
 }
 
-test('seata-go is called again after one timeout, and a late answer counts although nobody waits for it', async (t) => {
-  const { steady, calls, until, status, confirm } = await unanswered(true)
-  await until(() => calls.length === 2)
-  const pause = calls[1]!.at - calls[0]!.at
-  t.true(pause >= 15_000 && pause <= 17_100, `${pause} ms`)
-  // The second call has just been given up, and the third one has not left.
-  await until(
-    () => steady.time.now > calls[1]!.at + 15_000 && steady.cluster.gateways[0]!.process!.gateway.phaseTwo.size === 0
-  )
-  t.deepEqual([calls.length, await status()], [2, GlobalStatus.CommitRetrying])
-  await confirm(calls[0]!)
-  t.deepEqual([calls.length, await status()], [2, GlobalStatus.Committed])
-})
+slowTest(
+  'seata-go is called again after one timeout, and a late answer counts although nobody waits for it',
+  async (t) => {
+    const { steady, calls, until, status, confirm } = await unanswered(true)
+    await until(() => calls.length === 2)
+    const pause = calls[1]!.at - calls[0]!.at
+    t.true(pause >= 15_000 && pause <= 17_100, `${pause} ms`)
+    // The second call has just been given up, and the third one has not left.
+    await until(
+      () => steady.time.now > calls[1]!.at + 15_000 && steady.cluster.gateways[0]!.process!.gateway.phaseTwo.size === 0
+    )
+    t.deepEqual([calls.length, await status()], [2, GlobalStatus.CommitRetrying])
+    await confirm(calls[0]!)
+    t.deepEqual([calls.length, await status()], [2, GlobalStatus.Committed])
+  }
+)
 
 test('another client is left time to finish its work', async (t) => {
   const { steady, calls } = await unanswered(false)

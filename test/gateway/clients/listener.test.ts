@@ -10,6 +10,7 @@ import { frameOf } from '../../client/raw.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
 import { recordingLog } from '../../support/log.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 const MIB = 1024 * 1024
 const request = frameOf({ type: 1, timeout: 60_000, transactionName: 'tx' }, { id: 1 })
@@ -115,25 +116,28 @@ test('limit: unfinished requests that arrive at the same time never exceed it', 
   t.true(most <= 2 * MIB, `${most} bytes`)
 })
 
-test('limit: unread answers of all clients; the connection with most is closed, and the others stay open', async (t) => {
-  const { listener, logger, client } = await start(t, { maxUnread: 24 * MIB })
-  const [reads, some, most] = [await client(), await client(), await client()]
-  reads.socket.resume()
-  const header = { version: 1, messageType: MessageType.Response, codec: Codec.Seata, compressor: 0, id: 1 } as const
-  const send = ({ session }: typeof some, bytes: number) => session.send(header, Buffer.alloc(bytes))
-  // The kernel buffers up to 10 MB for each connection, which the process does not hold.
-  send(some, 20 * MIB)
-  await eventually(() => some.session.unread > 0)
-  send(most, 50 * MIB)
-  for (let i = 0; i < 40; i++) {
-    send(reads, MIB)
-    await eventually(() => reads.session.unread === 0)
+slowTest(
+  'limit: unread answers of all clients; the connection with most is closed, and the others stay open',
+  async (t) => {
+    const { listener, logger, client } = await start(t, { maxUnread: 24 * MIB })
+    const [reads, some, most] = [await client(), await client(), await client()]
+    reads.socket.resume()
+    const header = { version: 1, messageType: MessageType.Response, codec: Codec.Seata, compressor: 0, id: 1 } as const
+    const send = ({ session }: typeof some, bytes: number) => session.send(header, Buffer.alloc(bytes))
+    // The kernel buffers up to 10 MB for each connection, which the process does not hold.
+    send(some, 20 * MIB)
+    await eventually(() => some.session.unread > 0)
+    send(most, 50 * MIB)
+    for (let i = 0; i < 40; i++) {
+      send(reads, MIB)
+      await eventually(() => reads.session.unread === 0)
+    }
+    await eventually(() => listener.sessions.size === 2)
+    t.true(most.session.closed)
+    t.false(some.session.closed || reads.session.closed)
+    t.true(logger.lines.some(({ level, text }) => level === 'warn' && text.includes('bytes of unread answers')))
   }
-  await eventually(() => listener.sessions.size === 2)
-  t.true(most.session.closed)
-  t.false(some.session.closed || reads.session.closed)
-  t.true(logger.lines.some(({ level, text }) => level === 'warn' && text.includes('bytes of unread answers')))
-})
+)
 
 test('a stop does not wait for a client whose input is no longer read', async (t) => {
   const { listener, client, frames } = await start(t, {})

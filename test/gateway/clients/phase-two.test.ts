@@ -10,6 +10,7 @@ import { readBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
 import { parseVersion } from '../../../tc-core/wire/messages/version.ts'
 import { ResourceList } from '../../../tc-core/wire/resource-list.ts'
 import { collectGarbage } from '../../support/garbage.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 const V1 = { version: 1, shortMsg: false } as const
 
@@ -238,7 +239,7 @@ test('an answer after the timeout of its call counts; without an answer a call e
   t.is(rm.as.calls.size, 0)
 })
 
-test('a call that waits for minutes holds little memory', async (t) => {
+slowTest('a call that waits for minutes holds little memory', async (t) => {
   const phaseTwo = start(() => 0)
   const rm = session('app', '10.0.0.1', 1)
   phaseTwo.rms.add(rm.as, ['r'])

@@ -6,6 +6,7 @@ import { frameOf, identity, RawClient, type RawOptions } from '../../client/raw.
 import { captures } from '../../golden/golden.ts'
 import { startApp } from '../../support/app.ts'
 import { stopwatch } from '../../support/measuring.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 type T = Parameters<typeof startApp>[0]
 
@@ -60,31 +61,35 @@ test('registrations in v1 and v2, without version, without resources, twice, and
   })
 })
 
-test('limits: names and resource ids of a registration; a refused one changes nothing, and the connection stays open', async (t) => {
-  const { port } = await startApp(t)
-  const c = await rawTo(t, port)
-  const refused = (what: string) => new RegExp(`the registration is refused: ${what} of \\d+ bytes is above the limit`)
-  const register = (type: number, more: object) => c.request({ type, ...identity('2.0.0'), ...more }, { id: 9 })
-  for (const [what, length] of [
-    ['applicationId', 513],
-    ['transactionServiceGroup', 513]
-  ] as const) {
-    for (const type of [101, 103]) {
-      const answer = await register(type, { [what]: 'x'.repeat(length) })
-      t.like(answer, { type: type + 1, identified: false })
-      t.regex(answer.version, refused(what))
+slowTest(
+  'limits: names and resource ids of a registration; a refused one changes nothing, and the connection stays open',
+  async (t) => {
+    const { port } = await startApp(t)
+    const c = await rawTo(t, port)
+    const refused = (what: string) =>
+      new RegExp(`the registration is refused: ${what} of \\d+ bytes is above the limit`)
+    const register = (type: number, more: object) => c.request({ type, ...identity('2.0.0'), ...more }, { id: 9 })
+    for (const [what, length] of [
+      ['applicationId', 513],
+      ['transactionServiceGroup', 513]
+    ] as const) {
+      for (const type of [101, 103]) {
+        const answer = await register(type, { [what]: 'x'.repeat(length) })
+        t.like(answer, { type: type + 1, identified: false })
+        t.regex(answer.version, refused(what))
+      }
+      t.like(await register(101, { [what]: 'x'.repeat(length - 1) }), { identified: true })
     }
-    t.like(await register(101, { [what]: 'x'.repeat(length - 1) }), { identified: true })
+    t.regex((await register(103, { resourceIds: 'x'.repeat(32_768) })).version, refused('resourceId'))
+    t.like(await register(103, { resourceIds: `${'x'.repeat(32_767)},y` }), { identified: true })
+    // Two million ids in 4 MB.
+    for (let i = 0; i < 5; i++)
+      t.regex((await register(103, { resourceIds: 'x,'.repeat(2e6) })).version, refused('resourceIds'))
+    t.like(await register(103, { resourceIds: Array.from({ length: 9_000 }, (_, i) => `db${i}`).join() }), {
+      identified: true
+    })
   }
-  t.regex((await register(103, { resourceIds: 'x'.repeat(32_768) })).version, refused('resourceId'))
-  t.like(await register(103, { resourceIds: `${'x'.repeat(32_767)},y` }), { identified: true })
-  // Two million ids in 4 MB.
-  for (let i = 0; i < 5; i++)
-    t.regex((await register(103, { resourceIds: 'x,'.repeat(2e6) })).version, refused('resourceIds'))
-  t.like(await register(103, { resourceIds: Array.from({ length: 9_000 }, (_, i) => `db${i}`).join() }), {
-    identified: true
-  })
-})
+)
 
 for (const [probe, text] of [
   ['unknown-codec', /serializer 99 is not supported/],
@@ -287,7 +292,7 @@ test('answers use the compressor of the request', async (t) => {
   }
 })
 
-test('a body that cannot be decompressed, or is larger than a frame may be, gets an error', async (t) => {
+slowTest('a body that cannot be decompressed, or is larger than a frame may be, gets an error', async (t) => {
   const c = await raw(t)
   await c.registerTM()
   const frame = (body: Buffer, id: number) => {

@@ -12,6 +12,7 @@ import { fragmentOf, transactionId } from '../../../tc-core/wire/xid.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
 import { stopwatch } from '../../support/measuring.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { bodyOf } from '../fake-upstream.ts'
 import { FakeCluster, type FakeRequest, startGateway } from './fake-node.ts'
 
@@ -51,32 +52,36 @@ test('one node is enough to learn of the others, of those that join, and of thos
   t.is(links.state.length, 2, 'an older view changes nothing')
 })
 
-test('every message goes to the fragment of its XID, and a begin to the fragment that its new XID names', async (t) => {
-  const { n1, n2, client } = await pair(t)
-  n1.on = n1.confirm
-  n2.on = n2.confirm
-  const c = await client()
-  await c.registerTM()
-  const branch = { branchId: 7n, branchType: 0, resourceId: 'db', lockKey: 't:1', applicationData: '', status: 1 }
-  const byXid = [7, 9, 11, 13, 15, 17, 21].map((type) => ({ type, extraData: '', globalStatus: 1, ...branch }))
-  for (const [i, message] of byXid.entries()) {
-    t.is((await c.request({ ...message, xid: xidOf(0) }, { id: 10 + i })).type, message.type + 1)
-    t.is((await c.request({ ...message, xid: xidOf(1) }, { id: 20 + i })).type, message.type + 1)
+slowTest(
+  'every message goes to the fragment of its XID, and a begin to the fragment that its new XID names',
+  async (t) => {
+    const { n1, n2, client } = await pair(t)
+    n1.on = n1.confirm
+    n2.on = n2.confirm
+    const c = await client()
+    await c.registerTM()
+    const branch = { branchId: 7n, branchType: 0, resourceId: 'db', lockKey: 't:1', applicationData: '', status: 1 }
+    const byXid = [7, 9, 11, 13, 15, 17, 21].map((type) => ({ type, extraData: '', globalStatus: 1, ...branch }))
+    for (const [i, message] of byXid.entries()) {
+      t.is((await c.request({ ...message, xid: xidOf(0) }, { id: 10 + i })).type, message.type + 1)
+      t.is((await c.request({ ...message, xid: xidOf(1) }, { id: 20 + i })).type, message.type + 1)
+    }
+    // Hundreds go to one fragment in a batch, so several batches are needed until both fragments had some.
+    const begins = () => [n1, n2].map(({ requests }) => requests.filter(({ message }) => message.type === 1).length)
+    for (let i = 0; i < 15_000 && (i < 1500 || Math.min(...begins()) <= 20); i++)
+      await c.request(begin, { id: 100 + i })
+    for (const [node, fragment] of [
+      [n1, 0],
+      [n2, 1]
+    ] as const) {
+      t.true(node.requests.filter(({ message }) => message.type === 1).length > 20)
+      for (const { message, proposed } of node.requests) t.is(fragmentOf(message.xid ?? proposed), fragment)
+      t.true(node.requests.every(({ fragment: sent }) => sent === fragment))
+    }
+    const identities = [...n1.requests, ...n2.requests].map(({ idempotencyKey: identity }) => identity)
+    t.is(new Set(identities).size, identities.length)
   }
-  // Hundreds go to one fragment in a batch, so several batches are needed until both fragments had some.
-  const begins = () => [n1, n2].map(({ requests }) => requests.filter(({ message }) => message.type === 1).length)
-  for (let i = 0; i < 15_000 && (i < 1500 || Math.min(...begins()) <= 20); i++) await c.request(begin, { id: 100 + i })
-  for (const [node, fragment] of [
-    [n1, 0],
-    [n2, 1]
-  ] as const) {
-    t.true(node.requests.filter(({ message }) => message.type === 1).length > 20)
-    for (const { message, proposed } of node.requests) t.is(fragmentOf(message.xid ?? proposed), fragment)
-    t.true(node.requests.every(({ fragment: sent }) => sent === fragment))
-  }
-  const identities = [...n1.requests, ...n2.requests].map(({ idempotencyKey: identity }) => identity)
-  t.is(new Set(identities).size, identities.length)
-})
+)
 
 test('the highest term leads, whichever node reports first', async (t) => {
   const { n1, n2, links } = await pair(t)

@@ -4,6 +4,7 @@ import test from 'ava'
 import { OUTAGE_WAIT_MS } from '../../../tc-core/link/failover-times.ts'
 import { transactionId } from '../../../tc-core/wire/xid.ts'
 import { eventually } from '../../support/eventually.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { begin, begun, start } from '../fake-upstream.ts'
 import { FakeCluster, startGateway } from '../nodes/fake-node.ts'
 
@@ -94,7 +95,7 @@ test('a fragment that answers is not out of service, even if it refuses requests
   t.pass()
 })
 
-test('requests wait for the leader when a node is back after a long outage', async (t) => {
+slowTest('requests wait for the leader when a node is back after a long outage', async (t) => {
   const cluster = new FakeCluster(t)
   const [node, other] = [await cluster.node('n1'), await cluster.node('n2')]
   node.on = node.confirm

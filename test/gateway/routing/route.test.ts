@@ -11,6 +11,7 @@ import { messages } from '../../../tc-core/wire/messages/index.ts'
 import { EPOCH_MS, fragmentOf, MAX_FRAGMENT, timeOf, transactionId } from '../../../tc-core/wire/xid.ts'
 import { longTest } from '../../support/long-test.ts'
 import { runs } from '../../support/runs.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { random } from '../../tc-core/core/random.ts'
 
 test('every message type has its treatment', (t) => {
@@ -93,7 +94,7 @@ longTest('the ring spreads ids evenly: max/mean at most 1.15 for 3 to 16 fragmen
   }
 })
 
-test('an XID goes to one existing fragment, whatever fragments are open', (t) => {
+slowTest('an XID goes to one existing fragment, whatever fragments are open', (t) => {
   const fragments = fc.uniqueArray(fc.integer({ min: 0, max: 40 }), { minLength: 1, maxLength: 12 })
   fc.assert(
     fc.property(fragments, fragments, fc.string(), (before, after, key) => {
@@ -109,7 +110,7 @@ test('an XID goes to one existing fragment, whatever fragments are open', (t) =>
   )
 })
 
-test('an XID with the name of a property that every object has goes to a fragment, and changes no object', (t) => {
+slowTest('an XID with the name of a property that every object has goes to a fragment, and changes no object', (t) => {
   const groups = [0, 1, 2, 3]
   const enumerable = () => {
     const names: string[] = []

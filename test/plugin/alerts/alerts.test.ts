@@ -1,10 +1,10 @@
 // Alerts of a coordinator in one process, as their receiver sees them.
-import test from 'ava'
 import { startApp } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { Receiver } from './receiver.ts'
 
-test('people are told when there is hardly room for transactions, and when there is room again', async (t) => {
+slowTest('people are told when there is hardly room for transactions, and when there is room again', async (t) => {
   const receiver = await Receiver.start(t)
   const { app, client } = await startApp(t, {
     maxTransactions: 10,

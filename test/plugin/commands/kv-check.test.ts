@@ -8,6 +8,7 @@ import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { longTest } from '../../support/long-test.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 const MEASURE_MS = 30
 
@@ -117,7 +118,7 @@ test('a store that fails is reported differently from one that lies, is not meas
   t.regex(text, /could not be deleted/)
 })
 
-test('stale reads are reported with their consequences, and break no promise by themselves', async (t) => {
+slowTest('stale reads are reported with their consequences, and break no promise by themselves', async (t) => {
   const { good, text } = await checked(
     'memory:',
     broken(new MemoryData(), () => ({}), { linearizableReads: false })

@@ -1,5 +1,4 @@
 // Options as people and systems write them: what is obvious works, and everything else gets an explanation.
-import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +8,8 @@ import { configure } from '../../../plugin/config/config.ts'
 import { type Command, flagOf, OPTIONS, variableOf } from '../../../plugin/config/options/options.ts'
 import { locateStore } from '../../../plugin/config/options/values.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
+import { slowTest } from '../../support/slow-test.ts'
+import { captureWarnings } from '../../support/warnings.ts'
 
 const IPV6 = '2001:db8:2bb0:5403:b484:9028:fafb:986a'
 
@@ -83,7 +84,7 @@ function read(command: Command, args: readonly string[], env: NodeJS.ProcessEnv 
   return readArguments(command, args, { ...needed, ...env }).config as unknown as Record<string, unknown>
 }
 
-test('every spelling means the same as a flag, as a variable, and in the plugin', (t) => {
+slowTest('every spelling means the same as a flag, as a variable, and in the plugin', (t) => {
   for (const [command, key, value, spellings] of MEANS) {
     const option = OPTIONS.find((o) => o.key === key)!
     for (const written of spellings) {
@@ -222,14 +223,14 @@ test('an unreadable file gets one message', (t) => {
   says(Buffer.from('cluster: Köln', 'latin1'), /^cluster in \S+ is not UTF-8: save the file in that encoding$/)
 })
 
-test('a store in the folder that earlier versions used is opened there, with a warning', async (t) => {
+test('a store in the folder that earlier versions used is opened there, with a warning', (t) => {
   const before = temporaryDirectory(t)
   const kv = `sqlite://.${before}`
   t.is(configure({ kv }, 'start').kv, `sqlite:.${before}`)
   writeFileSync(join(before, 'seata.db'), '')
-  const warned = once(process, 'warning')
+  const warnings = captureWarnings(t)
   t.is(configure({ kv }, 'start').kv, `sqlite:${before}`)
-  const [{ message }] = await warned
+  const [message = ''] = warnings
   t.true(message.includes(`write sqlite:${before}, or move the folder`), message)
   const now = temporaryDirectory(t)
   writeFileSync(join(now, 'seata.db'), '')

@@ -1,11 +1,12 @@
 // The plugin in a scope of the app that has a prefix itself.
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import { configure } from '../../../plugin/config/config.ts'
 import seata from '../../../plugin/index.ts'
 import { createApp } from '../../../plugin/server/http.ts'
 import { startNode } from '../../../plugin/server/node-command.ts'
 import { eventually } from '../../support/eventually.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { accessFile, bearer, TOKENS } from '../security/access-files.ts'
 
 async function start(t: ExecutionContext, outer: string, options: object) {
@@ -16,14 +17,14 @@ async function start(t: ExecutionContext, outer: string, options: object) {
   return app
 }
 
-test('routes need their usual roles if the prefix ends with a slash', async (t) => {
+slowTest('routes need their usual roles if the prefix ends with a slash', async (t) => {
   const app = await start(t, '/admin/', { kv: 'memory:', access: accessFile(t) })
   t.is((await app.inject('/admin/ui/')).statusCode, 200)
   t.is((await app.inject('/admin/api/v1/overview')).statusCode, 401)
   t.is((await app.inject({ url: '/admin/api/v1/overview', headers: bearer(TOKENS.viewer) })).statusCode, 200)
 })
 
-test('gateways ask each other below both prefixes', async (t) => {
+slowTest('gateways ask each other below both prefixes', async (t) => {
   const nodeApp = createApp('silent', { write: () => {} })
   t.teardown(() => nodeApp.close())
   const options = { name: 'n1', kv: 'memory:', link: '127.0.0.1:0', httpPort: 0, fragments: 1 }

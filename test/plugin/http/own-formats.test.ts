@@ -3,6 +3,7 @@ import swagger from '@fastify/swagger'
 import test, { type ExecutionContext } from 'ava'
 import Fastify, { type FastifyInstance } from 'fastify'
 import seata from '../../../plugin/index.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 async function start(t: ExecutionContext, prepare: (app: FastifyInstance) => unknown) {
   const app = Fastify()
@@ -51,7 +52,7 @@ test('an error keeps its text if the route describes an answer with the same sta
   t.deepEqual((await app.inject('/health')).json(), body)
 })
 
-test("the app's Swagger document has only its own routes, and ours only ours", async (t) => {
+slowTest("the app's Swagger document has only its own routes, and ours only ours", async (t) => {
   const app = await start(t, (app) => app.register(swagger, { openapi: {} }))
   t.deepEqual(Object.keys(app.swagger().paths!), ['/own'])
   const ours = Object.keys((await app.inject('/api/v1/openapi.json')).json().paths)

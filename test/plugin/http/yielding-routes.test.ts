@@ -4,6 +4,7 @@ import proxy from '@fastify/http-proxy'
 import test, { type ExecutionContext } from 'ava'
 import Fastify, { type FastifyInstance } from 'fastify'
 import seata, { type SeataOptions } from '../../../plugin/index.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 /** An app whose routes all answer `own`. */
 async function start(t: ExecutionContext, { before = [], after = [] }: Partial<Record<'before' | 'after', string[]>>) {
@@ -94,7 +95,7 @@ test('with a prefix, all routes are served beside a proxy at /', async (t) => {
   t.deepEqual(warnings, [])
 })
 
-test('routes of the app for one host keep its URLs, and the first request warns', async (t) => {
+slowTest('routes of the app for one host keep its URLs, and the first request warns', async (t) => {
   const lines: Record<string, string[]>[] = []
   const app = Fastify({ logger: { level: 'warn', stream: { write: (line) => lines.push(JSON.parse(line)) } } })
   t.teardown(() => app.close())

@@ -7,6 +7,7 @@ import { startApp } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
 import { declareResource, startClient } from '../../support/node-client.ts'
 import { silentServer } from '../../support/ports.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { accessFile, bearer, RULES, TOKENS } from '../security/access-files.ts'
 import { participantsFile, serviceAt, startCallbackServer } from './services.ts'
 
@@ -129,7 +130,7 @@ test('bad requests get a reason and a code', async (t) => {
   t.like(await service.register(xid), { status: 422, code: 'SEATA_REFUSED', xid })
 })
 
-test('services have a role of their own, and rules for Seata clients do not shut the gateway out', async (t) => {
+slowTest('services have a role of their own, and rules for Seata clients do not shut the gateway out', async (t) => {
   const token = createToken()
   const tokens = [...RULES.tokens, { name: 'stock', role: 'service', hash: hashToken(token) }]
   const access = accessFile(t, JSON.stringify({ tokens, clients: { allow: [{ applications: ['shop'] }] } }))

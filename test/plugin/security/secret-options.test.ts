@@ -11,6 +11,7 @@ import { LinkKey } from '../../../tc-core/link/link-key.ts'
 import { readEtcdUrl } from '../../../tc-core/storage/etcd/address.ts'
 import { parseRedisUrl } from '../../../tc-core/storage/redis/url.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 const [HEAD, TAIL] = ['Zq7vT2', 'Wx9LbR']
 const SHOWN = new RegExp(`${HEAD}|${TAIL}`, 'i')
@@ -56,7 +57,7 @@ const FILES: Readonly<Record<string, (secret: string) => string>> = {
 }
 
 for (const [name, textOf] of Object.entries(FILES)) {
-  test(`a key without quotes in ${name} is used completely, or refused`, (t) => {
+  slowTest(`a key without quotes in ${name} is used completely, or refused`, (t) => {
     const write = writer(t)
     const keyOf = (secret: string) => started(t, ['--config', write(name, textOf(secret))])?.config.clusterKey
     t.is(keyOf(HEAD), HEAD)
@@ -110,7 +111,7 @@ test('a secret of the access file is used completely, or refused', (t) => {
   }
 })
 
-test('no URL shows its password, whatever it contains and whatever is wrong with the URL', (t) => {
+slowTest('no URL shows its password, whatever it contains and whatever is wrong with the URL', (t) => {
   for (const secret of SECRETS) {
     for (const url of [
       `redis://u:${secret}@a:1`,

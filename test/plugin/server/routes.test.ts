@@ -11,6 +11,7 @@ import { startNode } from '../../../plugin/server/node-command.ts'
 import { connect } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
 import { silentServer } from '../../support/ports.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { startJava } from '../backend/java-server.ts'
 import { participantsFile } from '../participants/services.ts'
 import { accessFile, bearer, TOKENS } from '../security/access-files.ts'
@@ -99,23 +100,26 @@ test('without routes, transactions work, and the Seata port does not lead to the
   await t.throwsAsync(send(port, 'GET', '/health'))
 })
 
-test('with routesAddress, the routes have a port of their own, which discovery names and a stop closes', async (t) => {
-  const { app, urls, warnings } = await start(t, { routesAddress: '127.0.0.1:0', prefix: '/seata' })
-  t.deepEqual([urls, warnings], [[], []])
-  const { port, pathname } = new URL(app.seata.routesUrl)
-  t.is(pathname, '/seata')
-  for (const one of [Number(port), app.seata.address!.port])
-    t.is((await send(one, 'GET', '/seata/health')).body, '"ok"')
-  t.regex((await send(Number(port), 'GET', '/seata/ui/')).body, /<!doctype html>/i)
-  const { nodes } = JSON.parse((await send(Number(port), 'GET', '/seata/metadata/v1/cluster')).body)
-  t.is(nodes[0].control.port, Number(port))
-  await app.listen({ host: '127.0.0.1', port: 0 })
-  t.is((await send(portOf(app), 'GET', '/seata/health')).status, 404)
-  await app.close()
-  t.is(app.seata.routesUrl, '')
-})
+slowTest(
+  'with routesAddress, the routes have a port of their own, which discovery names and a stop closes',
+  async (t) => {
+    const { app, urls, warnings } = await start(t, { routesAddress: '127.0.0.1:0', prefix: '/seata' })
+    t.deepEqual([urls, warnings], [[], []])
+    const { port, pathname } = new URL(app.seata.routesUrl)
+    t.is(pathname, '/seata')
+    for (const one of [Number(port), app.seata.address!.port])
+      t.is((await send(one, 'GET', '/seata/health')).body, '"ok"')
+    t.regex((await send(Number(port), 'GET', '/seata/ui/')).body, /<!doctype html>/i)
+    const { nodes } = JSON.parse((await send(Number(port), 'GET', '/seata/metadata/v1/cluster')).body)
+    t.is(nodes[0].control.port, Number(port))
+    await app.listen({ host: '127.0.0.1', port: 0 })
+    t.is((await send(portOf(app), 'GET', '/seata/health')).status, 404)
+    await app.close()
+    t.is(app.seata.routesUrl, '')
+  }
+)
 
-test('others are told the host of routesAddress, unless they cannot use it', async (t) => {
+slowTest('others are told the host of routesAddress, unless they cannot use it', async (t) => {
   const hostOf = async (options: SeataOptions) => {
     const { app } = await start(t, options)
     const { body } = await send(Number(new URL(app.seata.routesUrl).port), 'GET', '/metadata/v1/cluster')
@@ -136,7 +140,7 @@ test('a routesAddress that is in use fails the start', async (t) => {
   await t.throwsAsync(start(t, { routesAddress }), { code: 'EADDRINUSE' })
 })
 
-test('the log warns once if operator routes are open without a login', async (t) => {
+slowTest('the log warns once if operator routes are open without a login', async (t) => {
   const warningsOf = async (options: SeataOptions) => (await start(t, options)).warnings
   const [warning, ...more] = await warningsOf({})
   t.regex(warning!, /no login, so everybody who reaches them can see and change all transactions: set `access`/)

@@ -5,9 +5,10 @@ import { Bag, RecentMap, SlotMap } from '../../../tc-core/base/collections.ts'
 import { collectGarbage } from '../../support/garbage.ts'
 import { measurement } from '../../support/measuring.ts'
 import { runs } from '../../support/runs.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { random } from '../core/random.ts'
 
-test('SlotMap behaves like a Map, including its order, under random changes', (t) => {
+slowTest('SlotMap behaves like a Map, including its order, under random changes', (t) => {
   const r = random(5)
   const table = new SlotMap<number, object>()
   const map = new Map<number, object>()
@@ -63,7 +64,7 @@ test('an iteration over a SlotMap includes entries added meanwhile, and skips de
   t.deepEqual(seen, ['a', 'c', 'd'])
 })
 
-test('iterations over a busy SlotMap continue like those over a Map, however long they pause', (t) => {
+slowTest('iterations over a busy SlotMap continue like those over a Map, however long they pause', (t) => {
   for (let seed = 1; seed <= runs(4, 20); seed++) {
     const r = random(seed)
     const table = new SlotMap<number, number>()

@@ -21,6 +21,7 @@ import {
   UnregisterRM,
   writeBody
 } from '../../../tc-core/wire/messages/index.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 const codes = Object.keys(ERRORS) as ErrorCode[]
 const answers = codes.filter((code) => 'exception' in ERRORS[code]) as AnswerCode[]
@@ -125,7 +126,7 @@ test("the exception code is a number that the client's version knows", (t) => {
   t.deepEqual([0, 1_004_002, 1_005_000, 1_008_000, V2].map(number), [2, 2, 19, 19, 20])
 })
 
-test('every failed result of every request can be encoded and decoded in every dialect', (t) => {
+slowTest('every failed result of every request can be encoded and decoded in every dialect', (t) => {
   for (const request of [-1, 0, 99, ...messages.schemas.map(({ code }) => code)]) {
     for (const version of [0, 1_005_000, V2]) {
       for (const code of answers) {

@@ -1,14 +1,14 @@
 // A cluster loses its leaders right after transactions have ended, before these are written. The next leaders complete the history, and
 // know what operators did.
-import test from 'ava'
 import { ClusterOperations } from '../../../gateway/operations/cluster-operations.ts'
 import { DEFAULT_HISTORY, HistorySettings } from '../../../tc-core/history/settings.ts'
 import type { Cursor, TransactionSummary } from '../../../tc-core/link/operator.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { TestCluster } from '../cluster/cluster.ts'
 
 const FRAGMENTS = 2
 
-test('failovers: every transaction that ended is found by every gateway', async (t) => {
+slowTest('failovers: every transaction that ended is found by every gateway', async (t) => {
   const cluster = new TestCluster(t, { fragments: FRAGMENTS, lockParts: 1, replicas: 3 })
   for (const name of ['n1', 'n2', 'n3']) {
     await cluster.node(name, { historySettings: HistorySettings.of({ ...DEFAULT_HISTORY, fragments: FRAGMENTS }) })

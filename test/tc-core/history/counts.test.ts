@@ -8,6 +8,7 @@ import type { Lane } from '../../../tc-core/storage/common/port.ts'
 import { CountedNames } from '../../../tc-core/telemetry/counted-names.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { NORMAL } from '../../sim/kv.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { syncPacker } from '../../support/sync-packer.ts'
 import { session } from './sessions.ts'
 import { HistoryWorld, KEYS } from './world.ts'
@@ -101,22 +102,25 @@ test('a kill loses only the last seconds, and an end that is not in the log is n
 })
 
 for (const seed of [1, 2, 3]) {
-  test(`nothing is lost or repeated while leaders hand over and the store loses answers, seed ${seed}`, async (t) => {
-    const { world, lead } = fragment(seed)
-    world.kv.conditions = { lost: 0.05, applied: 0.05, late: 0.05, slow: 5, silent: false }
-    let leader = lead()
-    for (let i = 0; i < 300; i++) {
-      leader.end()
-      if (world.r.next() < 0.1) {
-        leader.handOver()
-        leader = lead()
+  slowTest(
+    `nothing is lost or repeated while leaders hand over and the store loses answers, seed ${seed}`,
+    async (t) => {
+      const { world, lead } = fragment(seed)
+      world.kv.conditions = { lost: 0.05, applied: 0.05, late: 0.05, slow: 5, silent: false }
+      let leader = lead()
+      for (let i = 0; i < 300; i++) {
+        leader.end()
+        if (world.r.next() < 0.1) {
+          leader.handOver()
+          leader = lead()
+        }
+        await world.pass(world.r.below(20_000))
       }
-      await world.pass(world.r.below(20_000))
+      world.kv.conditions = NORMAL
+      await world.pass(20_000)
+      t.deepEqual([await leader.total(HOUR_MS), await leader.total(MINUTE_MS), world.lines], [300, 300, []])
     }
-    world.kv.conditions = NORMAL
-    await world.pass(20_000)
-    t.deepEqual([await leader.total(HOUR_MS), await leader.total(MINUTE_MS), world.lines], [300, 300, []])
-  })
+  )
 }
 
 test('a write is not repeated if its answer is lost and reads lag behind', async (t) => {
@@ -130,7 +134,7 @@ test('a write is not repeated if its answer is lost and reads lag behind', async
   t.is(await leader.total(), 1)
 })
 
-test('a week is read from a few segments, and older counts are deleted', async (t) => {
+slowTest('a week is read from a few segments, and older counts are deleted', async (t) => {
   const { world, clock, lead, read, stored } = fragment()
   const leader = lead()
   const ends: number[] = []

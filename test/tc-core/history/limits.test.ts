@@ -8,6 +8,7 @@ import { lineRangesOf } from '../../../tc-core/history/fits.ts'
 import { detailIn, lineOf, MAX_LINE } from '../../../tc-core/history/lines.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { longTest } from '../../support/long-test.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { led, session } from './sessions.ts'
 import { HistoryWorld } from './world.ts'
 
@@ -92,7 +93,7 @@ test('a batch has all transactions of a record or none', (t) => {
   t.deepEqual(next(0, 1_000), [])
 })
 
-test('space: the oldest segments go, and notable transactions have their own share', async (t) => {
+slowTest('space: the oldest segments go, and notable transactions have their own share', async (t) => {
   const bytes = 300_000
   const world = new HistoryWorld(1, { bytes, days: 30 })
   world.end(0, 20, { name: 'first' }, GlobalStatus.Rollbacked)
@@ -115,7 +116,7 @@ test('space: the oldest segments go, and notable transactions have their own sha
   t.is((await world.all({ name: 'first' })).items.length, 20)
 })
 
-test('a segment is no larger than a search can unpack, however much ended in one record', async (t) => {
+slowTest('a segment is no larger than a search can unpack, however much ended in one record', async (t) => {
   const world = new HistoryWorld(6)
   world.end(0, 8_000, { applicationData: 'x'.repeat(1_000) })
   await world.pass(20_000)

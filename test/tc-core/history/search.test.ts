@@ -7,6 +7,7 @@ import { search } from '../../../tc-core/history/search.ts'
 import type { Cursor, TransactionDetail, TransactionFilter } from '../../../tc-core/link/operator.ts'
 import { compareNewest } from '../../../tc-core/link/operator-lists.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { syncPacker } from '../../support/sync-packer.ts'
 import { random } from '../core/random.ts'
 import { xidOf } from './sessions.ts'
@@ -108,7 +109,7 @@ function segments(seed: number) {
   return { r, all, rows, lines }
 }
 
-test('pages contain each transaction once, the newest first, however little time there is', async (t) => {
+slowTest('pages contain each transaction once, the newest first, however little time there is', async (t) => {
   let cut = 0
   for (let seed = 1; seed <= 40; seed++) {
     const { r, all, rows, lines } = segments(seed)

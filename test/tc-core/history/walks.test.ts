@@ -2,12 +2,13 @@
 import test from 'ava'
 import { compareNewest } from '../../../tc-core/link/operator-lists.ts'
 import { runs } from '../../support/runs.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { HistoryWorld } from './world.ts'
 
 const SEEDS = runs(8, 25)
 const MINUTES = 10
 
-test('no ended transaction is lost, however often leaders and the store fail', async (t) => {
+slowTest('no ended transaction is lost, however often leaders and the store fail', async (t) => {
   let undone = 0
   let twice = 0
   let all = 0

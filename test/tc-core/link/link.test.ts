@@ -12,6 +12,7 @@ import { LinkConnection } from '../../../tc-core/link/link-connection.ts'
 import * as f from '../../../tc-core/link/link-frames.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 /** A stream under the test's control: the test sends data, sees each write, and decides when the other side reads. */
 class Wire extends Duplex {
@@ -111,7 +112,7 @@ const anyFrame = fc.oneof(
     )
 )
 
-test('every frame arrives intact, in pieces of any size', (t) => {
+slowTest('every frame arrives intact, in pieces of any size', (t) => {
   const lists = fc.array(anyFrame, { minLength: 1, maxLength: 6 })
   fc.assert(
     fc.property(lists, fc.array(fc.integer({ min: 1, max: 64 }), { minLength: 1 }), (list, cuts) => {

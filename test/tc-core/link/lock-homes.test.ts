@@ -4,6 +4,7 @@ import test from 'ava'
 import { ALL_HERE, type InitialLayout, lockHomes } from '../../../tc-core/link/lock-homes.ts'
 import { homeIn, LockLayout } from '../../../tc-core/link/lock-layout.ts'
 import { SPREAD, tableHomes } from '../../../tc-core/link/table-homes.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 const DB = 'jdbc:mysql://db/shop'
 const KEYS = Array.from({ length: 9 }, (_, i) => String(i + 1))
@@ -36,7 +37,7 @@ test('the rows of a table have one home, and tables have several', (t) => {
   t.not(homes.of('jdbc:mysql://other/shop', 'account', '1'), homes.of(DB, 'account', '1'))
 })
 
-test('the more parts a table has, the more evenly its rows are spread', (t) => {
+slowTest('the more parts a table has, the more evenly its rows are spread', (t) => {
   for (const [lockParts, least] of [
     [16, 600],
     [1024, 1000],
@@ -46,7 +47,7 @@ test('the more parts a table has, the more evenly its rows are spread', (t) => {
   }
 })
 
-test('the cache of homes is limited, and a table keeps its home after it was evicted', (t) => {
+slowTest('the cache of homes is limited, and a table keeps its home after it was evicted', (t) => {
   const homes = lockHomes({ fragments: 8, lockParts: 1 })
   for (let i = 0; i < 10_000; i++) homes.of('r', `t${i}`, '')
   const long = 't'.repeat(100_000)

@@ -3,6 +3,7 @@ import test from 'ava'
 import { type Rm, RmSearch } from '../../../tc-core/link/rm-search.ts'
 import { ResourceList, splitResourceIds } from '../../../tc-core/wire/resource-list.ts'
 import { stopwatch } from '../../support/measuring.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 const ONE = 'jdbc:mysql://a:3306,b:3306/one'
 const TWO = 'jdbc:mysql://a:3306,b:3306/two'
@@ -94,7 +95,7 @@ test('the search examines few RMs, even if a resource or an application has many
   t.true(Math.max(...rms.slice(2).map(({ asked }) => asked)) <= 1, 'they take turns')
 })
 
-test('finding an id with commas takes the same time among thousands of others', (t) => {
+slowTest('finding an id with commas takes the same time among thousands of others', (t) => {
   const resources = new ResourceList()
   const ids = Array.from({ length: 10_000 }, (_, i) => splitResourceIds(`jdbc:mysql://a:3306,b:3306/tenant${i}`))
   const within = stopwatch(t)

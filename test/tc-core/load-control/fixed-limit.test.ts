@@ -9,6 +9,7 @@ import { MemoryLane, openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { GlobalCommit, GlobalReport, GlobalRollback } from '../../../tc-core/wire/messages/index.ts'
 import { fragmentIn } from '../../../tc-core/wire/xid.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 import { BEGIN, Buyers, javaWithRow } from './buyers.ts'
 import { type Load, Sale } from './sale.ts'
@@ -74,7 +75,7 @@ async function cluster(loadControl: string, appendMs = 0) {
 }
 
 for (const end of ['stop', 'kill'] as const)
-  test(`two gateways and two fragments have one queue, which outlasts a ${end} of its leader`, async (t) => {
+  slowTest(`two gateways and two fragments have one queue, which outlasts a ${end} of its leader`, async (t) => {
     const { world, nodes, clients, limits } = await cluster('buy=1', 80)
     const buyers = new Buyers(world, clients, 600)
     await world.advance(6_600)
@@ -84,7 +85,7 @@ for (const end of ['stop', 'kill'] as const)
     t.is(buyers.conflicts, 0)
   })
 
-test('a gateway that stops serves the begins that wait for their turn', async (t) => {
+slowTest('a gateway that stops serves the begins that wait for their turn', async (t) => {
   const { world, clients } = await cluster('buy=1')
   const { gateway, client } = await world.gatewayTo([1, 2])
   let commits = 0
@@ -118,7 +119,7 @@ test('the begins of names without a number go to one fragment too', async (t) =>
   t.deepEqual([await fragmentsOf('buy', 'refund(int)'), await fragmentsOf(...'abcd')], [1, 2])
 })
 
-test('an operator sets and lifts a limit during a sale', async (t) => {
+slowTest('an operator sets and lifts a limit during a sale', async (t) => {
   const { world, nodes, clients, set } = await cluster('')
   const buyers = new Buyers(world, clients)
   const conflictsSoon = async () => {

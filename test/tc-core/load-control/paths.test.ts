@@ -5,6 +5,7 @@ import { rankingText } from '../../../plugin/commands/operate/views.ts'
 import { NodeMetrics } from '../../../tc-core/replica/common/metrics.ts'
 import { SpanBuffer } from '../../../tc-core/telemetry/span-buffer.ts'
 import { Tracing } from '../../../tc-core/telemetry/tracing.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 import { BEGIN, Buyers, javaWithRow } from './buyers.ts'
 
@@ -24,7 +25,7 @@ async function saleInCluster() {
   return { world, metrics, nodes, gateways, buyers }
 }
 
-test('two gateways share one limit, which the API and the metrics show', async (t) => {
+slowTest('two gateways share one limit, which the API and the metrics show', async (t) => {
   const { world, metrics, gateways, buyers } = await saleInCluster()
   const { conflicts, commits } = buyers
   await world.advance(300)
@@ -44,7 +45,7 @@ test('two gateways share one limit, which the API and the metrics show', async (
   t.true(waits!.find(({ suffix }) => suffix === '_count')!.value > 10)
 })
 
-test('a begin waits, unless it has another name, others wait for its answer, or its gateway stops', async (t) => {
+slowTest('a begin waits, unless it has another name, others wait for its answer, or its gateway stops', async (t) => {
   const { world, gateways } = await saleInCluster()
   const [{ client, gateway }] = gateways
   const waits = async (request: Parameters<typeof client.ask>[0]) => {
@@ -60,7 +61,7 @@ test('a begin waits, unless it has another name, others wait for its answer, or 
   t.false(await waits(BEGIN))
 })
 
-test('the begins of a client that is gone take no turns', async (t) => {
+slowTest('the begins of a client that is gone take no turns', async (t) => {
   const { world, gateways, buyers } = await saleInCluster()
   const other = await world.client({ gateway: gateways[0] as never })
   for (let n = 0; n < 20; n++) other.request(BEGIN).catch(() => {})
@@ -72,7 +73,7 @@ test('the begins of a client that is gone take no turns', async (t) => {
 })
 
 for (const end of ['stop', 'kill'] as const)
-  test(`after a ${end} of the leader, its successor serves the begins that have waited`, async (t) => {
+  slowTest(`after a ${end} of the leader, its successor serves the begins that have waited`, async (t) => {
     const { world, nodes, buyers } = await saleInCluster()
     void nodes.find((node) => node.leads() > 0)![end](1_000)
     t.deepEqual(await buyers.end(), [])
@@ -83,7 +84,7 @@ for (const end of ['stop', 'kill'] as const)
   })
 
 for (const settings of [{}, { loadControl: 'buyer' }])
-  test(`no begin waits with the settings ${JSON.stringify(settings)}`, async (t) => {
+  slowTest(`no begin waits with the settings ${JSON.stringify(settings)}`, async (t) => {
     const world = new VirtualCluster({ fragments: 1 })
     const metrics = new NodeMetrics()
     const buyers = new Buyers(world, [(await world.single({ metrics, settings })).client])
@@ -103,7 +104,7 @@ test('a gateway limits transactions in front of a Java server', async (t) => {
   t.is(buyers.conflicts, conflicts)
 })
 
-test('the wait at a leader is a span below the begin', async (t) => {
+slowTest('the wait at a leader is a span below the begin', async (t) => {
   const world = new VirtualCluster({ fragments: 1 })
   const [buffer, metrics] = [new SpanBuffer(), new NodeMetrics()]
   const tracing = (world.tracing = new Tracing({ provider: null, buffer }))

@@ -3,6 +3,7 @@ import test from 'ava'
 import { MAX_WAIT_MS } from '../../../tc-core/load-control/hot-rows.ts'
 import { MAX_WAITERS } from '../../../tc-core/load-control/waiter.ts'
 import { longTest } from '../../support/long-test.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { type Load, Sale } from './sale.ts'
 
 async function started(load: Load, seed = 1, isOn = true): Promise<Sale> {
@@ -13,7 +14,7 @@ async function started(load: Load, seed = 1, isOn = true): Promise<Sale> {
 
 const reasons = ({ log }: Sale) => log.lines.flatMap(({ fields }) => fields!.reason ?? [])
 
-test('on one hot row, three times as many commit, in their order, and hardly any fail', async (t) => {
+slowTest('on one hot row, three times as many commit, in their order, and hardly any fail', async (t) => {
   const without = await (await started({}, 1, false)).run(30)
   t.true(without.failedShare > 0.8)
   const sale = await started({})
@@ -101,7 +102,7 @@ longTest('a long sale is measured again, and limited again at once', async (t) =
   t.is(sale.controls[0]!.limits.length, 1)
 })
 
-test('waits are limited in time and number, and the row stays productive', async (t) => {
+slowTest('waits are limited in time and number, and the row stays productive', async (t) => {
   const sale = await started({})
   const { perSecond, longestWait, refused } = await sale.run(4, { callers: 2_000 })
   t.true(perSecond > 85 && refused > 0)

@@ -5,9 +5,10 @@ import { kindOf } from '../../../tc-core/link/kinds.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import { eventually } from '../../support/eventually.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { TestCluster } from '../cluster/cluster.ts'
 
-test('a gateway learns from the leaders where transactions lock rows whose RMs it never sees', async (t) => {
+slowTest('a gateway learns from the leaders where transactions lock rows whose RMs it never sees', async (t) => {
   const cluster = new TestCluster(t)
   const node = await cluster.node('n1')
   await node.changeSettings({ sampleInterval: 200 }, 'a test')

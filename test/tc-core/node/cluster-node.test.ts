@@ -5,6 +5,7 @@ import { openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { stateHash } from '../../support/state.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
 
@@ -31,7 +32,7 @@ async function judge(
   for (const xid of load.committed) t.is((await client.outcome(xid)).globalStatus, GlobalStatus.Committed)
 }
 
-test('leaders are spread evenly, each fragment has one, and a node that joins later gets its share', async (t) => {
+slowTest('leaders are spread evenly, each fragment has one, and a node that joins later gets its share', async (t) => {
   const cluster = new TestCluster(t)
   await cluster.node('n1')
   await eventually(() => cluster.leaders.every((leader) => leader === 'n1'))
@@ -51,44 +52,51 @@ test('leaders are spread evenly, each fragment has one, and a node that joins la
   await judge(t, load, client)
 })
 
-test('a node that stops transfers its fragments: every open request is answered, and no client notices', async (t) => {
-  const cluster = await three(t)
-  const { load, client } = await loaded(t, cluster)
-  await load.through(100)
-  const given = () => cluster.log.lines.filter(({ text }) => text === 'transfers the leadership of the fragment').length
-  const [led, before] = [cluster.leaders.filter((leader) => leader === 'n2').length, given()]
-  await cluster.stop('n2')
-  t.is(given() - before, led)
-  await cluster.led()
-  await load.through(100)
-  await cluster.stop('n1')
-  await cluster.led()
-  await load.through(100)
-  await load.stop()
-  t.deepEqual(load.failures, [])
-  t.deepEqual(cluster.shares, [8])
-  await judge(t, load, client)
-})
+slowTest(
+  'a node that stops transfers its fragments: every open request is answered, and no client notices',
+  async (t) => {
+    const cluster = await three(t)
+    const { load, client } = await loaded(t, cluster)
+    await load.through(100)
+    const given = () =>
+      cluster.log.lines.filter(({ text }) => text === 'transfers the leadership of the fragment').length
+    const [led, before] = [cluster.leaders.filter((leader) => leader === 'n2').length, given()]
+    await cluster.stop('n2')
+    t.is(given() - before, led)
+    await cluster.led()
+    await load.through(100)
+    await cluster.stop('n1')
+    await cluster.led()
+    await load.through(100)
+    await load.stop()
+    t.deepEqual(load.failures, [])
+    t.deepEqual(cluster.shares, [8])
+    await judge(t, load, client)
+  }
+)
 
-test('a node dies without notice: others take over, everything acknowledged is there, and requests continue', async (t) => {
-  const cluster = await three(t)
-  const { load, client } = await loaded(t, cluster)
-  const open = await Promise.all(Array.from({ length: 40 }, async () => (await client.begin()).xid))
-  await load.through(100)
-  cluster.kill('n1')
-  t.true((await cluster.clock.until(() => !cluster.leaders.includes(undefined))) < 2000)
-  await cluster.led()
-  await load.through(100)
-  await load.stop()
-  t.deepEqual(load.failures, [])
-  await judge(t, load, client)
-  for (const xid of open) t.is((await client.status(xid)).globalStatus, GlobalStatus.Begin)
-  await cluster.node('n1')
-  await cluster.settled()
-  for (const xid of open) t.is((await client.commit(xid)).globalStatus, GlobalStatus.Committed)
-})
+slowTest(
+  'a node dies without notice: others take over, everything acknowledged is there, and requests continue',
+  async (t) => {
+    const cluster = await three(t)
+    const { load, client } = await loaded(t, cluster)
+    const open = await Promise.all(Array.from({ length: 40 }, async () => (await client.begin()).xid))
+    await load.through(100)
+    cluster.kill('n1')
+    t.true((await cluster.clock.until(() => !cluster.leaders.includes(undefined))) < 2000)
+    await cluster.led()
+    await load.through(100)
+    await load.stop()
+    t.deepEqual(load.failures, [])
+    await judge(t, load, client)
+    for (const xid of open) t.is((await client.status(xid)).globalStatus, GlobalStatus.Begin)
+    await cluster.node('n1')
+    await cluster.settled()
+    for (const xid of open) t.is((await client.commit(xid)).globalStatus, GlobalStatus.Committed)
+  }
+)
 
-test('every gateway knows a new leader shortly after it leads', async (t) => {
+slowTest('every gateway knows a new leader shortly after it leads', async (t) => {
   const cluster = await three(t)
   const gateways = [await cluster.gateway(), await cluster.gateway()]
   const lost = cluster.leaders.flatMap((leader, fragment) => (leader === 'n1' ? fragment : []))
@@ -103,7 +111,7 @@ test('every gateway knows a new leader shortly after it leads', async (t) => {
   t.true((await clock.until(known)) < 300)
 })
 
-test('a refused connection proves that a node is dead, without waiting for the counter in the store', async (t) => {
+slowTest('a refused connection proves that a node is dead, without waiting for the counter in the store', async (t) => {
   const cluster = await three(t)
   const led = cluster.leaders.map((leader) => leader === 'n1')
   const lane = openMemory(cluster.data).lane('ghost')
@@ -116,7 +124,7 @@ test('a refused connection proves that a node is dead, without waiting for the c
   t.false(cluster.leaders.includes('n1'))
 })
 
-test('all replicas have the same state at the same index after load and changes of leaders', async (t) => {
+slowTest('all replicas have the same state at the same index after load and changes of leaders', async (t) => {
   const cluster = await three(t)
   const { load, client } = await loaded(t, cluster)
   await load.through(100)

@@ -6,6 +6,7 @@ import { BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.t
 import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import { eventually } from '../../support/eventually.ts'
 import { longTest } from '../../support/long-test.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { stateHash } from '../../support/state.ts'
 import { controlled } from '../../support/storage.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
@@ -37,76 +38,82 @@ function fragile(cluster: TestCluster) {
 
 for (const how of ['fail', 'hang'] as const) {
   const title = how === 'fail' ? 'fails' : 'hangs'
-  test(`a leader whose store ${title} is replaced, and acknowledges nothing more when the store is back`, async (t) => {
-    const cluster = new TestCluster(t, { fragments: 2, lockParts: 1, replicas: 2 })
-    const store = fragile(cluster)
-    const bad = await cluster.node('n1', { storage: store.storage })
-    await cluster.node('n2')
+  slowTest(
+    `a leader whose store ${title} is replaced, and acknowledges nothing more when the store is back`,
+    async (t) => {
+      const cluster = new TestCluster(t, { fragments: 2, lockParts: 1, replicas: 2 })
+      const store = fragile(cluster)
+      const bad = await cluster.node('n1', { storage: store.storage })
+      await cluster.node('n2')
+      await cluster.settled()
+      const { links, client } = await cluster.gateway()
+      const c = await client()
+      const fragment = cluster.leaders.indexOf('n1')
+      const load = new Load(t, c, 4)
+      await c.registerRM('db')
+      await eventually(() => load.committed.length > 20)
+      const { term } = bad.fragment(fragment)!
+      store[how]()
+      await eventually(() => links.leaders[fragment]!.leader === 'n2', 'the other node leading')
+      t.true(cluster.nodes.get('n2')!.fragment(fragment)!.term > term)
+      await load.through(50)
+      store.mend()
+      await eventually(() => bad.fragment(fragment)!.role !== 'leader' || bad.fragment(fragment)!.term > term)
+      await cluster.settled()
+      await load.through(50)
+      await load.stop()
+      t.deepEqual(load.failures, [])
+      for (const xid of load.committed) t.is((await c.outcome(xid)).globalStatus, GlobalStatus.Committed)
+    }
+  )
+}
+
+slowTest(
+  'the store accepts nothing for one fragment: the others continue, and its transactions wait and continue later',
+  async (t) => {
+    const cluster = new TestCluster(t, { fragments: 4, lockParts: 1, replicas: 2 })
+    let blocked = false
+    const storage = () =>
+      controlled(cluster.data, {
+        before: (_kind, key) => {
+          if (blocked && key.startsWith('{test:0}')) throw new StorageError('no quorum')
+        }
+      })
+    for (const name of ['n1', 'n2']) await cluster.node(name, { storage: storage() })
     await cluster.settled()
     const { links, client } = await cluster.gateway()
     const c = await client()
-    const fragment = cluster.leaders.indexOf('n1')
-    const load = new Load(t, c, 4)
-    await c.registerRM('db')
-    await eventually(() => load.committed.length > 20)
-    const { term } = bad.fragment(fragment)!
-    store[how]()
-    await eventually(() => links.leaders[fragment]!.leader === 'n2', 'the other node leading')
-    t.true(cluster.nodes.get('n2')!.fragment(fragment)!.term > term)
-    await load.through(50)
-    store.mend()
-    await eventually(() => bad.fragment(fragment)!.role !== 'leader' || bad.fragment(fragment)!.term > term)
-    await cluster.settled()
-    await load.through(50)
-    await load.stop()
-    t.deepEqual(load.failures, [])
-    for (const xid of load.committed) t.is((await c.outcome(xid)).globalStatus, GlobalStatus.Committed)
-  })
-}
-
-test('the store accepts nothing for one fragment: the others continue, and its transactions wait and continue later', async (t) => {
-  const cluster = new TestCluster(t, { fragments: 4, lockParts: 1, replicas: 2 })
-  let blocked = false
-  const storage = () =>
-    controlled(cluster.data, {
-      before: (_kind, key) => {
-        if (blocked && key.startsWith('{test:0}')) throw new StorageError('no quorum')
-      }
-    })
-  for (const name of ['n1', 'n2']) await cluster.node(name, { storage: storage() })
-  await cluster.settled()
-  const { links, client } = await cluster.gateway()
-  const c = await client()
-  await c.registerRM('tcc')
-  let mine = (await c.begin()).xid
-  while (fragmentOf(mine) !== 0) {
-    // The gateway sends all begins of a moment to one fragment.
-    await cluster.clock.sleep(100)
-    mine = (await c.begin()).xid
+    await c.registerRM('tcc')
+    let mine = (await c.begin()).xid
+    while (fragmentOf(mine) !== 0) {
+      // The gateway sends all begins of a moment to one fragment.
+      await cluster.clock.sleep(100)
+      mine = (await c.begin()).xid
+    }
+    blocked = true
+    const ended = c.commit(mine)
+    await eventually(() => links.leaders[0]!.leader === null, 'the fragment counting as not led')
+    const { term } = cluster.nodes.get(cluster.leaders[1]!)!.fragment(1)!
+    // Without rows: rows whose home is the blocked fragment would have to wait for it.
+    for (let i = 0; i < 200; i++) {
+      const { xid, resultCode, msg } = await c.begin()
+      t.is(resultCode, 1, msg)
+      t.not(fragmentOf(xid), 0, 'begins go to fragments that work')
+      t.is((await c.register(xid, 'tcc', BranchType.TCC)).resultCode, 1)
+      t.is((await c.commit(xid)).resultCode, 1)
+    }
+    t.is(cluster.nodes.get(cluster.leaders[1]!)!.fragment(1)!.term, term, 'and those keep their leaders')
+    blocked = false
+    const { resultCode, globalStatus, msg } = await ended
+    if (resultCode === 1) t.is(globalStatus, GlobalStatus.Committed)
+    else t.regex(msg, /try again later|the store does not answer/)
+    // Until the gateway knows the leader, it refuses requests: they have waited long enough for this outage.
+    await eventually(() => links.leaders[0]!.leader !== null)
+    t.is((await c.commit(mine)).globalStatus, GlobalStatus.Committed)
   }
-  blocked = true
-  const ended = c.commit(mine)
-  await eventually(() => links.leaders[0]!.leader === null, 'the fragment counting as not led')
-  const { term } = cluster.nodes.get(cluster.leaders[1]!)!.fragment(1)!
-  // Without rows: rows whose home is the blocked fragment would have to wait for it.
-  for (let i = 0; i < 200; i++) {
-    const { xid, resultCode, msg } = await c.begin()
-    t.is(resultCode, 1, msg)
-    t.not(fragmentOf(xid), 0, 'begins go to fragments that work')
-    t.is((await c.register(xid, 'tcc', BranchType.TCC)).resultCode, 1)
-    t.is((await c.commit(xid)).resultCode, 1)
-  }
-  t.is(cluster.nodes.get(cluster.leaders[1]!)!.fragment(1)!.term, term, 'and those keep their leaders')
-  blocked = false
-  const { resultCode, globalStatus, msg } = await ended
-  if (resultCode === 1) t.is(globalStatus, GlobalStatus.Committed)
-  else t.regex(msg, /try again later|the store does not answer/)
-  // Until the gateway knows the leader, it refuses requests: they have waited long enough for this outage.
-  await eventually(() => links.leaders[0]!.leader !== null)
-  t.is((await c.commit(mine)).globalStatus, GlobalStatus.Committed)
-})
+)
 
-test('a replica that receives no records over links catches up by itself', async (t) => {
+slowTest('a replica that receives no records over links catches up by itself', async (t) => {
   const cluster = new TestCluster(t, { fragments: 2, lockParts: 1, replicas: 3 })
   await cluster.node('n1')
   await cluster.node('n2')

@@ -1,9 +1,9 @@
 // How a cluster forms: in any order of starts, with any number of fragments, and with log lines that explain it.
 import { readFileSync } from 'node:fs'
-import test from 'ava'
 import { eventually } from '../../support/eventually.ts'
 import { linuxTest } from '../../support/linux-test.ts'
 import { stopwatch } from '../../support/measuring.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
 
 /** Open connections to a port of this machine according to the kernel, seen from the side that dialled. */
@@ -21,7 +21,7 @@ for (const order of [
   ['n3', 'n1', 'n2'],
   ['n2', 'n3', 'n1']
 ]) {
-  test.serial(
+  slowTest(
     `three nodes that start at the same time, ${order.join()}: every fragment is led soon, and the log tells how`,
     async (t) => {
       const cluster = new TestCluster(t, { fragments: 4, lockParts: 1, replicas: 3 })

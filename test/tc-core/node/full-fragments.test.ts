@@ -9,6 +9,7 @@ import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import { SeataClient } from '../../client/client.ts'
 import { recordingLog } from '../../support/log.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { TestCluster } from '../cluster/cluster.ts'
 
 const LIMITS = { ...DEFAULT_LIMITS, maxTransactions: 100 }
@@ -72,26 +73,32 @@ for (const [place, start] of Object.entries({ 'a single process': singleProcess,
     }
   })
 
-  test(`in ${place}, transactions that begin near their rows go elsewhere when that fragment is full`, async (t) => {
-    const client = await start(t, 2)
+  slowTest(
+    `in ${place}, transactions that begin near their rows go elsewhere when that fragment is full`,
+    async (t) => {
+      const client = await start(t, 2)
+      await client.registerRM('db')
+      const { xid } = await client.begin('buy')
+      await client.register(xid, 'db', BranchType.AT, 'account:1')
+      await client.commit(xid)
+      // One by one: each begin decides on the load that the earlier ones have caused.
+      for (let i = 0; i < 200; i++) t.is((await client.begin('buy')).msg ?? '', '', `begin ${i}`)
+      t.is((await client.begin('buy')).resultCode, 0)
+    }
+  )
+}
+
+slowTest(
+  'with a large limit, a single process still notices within a few begins that a fragment is nearly full',
+  async (t) => {
+    const client = await singleProcess(t, 2, { ...LIMITS, maxTransactions: 4_000 })
     await client.registerRM('db')
     const { xid } = await client.begin('buy')
     await client.register(xid, 'db', BranchType.AT, 'account:1')
     await client.commit(xid)
-    // One by one: each begin decides on the load that the earlier ones have caused.
-    for (let i = 0; i < 200; i++) t.is((await client.begin('buy')).msg ?? '', '', `begin ${i}`)
-    t.is((await client.begin('buy')).resultCode, 0)
-  })
-}
-
-test('with a large limit, a single process still notices within a few begins that a fragment is nearly full', async (t) => {
-  const client = await singleProcess(t, 2, { ...LIMITS, maxTransactions: 4_000 })
-  await client.registerRM('db')
-  const { xid } = await client.begin('buy')
-  await client.register(xid, 'db', BranchType.AT, 'account:1')
-  await client.commit(xid)
-  const home = lockHomes({ fragments: 2, lockParts: 1 }).of('db', 'account', '')
-  let atHome = 0
-  for (let i = 0; i < 40; i++) atHome += (await beginMany(client, 100)).perFragment[home]!
-  t.true(atHome >= 3_600 && atHome <= 3_605, `${atHome} began near their rows`)
-})
+    const home = lockHomes({ fragments: 2, lockParts: 1 }).of('db', 'account', '')
+    let atHome = 0
+    for (let i = 0; i < 40; i++) atHome += (await beginMany(client, 100)).perFragment[home]!
+    t.true(atHome >= 3_600 && atHome <= 3_605, `${atHome} began near their rows`)
+  }
+)

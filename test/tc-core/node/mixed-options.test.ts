@@ -3,6 +3,7 @@ import test from 'ava'
 import { type Config, configure } from '../../../plugin/config/config.ts'
 import { eventually } from '../../support/eventually.ts'
 import { freePort } from '../../support/ports.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { controlled, gate } from '../../support/storage.ts'
 import { TestCluster } from '../cluster/cluster.ts'
 
@@ -34,7 +35,7 @@ test('a node that advertises the address of another node is not taken for alive'
   t.deepEqual(new Set(cluster.leaders), new Set(['n1']))
 })
 
-test('a gateway names a node that has another store, and therefore is another cluster', async (t) => {
+slowTest('a gateway names a node that has another store, and therefore is another cluster', async (t) => {
   const [a, b] = [new TestCluster(t), new TestCluster(t)]
   await a.node('n0')
   const nodes = []
@@ -79,20 +80,23 @@ test('a gateway keeps its link to a node that has not joined yet, and one to a n
   t.false(cluster.log.lines.some(({ text }) => text.includes('another store')))
 })
 
-test('a member that was started with another store by mistake is linked again when it has the right one', async (t) => {
-  const [right, wrong] = [new TestCluster(t), new TestCluster(t)]
-  const port = await freePort()
-  await right.node('n1')
-  await right.node('n2', { port })
-  await right.settled()
-  const { links } = await right.gateway()
-  const leads = () => links.state.find(({ node, up }) => node === 'n2' && up)?.leads.length ?? 0
-  await right.stop('n2')
-  await wrong.node('n2', { port })
-  const reported = () => right.log.lines.some(({ text }) => text.includes('another store'))
-  await eventually(reported, 'the reason in the log')
-  await wrong.stop('n2')
-  await right.node('n2', { port })
-  await right.settled()
-  await t.notThrowsAsync(eventually(() => leads() === 4, 'the gateway using the node for its four fragments'))
-})
+slowTest(
+  'a member that was started with another store by mistake is linked again when it has the right one',
+  async (t) => {
+    const [right, wrong] = [new TestCluster(t), new TestCluster(t)]
+    const port = await freePort()
+    await right.node('n1')
+    await right.node('n2', { port })
+    await right.settled()
+    const { links } = await right.gateway()
+    const leads = () => links.state.find(({ node, up }) => node === 'n2' && up)?.leads.length ?? 0
+    await right.stop('n2')
+    await wrong.node('n2', { port })
+    const reported = () => right.log.lines.some(({ text }) => text.includes('another store'))
+    await eventually(reported, 'the reason in the log')
+    await wrong.stop('n2')
+    await right.node('n2', { port })
+    await right.settled()
+    await t.notThrowsAsync(eventually(() => leads() === 4, 'the gateway using the node for its four fragments'))
+  }
+)

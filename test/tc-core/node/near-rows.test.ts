@@ -1,11 +1,11 @@
 // A gateway in front of real nodes learns the homes of rows, and begins transactions there.
 
-import test from 'ava'
 import { lockHomes } from '../../../tc-core/link/lock-homes.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import type { SeataClient } from '../../client/client.ts'
 import type { TestContext } from '../../support/context.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { TestCluster } from '../cluster/cluster.ts'
 
 const TABLES = ['account', 'orders', 'stock', 't5']
@@ -28,7 +28,7 @@ async function buy(c: SeataClient, table: string, pk: number): Promise<number> {
   return fragmentOf(xid)
 }
 
-test('transactions of one name begin at the home of their table, once one of them has locked a row', async (t) => {
+slowTest('transactions of one name begin at the home of their table, once one of them has locked a row', async (t) => {
   const { c, clock } = await start(t, 1)
   const homes = lockHomes({ fragments: 8, lockParts: 1 })
   for (const table of TABLES) {
@@ -43,7 +43,7 @@ test('transactions of one name begin at the home of their table, once one of the
   }
 })
 
-test('if a table has many parts, its transactions stay spread', async (t) => {
+slowTest('if a table has many parts, its transactions stay spread', async (t) => {
   const { c } = await start(t, 64)
   const places = new Set<number>()
   for (let pk = 0; places.size < 4; pk++) {

@@ -8,6 +8,7 @@ import { TestClock } from '../../support/clock.ts'
 import { type Message, NodeHarness } from '../../support/coordinator.ts'
 import { eventually } from '../../support/eventually.ts'
 import { longTest } from '../../support/long-test.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { controlled, gate } from '../../support/storage.ts'
 
 const keys = new Keys('test', 0)
@@ -93,22 +94,25 @@ test('a restart finds everything that was acknowledged, from the log and from a 
   t.true([...data.values.keys()].some((key) => key.includes(':s:')))
 })
 
-test('the count of records and bytes continues from one leader to the next, so a log is trimmed however often its process restarts', async (t) => {
-  for (const snapshots of [{ records: 30 }, { bytes: 1000 }]) {
-    const data = new MemoryData()
-    let snapshotIndex = 0
-    for (let round = 0; round < 20; round++) {
-      const runtime = TestClock.automatic()
-      const h = new NodeHarness({ storage: openMemory(data), snapshots, runtime })
-      await h.node.start()
-      for (let i = 0; i < 5; i++) await h.begin()
-      await runtime.sleep(100)
-      snapshotIndex = h.node.health.fragments[0]!.snapshotIndex
-      await h.node.stop(1000)
+slowTest(
+  'the count of records and bytes continues from one leader to the next, so a log is trimmed however often its process restarts',
+  async (t) => {
+    for (const snapshots of [{ records: 30 }, { bytes: 1000 }]) {
+      const data = new MemoryData()
+      let snapshotIndex = 0
+      for (let round = 0; round < 20; round++) {
+        const runtime = TestClock.automatic()
+        const h = new NodeHarness({ storage: openMemory(data), snapshots, runtime })
+        await h.node.start()
+        for (let i = 0; i < 5; i++) await h.begin()
+        await runtime.sleep(100)
+        snapshotIndex = h.node.health.fragments[0]!.snapshotIndex
+        await h.node.stop(1000)
+      }
+      t.true(snapshotIndex > 0, JSON.stringify(snapshots))
     }
-    t.true(snapshotIndex > 0, JSON.stringify(snapshots))
   }
-})
+)
 
 test('a snapshot is taken while requests continue, and the log before it is trimmed', async (t) => {
   const data = new MemoryData()

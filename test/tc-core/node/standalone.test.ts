@@ -12,6 +12,7 @@ import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { TestClock } from '../../support/clock.ts'
 import type { TestContext } from '../../support/context.ts'
 import { NodeHarness } from '../../support/coordinator.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { controlled } from '../../support/storage.ts'
 import { TestCluster } from '../cluster/cluster.ts'
 
@@ -85,22 +86,25 @@ test('the other process keeps the lead while it is alive, even if it is idle', a
   t.is(second.node.health.fragments[0]!.term, term!)
 })
 
-test('a process of an earlier version without a sign of life is replaced; if it takes the lead again, it gets more time', async (t) => {
-  const { clock, node } = world(t)
-  const data = new MemoryData()
-  const first = node(openMemory(data))
-  await first.node.start()
-  const waits: number[] = []
-  for (const writer of [101n, 101n, 102n]) {
-    await silentLeader(data, writer)
-    await clock.until(() => isDeposed(first))
-    const since = clock.steady()
-    await clock.until(() => first.node.health.ok, 'the lead coming back')
-    waits.push(clock.steady() - since)
+slowTest(
+  'a process of an earlier version without a sign of life is replaced; if it takes the lead again, it gets more time',
+  async (t) => {
+    const { clock, node } = world(t)
+    const data = new MemoryData()
+    const first = node(openMemory(data))
+    await first.node.start()
+    const waits: number[] = []
+    for (const writer of [101n, 101n, 102n]) {
+      await silentLeader(data, writer)
+      await clock.until(() => isDeposed(first))
+      const since = clock.steady()
+      await clock.until(() => first.node.health.ok, 'the lead coming back')
+      waits.push(clock.steady() - since)
+    }
+    t.true(waits[1]! > waits[0]! + 3_000, `${waits}`)
+    t.true(waits[2]! < waits[1]! - 3_000, `another process is given no longer than usual: ${waits}`)
   }
-  t.true(waits[1]! > waits[0]! + 3_000, `${waits}`)
-  t.true(waits[2]! < waits[1]! - 3_000, `another process is given no longer than usual: ${waits}`)
-})
+)
 
 test('an outage of the store does not prove that the other process is gone', async (t) => {
   const { clock, node } = world(t)
@@ -140,7 +144,7 @@ test('occasional failures of the store do not keep a dead process in the lead', 
   t.true(looks > 4)
 })
 
-test('a cluster on the same store keeps the lead, although it does not know the process and is idle', async (t) => {
+slowTest('a cluster on the same store keeps the lead, although it does not know the process and is idle', async (t) => {
   const cluster = new TestCluster(t, { fragments: 1, lockParts: 1, replicas: 2 })
   const { clock, node } = world(t, cluster.clock)
   const alone = node(openMemory(cluster.data))

@@ -8,6 +8,7 @@ import { encodeRecord, RecordKind } from '../../../tc-core/replication/record.ts
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalCommit, GlobalRollback } from '../../../tc-core/wire/messages/index.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { controlled, gate } from '../../support/storage.ts'
 import { accept } from '../backup/accept.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
@@ -352,7 +353,7 @@ test('idle nodes notice an older copy, and serve again only when the loss is acc
   t.is(await committed(), 12)
 })
 
-test('a node that has started after the loss leads nothing, also while its links are broken', async (t) => {
+slowTest('a node that has started after the loss leads nothing, also while its links are broken', async (t) => {
   const { cluster, nodes, restore, committed } = await threeNodes()
   nodes[0]!.kill()
   restore()
@@ -397,7 +398,7 @@ test('a gateway sends nothing to a node that has started a new cluster in the em
   t.regex(links.troubles().at(-1)!, /its store has the id .* restart this gateway/)
 })
 
-test('a node with a wrong store gets no requests, also from a gateway that finds it first', async (t) => {
+slowTest('a node with a wrong store gets no requests, also from a gateway that finds it first', async (t) => {
   const { cluster, nodes, client } = await threeNodes()
   const xids = [await client.begin(), await client.begin(), await client.begin()]
   nodes[0]!.kill()
@@ -424,7 +425,7 @@ test('a gateway that starts waits for all its nodes, and serves no store while t
   t.is((await client.commit(xid)).globalStatus, 9)
 })
 
-test('with storeId, nodes and gateways refuse an empty store and another one', async (t) => {
+slowTest('with storeId, nodes and gateways refuse an empty store and another one', async (t) => {
   const cluster = new VirtualCluster()
   const empty = await t.throwsAsync(cluster.node(9, { storeId: '0000-0000-0000-0001' }))
   t.regex(empty.message, /should have the id 0000-0000-0000-0001 for the cluster test, but it is empty/)

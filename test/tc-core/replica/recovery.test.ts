@@ -10,6 +10,7 @@ import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
 import { longTest } from '../../support/long-test.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { stateHash } from '../../support/state.ts'
 import { controlled } from '../../support/storage.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
@@ -52,97 +53,108 @@ const same = (a: ClusterNode, b: ClusterNode, fragment = 0) => {
 
 const follows = (cluster: TestCluster) => cluster.log.lines.filter(({ text }) => text === 'follows the fragment')
 
-test('a replica that starts from the newest snapshot reads on after it, and has the same state as one that read the whole log', async (t) => {
-  const started = await start(t, ['n1'], { fragments: 1, lockParts: 1, replicas: 3 }, SNAPSHOTS)
-  const { cluster, load } = started
-  const leader = cluster.nodes.get('n1')!
-  await leaveOpen(started, 20)
-  const running = load()
-  await running.through(300)
-  await running.stop()
-  await leaveOpen(started, 3).catch(() => {})
-  await eventually(() => leader.health.fragments[0]!.snapshotIndex > 100)
-  const { snapshotIndex } = leader.health.fragments[0]!
+slowTest(
+  'a replica that starts from the newest snapshot reads on after it, and has the same state as one that read the whole log',
+  async (t) => {
+    const started = await start(t, ['n1'], { fragments: 1, lockParts: 1, replicas: 3 }, SNAPSHOTS)
+    const { cluster, load } = started
+    const leader = cluster.nodes.get('n1')!
+    await leaveOpen(started, 20)
+    const running = load()
+    await running.through(300)
+    await running.stop()
+    await leaveOpen(started, 3).catch(() => {})
+    await eventually(() => leader.health.fragments[0]!.snapshotIndex > 100)
+    const { snapshotIndex } = leader.health.fragments[0]!
 
-  const read: string[] = []
-  const storage = controlled(cluster.data, {
-    before: (kind, key) => void (kind === 'getMany' && key.includes(':0}:e:') && read.push(key))
-  })
-  const before = follows(cluster).length
-  const late = await cluster.node('l1', { learner: true, storage })
-  await eventually(() => same(leader, late), 'the same state from the snapshot')
-  const line = follows(cluster)[before]!.fields!
-  t.is(line.snapshot, snapshotIndex)
-  t.true(line.index >= snapshotIndex)
-  // Of the records that the snapshot covers, only the lead record is read.
-  const indexes = read.map((key) => Number(key.split(':').at(-1)))
-  t.deepEqual([...new Set(indexes)].slice(0, 2), [1, snapshotIndex + 1], `${read}`)
+    const read: string[] = []
+    const storage = controlled(cluster.data, {
+      before: (kind, key) => void (kind === 'getMany' && key.includes(':0}:e:') && read.push(key))
+    })
+    const before = follows(cluster).length
+    const late = await cluster.node('l1', { learner: true, storage })
+    await eventually(() => same(leader, late), 'the same state from the snapshot')
+    const line = follows(cluster)[before]!.fields!
+    t.is(line.snapshot, snapshotIndex)
+    t.true(line.index >= snapshotIndex)
+    // Of the records that the snapshot covers, only the lead record is read.
+    const indexes = read.map((key) => Number(key.split(':').at(-1)))
+    t.deepEqual([...new Set(indexes)].slice(0, 2), [1, snapshotIndex + 1], `${read}`)
 
-  // All records that were ever written, and nothing else.
-  const log = new MemoryData()
-  for (const [key, value] of [...cluster.data.deleted, ...cluster.data.values]) {
-    if (key.includes(':e:')) log.values.set(key, value)
+    // All records that were ever written, and nothing else.
+    const log = new MemoryData()
+    for (const [key, value] of [...cluster.data.deleted, ...cluster.data.values]) {
+      if (key.includes(':e:')) log.values.set(key, value)
+    }
+    const whole = await cluster.node('l2', { learner: true, storage: controlled(log, { before: () => {} }) })
+    await eventually(() => same(leader, whole), 'the same state from the log alone')
+    t.is(whole.health.fragments[0]!.snapshotIndex, 0)
   }
-  const whole = await cluster.node('l2', { learner: true, storage: controlled(log, { before: () => {} }) })
-  await eventually(() => same(leader, whole), 'the same state from the log alone')
-  t.is(whole.health.fragments[0]!.snapshotIndex, 0)
-})
+)
 
-test('a record that is damaged in the store stops replicas that have not read it, until the others write the next snapshot', async (t) => {
-  const started = await start(
-    t,
-    ['n1', 'n2'],
-    { fragments: 1, lockParts: 1, replicas: 2 },
-    { snapshots: { records: 200 } }
-  )
-  const { cluster, load } = started
-  const leader = cluster.nodes.get(cluster.leaders[0]!)!
-  const other = leader.health.name === 'n1' ? 'n2' : 'n1'
-  await leaveOpen(started, 10)
-  cluster.kill(other)
-  const { index } = leader.fragment(0)!
-  const key = [...cluster.data.values.keys()].find((name) => name.endsWith(`:0}:e:${String(index).padStart(14, '0')}`))!
-  const damaged = Buffer.from(cluster.data.values.get(key)!)
-  damaged[30]! ^= 1
-  cluster.data.values.set(key, damaged)
-  const back = await cluster.node(other, { snapshots: { records: 200 } })
-  t.is(back.health.fragments[0]!.role, 'stopped')
-  t.true(back.health.fragments[0]!.trouble!.includes(key))
-  const running = load()
-  await eventually(() => leader.health.fragments[0]!.snapshotIndex > index, 'a snapshot')
-  await running.stop()
-  t.deepEqual(running.failures, [])
-  await eventually(() => same(leader, back), 'the other being mended')
-})
+slowTest(
+  'a record that is damaged in the store stops replicas that have not read it, until the others write the next snapshot',
+  async (t) => {
+    const started = await start(
+      t,
+      ['n1', 'n2'],
+      { fragments: 1, lockParts: 1, replicas: 2 },
+      { snapshots: { records: 200 } }
+    )
+    const { cluster, load } = started
+    const leader = cluster.nodes.get(cluster.leaders[0]!)!
+    const other = leader.health.name === 'n1' ? 'n2' : 'n1'
+    await leaveOpen(started, 10)
+    cluster.kill(other)
+    const { index } = leader.fragment(0)!
+    const key = [...cluster.data.values.keys()].find((name) =>
+      name.endsWith(`:0}:e:${String(index).padStart(14, '0')}`)
+    )!
+    const damaged = Buffer.from(cluster.data.values.get(key)!)
+    damaged[30]! ^= 1
+    cluster.data.values.set(key, damaged)
+    const back = await cluster.node(other, { snapshots: { records: 200 } })
+    t.is(back.health.fragments[0]!.role, 'stopped')
+    t.true(back.health.fragments[0]!.trouble!.includes(key))
+    const running = load()
+    await eventually(() => leader.health.fragments[0]!.snapshotIndex > index, 'a snapshot')
+    await running.stop()
+    t.deepEqual(running.failures, [])
+    await eventually(() => same(leader, back), 'the other being mended')
+  }
+)
 
-test('a node that lost everything recovers from a snapshot under load, catches up, and leads when it is the last one', async (t) => {
-  const started = await start(t, ['n1', 'n2', 'n3'], { fragments: 4, lockParts: 1, replicas: 3 }, SNAPSHOTS)
-  const { cluster, client, load } = started
-  const open = await leaveOpen(started, 20)
-  cluster.kill('n3')
-  const running = load()
-  const snapshots = () => [...cluster.nodes.values()].flatMap((node) => node.health.fragments)
-  await eventually(() => snapshots().every((f) => f.role !== 'leader' || f.snapshotIndex > 0), 'snapshots')
-  const before = follows(cluster).length
-  const back = await cluster.node('n3', SNAPSHOTS)
-  t.true(
-    follows(cluster)
-      .slice(before)
-      .every(({ fields }) => fields!.snapshot > 0),
-    'from snapshots, not from the first record'
-  )
-  await cluster.settled()
-  await running.through(50)
-  for (const name of ['n1', 'n2']) cluster.kill(name)
-  await cluster.led()
-  t.deepEqual(cluster.leaders, ['n3', 'n3', 'n3', 'n3'])
-  await running.through(50)
-  await running.stop()
-  t.deepEqual(running.failures, [])
-  t.is(back.health.trouble, null)
-  for (const xid of running.committed) t.is((await client.outcome(xid)).globalStatus, GlobalStatus.Committed)
-  for (const xid of open) t.is((await client.commit(xid)).globalStatus, GlobalStatus.Committed)
-})
+slowTest(
+  'a node that lost everything recovers from a snapshot under load, catches up, and leads when it is the last one',
+  async (t) => {
+    const started = await start(t, ['n1', 'n2', 'n3'], { fragments: 4, lockParts: 1, replicas: 3 }, SNAPSHOTS)
+    const { cluster, client, load } = started
+    const open = await leaveOpen(started, 20)
+    cluster.kill('n3')
+    const running = load()
+    const snapshots = () => [...cluster.nodes.values()].flatMap((node) => node.health.fragments)
+    await eventually(() => snapshots().every((f) => f.role !== 'leader' || f.snapshotIndex > 0), 'snapshots')
+    const before = follows(cluster).length
+    const back = await cluster.node('n3', SNAPSHOTS)
+    t.true(
+      follows(cluster)
+        .slice(before)
+        .every(({ fields }) => fields!.snapshot > 0),
+      'from snapshots, not from the first record'
+    )
+    await cluster.settled()
+    await running.through(50)
+    for (const name of ['n1', 'n2']) cluster.kill(name)
+    await cluster.led()
+    t.deepEqual(cluster.leaders, ['n3', 'n3', 'n3', 'n3'])
+    await running.through(50)
+    await running.stop()
+    t.deepEqual(running.failures, [])
+    t.is(back.health.trouble, null)
+    for (const xid of running.committed) t.is((await client.outcome(xid)).globalStatus, GlobalStatus.Committed)
+    for (const xid of open) t.is((await client.commit(xid)).globalStatus, GlobalStatus.Committed)
+  }
+)
 
 test('the leader is killed right after each acknowledgement, and everything acknowledged is there', async (t) => {
   const { cluster, client } = await start(t, ['n1', 'n2', 'n3'], { fragments: 4, lockParts: 1, replicas: 3 })
@@ -183,31 +195,34 @@ test('the leader is killed right after each acknowledgement, and everything ackn
   }
 })
 
-test('without a leader, clients get an error in time; they roll back when there is one again, and no row stays locked', async (t) => {
-  const { cluster, client } = await start(t, ['n1', 'n2'], { fragments: 2, lockParts: 1, replicas: 2 })
-  const { xid } = await client.begin()
-  t.is((await client.register(xid, 'db', BranchType.AT, 't:1')).resultCode, 1)
-  const ports = portsOf(cluster)
-  for (const name of ['n1', 'n2']) cluster.kill(name)
-  const sent = cluster.clock.steady()
-  const answer = await client.register(xid, 'db', BranchType.AT, 't:2')
-  t.true(cluster.clock.steady() - sent < 14_000, 'before a client loses its patience')
-  t.is(answer.resultCode, 0)
-  t.regex(answer.msg, /^TransactionException\[no leader serves fragment \d, try again later\]$/)
-  for (const [name, port] of ports) await cluster.node(name, { port })
-  await cluster.led()
-  const undone: bigint[] = []
-  client.onBranch = ({ branchId }) => {
-    undone.push(branchId)
-    return BranchStatus.PhaseTwo_Rollbacked
+slowTest(
+  'without a leader, clients get an error in time; they roll back when there is one again, and no row stays locked',
+  async (t) => {
+    const { cluster, client } = await start(t, ['n1', 'n2'], { fragments: 2, lockParts: 1, replicas: 2 })
+    const { xid } = await client.begin()
+    t.is((await client.register(xid, 'db', BranchType.AT, 't:1')).resultCode, 1)
+    const ports = portsOf(cluster)
+    for (const name of ['n1', 'n2']) cluster.kill(name)
+    const sent = cluster.clock.steady()
+    const answer = await client.register(xid, 'db', BranchType.AT, 't:2')
+    t.true(cluster.clock.steady() - sent < 14_000, 'before a client loses its patience')
+    t.is(answer.resultCode, 0)
+    t.regex(answer.msg, /^TransactionException\[no leader serves fragment \d, try again later\]$/)
+    for (const [name, port] of ports) await cluster.node(name, { port })
+    await cluster.led()
+    const undone: bigint[] = []
+    client.onBranch = ({ branchId }) => {
+      undone.push(branchId)
+      return BranchStatus.PhaseTwo_Rollbacked
+    }
+    // Until the gateway has reached a node again, requests fail at once.
+    const isRolledBack = async () => (await client.rollback(xid)).globalStatus === GlobalStatus.Rollbacked
+    await eventually(isRolledBack, 'the rollback being carried out')
+    t.is(undone.length, 1)
+    const { xid: next } = await client.begin()
+    t.is((await client.register(next, 'db', BranchType.AT, 't:1,2')).resultCode, 1)
   }
-  // Until the gateway has reached a node again, requests fail at once.
-  const isRolledBack = async () => (await client.rollback(xid)).globalStatus === GlobalStatus.Rollbacked
-  await eventually(isRolledBack, 'the rollback being carried out')
-  t.is(undone.length, 1)
-  const { xid: next } = await client.begin()
-  t.is((await client.register(next, 'db', BranchType.AT, 't:1,2')).resultCode, 1)
-})
+)
 
 longTest(
   'the only leader of a cluster with one fragment is killed and stopped in turn, and clients notice nothing',
@@ -233,7 +248,7 @@ longTest(
   }
 )
 
-test('timeouts are handled by the leader only: one call for each branch, and no other node writes', async (t) => {
+slowTest('timeouts are handled by the leader only: one call for each branch, and no other node writes', async (t) => {
   const { cluster, client } = await start(t, ['n1', 'n2', 'n3'], { fragments: 8, lockParts: 1, replicas: 3 })
   const { leaders } = cluster
   const before = new Set(cluster.data.values.keys())

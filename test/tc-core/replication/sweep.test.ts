@@ -11,6 +11,7 @@ import { decodeRecord } from '../../../tc-core/replication/record.ts'
 import { encodeManifest, newestManifest } from '../../../tc-core/replication/snapshots.ts'
 import { type Lane, StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { controlled } from '../../support/storage.ts'
 import { chunksOf, keys, readsAll, replica, snapshot, snapshotsIn, write } from './replicas.ts'
 
@@ -120,40 +121,43 @@ test('a process that was frozen while writing a snapshot cannot add it after a n
   t.true(await readsAll(data, second.history))
 })
 
-test('leftovers of earlier versions are found once, the newest snapshot stays, and most of the log is not searched', async (t) => {
-  const data = new MemoryData()
-  const left: number[] = []
-  let leader = replica(data, 'a')
-  for (const name of ['a', 'b', 'c']) {
-    leader = replica(data, name)
-    await catchUp(leader)
-    await claim(leader)
-    // An earlier version left all chunks of its first snapshot and trimmed the barrier later; no manifest names them.
-    left.push(await write(leader, ['w']))
-    for (let round = 0; round < 12; round++)
-      await snapshot(
-        leader,
-        Array.from({ length: 40 }, () => 'x')
-      )
-    // And of the last but one, if it ended before it had trimmed.
-    left.push(leader.position.snapshot - 40)
+slowTest(
+  'leftovers of earlier versions are found once, the newest snapshot stays, and most of the log is not searched',
+  async (t) => {
+    const data = new MemoryData()
+    const left: number[] = []
+    let leader = replica(data, 'a')
+    for (const name of ['a', 'b', 'c']) {
+      leader = replica(data, name)
+      await catchUp(leader)
+      await claim(leader)
+      // An earlier version left all chunks of its first snapshot and trimmed the barrier later; no manifest names them.
+      left.push(await write(leader, ['w']))
+      for (let round = 0; round < 12; round++)
+        await snapshot(
+          leader,
+          Array.from({ length: 40 }, () => 'x')
+        )
+      // And of the last but one, if it ended before it had trimmed.
+      left.push(leader.position.snapshot - 40)
+    }
+    const newest = leader.position.snapshot
+    for (const index of left) for (let i = 0; i < 300; i++) data.values.set(keys.chunk(index, i), Buffer.from('left'))
+    data.values.delete(keys.swept)
+    let looks = 0
+    const counting = controlled(data, { before: (kind) => void (kind === 'getMany' && looks++) })
+    for (const expected of [true, false]) {
+      const next = replica(data, 'b', counting.lane('0'))
+      await catchUp(next)
+      looks = 0
+      await searchLeftovers(next)
+      t.is(looks > 0, expected)
+      t.true(looks < 12, `${looks} looks at ${newest} records`)
+      t.deepEqual(snapshotsIn(data), [newest])
+    }
+    t.true(await readsAll(data, leader.history))
   }
-  const newest = leader.position.snapshot
-  for (const index of left) for (let i = 0; i < 300; i++) data.values.set(keys.chunk(index, i), Buffer.from('left'))
-  data.values.delete(keys.swept)
-  let looks = 0
-  const counting = controlled(data, { before: (kind) => void (kind === 'getMany' && looks++) })
-  for (const expected of [true, false]) {
-    const next = replica(data, 'b', counting.lane('0'))
-    await catchUp(next)
-    looks = 0
-    await searchLeftovers(next)
-    t.is(looks > 0, expected)
-    t.true(looks < 12, `${looks} looks at ${newest} records`)
-    t.deepEqual(snapshotsIn(data), [newest])
-  }
-  t.true(await readsAll(data, leader.history))
-})
+)
 
 test('a process that leads again after many snapshots of others cleans up no more than one that leads for the first time', async (t) => {
   const data = new MemoryData()

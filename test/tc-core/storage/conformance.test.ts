@@ -16,6 +16,7 @@ import { damagesShared } from '../../../tc-core/storage/sqlite/version.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type Faults, openFaultyMemory } from '../../support/faulty-memory.ts'
 import { longTest } from '../../support/long-test.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { random } from '../core/random.ts'
 
 let run = 0
@@ -74,10 +75,12 @@ const engines: Record<string, () => Storage | Promise<Storage>> = {
 
 for (const [engine, open] of Object.entries(engines)) {
   for (const check of CHECKS) {
-    test(`${engine}: ${check.name}`, async (t) => {
+    // Each connection to SQLite starts a thread.
+    const declare = engine === 'sqlite' ? slowTest : test
+    declare(`${engine}: ${check.name}`, async (t) => {
       await t.notThrowsAsync(perform(check, open))
     })
-    test(`${engine}, keys of records: ${check.name}`, async (t) => {
+    declare(`${engine}, keys of records: ${check.name}`, async (t) => {
       await t.notThrowsAsync(perform(check, open, asRecords))
     })
   }
@@ -178,7 +181,7 @@ test('memory: each injected fault does what its name says', async (t) => {
 })
 
 for (const scheme of ['sqlite', 'lmdb']) {
-  test(`${scheme}: two connections share a directory, and its data survives closing`, async (t) => {
+  slowTest(`${scheme}: two connections share a directory, and its data survives closing`, async (t) => {
     const url = `${scheme}:${join(directory, `shared-${scheme}`)}`
     const [a, b] = [await openStorage(url), await openStorage(url)]
     t.true(await a.lane('0').setIfAbsent('k', Buffer.from('a')))
@@ -212,7 +215,7 @@ longTest('sqlite: thousands of records of all sizes survive checkpoints', async 
   await again.close()
 })
 
-test('sqlite: a value that does not fit into shared memory is sent as a message', async (t) => {
+slowTest('sqlite: a value that does not fit into shared memory is sent as a message', async (t) => {
   const storage = await openSqlite(join(directory, 'large'))
   const lane = storage.lane('0')
   const values = Array.from({ length: 12 }, (_, i) => Buffer.alloc(3 * 1024 * 1024, i))
@@ -221,7 +224,7 @@ test('sqlite: a value that does not fit into shared memory is sent as a message'
   await storage.close()
 })
 
-test('sqlite: calls keep their order when the queue is full', async (t) => {
+slowTest('sqlite: calls keep their order when the queue is full', async (t) => {
   const storage = await openSqlite(join(directory, 'many'))
   const lane = storage.lane('0')
   const writes = Array.from({ length: 3000 }, (_, i) => lane.set(`k${i % 1500}`, Buffer.from(`${i}`)))
@@ -301,7 +304,7 @@ test('shared memory is not reused before the operation is answered', (t) => {
 })
 
 for (const moment of ['is being replaced', 'has just been replaced']) {
-  test.serial(`sqlite: a store that is closed while its lost thread ${moment} ends`, async (t) => {
+  slowTest(`sqlite: a store that is closed while its lost thread ${moment} ends`, async (t) => {
     const workers: Worker[] = []
     const listen = (worker: Worker) => workers.push(worker)
     process.on('worker', listen)

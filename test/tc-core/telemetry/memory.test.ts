@@ -6,6 +6,7 @@ import { limitOf, Memory, MemoryLevel, type MemoryReading } from '../../../tc-co
 import { eventually } from '../../support/eventually.ts'
 import { collectGarbage } from '../../support/garbage.ts'
 import { silentLog } from '../../support/log.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB
@@ -105,7 +106,7 @@ test('metrics report how full memory is and how many begins were refused', (t) =
   )
 })
 
-test('a process is measured after each full garbage collection', async (t) => {
+slowTest('a process is measured after each full garbage collection', async (t) => {
   const { memory } = watched()
   memory.watch(silentLog)
   collectGarbage()

@@ -3,6 +3,7 @@ import test from 'ava'
 import { Writer } from '../../../tc-core/base/bytes.ts'
 import { FrameError, FrameReader, MAX_FRAME_BYTES } from '../../../tc-core/wire/frame.ts'
 import { BranchRegister, writeBody } from '../../../tc-core/wire/messages/index.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { BRANCH_ID, exampleOf, message, XID } from './examples.ts'
 import { cutAt, frame, header, hex, pieces, readAll, type Seen } from './frames.ts'
 
@@ -134,7 +135,7 @@ const behindStale: readonly [string, Buffer[]][] = [
 ]
 
 for (const [name, frames] of behindStale) {
-  test(`${name} behind a stale header: the id is told, and no frame is lost wherever the stream breaks`, (t) => {
+  slowTest(`${name} behind a stale header: the id is told, and no frame is lost wherever the stream breaks`, (t) => {
     const before = [exampleOf('E3').bytes, PING]
     const stream = Buffer.concat([...before, stale(0x63), ...frames])
     const expected = {

@@ -5,6 +5,7 @@ import { decompress } from '../../../tc-core/wire/compression/compress.ts'
 import { type Frame, FrameReader, MAX_FRAME_BYTES, writeFrame } from '../../../tc-core/wire/frame.ts'
 import { readHeadMap, writeHeadMap } from '../../../tc-core/wire/head-map.ts'
 import { MessageType } from '../../../tc-core/wire/messages/codes.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { exampleOf } from './examples.ts'
 import { cutAt, frame, header, hex, pieces, readAll, seen } from './frames.ts'
 
@@ -56,7 +57,7 @@ test('v0 ids above 2^31 are kept, and ids that no client uses do no harm', (t) =
   }
 })
 
-test('splitting a stream into two or three parts anywhere does not change the frames', (t) => {
+slowTest('splitting a stream into two or three parts anywhere does not change the frames', (t) => {
   for (let a = 0; a <= STREAM.length; a++) {
     for (const b of new Set([a, Math.min(a + 1, STREAM.length), Math.min(a + 17, STREAM.length), STREAM.length])) {
       t.deepEqual(readAll(cutAt(STREAM, a, b)), WHOLE, `cut at ${a} and ${b}`)

@@ -9,6 +9,7 @@ import { readHeadMap } from '../../../tc-core/wire/head-map.ts'
 import { Codec } from '../../../tc-core/wire/messages/codes.ts'
 import * as m from '../../../tc-core/wire/messages/index.ts'
 import { captures } from '../../golden/golden.ts'
+import { slowTest } from '../../support/slow-test.ts'
 import { header, pieces, readAll } from './frames.ts'
 import { dialects, runs } from './generate.ts'
 
@@ -116,7 +117,7 @@ test('damaged frames of real peers cause only FrameErrors, and splitting them ch
   t.pass()
 })
 
-test('random bytes after a valid beginning cause only FrameErrors, and splitting them changes nothing', (t) => {
+slowTest('random bytes after a valid beginning cause only FrameErrors, and splitting them changes nothing', (t) => {
   const length = fc.oneof(fc.integer({ min: 16, max: 80 }), fc.integer())
   const head = fc.oneof({ weight: 6, arbitrary: fc.constant(16) }, fc.integer({ min: -0x8000, max: 0x7fff }))
   const v1 = fc.tuple(length, head, fc.nat(5), fc.integer()).map((all) => header(...all))

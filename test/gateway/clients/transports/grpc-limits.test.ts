@@ -12,6 +12,7 @@ import { TestClock } from '../../../support/clock.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { recordingLog } from '../../../support/log.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { begun, start as startGateway } from '../../fake-upstream.ts'
 
 const MIB = 1024 * 1024
@@ -129,7 +130,7 @@ test('unfinished messages count for the limit of all clients', async (t) => {
 })
 
 for (const end of ['reads', 'resets', 'stays'] as const)
-  test(`a stream with unread answers is paused while others go on, and its client then ${end}`, async (t) => {
+  slowTest(`a stream with unread answers is paused while others go on, and its client then ${end}`, async (t) => {
     const { listener, clock, connection, codes } = await start(t)
     const { open } = await connection()
     const [deaf, good] = [open(), open()]

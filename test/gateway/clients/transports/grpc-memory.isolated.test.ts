@@ -5,9 +5,12 @@ import { GrpcConnection } from '../../../../gateway/clients/transports/grpc-conn
 import { sendDamagedGrpc } from '../../../fuzz/grpc.ts'
 import { Mutator } from '../../../fuzz/mutate.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { captureWarnings } from '../../../support/warnings.ts'
 import { start } from '../../fake-upstream.ts'
 
 test('damaged connections are freed', async (t) => {
+  // queryObjects is experimental.
+  captureWarnings(t)
   const { port, gateway, upstream } = await start(t)
   await Promise.all(Array.from({ length: 150 }, (_, seed) => sendDamagedGrpc(port, new Mutator(seed))))
   await eventually(() => {

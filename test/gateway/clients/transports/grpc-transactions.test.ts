@@ -13,6 +13,7 @@ import { identity } from '../../../client/raw.ts'
 import { grpcCaptures } from '../../../golden/grpc.ts'
 import { startApp } from '../../../support/app.ts'
 import { eventually, turns } from '../../../support/eventually.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { bodyOf, start } from '../../fake-upstream.ts'
 
 const { TCC } = BranchType
@@ -85,7 +86,7 @@ test("Seata's compressors work, and a body that cannot be read gets an error in 
   t.regex(messageIn((await ask('99', registration)).body).msg, /compressor 99 is not supported/)
 })
 
-test('Java gets each call in one frame, also when many are due at once and fill its window', async (t) => {
+slowTest('Java gets each call in one frame, also when many are due at once and fill its window', async (t) => {
   const java = javaOverGrpc(t, (await startApp(t)).port)
   await java.registerRM('a')
   const calls = callsOf(java)

@@ -6,6 +6,7 @@ import Fastify, { type FastifyInstance } from 'fastify'
 import seata, { type SeataOptions } from '../../../../plugin/index.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { silentServer } from '../../../support/ports.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 
 async function start(
   t: TestContext,
@@ -50,7 +51,7 @@ test('the same app as a gateway', async (t) => {
   t.is((await app.inject('/nodes/n1/health')).statusCode, 404)
 })
 
-test('an app that checks, answers and describes in its own way', async (t) => {
+slowTest('an app that checks, answers and describes in its own way', async (t) => {
   const app = await start(t, async (app) => {
     app.setErrorHandler((_error, _request, reply) => reply.code(418).send('mine'))
     app.setValidatorCompiler(() => () => true)
@@ -62,7 +63,7 @@ test('an app that checks, answers and describes in its own way', async (t) => {
   t.is(app.swagger().info.title, 'mine')
 })
 
-test('a prefix may end with a slash', async (t) => {
+slowTest('a prefix may end with a slash', async (t) => {
   const app = await start(t, () => {}, { kv: 'memory:', prefix: '/tc/' })
   const { paths } = (await app.inject('/tc/api/v1/openapi.json')).json()
   t.true('/tc/health' in paths, Object.keys(paths).join())

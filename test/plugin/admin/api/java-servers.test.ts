@@ -5,6 +5,7 @@ import seata from '../../../../plugin/index.ts'
 import { connect } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { IS_MEASURING, stopwatch } from '../../../support/measuring.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { startJava } from '../../backend/java-server.ts'
 import { at } from './app.ts'
 
@@ -47,7 +48,7 @@ async function start(t: ExecutionContext, options: { kv: string }, sessions: () 
   return { app, get, post }
 }
 
-test('they are listed beside our own, marked with their server, and can only be shown', async (t) => {
+slowTest('they are listed beside our own, marked with their server, and can only be shown', async (t) => {
   const { app, get, post } = await start(t, { kv: 'memory:' }, () => [SESSION, { ...SESSION, xid: 'over', status: 9 }])
   const client = await connect(t, { port: app.seata.address!.port })
   await client.registerTM()

@@ -3,6 +3,7 @@ import { Ajv } from 'ajv'
 import test from 'ava'
 import { authorization } from '../../../../gateway/http/signature.ts'
 import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { at, RESOURCE, startApi } from './app.ts'
 
 const ODD = 'a/b?c=%2F&d #"\'<é>\n\r\t\\ 🎉'
@@ -14,7 +15,7 @@ function fits(document: any, path: string, answer: unknown): string {
   return ajv.validate(schema, answer) ? '' : `${path}: ${ajv.errorsText()}`
 }
 
-test('everything that is shown is as OpenAPI describes it', async (t) => {
+slowTest('everything that is shown is as OpenAPI describes it', async (t) => {
   const { get, client, stuck } = await startApi(t)
   const failed = await stuck()
   const { xid } = await client.begin(ODD)

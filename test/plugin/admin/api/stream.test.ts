@@ -8,6 +8,7 @@ import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { stopwatch } from '../../../support/measuring.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { startApi } from './app.ts'
 
 class Reader {
@@ -57,7 +58,7 @@ test('the overview and a transaction are sent when they change, also on the Seat
   within(900)
 })
 
-test('readers that leave make room for others, and HEAD opens no stream', async (t) => {
+slowTest('readers that leave make room for others, and HEAD opens no stream', async (t) => {
   const { app } = await startApi(t)
   const url = `${await app.listen({ host: '127.0.0.1', port: 0 })}/api/v1/stream`
   for (let i = 0; i < MAX_STREAMS + 5; i++) t.is((await fetch(url, { method: 'HEAD' })).status, 404)

@@ -3,6 +3,7 @@ import test from 'ava'
 import { GatewayMetrics } from '../../../../gateway/clients/metrics.ts'
 import { combined, MAX_RATES, MAX_SAMPLES, Rates, SAMPLE_MS } from '../../../../plugin/admin/events/rates.ts'
 import { TestClock } from '../../../support/clock.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { startApi } from '../api/app.ts'
 
 const none = () => 0
@@ -36,7 +37,7 @@ test('rates are per second, and answer times are those of the ten seconds alone'
   t.deepEqual([quiet!.begun, quiet!.p50, quiet!.p99], [0, null, null])
 })
 
-test('a day is kept, and a clock that jumps changes nothing', (t) => {
+slowTest('a day is kept, and a clock that jumps changes nothing', (t) => {
   const { clock, rates } = start()
   clock.pass(MAX_SAMPLES * SAMPLE_MS)
   clock.today -= 86_400_000
@@ -51,7 +52,7 @@ test('a day is kept, and a clock that jumps changes nothing', (t) => {
   t.is(clock.timers, 0)
 })
 
-test('the gateway serves them', async (t) => {
+slowTest('the gateway serves them', async (t) => {
   const { get } = await startApi(t)
   t.deepEqual(await get('/rates'), { status: 200, body: { items: [] } })
   t.deepEqual((await get('/rates?all=true&range=86400000')).body, { items: [], unavailable: [] })

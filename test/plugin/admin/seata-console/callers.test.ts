@@ -1,6 +1,7 @@
 // What the other callers of Seata's console need: seata-k8s, the naming server's groups, proxies; and that no input causes a failure.
 import test from 'ava'
 import fc from 'fast-check'
+import { slowTest } from '../../../support/slow-test.ts'
 import { openConsole } from './console.ts'
 import { transaction } from './fake-operations.ts'
 
@@ -85,7 +86,7 @@ test('wrong parameters are named', async (t) => {
   }
 })
 
-test('no input causes a failure', async (t) => {
+slowTest('no input causes a failure', async (t) => {
   const { app, operations } = openConsole(t)
   operations.live = [transaction(1)]
   const routes = [

@@ -4,6 +4,7 @@ import { MAX_ROWS } from '../../../../plugin/admin/seata-console/locks.ts'
 import { MAX_PAGE_SIZE } from '../../../../plugin/admin/seata-console/parameters.ts'
 import { MAX_LISTED } from '../../../../plugin/admin/seata-console/sessions.ts'
 import { EPOCH_MS, transactionId } from '../../../../tc-core/wire/xid.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { openConsole } from './console.ts'
 import { BEGUN, transaction } from './fake-operations.ts'
 
@@ -107,7 +108,7 @@ test('pages have numbers, the newest first', async (t) => {
   t.is(xids(large)[0], 1041 - MAX_PAGE_SIZE)
 })
 
-test('says so if there are more pages than can be read', async (t) => {
+slowTest('says so if there are more pages than can be read', async (t) => {
   const { operations, ask } = openConsole(t)
   operations.live = many(MAX_LISTED + 1)
   const last = MAX_LISTED / 100

@@ -7,8 +7,9 @@ import { transactionIds } from '../../../../plugin/index.ts'
 import { startApp } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { declareResource, startClient } from '../../../support/node-client.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 
-test("the coordinator's spans and phase two are below the client's transaction", async (t) => {
+slowTest("the coordinator's spans and phase two are below the client's transaction", async (t) => {
   const exporter = new InMemorySpanExporter()
   t.teardown(() => trace.disable())
   const spanProcessors = [new SimpleSpanProcessor({ exporter })]

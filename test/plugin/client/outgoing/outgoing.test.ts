@@ -15,8 +15,10 @@ import test, { type ExecutionContext } from 'ava'
 import { Agent, getGlobalDispatcher, interceptors, Pool, RetryAgent, request, setGlobalDispatcher } from 'undici'
 import { createClient } from '../../../../plugin/client/index.ts'
 import { turns } from '../../../support/eventually.ts'
+import { silentLog } from '../../../support/log.ts'
 import { IS_NODE_22, newerNodeTest } from '../../../support/newer-node.ts'
 import { startClient } from '../../../support/node-client.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { createCertificate } from '../../security/tls/certificates.ts'
 import { sharedCoordinator, startCallee, xidsIn } from '../routes/service.ts'
 
@@ -24,7 +26,7 @@ const server = sharedCoordinator()
 const ROLLED_BACK = { code: 'SEATA_ROLLED_BACK' }
 
 async function start(t: ExecutionContext, ...propagateTo: string[]) {
-  const seata = await createClient({ servers: [server()], applicationId: 'caller', propagateTo })
+  const seata = await createClient({ servers: [server()], applicationId: 'caller', propagateTo, logger: silentLog })
   t.teardown(() => seata.close())
   return seata
 }
@@ -110,7 +112,7 @@ for (const [name, call] of Object.entries(CALLERS)) {
   })
 }
 
-test.serial('200 calls over 2 sockets each carry their own XID or none, with two clients', async (t) => {
+slowTest('200 calls over 2 sockets each carry their own XID or none, with two clients', async (t) => {
   const sockets = new Set<unknown>()
   const { origin, requests } = await startCallee(t, ({ socket, url }, response) => {
     sockets.add(socket)

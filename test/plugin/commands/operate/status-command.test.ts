@@ -7,6 +7,7 @@ import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { startApp } from '../../../support/app.ts'
 import { runCommand } from '../../../support/command.ts'
 import { freePort } from '../../../support/ports.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { RESOURCE, startApi } from '../../admin/api/app.ts'
 
 async function start(t: ExecutionContext) {
@@ -16,7 +17,7 @@ async function start(t: ExecutionContext) {
   return { api, host, run }
 }
 
-test('status names a stuck transaction, whose number is enough to look at it and repair it', async (t) => {
+slowTest('status names a stuck transaction, whose number is enough to look at it and repair it', async (t) => {
   const { api, host, run } = await start(t)
   const fine = await run('status')
   t.true(fine.startsWith(`No problems at ${host}\n`), fine)

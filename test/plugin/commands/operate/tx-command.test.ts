@@ -5,6 +5,7 @@ import Fastify from 'fastify'
 import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { runCommand } from '../../../support/command.ts'
 import { longTest } from '../../../support/long-test.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { type Api, RESOURCE, startApi } from '../../admin/api/app.ts'
 
 interface Shell {
@@ -29,7 +30,7 @@ async function start(t: ExecutionContext, options: Parameters<typeof startApi>[1
   return { api, questions, run }
 }
 
-test('a transaction is found, shown and marked as repaired', async (t) => {
+slowTest('a transaction is found, shown and marked as repaired', async (t) => {
   const { api, run, questions } = await start(t)
   const xid = await api.stuck('buy\n\x1b[31m\u202e买', 'stock:1')
   const { xid: other } = await api.client.begin('look')

@@ -6,6 +6,7 @@ import test from 'ava'
 import { readArguments } from '../../../../plugin/commands/common/arguments.ts'
 import { parseHocon } from '../../../../plugin/config/files/hocon.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { readText } from './read.ts'
 
 const YAML = `# 事务
@@ -44,7 +45,7 @@ const ENCODINGS: Readonly<Record<string, (text: string) => string | Buffer>> = {
   'empty lines and spaces': (text) => `\n\n${text.replaceAll('\n', '  \n\n')}`
 }
 
-test('a file means the same in every format and encoding', (t) => {
+slowTest('a file means the same in every format and encoding', (t) => {
   for (const [format, text] of Object.entries({ YAML, PROPERTIES, HOCON })) {
     for (const [encoding, encoded] of Object.entries(ENCODINGS)) {
       const { config, warnings } = readText(t, encoded(text))

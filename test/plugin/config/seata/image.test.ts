@@ -11,6 +11,7 @@ import { refuseUnfinishedFolder } from '../../../../plugin/shared-state/rule.ts'
 import { openStorage } from '../../../../tc-core/storage/open.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { read, readText } from './read.ts'
 
 const DB = 'store.mode=db\nstore.db.url=jdbc:mysql://db/seata'
@@ -67,7 +68,7 @@ test("sessionStore is in our data volume, unless Seata's is mounted", async (t) 
     t.is(await storeWith(t, { ...files, 'sessionStore/root.data': '' }), 'sqlite:HOME/sessionStore')
 })
 
-test("branches in the log of Seata's file mode stop the first start in that folder", async (t) => {
+slowTest("branches in the log of Seata's file mode stop the first start in that folder", async (t) => {
   const folder = temporaryDirectory(t)
   const record = (kind: number, id: number, branch = 0) => {
     const bytes = Buffer.alloc(40_004)

@@ -12,6 +12,7 @@ import { HttpRegistry, open } from '../../../gateway/discovery/registry/http-reg
 import type { TestContext } from '../../../support/context.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { silentServer } from '../../../support/ports.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { summaryOf } from './read.ts'
 
 /** Each text is a file. The first one also says that the settings are in Nacos. */
@@ -23,7 +24,7 @@ async function load(t: TestContext, nacos: string, [first = '', ...others]: stri
 }
 
 for (const version of ['2.5.1', '3.2.1'] as const) {
-  test(`Nacos ${version}: reads the text and single keys, with a login and below any path`, async (t) => {
+  slowTest(`Nacos ${version}: reads the text and single keys, with a login and below any path`, async (t) => {
     const nacos = await FakeNacos.start(t, { version, password: 'pw', path: '' })
     nacos.configs.set('live/G/seata.yaml', 'server:\n  undo.logSaveDays: 9 # 天\n')
     nacos.configs.set('live/G/server.undo.logSaveDays', '3')
@@ -52,7 +53,7 @@ test('Nacos counts more than the file that names it, and less than later files a
   )
 })
 
-test('the folder, the ports and the registry do not depend on Nacos, and the log says so', async (t) => {
+slowTest('the folder, the ports and the registry do not depend on Nacos, and the log says so', async (t) => {
   const nacos = await FakeNacos.start(t)
   const start = (text: string) => {
     nacos.configs.set('/SEATA_GROUP/seata.properties', text)
@@ -99,7 +100,7 @@ test('limit: the time that the start waits for Nacos', async (t) => {
   t.regex(notes[0]!.text, /no (end|answer) within 1 ms/)
 })
 
-test('a path in the address comes before the context path, or is the whole path', async (t) => {
+slowTest('a path in the address comes before the context path, or is the whole path', async (t) => {
   for (const version of ['2.5.1', '3.2.2'] as const)
     for (const path of ['/custom/nacos', '/custom']) {
       const nacos = await FakeNacos.start(t, { version, path, password: 'pw' })

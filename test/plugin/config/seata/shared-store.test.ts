@@ -6,6 +6,7 @@ import { parseSqlUrl } from '../../../../tc-core/storage/sql/url.ts'
 import { startApp } from '../../../support/app.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { readText } from './read.ts'
 
 const DATABASE =
@@ -43,7 +44,7 @@ test('with a shared store that cannot be used, a server serves only its own mach
   }
 })
 
-test('a folder that holds a store stays in use, and is an open problem', async (t) => {
+slowTest('a folder that holds a store stays in use, and is an open problem', async (t) => {
   const folder = temporaryDirectory(t)
   writeFileSync(join(folder, 'seata.db'), '')
   const { config, warnings } = readText(t, `store.lock.mode=db\nstore.file.dir=${folder}\n${DATABASE}`, PUBLIC)

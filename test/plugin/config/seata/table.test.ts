@@ -2,6 +2,7 @@
 import test from 'ava'
 import { OPTIONS } from '../../../../plugin/config/options/options.ts'
 import { ROWS } from '../../../../plugin/config/seata/table.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { readText } from './read.ts'
 
 /** Settings, and the options that follow. */
@@ -104,7 +105,7 @@ function valueFor(key: string): string {
   return key.endsWith('strategy') ? 'default' : /Period|Timeout/.test(key) ? '1000' : '100'
 }
 
-test('every key of the table is accepted, and has an effect or a line in the log', (t) => {
+slowTest('every key of the table is accepted, and has an effect or a line in the log', (t) => {
   /** Values with which a key is silent, because something else is missing, or everything is as expected. */
   const silent =
     /^(SEATA_(CONFIG_NAME|ENV)|store\.(session\.|lock\.)?mode|registry\.type|config\.type|config\.file\.name|spring\.(main|config|profiles)|logging\.level|server\.(port|servicePort)|server\.applicationDataLimitCheck|.*multiRaftEnabled|.*g1\.serverAddr)/

@@ -8,6 +8,7 @@ import type { HttpRules } from '../../../../plugin/security/access/schema.ts'
 import { connect, startApp } from '../../../support/app.ts'
 import { replaceBackgroundClock } from '../../../support/background-clock.ts'
 import { silentServer } from '../../../support/ports.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { accessFile, bearer, PASSWORD, RULES, TOKENS, userOf } from '../access-files.ts'
 
 const KEY = 'a key of the cluster'
@@ -57,7 +58,7 @@ test('each role may do what is meant for it, with a token or a login', async (t)
   }
 })
 
-test('what the file opens needs no login, and nothing else is open', async (t) => {
+slowTest('what the file opens needs no login, and nothing else is open', async (t) => {
   const paths = ['/health', '/metrics', '/metadata/v1/cluster', '/health/detail', '/ui/', '/ui/settings.json']
   const openOf = async (rules: HttpRules) => {
     const { app } = await start(t, rules)

@@ -6,6 +6,7 @@ import seata from '../../../../plugin/index.ts'
 import { createApp } from '../../../../plugin/server/http.ts'
 import { startNode } from '../../../../plugin/server/node-command.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { startJava } from '../../backend/java-server.ts'
 import { accessFile, bearer, TOKENS } from '../access-files.ts'
 import { portOf, send } from '../http.ts'
@@ -77,29 +78,36 @@ async function start(t: ExecutionContext, protection: { access?: string; cluster
   return { routes, withBodies: routes.filter(({ hasBody }) => hasBody), nodePort: portOf(nodeApp) }
 }
 
-test('with logins: callers are checked first, then the size, the content type and the schema of a body', async (t) => {
-  const { routes, withBodies, nodePort } = await start(t, { access: accessFile(t), clusterKey: KEY })
-  for (const { port, method, path, name, hasBody } of routes.filter(({ name }) => !OPEN.test(name))) {
-    const sent = hasBody ? { headers: JSON_TYPE, withheld: 100 } : {}
-    // The router ignores what follows the number sign, and the guard must do the same.
-    const disguised = [path, `${path}#/nodes/x/api/v1/auth/login`, `${path.padEnd(PREFIX.length, '#')}#/nodes/x/health`]
-    for (const one of disguised) t.is((await send(port, method, one, sent)).status, 401, `${name} as ${one}`)
-  }
+slowTest(
+  'with logins: callers are checked first, then the size, the content type and the schema of a body',
+  async (t) => {
+    const { routes, withBodies, nodePort } = await start(t, { access: accessFile(t), clusterKey: KEY })
+    for (const { port, method, path, name, hasBody } of routes.filter(({ name }) => !OPEN.test(name))) {
+      const sent = hasBody ? { headers: JSON_TYPE, withheld: 100 } : {}
+      // The router ignores what follows the number sign, and the guard must do the same.
+      const disguised = [
+        path,
+        `${path}#/nodes/x/api/v1/auth/login`,
+        `${path.padEnd(PREFIX.length, '#')}#/nodes/x/health`
+      ]
+      for (const one of disguised) t.is((await send(port, method, one, sent)).status, 401, `${name} as ${one}`)
+    }
 
-  const admin = bearer(TOKENS.admin)
-  for (const { port, method, path, name, bodyLimit = 0, hasSchema } of withBodies) {
-    t.true(bodyLimit > 0 && bodyLimit <= MAX_BODY_BYTES, `${name} has a limit of its own`)
-    const headers = { ...admin, ...JSON_TYPE }
-    t.is((await send(port, method, path, { headers, withheld: bodyLimit + 1 })).status, 413, name)
-    t.true(hasSchema || WITHOUT_SCHEMA.test(name), `${name} has a schema`)
-    if (!hasSchema) continue
-    const text = { ...admin, 'content-type': 'text/plain' }
-    t.is((await send(port, method, path, { headers: text, withheld: 100 })).status, 415, name)
-    for (const body of ['[]', '"text"', '{'])
-      t.is((await send(port, method, path, { headers, body })).status, 400, `${name} ${body}`)
+    const admin = bearer(TOKENS.admin)
+    for (const { port, method, path, name, bodyLimit = 0, hasSchema } of withBodies) {
+      t.true(bodyLimit > 0 && bodyLimit <= MAX_BODY_BYTES, `${name} has a limit of its own`)
+      const headers = { ...admin, ...JSON_TYPE }
+      t.is((await send(port, method, path, { headers, withheld: bodyLimit + 1 })).status, 413, name)
+      t.true(hasSchema || WITHOUT_SCHEMA.test(name), `${name} has a schema`)
+      if (!hasSchema) continue
+      const text = { ...admin, 'content-type': 'text/plain' }
+      t.is((await send(port, method, path, { headers: text, withheld: 100 })).status, 415, name)
+      for (const body of ['[]', '"text"', '{'])
+        t.is((await send(port, method, path, { headers, body })).status, 400, `${name} ${body}`)
+    }
+    t.is((await send(nodePort, 'POST', '/nothing', { headers: JSON_TYPE, withheld: 100 })).status, 404)
   }
-  t.is((await send(nodePort, 'POST', '/nothing', { headers: JSON_TYPE, withheld: 100 })).status, 404)
-})
+)
 
 test('with a key: the signature is checked before a body is read', async (t) => {
   const { withBodies } = await start(t, { clusterKey: KEY })
@@ -111,7 +119,7 @@ test('with a key: the signature is checked before a body is read', async (t) => 
   }
 })
 
-test('without logins: no route serves a page of another origin, and our own pages reach the nodes', async (t) => {
+slowTest('without logins: no route serves a page of another origin, and our own pages reach the nodes', async (t) => {
   const { routes, nodePort } = await start(t, {})
   const ofOldGateway = { origin: 'https://gateway.example', 'x-seata-page': '1', 'x-forwarded-for': '10.0.0.7' }
   t.is((await send(nodePort, 'GET', '/cluster', { headers: ofOldGateway })).status, 200)

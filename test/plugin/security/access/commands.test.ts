@@ -6,6 +6,7 @@ import { readPassword } from '../../../../plugin/commands/secret-commands.ts'
 import { hashPassword, isPassword } from '../../../../plugin/security/access/password-hash.ts'
 import { findToken } from '../../../../plugin/security/access/tokens.ts'
 import { runCommand } from '../../../support/command.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 
 /** The hash that the command prints if this is its standard input. */
 async function hashOf(input: string): Promise<string> {
@@ -16,7 +17,7 @@ async function hashOf(input: string): Promise<string> {
   return hashPassword(await readPassword(stream, ask))
 }
 
-test('a password is read from the standard input, without the end of the line', async (t) => {
+slowTest('a password is read from the standard input, without the end of the line', async (t) => {
   for (const end of ['', '\n', '\r\n']) t.true(await isPassword(' ünï "x": ', await hashOf(` ünï "x": ${end}`)))
   t.true(await isPassword('ü'.repeat(2_000), await hashOf('ü'.repeat(2_000))))
 })

@@ -6,6 +6,7 @@ import type { FastifyInstance } from 'fastify'
 import { signJwt } from '../../../../plugin/security/access/jwt.ts'
 import { Sessions } from '../../../../plugin/security/access/sessions.ts'
 import { startApp } from '../../../support/app.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { accessFile, PASSWORD, RULES } from '../access-files.ts'
 
 const KEY = 'a key of the cluster'
@@ -20,14 +21,14 @@ const pairOf = (cookie: string) => cookie.split(';')[0]!
 const statusOf = async (app: FastifyInstance, cookie: string, prefix = '') =>
   (await app.inject({ url: `${prefix}/api/v1/overview`, headers: { cookie } })).statusCode
 
-test('its path is that of our routes, as the browser sees them', async (t) => {
+slowTest('its path is that of our routes, as the browser sees them', async (t) => {
   const { app } = await startApp(t, { access: accessFile(t), prefix: '/:tenant/tc' })
   t.regex(await logIn(app, '/a/tc'), /^seata_session=[^;]+; Path=\/a\/tc;/)
   t.regex(await logIn(app, '/a/tc', { 'x-seata-path': '/behind/a%20proxy' }), /; Path=\/behind\/a%20proxy;/)
   t.notRegex(await logIn(app, '/a/tc', { 'x-seata-path': '/; Domain=example' }), /Domain/)
 })
 
-test('two coordinators on one host keep their logins apart, even with the same key', async (t) => {
+slowTest('two coordinators on one host keep their logins apart, even with the same key', async (t) => {
   const start = async (cluster: string) => (await startApp(t, { access: accessFile(t), clusterKey: KEY, cluster })).app
   const [a, b] = [await start('a'), await start('b')]
   const ofA = pairOf(await logIn(a, '', { host: 'tc:7091' }))

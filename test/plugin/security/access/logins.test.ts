@@ -4,6 +4,7 @@ import { Attempts, MAX_OF_ADDRESS, MAX_OF_USER, networkOf } from '../../../../pl
 import { hashPassword, isPassword, isPasswordHash } from '../../../../plugin/security/access/password-hash.ts'
 import { MAX_WAITING, Passwords } from '../../../../plugin/security/access/passwords.ts'
 import type { User } from '../../../../plugin/security/access/schema.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { PASSWORD, userOf } from '../access-files.ts'
 
 const vera = userOf('Véra Müller: "ops"', 'viewer')
@@ -25,7 +26,7 @@ function open(users: readonly User[] = [vera]) {
   return { clock, check: (name: string, password: string, at = '10.0.0.1') => passwords.check(name, password, at) }
 }
 
-test('names and passwords may contain anything, in both Unicode forms', async (t) => {
+slowTest('names and passwords may contain anything, in both Unicode forms', async (t) => {
   const { check } = open()
   t.like(await check(vera.name, PASSWORD), { user: vera })
   t.like(await check(vera.name.normalize('NFD'), PASSWORD.normalize('NFD')), { user: vera })

@@ -5,6 +5,7 @@ import type { Configuration } from 'oidc-provider'
 import seata from '../../../../plugin/index.ts'
 import { ClientSecret } from '../../../../plugin/security/access/client-secret.ts'
 import type { Oidc } from '../../../../plugin/security/access/schema.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { accessFile, bearer } from '../access-files.ts'
 import { AUDIENCE, oidcRules, startProvider, visit } from './oidc-server.ts'
 
@@ -37,7 +38,7 @@ const only = (method: typeof BASIC | typeof POST): Configuration => ({
 })
 
 for (const method of [BASIC, POST] as const)
-  test(`a login at a provider that takes only ${method}`, async (t) => {
+  slowTest(`a login at a provider that takes only ${method}`, async (t) => {
     const { logIn } = await start(t, undefined, only(method))
     t.is(await logIn('olga'), '../../../ui/')
   })
@@ -49,7 +50,7 @@ test('a method that the provider lists but refuses for this client is replaced b
   t.is((await secret.post(`${issuer}/token`, { method: 'POST' }, form)).status, 200)
 })
 
-test('a wrong secret', async (t) => {
+slowTest('a wrong secret', async (t) => {
   for (const method of [BASIC, POST] as const) {
     const { logIn, reason, lines } = await start(t, () => ({ clientSecret: 'Wx9LbR4n' }), only(method))
     t.regex((await logIn('olga'))!, /login=failed/)
@@ -58,7 +59,7 @@ test('a wrong secret', async (t) => {
   }
 })
 
-test('an issuer that the provider calls differently, or does not know', async (t) => {
+slowTest('an issuer that the provider calls differently, or does not know', async (t) => {
   const other = await start(t, ({ issuer }) => ({ issuer: issuer.replace('localhost', '127.0.0.1') }))
   await other.begin()
   t.regex(other.reason(), /issuer is "http:\/\/localhost:\d+", expected "http:\/\/127\.0\.0\.1:\d+\/"/)
@@ -82,7 +83,7 @@ for (const [changed, expected] of RETURNS)
     t.regex(reason(), expected)
   })
 
-test('a user without a role, and a claim that the provider does not send', async (t) => {
+slowTest('a user without a role, and a claim that the provider does not send', async (t) => {
   const { logIn, reason } = await start(t)
   await logIn('nils')
   t.is(reason(), 'the claim groups is ["staff"], and there are roles for ["payments-operators"]')
@@ -91,7 +92,7 @@ test('a user without a role, and a claim that the provider does not send', async
   t.regex(other.reason(), /the claim roles is missing or empty among \[.*"groups"/)
 })
 
-test('an access token for another audience', async (t) => {
+slowTest('an access token for another audience', async (t) => {
   const { app, issuer, reason, lines } = await start(t, () => ({ audience: 'urn:other' }))
   const secret = new ClientSecret('seata', oidcRules(issuer).clientSecret!, undefined)
   const form = new URLSearchParams({ grant_type: 'client_credentials', resource: AUDIENCE })

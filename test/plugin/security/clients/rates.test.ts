@@ -2,6 +2,7 @@
 import test from 'ava'
 import { MAX_BUCKETS, Rate } from '../../../../plugin/security/clients/rates.ts'
 import { begin } from '../../../gateway/fake-upstream.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { startWith, tm } from './clients.ts'
 
 const beginner = (applicationId: string, address = '10.0.0.1', transactionServiceGroup = 'g') => ({
@@ -44,7 +45,7 @@ test('each application, group or address has a rate of its own, or all share one
     t.false(some.concerns(other))
 })
 
-test('limit: a million names take up no memory, and are limited together', (t) => {
+slowTest('limit: a million names take up no memory, and are limited together', (t) => {
   const rate = new Rate({ perSecond: 1, burst: 2 })
   const known = beginner('known')
   t.is(taken(rate, known, 1_000), 2)

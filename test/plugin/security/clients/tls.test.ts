@@ -4,15 +4,15 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { credentials } from '@grpc/grpc-js'
-import test from 'ava'
 import { grpcChannel } from '../../../client/grpc.ts'
 import { RawClient } from '../../../client/raw.ts'
 import { startApp } from '../../../support/app.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { createCertificate } from '../tls/certificates.ts'
 import { tm } from './clients.ts'
 
-test('a rule can ask for a certificate with a name', async (t) => {
+slowTest('a rule can ask for a certificate with a name', async (t) => {
   const folder = temporaryDirectory(t)
   const file = (name: string, text: string) => {
     writeFileSync(join(folder, name), text)

@@ -14,6 +14,7 @@ import { frameOf } from '../../../client/raw.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { recordingLog } from '../../../support/log.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { createCertificate } from './certificates.ts'
 
 const MIB = 1024 * 1024
@@ -95,7 +96,7 @@ test('requests are read from records of any size that arrive in pieces, also the
   )
 })
 
-test('a client that does not read its answers is not read until it does', async (t) => {
+slowTest('a client that does not read its answers is not read until it does', async (t) => {
   const { client, ids } = await start(t)
   const { socket, session } = await client()
   // The kernel buffers up to 10 MB.
@@ -109,7 +110,7 @@ test('a client that does not read its answers is not read until it does', async 
   t.true(received > 10 * MIB, `the request was read after ${received} bytes of answers`)
 })
 
-test('limit: of clients that do not read their answers, the one with most is closed', async (t) => {
+slowTest('limit: of clients that do not read their answers, the one with most is closed', async (t) => {
   const { listener, logger, client } = await start(t, 24 * MIB)
   const [some, most] = [await client(), await client()]
   some.session.send(HEADER, Buffer.alloc(15 * MIB))

@@ -14,6 +14,7 @@ import { createApp, listen } from '../../../../plugin/server/http.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { stopwatch } from '../../../support/measuring.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { createCertificate } from './certificates.ts'
 
 const HOST = '::1'
@@ -63,7 +64,7 @@ async function start(t: ExecutionContext) {
 const answerTo = async (sent: ClientRequest) => ((await once(sent, 'response')) as [IncomingMessage])[0]
 const POST = { method: 'POST', path: '/echo', headers: { 'content-type': 'application/octet-stream' } }
 
-test('large bodies, kept connections, 100-continue and upgrades', async (t) => {
+slowTest('large bodies, kept connections, 100-continue and upgrades', async (t) => {
   const { ways } = await start(t)
   const large = Buffer.from(Uint32Array.from({ length: 2 ** 21 }, (_, i) => i).buffer)
   for (const { way, send } of ways) {
@@ -116,7 +117,7 @@ test('event streams arrive at once, and a stop ends them as well as connections 
   await eventually(() => halfOpen.every(({ closed }) => closed), 'the end of the connections')
 })
 
-test('clients that are gone at once disturb nobody', async (t) => {
+slowTest('clients that are gone at once disturb nobody', async (t) => {
   const { ports, ways } = await start(t)
   for (const port of Object.values(ports)) {
     const gone = Array.from({ length: 200 }, (_, i) => {

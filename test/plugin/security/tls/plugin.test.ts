@@ -14,6 +14,7 @@ import seata from '../../../../plugin/index.ts'
 import { SeataClient } from '../../../client/client.ts'
 import { connect as connectPlain, startApp } from '../../../support/app.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { createCertificate } from './certificates.ts'
 
 const { cert, key } = createCertificate()
@@ -31,7 +32,7 @@ async function encrypted(t: ExecutionContext, port: number): Promise<SeataClient
   return new SeataClient(socket, { port })
 }
 
-test.serial('of several plugins in one process, each has its certificate until it is closed', async (t) => {
+slowTest('of several plugins in one process, each has its certificate until it is closed', async (t) => {
   const tlsCert = fileOf(t)
   const first = await startApp(t, { tlsCert, tlsCa: tlsCert, tls: 'required' })
   const second = await startApp(t, { tlsCert, tlsCa: tlsCert })

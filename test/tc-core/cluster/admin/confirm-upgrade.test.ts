@@ -9,47 +9,54 @@ import { NEWEST_PROTOCOL, Protocol } from '../../../../tc-core/link/protocol.ts'
 import { StorageError } from '../../../../tc-core/storage/common/port.ts'
 import { openMemory } from '../../../../tc-core/storage/memory.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { controlled, gate } from '../../../support/storage.ts'
 import { TestCluster } from '../cluster.ts'
 
 const NEXT = NEWEST_PROTOCOL + 1
 const RULES = { fragments: 2, lockParts: 1, replicas: 3 }
 
-test('a cluster is upgraded process by process, and uses the new protocol when an operator confirms it', async (t) => {
-  const cluster = new TestCluster(t, RULES)
-  for (const name of ['n1', 'n2', 'n3']) await cluster.node(name, { newestProtocol: NEWEST_PROTOCOL })
-  await cluster.led()
-  const { links } = await cluster.gateway({ newestProtocol: NEWEST_PROTOCOL })
-  for (const name of ['n1', 'n2']) {
-    await cluster.stop(name)
-    await cluster.node(name, { newestProtocol: NEXT })
+slowTest(
+  'a cluster is upgraded process by process, and uses the new protocol when an operator confirms it',
+  async (t) => {
+    const cluster = new TestCluster(t, RULES)
+    for (const name of ['n1', 'n2', 'n3']) await cluster.node(name, { newestProtocol: NEWEST_PROTOCOL })
     await cluster.led()
-  }
-  const n1 = cluster.nodes.get('n1')!
-  const obstacles = async () => {
-    const answer = await n1.confirmUpgrade()
-    return 'refused' in answer ? answer.reason.replace(`the cluster cannot use protocol ${NEXT} yet: `, '') : null
-  }
-  const old = `supports only protocol ${NEWEST_PROTOCOL}: upgrade it`
-  await eventually(async () => (await obstacles()) === `node n3 ${old}; gateway g1 ${old}`, 'old processes being named')
+    const { links } = await cluster.gateway({ newestProtocol: NEWEST_PROTOCOL })
+    for (const name of ['n1', 'n2']) {
+      await cluster.stop(name)
+      await cluster.node(name, { newestProtocol: NEXT })
+      await cluster.led()
+    }
+    const n1 = cluster.nodes.get('n1')!
+    const obstacles = async () => {
+      const answer = await n1.confirmUpgrade()
+      return 'refused' in answer ? answer.reason.replace(`the cluster cannot use protocol ${NEXT} yet: `, '') : null
+    }
+    const old = `supports only protocol ${NEWEST_PROTOCOL}: upgrade it`
+    await eventually(
+      async () => (await obstacles()) === `node n3 ${old}; gateway g1 ${old}`,
+      'old processes being named'
+    )
 
-  await cluster.stop('n3')
-  const missing = `node n3 cannot be reached: start it, or remove it with leave; gateway g1 ${old}`
-  await eventually(async () => (await obstacles()) === missing, 'the missing node being named')
-  await cluster.node('n3', { newestProtocol: NEXT })
-  links.close()
-  await eventually(() => n1.health.gateways.length === 0)
-  const upgraded = await cluster.gateway({ newestProtocol: NEXT, name: 'g2' })
-  t.deepEqual(n1.health.protocol, { inUse: NEWEST_PROTOCOL, newest: NEXT })
+    await cluster.stop('n3')
+    const missing = `node n3 cannot be reached: start it, or remove it with leave; gateway g1 ${old}`
+    await eventually(async () => (await obstacles()) === missing, 'the missing node being named')
+    await cluster.node('n3', { newestProtocol: NEXT })
+    links.close()
+    await eventually(() => n1.health.gateways.length === 0)
+    const upgraded = await cluster.gateway({ newestProtocol: NEXT, name: 'g2' })
+    t.deepEqual(n1.health.protocol, { inUse: NEWEST_PROTOCOL, newest: NEXT })
 
-  await eventually(async () => (await obstacles()) === null, 'the upgrade being confirmed')
-  t.deepEqual(await n1.confirmUpgrade(), { protocol: NEXT, changed: false })
-  const all = [...cluster.nodes.values()]
-  await eventually(() => all.every(({ health }) => health.protocol.inUse === NEXT), 'all nodes using it')
-  await eventually(() => upgraded.links.identity.protocol.inUse === NEXT, 'the gateway using it')
-  const client = await upgraded.client()
-  t.is((await client.begin()).resultCode, 1)
-})
+    await eventually(async () => (await obstacles()) === null, 'the upgrade being confirmed')
+    t.deepEqual(await n1.confirmUpgrade(), { protocol: NEXT, changed: false })
+    const all = [...cluster.nodes.values()]
+    await eventually(() => all.every(({ health }) => health.protocol.inUse === NEXT), 'all nodes using it')
+    await eventually(() => upgraded.links.identity.protocol.inUse === NEXT, 'the gateway using it')
+    const client = await upgraded.client()
+    t.is((await client.begin()).resultCode, 1)
+  }
+)
 
 test('a process that is too old for its cluster is told so, and changes nothing', async (t) => {
   const cluster = new TestCluster(t, RULES)

@@ -7,6 +7,7 @@ import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { longTest } from '../../../support/long-test.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { stateHash } from '../../../support/state.ts'
 import { controlled, gate } from '../../../support/storage.ts'
 import { Load, TestCluster } from '../cluster.ts'
@@ -63,23 +64,26 @@ longTest(
   }
 )
 
-test('a learner that starts without the option is promoted, and one that was promoted stays a member', async (t) => {
-  const { cluster } = await start(t, ['n1'], { fragments: 4, lockParts: 1, replicas: 2 })
-  await cluster.node('l1', { learner: true })
-  await cluster.stop('l1')
-  const again = await cluster.node('l1', { learner: true })
-  t.is(again.health.members.find(({ name }) => name === 'l1')!.role, 'learner')
-  await cluster.stop('l1')
-  await cluster.node('l1')
-  await cluster.settled()
-  t.deepEqual(cluster.shares, [2, 2])
-  await cluster.stop('l1')
-  await cluster.node('l1', { learner: true })
-  await cluster.settled()
-  t.deepEqual(cluster.shares, [2, 2])
-})
+slowTest(
+  'a learner that starts without the option is promoted, and one that was promoted stays a member',
+  async (t) => {
+    const { cluster } = await start(t, ['n1'], { fragments: 4, lockParts: 1, replicas: 2 })
+    await cluster.node('l1', { learner: true })
+    await cluster.stop('l1')
+    const again = await cluster.node('l1', { learner: true })
+    t.is(again.health.members.find(({ name }) => name === 'l1')!.role, 'learner')
+    await cluster.stop('l1')
+    await cluster.node('l1')
+    await cluster.settled()
+    t.deepEqual(cluster.shares, [2, 2])
+    await cluster.stop('l1')
+    await cluster.node('l1', { learner: true })
+    await cluster.settled()
+    t.deepEqual(cluster.shares, [2, 2])
+  }
+)
 
-test('a node is drained under load and removed: its fragments move, and no request fails', async (t) => {
+slowTest('a node is drained under load and removed: its fragments move, and no request fails', async (t) => {
   const { cluster, client, links, load } = await start(t, ['n1', 'n2', 'n3', 'n4'])
   const running = load()
   await running.through(100)
@@ -129,7 +133,7 @@ longTest(
   }
 )
 
-test('with one replica of each fragment, the leader continues until its successor has caught up', async (t) => {
+slowTest('with one replica of each fragment, the leader continues until its successor has caught up', async (t) => {
   const { cluster, load } = await start(t, ['n1'], { fragments: 4, lockParts: 1, replicas: 1 })
   // It takes some time to read its new fragments.
   const storage = controlled(cluster.data, {

@@ -5,6 +5,7 @@ import { AUTOMATION_PROTOCOL, NEWEST_PROTOCOL } from '../../../../tc-core/link/p
 import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { longTest } from '../../../support/long-test.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { Load, TestCluster } from '../cluster.ts'
 
 const RULES = { fragments: 4, lockParts: 1, replicas: 3 }
@@ -159,7 +160,7 @@ test('before an upgrade is confirmed nothing can be set or noted; then the setti
   t.true(again.health.fragments.every(({ maxTransactions }) => maxTransactions === 77))
 })
 
-test('the events say who has drained, promoted and removed a node, once for each', async (t) => {
+slowTest('the events say who has drained, promoted and removed a node, once for each', async (t) => {
   const cluster = new TestCluster(t, RULES)
   for (const name of NAMES) await cluster.node(name)
   await cluster.settled()

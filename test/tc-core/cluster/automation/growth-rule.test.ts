@@ -8,6 +8,7 @@ import { join } from '../../../../tc-core/cluster/metadata/placement.ts'
 import { MoveBegun, MoveEnded } from '../../../../tc-core/cluster/metadata/table-placement.ts'
 import { AUTOMATION_PROTOCOL, MOVES_PROTOCOL } from '../../../../tc-core/link/protocol.ts'
 import { runs } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { random } from '../../core/random.ts'
 
 const SAMPLE_MS = 1_000
@@ -169,7 +170,7 @@ test('an added fragment is closed when the others suffice, and is the first to b
   t.deepEqual(s.samples(3, 399), ['grow fragment 4'])
 })
 
-test('whatever the load and the settings: if they stay the same, changes come to an end', (t) => {
+slowTest('whatever the load and the settings: if they stay the same, changes come to an end', (t) => {
   for (let seed = 1; seed <= runs(30, 200); seed++) {
     const r = random(seed)
     const growAbove = 1 + r.below(100)

@@ -10,6 +10,7 @@ import { fragmentOf } from '../../../../tc-core/wire/xid.ts'
 import { type Message, NodeHarness } from '../../../support/coordinator.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { longTest } from '../../../support/long-test.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { TestCluster } from '../cluster.ts'
 
 const SETTINGS = { maxTransactions: 100, sampleInterval: 100, growAbove: 80, closeAfter: 1, maxFragments: 3 }
@@ -26,7 +27,7 @@ async function start(t: ExecutionContext, fragments = 1, settings = {}) {
   return { cluster, links, c }
 }
 
-test('a saturated fragment gets help, without any change at the clients', async (t) => {
+slowTest('a saturated fragment gets help, without any change at the clients', async (t) => {
   const { cluster, links, c } = await start(t)
   const begun: string[] = []
   const begin = async () => {
@@ -54,7 +55,7 @@ test('a saturated fragment gets help, without any change at the clients', async 
 })
 
 for (const fragments of [1, 2]) {
-  test(`rows are guarded by the first ${fragments} fragments, also for transactions of added ones`, async (t) => {
+  slowTest(`rows are guarded by the first ${fragments} fragments, also for transactions of added ones`, async (t) => {
     const { links, c } = await start(t, fragments)
     const others: string[] = []
     for (let i = 0; i < 95 * fragments; i++) others.push((await c.begin('other')).xid)
@@ -122,7 +123,7 @@ test('a single process opens a fragment that the cluster has opened just before 
   t.is(((await beginIn([], 3)) as Message).resultCode, 1)
 })
 
-test('a single process continues with the store of a cluster that has grown', async (t) => {
+slowTest('a single process continues with the store of a cluster that has grown', async (t) => {
   const { cluster, links, c } = await start(t)
   for (let i = 0; i < 85; i++) await c.begin()
   await eventually(() => links.openFragments().join() === '1', 'begins going to a new fragment')

@@ -3,6 +3,7 @@ import test from 'ava'
 import { Keys } from '../../../../tc-core/replication/keys.ts'
 import { encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
 import { isForked } from '../../../../tc-core/replication/terms.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { controlled, gate } from '../../../support/storage.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
@@ -42,33 +43,36 @@ test('a claim that meets a transfer to the same node is no loss', async (t) => {
 
 for (const records of [1_000, 10])
   for (const terms of [1, 2])
-    test(`a paused leader notices a fork ${terms} terms later, with a snapshot every ${records} records`, async (t) => {
-      const options = { snapshots: { records } }
-      const cluster = new VirtualCluster({ fragments: 1 })
-      const old = await cluster.node(1, options)
-      let next = await cluster.node(2, options)
-      const { client } = await cluster.gatewayTo([1, 2])
-      await cluster.advance(2_000)
-      next.kill()
-      await cluster.advance(500)
-      const restore = cluster.backUp()
-      const xid = await client.begin()
-      await cluster.advance(100)
-      old.machine.pause()
-      restore()
-      for (let n = 0; n < terms; n++) {
-        if (n > 0) next.kill()
-        next = await cluster.node(2, options)
-        await cluster.until(() => next.leads() === 1, 'the lead')
+    slowTest(
+      `a paused leader notices a fork ${terms} terms later, with a snapshot every ${records} records`,
+      async (t) => {
+        const options = { snapshots: { records } }
+        const cluster = new VirtualCluster({ fragments: 1 })
+        const old = await cluster.node(1, options)
+        let next = await cluster.node(2, options)
+        const { client } = await cluster.gatewayTo([1, 2])
+        await cluster.advance(2_000)
+        next.kill()
         await cluster.advance(500)
+        const restore = cluster.backUp()
+        const xid = await client.begin()
+        await cluster.advance(100)
+        old.machine.pause()
+        restore()
+        for (let n = 0; n < terms; n++) {
+          if (n > 0) next.kill()
+          next = await cluster.node(2, options)
+          await cluster.until(() => next.leads() === 1, 'the lead')
+          await cluster.advance(500)
+        }
+        for (let n = 0; n < 12; n++) await client.begin()
+        old.machine.resume()
+        await cluster.advance(5_000)
+        t.regex(old.health.trouble ?? '', LOST)
+        t.regex(next.health.trouble ?? '', LOST)
+        t.like(await client.commit(xid), { resultCode: 0 })
       }
-      for (let n = 0; n < 12; n++) await client.begin()
-      old.machine.resume()
-      await cluster.advance(5_000)
-      t.regex(old.health.trouble ?? '', LOST)
-      t.regex(next.health.trouble ?? '', LOST)
-      t.like(await client.commit(xid), { resultCode: 0 })
-    })
+    )
 
 test('a follower that is left alone notices that a snapshot is of another history', async (t) => {
   const options = { snapshots: { records: 10 } }

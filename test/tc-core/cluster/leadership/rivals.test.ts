@@ -1,6 +1,5 @@
 // Several processes without a cluster on one store, on virtual time: started, killed and frozen at any moment, with outages of the store. In every
 // case one of the living processes soon leads all fragments, keeps the lead, and has everything that any of them acknowledged.
-import test from 'ava'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { Kv, NORMAL } from '../../../sim/kv.ts'
 import { Machine } from '../../../sim/machine.ts'
@@ -8,6 +7,7 @@ import { Network } from '../../../sim/network.ts'
 import { Time } from '../../../sim/time.ts'
 import { NodeHarness } from '../../../support/coordinator.ts'
 import { runs } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { random } from '../../core/random.ts'
 
 /** The first seeds, and those that failed once. */
@@ -120,20 +120,23 @@ class Rivals {
   }
 }
 
-test('whatever happens to several processes on one store, one of them leads all fragments and has everything acknowledged', async (t) => {
-  for (const seed of SEEDS) {
-    const rivals = new Rivals(seed)
-    const { time } = rivals
-    await rivals.run(seed % 2 === 0)
-    const settled = time.now + SETTLED_MS
-    await time.run(() => time.now >= settled)
-    const { leader } = rivals
-    t.is(leader.match(/p/g)?.length, 1, `seed ${seed}: ${leader}`)
-    const leaders = new Set([leader])
-    const until = time.now + QUIET_MS
-    // While the store fails for a moment, no process serves.
-    await time.run(() => leaders.add(rivals.leader || leader) && time.now >= until)
-    t.is(leaders.size, 1, `seed ${seed}: ${[...leaders]}`)
-    t.deepEqual(await rivals.missing(), [], `seed ${seed}`)
+slowTest(
+  'whatever happens to several processes on one store, one of them leads all fragments and has everything acknowledged',
+  async (t) => {
+    for (const seed of SEEDS) {
+      const rivals = new Rivals(seed)
+      const { time } = rivals
+      await rivals.run(seed % 2 === 0)
+      const settled = time.now + SETTLED_MS
+      await time.run(() => time.now >= settled)
+      const { leader } = rivals
+      t.is(leader.match(/p/g)?.length, 1, `seed ${seed}: ${leader}`)
+      const leaders = new Set([leader])
+      const until = time.now + QUIET_MS
+      // While the store fails for a moment, no process serves.
+      await time.run(() => leaders.add(rivals.leader || leader) && time.now >= until)
+      t.is(leaders.size, 1, `seed ${seed}: ${[...leaders]}`)
+      t.deepEqual(await rivals.missing(), [], `seed ${seed}`)
+    }
   }
-})
+)

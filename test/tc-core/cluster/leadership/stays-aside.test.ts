@@ -2,6 +2,7 @@
 import test from 'ava'
 import { every } from '../../../../tc-core/base/runtime.ts'
 import { both } from '../../../sim/stage.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
 /** Two nodes of which the second one has died, and a gateway that knows both. */
@@ -31,7 +32,7 @@ test('a member that returns with a wrong key takes no lead while repair is off',
 })
 
 for (const firewall of ['cut', 'refuse'] as const) {
-  test(`a node behind a firewall stays aside after it was replaced: ${firewall}`, async (t) => {
+  slowTest(`a node behind a firewall stays aside after it was replaced: ${firewall}`, async (t) => {
     const { cluster, first, mostLeads } = await setUp(8)
     for (const route of both('10.0.0.1', '10.0.0.2')) cluster.network[firewall](...route)
     t.is(await mostLeads(await cluster.node(2), 20_000), 0)

@@ -9,6 +9,7 @@ import { SingleNode } from '../../../../tc-core/node/single-node.ts'
 import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { recordingLog } from '../../../support/log.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { TestCluster } from '../cluster.ts'
 
 const four = { fragments: 4, lockParts: 1 }
@@ -53,20 +54,23 @@ test('several processes that open a store at the same time find the same layout'
   t.is(new Set(found.map((birth) => JSON.stringify(birth))).size, 1)
 })
 
-test('a process that is started with another number of fragments uses the existing one and logs that', async (t) => {
-  const kv = `sqlite:${temporaryDirectory(t)}`
-  const logger = recordingLog()
-  const open = async (fragments: number) => {
-    const node = await SingleNode.open({ kv, cluster: 'c', name: 'local', fragments, logger })
-    const count = node.openFragments().length
-    await node.stop(0)
-    return count
+slowTest(
+  'a process that is started with another number of fragments uses the existing one and logs that',
+  async (t) => {
+    const kv = `sqlite:${temporaryDirectory(t)}`
+    const logger = recordingLog()
+    const open = async (fragments: number) => {
+      const node = await SingleNode.open({ kv, cluster: 'c', name: 'local', fragments, logger })
+      const count = node.openFragments().length
+      await node.stop(0)
+      return count
+    }
+    t.is(await open(2), 2)
+    t.is(logger.lines.length, 0)
+    t.is(await open(8), 2)
+    t.regex(logger.lines[0]!.text, /created with another number of fragments/)
   }
-  t.is(await open(2), 2)
-  t.is(logger.lines.length, 0)
-  t.is(await open(8), 2)
-  t.regex(logger.lines[0]!.text, /created with another number of fragments/)
-})
+)
 
 test('a single process writes nothing to the store of an earlier version that this would misread, and it can still open it', async (t) => {
   const data = new MemoryData()

@@ -12,6 +12,7 @@ import type { Lane, Storage, StorageError } from '../../../../tc-core/storage/co
 import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { eventually, turns } from '../../../support/eventually.ts'
 import { type Faults, openFaultyMemory } from '../../../support/faulty-memory.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { controlled } from '../../../support/storage.ts'
 import { type Random, random } from '../../core/random.ts'
 
@@ -55,24 +56,27 @@ function stateOf({ state: meta, version }: ClusterLog) {
   return { version, fragments: meta.fragments, members: [...meta.members], placement: [...meta.placement] }
 }
 
-test('nodes that join at the same time over a failing store: one state, one version, and every join once', async (t) => {
-  for (let seed = 0; seed < 60; seed++) {
-    const r = random(seed)
-    const storage = openFaultyMemory(new MemoryData(), unreliable(r))
-    const names = ['n1', 'n2', 'n3', 'n4', 'n5']
-    const logs = names.map((name) => metaLog(storage, name))
-    await Promise.all(logs.map((log, i) => log.change((meta) => join(meta, member(names[i]!), rules))))
-    for (const [i, log] of logs.entries())
-      t.true(log.state.members.has(names[i]!), `${seed}: a join is known to its node`)
-    await Promise.all(logs.map((log) => log.readOn()))
-    const [first, ...others] = logs.map(stateOf)
-    for (const other of others) t.deepEqual(other, first)
-    t.deepEqual(first!.members.map(([name]) => name).sort(), names)
-    t.is(first!.version, names.length, `${seed}: one record a join`)
-    t.is(first!.fragments, 4)
-    t.true(first!.placement.every(([, nodes]) => nodes.length === 3))
+slowTest(
+  'nodes that join at the same time over a failing store: one state, one version, and every join once',
+  async (t) => {
+    for (let seed = 0; seed < 60; seed++) {
+      const r = random(seed)
+      const storage = openFaultyMemory(new MemoryData(), unreliable(r))
+      const names = ['n1', 'n2', 'n3', 'n4', 'n5']
+      const logs = names.map((name) => metaLog(storage, name))
+      await Promise.all(logs.map((log, i) => log.change((meta) => join(meta, member(names[i]!), rules))))
+      for (const [i, log] of logs.entries())
+        t.true(log.state.members.has(names[i]!), `${seed}: a join is known to its node`)
+      await Promise.all(logs.map((log) => log.readOn()))
+      const [first, ...others] = logs.map(stateOf)
+      for (const other of others) t.deepEqual(other, first)
+      t.deepEqual(first!.members.map(([name]) => name).sort(), names)
+      t.is(first!.version, names.length, `${seed}: one record a join`)
+      t.is(first!.fragments, 4)
+      t.true(first!.placement.every(([, nodes]) => nodes.length === 3))
+    }
   }
-})
+)
 
 test('a change that comes too late is decided again on the new state', async (t) => {
   const data = new MemoryData()

@@ -1,13 +1,13 @@
 // Clients may use the names of properties that every object inherits, like `__proto__`. A gateway and its nodes treat them like all others.
-import test from 'ava'
 import { BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { TestCluster } from '../cluster.ts'
 
 /** The properties that every object, function and array has. One more would affect the whole process. */
 const inherited = () =>
   [Object, Function, Array].flatMap((type) => [type, type.prototype].map((of) => Object.getOwnPropertyNames(of)))
 
-test('every name that clients send may be the name of an inherited property', async (t) => {
+slowTest('every name that clients send may be the name of an inherited property', async (t) => {
   const before = inherited()
   const cluster = new TestCluster(t)
   for (const name of ['n1', 'n2']) await cluster.node(name)

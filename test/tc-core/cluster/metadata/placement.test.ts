@@ -11,6 +11,7 @@ import {
 } from '../../../../tc-core/cluster/metadata/cluster-state.ts'
 import { become, join, leave, place } from '../../../../tc-core/cluster/metadata/placement.ts'
 import { OLDEST_PROTOCOL } from '../../../../tc-core/link/protocol.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 
 const rules = { fragments: 8, lockParts: 1, replicas: 3 }
 const member = (name: string) => ({ name, link: `${name}:9091`, http: `${name}:7191` })
@@ -176,7 +177,7 @@ function afterAnyHistory(nodes: number, maxLength: number, check: Check, machine
   )
 }
 
-test('placement is even after any history of joins and leaves, and repeating the decision moves nothing', (t) => {
+slowTest('placement is even after any history of joins and leaves, and repeating the decision moves nothing', (t) => {
   afterAnyHistory(7, 12, (placement, names) => {
     const { replicas, leads } = counts(placement, names)
     return replicas <= 1 && leads <= 1
@@ -184,7 +185,7 @@ test('placement is even after any history of joins and leaves, and repeating the
   t.pass()
 })
 
-test('replicas of a fragment are on different machines, if there are as many, after any history of nodes', (t) => {
+slowTest('replicas of a fragment are on different machines, if there are as many, after any history of nodes', (t) => {
   // Node 7 is the second one on machine 2, for example.
   const machineOf = (name: string) => String(Number(name) % 5)
   const areSpread: Check = (placement, names, copies) => {

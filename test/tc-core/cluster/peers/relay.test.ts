@@ -8,6 +8,7 @@ import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire
 import type { TestContext } from '../../../support/context.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { firstOrAll } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { TestCluster } from '../cluster.ts'
 
 /** A network in which a gateway reaches only the named nodes. Connections may be opened and closed later. */
@@ -36,58 +37,68 @@ async function three(t: TestContext, key = '') {
 
 for (const key of ['', 'a secret']) {
   const title = key === '' ? '' : ', also with a cluster key'
-  test(`relayed by any one node, every message of a client is answered by every leader, and phase two comes back${title}`, async (t) => {
-    const cluster = await three(t, key)
-    for (const only of firstOrAll(['n1', 'n2', 'n3'])) {
-      const { runtime } = network(cluster, [only])
-      const { links, gateway, client } = await cluster.gateway({ runtime, key, name: `of-${only}` })
-      const reached = links.state.filter(({ through }) => through === null)
-      t.deepEqual(
-        reached.map(({ node }) => node),
-        [only]
-      )
-      t.is(links.state.filter(({ up }) => up).length, 3)
-      const c = await client()
-      await c.registerRM('db')
-      const called: string[] = []
-      c.onBranch = (branch, kind) => {
-        called.push(`${kind} ${branch.xid}`)
-        return kind === 'commit' ? BranchStatus.PhaseTwo_Committed : BranchStatus.PhaseTwo_Rollbacked
-      }
-      const fragments = new Set<number>()
-      let i = 0
-      // Begins go to one fragment for a moment, and then to another.
-      for (; i < 40 || fragments.size < 8; i++) {
-        const { xid, resultCode } = await c.begin()
-        t.is(resultCode, 1)
-        fragments.add(Number(BigInt(xid.slice(xid.lastIndexOf(':') + 1)) >> 53n))
-        const branch = await c.register(xid, 'db', BranchType.AT, `t${i % 32}:${only}-${i}`)
-        t.is(branch.resultCode, 1)
-        const { branchId } = branch
-        const more = { xid, branchId, branchType: BranchType.AT, resourceId: 'db', applicationData: '', extraData: '' }
-        for (const message of [
-          { type: 13, branchStatus: BranchStatus.PhaseOne_Done, ...more },
-          { type: 15, ...more },
-          { type: 21, lockKey: `t${i % 32}:${only}-${i}`, ...more }
-        ]) {
-          const answer = await c.request<any>(message)
-          t.is(answer.type, message.type + 1)
-          t.is(answer.resultCode, 1)
+  slowTest(
+    `relayed by any one node, every message of a client is answered by every leader, and phase two comes back${title}`,
+    async (t) => {
+      const cluster = await three(t, key)
+      for (const only of firstOrAll(['n1', 'n2', 'n3'])) {
+        const { runtime } = network(cluster, [only])
+        const { links, gateway, client } = await cluster.gateway({ runtime, key, name: `of-${only}` })
+        const reached = links.state.filter(({ through }) => through === null)
+        t.deepEqual(
+          reached.map(({ node }) => node),
+          [only]
+        )
+        t.is(links.state.filter(({ up }) => up).length, 3)
+        const c = await client()
+        await c.registerRM('db')
+        const called: string[] = []
+        c.onBranch = (branch, kind) => {
+          called.push(`${kind} ${branch.xid}`)
+          return kind === 'commit' ? BranchStatus.PhaseTwo_Committed : BranchStatus.PhaseTwo_Rollbacked
         }
-        const kind = i % 2 === 0 ? 'commit' : 'rollback'
-        t.is((await c[kind](xid)).globalStatus, kind === 'commit' ? GlobalStatus.Committed : GlobalStatus.Rollbacked)
-        await eventually(() => called.includes(`${kind} ${xid}`), 'phase two')
-        const report = await c.request<any>({ type: 17, globalStatus: GlobalStatus.Committed, ...more })
-        t.is(report.type, 18)
+        const fragments = new Set<number>()
+        let i = 0
+        // Begins go to one fragment for a moment, and then to another.
+        for (; i < 40 || fragments.size < 8; i++) {
+          const { xid, resultCode } = await c.begin()
+          t.is(resultCode, 1)
+          fragments.add(Number(BigInt(xid.slice(xid.lastIndexOf(':') + 1)) >> 53n))
+          const branch = await c.register(xid, 'db', BranchType.AT, `t${i % 32}:${only}-${i}`)
+          t.is(branch.resultCode, 1)
+          const { branchId } = branch
+          const more = {
+            xid,
+            branchId,
+            branchType: BranchType.AT,
+            resourceId: 'db',
+            applicationData: '',
+            extraData: ''
+          }
+          for (const message of [
+            { type: 13, branchStatus: BranchStatus.PhaseOne_Done, ...more },
+            { type: 15, ...more },
+            { type: 21, lockKey: `t${i % 32}:${only}-${i}`, ...more }
+          ]) {
+            const answer = await c.request<any>(message)
+            t.is(answer.type, message.type + 1)
+            t.is(answer.resultCode, 1)
+          }
+          const kind = i % 2 === 0 ? 'commit' : 'rollback'
+          t.is((await c[kind](xid)).globalStatus, kind === 'commit' ? GlobalStatus.Committed : GlobalStatus.Rollbacked)
+          await eventually(() => called.includes(`${kind} ${xid}`), 'phase two')
+          const report = await c.request<any>({ type: 17, globalStatus: GlobalStatus.Committed, ...more })
+          t.is(report.type, 18)
+        }
+        t.is(called.length, i)
+        await gateway.stop(0)
+        links.close()
       }
-      t.is(called.length, i)
-      await gateway.stop(0)
-      links.close()
     }
-  })
+  )
 }
 
-test('a path that breaks is bypassed, nothing is lost, and a restored path is used again', async (t) => {
+slowTest('a path that breaks is bypassed, nothing is lost, and a restored path is used again', async (t) => {
   const cluster = await three(t)
   const net = network(cluster, ['n1', 'n2'])
   const { links, client } = await cluster.gateway({ runtime: net.runtime })

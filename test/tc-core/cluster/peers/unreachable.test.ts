@@ -1,6 +1,7 @@
 // A node that nobody can link to, or that keeps crashing, does not stop a healthy cluster.
 import test from 'ava'
 import { both } from '../../../sim/stage.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
 const REPLACE_AFTER = 8
@@ -54,30 +55,33 @@ const MISTAKES = {
 }
 
 for (const [what, mistake] of Object.entries(MISTAKES)) {
-  test(`a member that returns with ${what} steps aside, is replaced, and returns when it is corrected`, async (t) => {
-    // The gateway knows its real address.
-    const { cluster, nodes, roleOf, stall, committed } = await setUp(2, [1, 2])
-    const routes = ['10.0.0.1', '10.0.2.1'].flatMap((host) => both(host, '10.0.0.2'))
-    nodes[1]!.kill()
-    await cluster.advance(CLOCK_SKEW_MS)
-    if (what === 'a firewall') for (const route of routes) cluster.network.cut(...route)
-    const bad = await cluster.node(2, mistake)
-    await cluster.advance(3_000)
-    t.regex(bad.health.trouble!, /this one cannot link to them/)
-    await stall()
-    t.deepEqual([bad.leads(), await committed()], [0, 12])
-    await cluster.until(() => roleOf('n2') === 'replaced', 'the repair')
-    await cluster.advance(1_500)
-    t.is(roleOf('n2'), 'replaced')
-    if (what === 'a firewall') for (const route of routes) cluster.network.heal(...route)
-    else bad.kill()
-    const good = what === 'a firewall' ? bad : await cluster.node(2)
-    await cluster.until(() => good.leads() === 2, 'its share')
-    t.is(good.health.trouble, null)
-  })
+  slowTest(
+    `a member that returns with ${what} steps aside, is replaced, and returns when it is corrected`,
+    async (t) => {
+      // The gateway knows its real address.
+      const { cluster, nodes, roleOf, stall, committed } = await setUp(2, [1, 2])
+      const routes = ['10.0.0.1', '10.0.2.1'].flatMap((host) => both(host, '10.0.0.2'))
+      nodes[1]!.kill()
+      await cluster.advance(CLOCK_SKEW_MS)
+      if (what === 'a firewall') for (const route of routes) cluster.network.cut(...route)
+      const bad = await cluster.node(2, mistake)
+      await cluster.advance(3_000)
+      t.regex(bad.health.trouble!, /this one cannot link to them/)
+      await stall()
+      t.deepEqual([bad.leads(), await committed()], [0, 12])
+      await cluster.until(() => roleOf('n2') === 'replaced', 'the repair')
+      await cluster.advance(1_500)
+      t.is(roleOf('n2'), 'replaced')
+      if (what === 'a firewall') for (const route of routes) cluster.network.heal(...route)
+      else bad.kill()
+      const good = what === 'a firewall' ? bad : await cluster.node(2)
+      await cluster.until(() => good.leads() === 2, 'its share')
+      t.is(good.health.trouble, null)
+    }
+  )
 }
 
-test('a node with a wrong key that has started first gives its leads up', async (t) => {
+slowTest('a node with a wrong key that has started first gives its leads up', async (t) => {
   const { cluster, nodes, committed } = await setUp(2, [1, 2])
   for (const node of nodes) node.kill()
   const bad = await cluster.node(2, { key: 'mistyped' })
@@ -87,16 +91,19 @@ test('a node with a wrong key that has started first gives its leads up', async 
   t.is(await committed(), 12)
 })
 
-test('members that return with the same wrong key step aside, although they have a gateway and each other', async (t) => {
-  const { cluster, nodes, stall, committed } = await setUp(4, [1], 3)
-  for (const node of nodes.slice(2)) node.kill()
-  await cluster.advance(CLOCK_SKEW_MS)
-  const bad = [await cluster.node(3, { key: 'mistyped' }), await cluster.node(4, { key: 'mistyped' })]
-  await cluster.gatewayTo([3], { key: 'mistyped' })
-  await cluster.advance(3_000)
-  await stall()
-  t.deepEqual([...bad.map((node) => node.leads()), await committed()], [0, 0, 12])
-})
+slowTest(
+  'members that return with the same wrong key step aside, although they have a gateway and each other',
+  async (t) => {
+    const { cluster, nodes, stall, committed } = await setUp(4, [1], 3)
+    for (const node of nodes.slice(2)) node.kill()
+    await cluster.advance(CLOCK_SKEW_MS)
+    const bad = [await cluster.node(3, { key: 'mistyped' }), await cluster.node(4, { key: 'mistyped' })]
+    await cluster.gatewayTo([3], { key: 'mistyped' })
+    await cluster.advance(3_000)
+    await stall()
+    t.deepEqual([...bad.map((node) => node.leads()), await committed()], [0, 0, 12])
+  }
+)
 
 for (const learner of [false, true]) {
   test(`a new node that can be dialled but cannot dial does not push the first one aside; learner: ${learner}`, async (t) => {
@@ -122,7 +129,7 @@ async function crashLoop() {
   return { ...set, leads }
 }
 
-test('a node that keeps crashing is replaced, and gets its share when it has run for a while', async (t) => {
+slowTest('a node that keeps crashing is replaced, and gets its share when it has run for a while', async (t) => {
   const { cluster, first, roleOf, leads } = await crashLoop()
   t.deepEqual(leads, [1, 1, 1, 1, 0, 0])
   t.regex(first.events.at(-1)!.text, /^it crashes again and again/)
@@ -132,7 +139,7 @@ test('a node that keeps crashing is replaced, and gets its share when it has run
   await cluster.until(() => repaired.leads() > 0, 'its share', 4_000)
 })
 
-test('its probation ends at once when another member dies', async (t) => {
+slowTest('its probation ends at once when another member dies', async (t) => {
   const { cluster, nodes, committed } = await crashLoop()
   const last = await cluster.node(3)
   for (const node of nodes) node.kill()
@@ -141,7 +148,7 @@ test('its probation ends at once when another member dies', async (t) => {
   t.is(await committed(), 12)
 })
 
-test('orderly restarts are no crashes', async (t) => {
+slowTest('orderly restarts are no crashes', async (t) => {
   const { cluster } = await setUp(2)
   for (let n = 0; n < 6; n++) {
     const node = await cluster.node(3)

@@ -7,11 +7,12 @@ import { ClusterLog } from '../../../../tc-core/cluster/metadata/cluster-log.ts'
 import { findStores } from '../../../../tc-core/cluster/stores/identity.ts'
 import { OUTAGE_WAIT_MS } from '../../../../tc-core/link/failover-times.ts'
 import { fragmentOf } from '../../../../tc-core/wire/xid.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { StoredCluster } from './stored-cluster.ts'
 
 const refused = (message: RegExp) => ({ code: 'SEATA_STORE_REFUSED', message })
 
-test('the logs of a new cluster are spread over its stores, in whichever order a node lists them', async (t) => {
+slowTest('the logs of a new cluster are spread over its stores, in whichever order a node lists them', async (t) => {
   const cluster = new StoredCluster({ fragments: 6 })
   const { nodes, committed } = await cluster.running(['ABC', 'ACB', 'ACB'])
   t.is(await committed(), 12)
@@ -26,46 +27,49 @@ test('the logs of a new cluster are spread over its stores, in whichever order a
 })
 
 for (const [store, letter] of [...'AB'].entries()) {
-  test(`while store ${store} is down, other fragments keep their leaders, all processes stay ready, and after a while its rows fail at once`, async (t) => {
-    const cluster = new StoredCluster()
-    const { nodes, links, client, committed } = await cluster.running(['ABCD', 'ABCD', 'ABCD'])
-    const terms = () => nodes[0]!.health.fragments.flatMap(({ fragment, term }) => (fragment === store ? [] : term))
-    const before = terms()
-    cluster.down.add(letter)
-    await cluster.advance(4_500)
-    t.deepEqual(
-      nodes[0]!.health.stores.map(({ trouble }) => trouble),
-      [0, 1, 2, 3].map((other) => (other === store ? 'connection refused' : null))
-    )
-    t.deepEqual(
-      nodes.flatMap(({ troubles }) => troubles),
-      []
-    )
-    t.deepEqual(links.troubles(), [`fragment ${store}: it has no leader`])
-    t.true(links.isDegraded)
-    await cluster.advance(OUTAGE_WAIT_MS)
-    const since = cluster.time.now
-    const failures = new Set<string>()
-    for (let i = 0; i < 24; i++) {
-      const xid = await client.begin()
-      t.not(fragmentOf(xid), store)
-      const rows = { xid, branchType: 0, resourceId: 'db', lockKey: `t${i}:1`, applicationData: '' }
-      const [query, branch] = [await client.ask({ type: 21, ...rows }), await client.ask({ type: 11, ...rows })]
-      t.is(query.resultCode, branch.resultCode)
-      if (branch.resultCode !== 1) failures.add(/fragment .*down/.exec(branch.msg)?.[0] ?? branch.msg)
-      t.is((await client.commit(xid)).resultCode, 1)
+  slowTest(
+    `while store ${store} is down, other fragments keep their leaders, all processes stay ready, and after a while its rows fail at once`,
+    async (t) => {
+      const cluster = new StoredCluster()
+      const { nodes, links, client, committed } = await cluster.running(['ABCD', 'ABCD', 'ABCD'])
+      const terms = () => nodes[0]!.health.fragments.flatMap(({ fragment, term }) => (fragment === store ? [] : term))
+      const before = terms()
+      cluster.down.add(letter)
+      await cluster.advance(4_500)
+      t.deepEqual(
+        nodes[0]!.health.stores.map(({ trouble }) => trouble),
+        [0, 1, 2, 3].map((other) => (other === store ? 'connection refused' : null))
+      )
+      t.deepEqual(
+        nodes.flatMap(({ troubles }) => troubles),
+        []
+      )
+      t.deepEqual(links.troubles(), [`fragment ${store}: it has no leader`])
+      t.true(links.isDegraded)
+      await cluster.advance(OUTAGE_WAIT_MS)
+      const since = cluster.time.now
+      const failures = new Set<string>()
+      for (let i = 0; i < 24; i++) {
+        const xid = await client.begin()
+        t.not(fragmentOf(xid), store)
+        const rows = { xid, branchType: 0, resourceId: 'db', lockKey: `t${i}:1`, applicationData: '' }
+        const [query, branch] = [await client.ask({ type: 21, ...rows }), await client.ask({ type: 11, ...rows })]
+        t.is(query.resultCode, branch.resultCode)
+        if (branch.resultCode !== 1) failures.add(/fragment .*down/.exec(branch.msg)?.[0] ?? branch.msg)
+        t.is((await client.commit(xid)).resultCode, 1)
+      }
+      t.true(cluster.time.now - since < 1_000)
+      t.deepEqual([...failures], [`fragment ${store} guards them, and its store is down`])
+      await cluster.advance(5_000)
+      t.deepEqual(terms(), before)
+      cluster.down.clear()
+      await cluster.until(() => links.troubles().length === 0, 'the return of the store')
+      t.is(await committed(), 12)
     }
-    t.true(cluster.time.now - since < 1_000)
-    t.deepEqual([...failures], [`fragment ${store} guards them, and its store is down`])
-    await cluster.advance(5_000)
-    t.deepEqual(terms(), before)
-    cluster.down.clear()
-    await cluster.until(() => links.troubles().length === 0, 'the return of the store')
-    t.is(await committed(), 12)
-  })
+  )
 }
 
-test('branches wait for a short outage of the store that guards their rows', async (t) => {
+slowTest('branches wait for a short outage of the store that guards their rows', async (t) => {
   const cluster = new StoredCluster()
   const { client } = await cluster.running(['AB', 'AB'])
   let xid = await client.begin()
@@ -81,20 +85,23 @@ test('branches wait for a short outage of the store that guards their rows', asy
   }
 })
 
-test('while the first store is down, a frozen leader of another store is replaced, and a stopping one transfers its lead', async (t) => {
-  const cluster = new StoredCluster({ fragments: 6 })
-  const { nodes, links } = await cluster.running(['AB', 'AB', 'AB'])
-  const leaders = () => links.leaders.flatMap(({ fragment, leader }) => (fragment % 2 === 1 ? leader : []))
-  t.is(new Set(leaders()).size, 3)
-  cluster.down.add('A')
-  await cluster.advance(4_000)
-  await cluster.settle(nodes[0]!.stop(1_000))
-  t.false(leaders().some((leader) => leader === null || leader === 'n1'))
-  nodes[1]!.machine.pause()
-  await cluster.until(() => leaders().every((leader) => leader === 'n3'), 'the failover', 2_000)
-})
+slowTest(
+  'while the first store is down, a frozen leader of another store is replaced, and a stopping one transfers its lead',
+  async (t) => {
+    const cluster = new StoredCluster({ fragments: 6 })
+    const { nodes, links } = await cluster.running(['AB', 'AB', 'AB'])
+    const leaders = () => links.leaders.flatMap(({ fragment, leader }) => (fragment % 2 === 1 ? leader : []))
+    t.is(new Set(leaders()).size, 3)
+    cluster.down.add('A')
+    await cluster.advance(4_000)
+    await cluster.settle(nodes[0]!.stop(1_000))
+    t.false(leaders().some((leader) => leader === null || leader === 'n1'))
+    nodes[1]!.machine.pause()
+    await cluster.until(() => leaders().every((leader) => leader === 'n3'), 'the failover', 2_000)
+  }
+)
 
-test('a node that cannot reach one store leads only fragments of the others', async (t) => {
+slowTest('a node that cannot reach one store leads only fragments of the others', async (t) => {
   const cluster = new StoredCluster({ fragments: 6 })
   const { links, committed } = await cluster.running(['AB', 'AB', 'AB'])
   const led = () => links.leaders.filter(({ leader }) => leader === 'n1').map(({ fragment }) => fragment % 2)

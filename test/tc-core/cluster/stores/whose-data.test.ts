@@ -9,6 +9,7 @@ import { addReport, MAX_REPORTS, reportsIn } from '../../../../tc-core/cluster/m
 import { MoveBegun } from '../../../../tc-core/cluster/metadata/table-placement.ts'
 import { MAX_XIDS } from '../../../../tc-core/node/loss-recorder.ts'
 import type { Client } from '../../../gateway/java/world.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { controlled } from '../../../support/storage.ts'
 import { accept } from '../../backup/accept.ts'
 import { backupOf, restoreTo } from '../../backup/virtual-backup.ts'
@@ -61,19 +62,22 @@ async function moved(t: ExecutionContext, from: string, to: string, isFinal = fa
   return { cluster, storeId: nodes[0]!.log.storeId }
 }
 
-test('stores from before and after a restore are not used together, and storeId can name the generation', async (t) => {
-  const { cluster, storeId } = await moved(t, 'AB', 'CD')
-  await t.throwsAsync(cluster.start(7, 'CB'), { message: /earlier generation .* option stores/ })
-  await t.throwsAsync(cluster.start(8, 'AD'), { message: /later generation .* option kv/ })
-  const { nodes, committed } = await cluster.running(['CD'], { storeId })
-  await t.throwsAsync(cluster.start(9, 'AB', { storeId: nodes[0]!.log.fullId }), { code: 'SEATA_STORE_WRONG' })
-  cluster.down.add('B')
-  const late = await cluster.start(2, 'CB')
-  cluster.down.clear()
-  await cluster.advance(2_000)
-  t.regex(late.troubles.join(), /earlier generation/)
-  t.is(await committed(), 12)
-})
+slowTest(
+  'stores from before and after a restore are not used together, and storeId can name the generation',
+  async (t) => {
+    const { cluster, storeId } = await moved(t, 'AB', 'CD')
+    await t.throwsAsync(cluster.start(7, 'CB'), { message: /earlier generation .* option stores/ })
+    await t.throwsAsync(cluster.start(8, 'AD'), { message: /later generation .* option kv/ })
+    const { nodes, committed } = await cluster.running(['CD'], { storeId })
+    await t.throwsAsync(cluster.start(9, 'AB', { storeId: nodes[0]!.log.fullId }), { code: 'SEATA_STORE_WRONG' })
+    cluster.down.add('B')
+    const late = await cluster.start(2, 'CB')
+    cluster.down.clear()
+    await cluster.advance(2_000)
+    t.regex(late.troubles.join(), /earlier generation/)
+    t.is(await committed(), 12)
+  }
+)
 
 for (const [what, lists, wrong] of [
   ['is left on the old store', 'ACC', 0],
@@ -91,7 +95,7 @@ for (const [what, lists, wrong] of [
   })
 }
 
-test('a copy that the majority has ignored is refused when their URLs are corrected', async (t) => {
+slowTest('a copy that the majority has ignored is refused when their URLs are corrected', async (t) => {
   const { cluster } = await moved(t, 'A', 'C')
   const { nodes, committed } = await cluster.running(['C', 'A', 'A'])
   await cluster.advance(8_000)
@@ -101,7 +105,7 @@ test('a copy that the majority has ignored is refused when their URLs are correc
   t.is(await troublesAtStart(cluster, 'A'), '')
 })
 
-test('a rolling restart with the URL from before a move does not go back to the old data', async (t) => {
+slowTest('a rolling restart with the URL from before a move does not go back to the old data', async (t) => {
   const { cluster } = await moved(t, 'A', 'C')
   const { nodes, client } = await cluster.running(['C', 'C', 'C'])
   t.true(await locks(client, 'held:1'))

@@ -13,6 +13,7 @@ import { compareNewest, MAX_ITEMS } from '../../../../tc-core/link/operator-list
 import { BranchStatus, BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { longTest } from '../../../support/long-test.ts'
 import { IS_LONG } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { clientOf, Harness } from '../harness.ts'
 import { random } from '../random.ts'
 
@@ -37,7 +38,7 @@ function worst(): Harness {
   return w
 }
 
-test('a list has at most MAX_ITEMS transactions, and fits into a frame', (t) => {
+slowTest('a list has at most MAX_ITEMS transactions, and fits into a frame', (t) => {
   const w = worst()
   for (let i = 0; i <= MAX_ITEMS; i++) {
     const xid = w.begin(60_000, LARGE.repeat(1_000))
@@ -64,7 +65,7 @@ test('a list has at most MAX_ITEMS transactions, and fits into a frame', (t) => 
   t.true(overview.bytes < MAX_LINK_FRAME_BYTES / 2)
 })
 
-test('the first of thousands are right, also if their leaders had different clocks', (t) => {
+slowTest('the first of thousands are right, also if their leaders had different clocks', (t) => {
   const w = new Harness({ packed: IS_LONG })
   const { below } = random(2)
   const all = Array.from({ length: 5_000 }, (_, i) => {

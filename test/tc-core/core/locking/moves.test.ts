@@ -4,6 +4,7 @@ import { NOT_NOW } from '../../../../tc-core/core/step/answers.ts'
 import { MOVE_RULES, type Rule } from '../../../../tc-core/core/step/rules.ts'
 import { longTest } from '../../../support/long-test.ts'
 import { runs } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { Breach } from '../judge.ts'
 import { ask, holds, locked, lose, named, open, scripted } from '../script.ts'
 import { World } from '../world-of-fragments.ts'
@@ -105,7 +106,7 @@ for (const [rule, text] of Object.entries(MOVE_RULES) as [keyof typeof MOVE_RULE
   })
 }
 
-test('random walks with moves, lost messages and deposed leaders find no breach, and every move ends', (t) => {
+slowTest('random walks with moves, lost messages and deposed leaders find no breach, and every move ends', (t) => {
   const walks = Number(process.env.WALKS ?? runs(25, 2_000))
   let versions = 0
   for (let seed = FIRST_SEED; seed < FIRST_SEED + walks; seed++) {

@@ -5,6 +5,7 @@ import { Outputs } from '../../../../tc-core/core/step/outputs.ts'
 import { MAX_WAITERS, MAX_WAITERS_OF_ROW } from '../../../../tc-core/core/step/row-queues.ts'
 import type { Rule } from '../../../../tc-core/core/step/rules.ts'
 import { runs } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import type { Register } from '../clients.ts'
 import { clientOf, Harness } from '../harness.ts'
 import { holds, locked, named, open, scripted } from '../script.ts'
@@ -162,7 +163,7 @@ test('limit: only so many wait in a fragment', (t) => {
   t.is(statesOf(all.slice(-2)), 'asked failed')
 })
 
-test('random walks with queues, moves, lost messages and deposed leaders find no breach', (t) => {
+slowTest('random walks with queues, moves, lost messages and deposed leaders find no breach', (t) => {
   const first = Number(process.env.SEED ?? 1)
   for (let seed = first; seed < first + Number(process.env.WALKS ?? runs(25, 2_000)); seed++) {
     const w = new World(seed, { moving: seed % 3 === 0, careless: seed % 2 === 0, settings: { lockWait: 800 } })

@@ -2,6 +2,7 @@
 import test from 'ava'
 import { parseLockKey, readLockKey, rowName } from '../../../../tc-core/core/model/lock-key.ts'
 import { measurement } from '../../../support/measuring.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { random } from '../random.ts'
 
 const MAX = 50_000
@@ -58,7 +59,7 @@ for (const [lockKey, expected] of CASES) {
   test(`lock key [${lockKey.slice(0, 40)}]`, (t) => t.is(rows(lockKey), expected))
 }
 
-test('a row is the same in whatever company it is named, or the lock key is refused', (t) => {
+slowTest('a row is the same in whatever company it is named, or the lock key is refused', (t) => {
   const r = random(7)
   let refused = 0
   for (let n = 0; n < 20_000; n++) {

@@ -2,6 +2,7 @@
 import test from 'ava'
 import { NodeMetrics } from '../../../../tc-core/replica/common/metrics.ts'
 import { BranchStatus, BranchType, GlobalStatus, statusName } from '../../../../tc-core/wire/messages/codes.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { Harness } from '../harness.ts'
 
 const {
@@ -46,7 +47,7 @@ test('pause: nobody is called, whatever happens, and what RMs were told before c
   t.true(h.agrees)
 })
 
-test('pause: a call that waits behind others never leaves', (t) => {
+slowTest('pause: a call that waits behind others never leaves', (t) => {
   const h = new Harness()
   const xids = Array.from({ length: 513 }, () => {
     const xid = h.begin()

@@ -13,6 +13,7 @@ import { State } from '../../../../tc-core/core/state/state.ts'
 import { Conflicts } from '../../../../tc-core/core/step/conflicts.ts'
 import { IdlePacker } from '../../../../tc-core/replica/common/idle-packer.ts'
 import { longTest } from '../../../support/long-test.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { Harness, packAll } from '../harness.ts'
 import { random } from '../random.ts'
 
@@ -184,7 +185,7 @@ test('others get their turn while the rows of packed transactions are listed', (
   t.is(state.locks.owners.awakeSize, 0)
 })
 
-test('packed transactions that are due in the same millisecond are needed a few at a time', (t) => {
+slowTest('packed transactions that are due in the same millisecond are needed a few at a time', (t) => {
   const h = new Harness({ packed: false })
   for (let n = 0; n < 5_000; n++) h.begin(1_000)
   packAll(h.state)

@@ -8,6 +8,7 @@ import { Order } from '../../../../tc-core/core/packed/order.ts'
 import { Records } from '../../../../tc-core/core/packed/records.ts'
 import { collectGarbage } from '../../../support/garbage.ts'
 import { measurement } from '../../../support/measuring.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { random } from '../random.ts'
 
 test('a text has the hash of its bytes', (t) => {
@@ -17,7 +18,7 @@ test('a text has the hash of its bytes', (t) => {
   }
 })
 
-test('the index finds what was added and not removed, also with equal hashes', (t) => {
+slowTest('the index finds what was added and not removed, also with equal hashes', (t) => {
   for (const [kinds, count] of [
     [2 ** 32, 20_000],
     [8_000, 20_000],
@@ -51,7 +52,7 @@ test('the index finds what was added and not removed, also with equal hashes', (
   }
 })
 
-test('entries that are added together are found like others', (t) => {
+slowTest('entries that are added together are found like others', (t) => {
   const r = random(4)
   for (const count of [1, 1_000, 50_000]) {
     const index = new HashIndex()
@@ -84,7 +85,7 @@ test('an index refuses what would make it slow or large: thousands of equal hash
   t.is(index.size, added + 1)
 })
 
-test('numbers come in the order of their sequences', (t) => {
+slowTest('numbers come in the order of their sequences', (t) => {
   const r = random(5)
   const order = new Order()
   const known = new Map<number, number>()
@@ -112,7 +113,7 @@ test('numbers come in the order of their sequences', (t) => {
   t.is(order.after(0), null)
 })
 
-test('deadlines are found when they are due, and none is forgotten', (t) => {
+slowTest('deadlines are found when they are due, and none is forgotten', (t) => {
   const r = random(6)
   const deadlines = new Deadlines()
   const known = new Map<number, number>()
@@ -159,7 +160,7 @@ test('whoever began by a clock that is ahead gets its whole timeout from now on,
   t.is(deadlines.begunAt(2), 90_000)
 })
 
-test('records keep their bytes, and the memory of removed ones is used again', (t) => {
+slowTest('records keep their bytes, and the memory of removed ones is used again', (t) => {
   const r = random(8)
   const records = new Records()
   const known = new Map<number, Buffer>()

@@ -6,6 +6,7 @@ import { HashIndex } from '../../../../tc-core/core/packed/hash-index.ts'
 import { Snapshot } from '../../../../tc-core/core/snapshot/snapshot.ts'
 import { State } from '../../../../tc-core/core/state/state.ts'
 import { runs } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { restore, stateHash } from '../../../support/state.ts'
 import type { Harness } from '../harness.ts'
 import { packAll } from '../harness.ts'
@@ -45,7 +46,7 @@ function chunksOf(state: State, chunkBytes?: number): Buffer[] {
   return chunks
 }
 
-test('a fragment that packs at any time answers, logs and saves the same as one that never does', (t) => {
+slowTest('a fragment that packs at any time answers, logs and saves the same as one that never does', (t) => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const plain = new Walk(seed, { packed: false })
     const packing = new Walk(seed, { packed: false })
@@ -94,7 +95,7 @@ test('while a snapshot is written, transactions are packed and needed again, and
   }
 })
 
-test('what is open stays packed when a snapshot is read, whatever the size of its chunks', (t) => {
+slowTest('what is open stays packed when a snapshot is read, whatever the size of its chunks', (t) => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const walk = new Walk(seed, { packed: false })
     for (let i = 0; i < 200; i++) walk.step()
@@ -120,7 +121,7 @@ test('what is open stays packed when a snapshot is read, whatever the size of it
   }
 })
 
-test.serial('whatever finds no place in an index stays an object, or becomes one', (t) => {
+slowTest('whatever finds no place in an index stays an object, or becomes one', (t) => {
   const { add } = HashIndex.prototype
   const chance = random(9)
   HashIndex.prototype.add = function (hash, number) {

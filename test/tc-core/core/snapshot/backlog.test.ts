@@ -14,6 +14,7 @@ import { Backlog, type Scanned } from '../../../../tc-core/core/snapshot/backlog
 import { State } from '../../../../tc-core/core/state/state.ts'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { runs } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { stateHash } from '../../../support/state.ts'
 import { Harness } from '../harness.ts'
 import { random } from '../random.ts'
@@ -68,7 +69,7 @@ function randomLog(seed: number): Effect[][] {
 
 const wantsSome = (beginTime: number, status: number) => (beginTime + status) % 3 === 0
 
-test('after any number of records at once, state and history are those of single effects', (t) => {
+slowTest('after any number of records at once, state and history are those of single effects', (t) => {
   let skipped = 0
   for (let seed = 1; seed <= runs(15, 60); seed++) {
     const log = randomLog(seed)
@@ -87,7 +88,7 @@ test('after any number of records at once, state and history are those of single
   t.true(skipped > 1000, `${skipped} effects were skipped`)
 })
 
-test('records may be scanned while earlier ones are applied', (t) => {
+slowTest('records may be scanned while earlier ones are applied', (t) => {
   for (let seed = 1; seed <= runs(15, 60); seed++) {
     const log = randomLog(seed)
     const [single, delayed] = [watched(wantsSome), watched(wantsSome)]

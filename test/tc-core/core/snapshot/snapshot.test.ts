@@ -21,6 +21,7 @@ import { branchId, State } from '../../../../tc-core/core/state/state.ts'
 import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { longTest } from '../../../support/long-test.ts'
 import { firstOrAll, IS_LONG } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { restore, stateHash } from '../../../support/state.ts'
 import { Harness } from '../harness.ts'
 
@@ -108,14 +109,17 @@ for (const [count, fragment] of firstOrAll([
   [65_536, 16],
   [131_077, 24]
 ] as const)) {
-  test(`an earlier version's snapshot has ${count} holdings of fragment ${fragment}, and their count in 16 bits`, (t) => {
-    const state = new State(0, DEFAULT_LIMITS)
-    const lock = { type: RowsLocked.code, fragment, resourceId: 'r' } as const
-    for (let n = 0; n < count; n++)
-      state.apply({ ...lock, xid: 'a:1:1', branchId: branchId(fragment, n + 1), lockKey: `t:${n}` })
-    state.apply({ ...lock, xid: 'a:1:2', branchId: branchId(fragment, count + 1), lockKey: 't:last' })
-    t.is(stateHash(restored([writtenBefore(state)])), stateHash(state))
-  })
+  slowTest(
+    `an earlier version's snapshot has ${count} holdings of fragment ${fragment}, and their count in 16 bits`,
+    (t) => {
+      const state = new State(0, DEFAULT_LIMITS)
+      const lock = { type: RowsLocked.code, fragment, resourceId: 'r' } as const
+      for (let n = 0; n < count; n++)
+        state.apply({ ...lock, xid: 'a:1:1', branchId: branchId(fragment, n + 1), lockKey: `t:${n}` })
+      state.apply({ ...lock, xid: 'a:1:2', branchId: branchId(fragment, count + 1), lockKey: 't:last' })
+      t.is(stateHash(restored([writtenBefore(state)])), stateHash(state))
+    }
+  )
 }
 
 test('names of tables in an old log that no snapshot can hold: their rows are locked, also after a restart', (t) => {
@@ -129,7 +133,7 @@ test('names of tables in an old log that no snapshot can hold: their rows are lo
   t.is(stateHash(after), stateHash(state))
 })
 
-test('a huge transaction is written a piece at a time, and is not written when it changes meanwhile', (t) => {
+slowTest('a huge transaction is written a piece at a time, and is not written when it changes meanwhile', (t) => {
   const h = new Harness()
   const xid = h.begin()
   const keys = Array.from({ length: 50_000 }, (_, n) => n).join(',')

@@ -3,6 +3,7 @@
 import test from 'ava'
 import { type FrozenOutcomes, OUTCOME_BYTES, Outcomes } from '../../../../tc-core/core/state/outcomes.ts'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { random } from '../random.ts'
 
 /** Restores what `freeze` returned. */
@@ -11,7 +12,7 @@ function restore(outcomes: Outcomes, frozen: FrozenOutcomes): void {
   for (const [i, entries] of frozen.entries()) outcomes.load(i, entries)
 }
 
-test('every outcome is found again while the table grows, and after a snapshot at any moment', (t) => {
+slowTest('every outcome is found again while the table grows, and after a snapshot at any moment', (t) => {
   const r = random(11)
   const known = new Map<string, number>()
   const xids: string[] = []
@@ -99,25 +100,28 @@ test('two gateways chose one id: each transaction has its own outcome, also afte
   }
 })
 
-test('addresses that cannot be told apart: nobody gets the outcome of another, and what a snapshot writes does not change', (t) => {
-  const outcomes = new Outcomes(1000)
-  outcomes.add('10.0.0.1:8091:4711', GlobalStatus.Committed)
-  let twin = ''
-  for (let i = 0; twin === ''; i++) if (outcomes.get(`h${i}:8091:4711`) !== 0) twin = `h${i}:8091:4711`
-  const [frozen] = outcomes.freeze()
-  const before = Buffer.from(frozen!)
-  outcomes.add(twin, GlobalStatus.Rollbacked)
-  t.deepEqual(frozen, before)
-  const restored = new Outcomes(1000)
-  restore(
-    restored,
-    outcomes.freeze().map((entries) => Buffer.from(entries))
-  )
-  for (const known of [outcomes, restored]) {
-    t.is(known.get('10.0.0.1:8091:4711'), GlobalStatus.Finished)
-    t.is(known.get(twin), GlobalStatus.Finished)
+slowTest(
+  'addresses that cannot be told apart: nobody gets the outcome of another, and what a snapshot writes does not change',
+  (t) => {
+    const outcomes = new Outcomes(1000)
+    outcomes.add('10.0.0.1:8091:4711', GlobalStatus.Committed)
+    let twin = ''
+    for (let i = 0; twin === ''; i++) if (outcomes.get(`h${i}:8091:4711`) !== 0) twin = `h${i}:8091:4711`
+    const [frozen] = outcomes.freeze()
+    const before = Buffer.from(frozen!)
+    outcomes.add(twin, GlobalStatus.Rollbacked)
+    t.deepEqual(frozen, before)
+    const restored = new Outcomes(1000)
+    restore(
+      restored,
+      outcomes.freeze().map((entries) => Buffer.from(entries))
+    )
+    for (const known of [outcomes, restored]) {
+      t.is(known.get('10.0.0.1:8091:4711'), GlobalStatus.Finished)
+      t.is(known.get(twin), GlobalStatus.Finished)
+    }
   }
-})
+)
 
 test('outcomes of the version before are known under any address, and new ones beside them under their own', (t) => {
   const outcomes = new Outcomes(1000)

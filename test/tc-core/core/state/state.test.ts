@@ -19,6 +19,7 @@ import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { collectGarbage } from '../../../support/garbage.ts'
 import { measurement } from '../../../support/measuring.ts'
 import { runs } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { restore, stateHash } from '../../../support/state.ts'
 import { random } from '../random.ts'
 import { Walk } from '../walk.ts'
@@ -33,7 +34,7 @@ test("random walks: a replica that follows the effects has the leader's state, b
   }
 })
 
-test('random walks: a snapshot taken piece by piece while the state moves on is the state of its moment', (t) => {
+slowTest('random walks: a snapshot taken piece by piece while the state moves on is the state of its moment', (t) => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const walk = new Walk(seed)
     for (let i = 0; i < 300; i++) walk.step()
@@ -64,7 +65,7 @@ test('random walks: a restart from a snapshot goes on as the leader would have',
   }
 })
 
-test('random walks: every lock belongs to a session, and when all is over no lock is left', (t) => {
+slowTest('random walks: every lock belongs to a session, and when all is over no lock is left', (t) => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { h, step } = walkTo(seed)
     for (const owner of h.state.locks.owners.values()) t.true(h.state.sessions.has(owner.xid), `seed ${seed}`)
@@ -138,7 +139,7 @@ measurement('at their limit outcomes take no more memory', (t) => {
   t.is(outcomes.get(`127.0.0.1:8091:${1e9}`), 0)
 })
 
-test('outcomes of a snapshot are taken in at once, also where fewer may be remembered by now', (t) => {
+slowTest('outcomes of a snapshot are taken in at once, also where fewer may be remembered by now', (t) => {
   const count = 400_000
   const state = new State(0, { maxOutcomes: count })
   const xid = (i: number) => `127.0.0.1:8091:${1e9 + i}`

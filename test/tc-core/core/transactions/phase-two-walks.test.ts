@@ -2,6 +2,7 @@
 import test from 'ava'
 import { ACTIONS } from '../../../../tc-core/link/operator.ts'
 import { runs } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { PhaseTwoWorld } from './phase-two-world.ts'
 
 test('a transaction ends as all its branches did and as its TM was told, wherever the log ends', (t) => {
@@ -14,17 +15,20 @@ test('a transaction ends as all its branches did and as its TM was told, whereve
   }
 })
 
-test('the same with an operator who acts at random: no RM is called for a stopped transaction, or while it is at work', (t) => {
-  const seeds = runs(48, 300)
-  const acts: Partial<Record<string, number>> = {}
-  for (let seed = 1; seed <= seeds; seed++) {
-    const world = new PhaseTwoWorld(seed, true)
-    t.notThrows(() => {
-      for (let n = 0; n < 750; n++) world.walk()
-      world.settle()
-    }, `seed ${seed}`)
-    for (const [action, count] of Object.entries(world.acts)) acts[action] = (acts[action] ?? 0) + count
+slowTest(
+  'the same with an operator who acts at random: no RM is called for a stopped transaction, or while it is at work',
+  (t) => {
+    const seeds = runs(48, 300)
+    const acts: Partial<Record<string, number>> = {}
+    for (let seed = 1; seed <= seeds; seed++) {
+      const world = new PhaseTwoWorld(seed, true)
+      t.notThrows(() => {
+        for (let n = 0; n < 750; n++) world.walk()
+        world.settle()
+      }, `seed ${seed}`)
+      for (const [action, count] of Object.entries(world.acts)) acts[action] = (acts[action] ?? 0) + count
+    }
+    for (const action of ACTIONS)
+      if (action !== 'release') t.true(acts[action]! > seeds / 6, `${action}: ${acts[action]}`)
   }
-  for (const action of ACTIONS)
-    if (action !== 'release') t.true(acts[action]! > seeds / 6, `${action}: ${acts[action]}`)
-})
+)

@@ -8,6 +8,7 @@ import { Outputs } from '../../../../tc-core/core/step/outputs.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { longTest } from '../../../support/long-test.ts'
 import { IS_LONG } from '../../../support/runs.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { Harness } from '../harness.ts'
 
 const {
@@ -255,87 +256,96 @@ test('a restart takes up at once what was decided: commits, rollbacks, and what 
   t.true(h.agrees)
 })
 
-test('a slow RM delays nobody else: its calls wait in their own line, bounded, and the next go when some are answered', (t) => {
-  const h = new Harness()
-  const count = MAX_CALLS_PER_RESOURCE + 10
-  for (let i = 0; i < count; i++) {
-    const xid = h.begin()
-    h.tcc(xid, 'slow')
-    h.commit(xid)
-  }
-  t.is(h.calls.length, MAX_CALLS_PER_RESOURCE)
-  const xid = h.begin()
-  h.tcc(xid, 'quick')
-  h.commit(xid)
-  t.is(h.calls.at(-1)!.resourceId, 'quick')
-  h.calls.unshift(h.calls.pop()!)
-  t.is(h.answer(PhaseTwo_Committed)[0]!.globalStatus, GlobalStatus.Committed)
-  for (let i = 0; i < count; i++) h.answer(PhaseTwo_Committed)
-  t.true(h.atRest)
-  t.true(h.agrees)
-})
-
-test('limit: calls in line for RMs that answer well; one more begin is refused, until the line is shorter or they answer few', (t) => {
-  const h = new Harness({ packed: IS_LONG })
-  const owe = (count: number) => {
-    const xids = Array.from({ length: count }, () => h.begin())
-    for (const xid of xids) {
+slowTest(
+  'a slow RM delays nobody else: its calls wait in their own line, bounded, and the next go when some are answered',
+  (t) => {
+    const h = new Harness()
+    const count = MAX_CALLS_PER_RESOURCE + 10
+    for (let i = 0; i < count; i++) {
+      const xid = h.begin()
       h.tcc(xid, 'slow')
       h.commit(xid)
     }
-  }
-  const answer = (count: number) => {
-    for (let i = 0; i < count; i++) h.answer(PhaseTwo_Committed)
-  }
-  const refused = () => h.request({ type: 1, timeout: 60_000, transactionName: 'one more' })?.resultCode === 0
-  // An RM that never or hardly answers delays no other transaction.
-  owe(MAX_CALLS_PER_RESOURCE + MAX_CALLS_IN_LINE)
-  t.false(refused())
-  h.pass(1000)
-  answer(1)
-  owe(1)
-  t.false(refused())
-  answer(99)
-  h.pass(1000)
-  answer(1)
-  owe(99)
-  t.false(refused())
-  owe(1)
-  const refusal = h.request({ type: 1, timeout: 60_000, transactionName: 'one more' })!
-  t.like(refusal, { resultCode: 0, release: 'now' })
-  t.regex(refusal.msg!, /resource managers do not keep up/)
-  answer(1)
-  t.false(refused())
-  owe(1)
-  h.pass(999)
-  t.true(refused())
-  h.pass(1)
-  t.false(refused(), 'they are silent')
-  answer(1)
-  owe(1)
-  t.false(refused(), 'they answer few')
-  t.true(h.agrees)
-})
-
-test('RMs that answer much get as many calls at a time as they answered in a second; silent ones get no more', (t) => {
-  const h = new Harness()
-  for (let i = 0; i < 4 * MAX_CALLS_PER_RESOURCE; i++) {
+    t.is(h.calls.length, MAX_CALLS_PER_RESOURCE)
     const xid = h.begin()
     h.tcc(xid, 'quick')
     h.commit(xid)
+    t.is(h.calls.at(-1)!.resourceId, 'quick')
+    h.calls.unshift(h.calls.pop()!)
+    t.is(h.answer(PhaseTwo_Committed)[0]!.globalStatus, GlobalStatus.Committed)
+    for (let i = 0; i < count; i++) h.answer(PhaseTwo_Committed)
+    t.true(h.atRest)
+    t.true(h.agrees)
   }
-  t.is(h.calls.length, MAX_CALLS_PER_RESOURCE)
-  for (let i = 0; i < 2 * MAX_CALLS_PER_RESOURCE; i++) h.answer(PhaseTwo_Committed)
-  t.is(h.calls.length, MAX_CALLS_PER_RESOURCE)
-  h.pass(1000)
-  h.answer(PhaseTwo_Committed)
-  t.is(h.calls.length, 2 * MAX_CALLS_PER_RESOURCE - 1)
-  h.pass(1000)
-  h.answer(PhaseTwo_Committed)
-  t.is(h.calls.length, 2 * MAX_CALLS_PER_RESOURCE - 2)
-})
+)
 
-test('a slow RM fills the line of its own application, also where ids of applications contain colons', (t) => {
+slowTest(
+  'limit: calls in line for RMs that answer well; one more begin is refused, until the line is shorter or they answer few',
+  (t) => {
+    const h = new Harness({ packed: IS_LONG })
+    const owe = (count: number) => {
+      const xids = Array.from({ length: count }, () => h.begin())
+      for (const xid of xids) {
+        h.tcc(xid, 'slow')
+        h.commit(xid)
+      }
+    }
+    const answer = (count: number) => {
+      for (let i = 0; i < count; i++) h.answer(PhaseTwo_Committed)
+    }
+    const refused = () => h.request({ type: 1, timeout: 60_000, transactionName: 'one more' })?.resultCode === 0
+    // An RM that never or hardly answers delays no other transaction.
+    owe(MAX_CALLS_PER_RESOURCE + MAX_CALLS_IN_LINE)
+    t.false(refused())
+    h.pass(1000)
+    answer(1)
+    owe(1)
+    t.false(refused())
+    answer(99)
+    h.pass(1000)
+    answer(1)
+    owe(99)
+    t.false(refused())
+    owe(1)
+    const refusal = h.request({ type: 1, timeout: 60_000, transactionName: 'one more' })!
+    t.like(refusal, { resultCode: 0, release: 'now' })
+    t.regex(refusal.msg!, /resource managers do not keep up/)
+    answer(1)
+    t.false(refused())
+    owe(1)
+    h.pass(999)
+    t.true(refused())
+    h.pass(1)
+    t.false(refused(), 'they are silent')
+    answer(1)
+    owe(1)
+    t.false(refused(), 'they answer few')
+    t.true(h.agrees)
+  }
+)
+
+slowTest(
+  'RMs that answer much get as many calls at a time as they answered in a second; silent ones get no more',
+  (t) => {
+    const h = new Harness()
+    for (let i = 0; i < 4 * MAX_CALLS_PER_RESOURCE; i++) {
+      const xid = h.begin()
+      h.tcc(xid, 'quick')
+      h.commit(xid)
+    }
+    t.is(h.calls.length, MAX_CALLS_PER_RESOURCE)
+    for (let i = 0; i < 2 * MAX_CALLS_PER_RESOURCE; i++) h.answer(PhaseTwo_Committed)
+    t.is(h.calls.length, MAX_CALLS_PER_RESOURCE)
+    h.pass(1000)
+    h.answer(PhaseTwo_Committed)
+    t.is(h.calls.length, 2 * MAX_CALLS_PER_RESOURCE - 1)
+    h.pass(1000)
+    h.answer(PhaseTwo_Committed)
+    t.is(h.calls.length, 2 * MAX_CALLS_PER_RESOURCE - 2)
+  }
+)
+
+slowTest('a slow RM fills the line of its own application, also where ids of applications contain colons', (t) => {
   const h = new Harness()
   const commit = (clientId: string) => {
     const xid = h.begin()
@@ -367,7 +377,7 @@ longTest('what times out together is spread over ticks: each logs about what one
   for (const xid of xids) t.is(h.outcome(xid), GlobalStatus.TimeoutRollbacked)
 })
 
-test('what a new leader has to call for thousands of branches is spread over ticks', (t) => {
+slowTest('what a new leader has to call for thousands of branches is spread over ticks', (t) => {
   const h = new Harness({ packed: IS_LONG })
   for (let i = 0; i < 20; i++) {
     const xid = h.begin()

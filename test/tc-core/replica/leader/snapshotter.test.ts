@@ -11,6 +11,7 @@ import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { recordingLog } from '../../../support/log.ts'
 import { longTest } from '../../../support/long-test.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { Harness, packAll } from '../../core/harness.ts'
 
 const RECORDS = 1_000
@@ -132,7 +133,7 @@ test('a snapshot of a leader that has ended is given up at once', async (t) => {
   t.is(position.snapshot, 0)
 })
 
-test('idle transactions are written once, and later snapshots are deltas', async (t) => {
+slowTest('idle transactions are written once, and later snapshots are deltas', async (t) => {
   const { state, next, position, failures } = leader(5_000)
   packAll(state)
   t.deepEqual([await next(), await next(), await next()], ['full', 'delta', 'delta'])
@@ -140,7 +141,7 @@ test('idle transactions are written once, and later snapshots are deltas', async
   t.deepEqual(failures, [])
 })
 
-test('there are no deltas before the upgrade is confirmed, and none for a few transactions', async (t) => {
+slowTest('there are no deltas before the upgrade is confirmed, and none for a few transactions', async (t) => {
   const [old, few] = [leader(5_000), leader(3_000)]
   old.protocol.inUse = OLDEST_PROTOCOL
   for (const { state, next } of [old, few]) {

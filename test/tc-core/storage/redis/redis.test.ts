@@ -3,6 +3,7 @@ import test from 'ava'
 import { StorageError, StoreUnavailable, ValueTooLarge } from '../../../../tc-core/storage/common/port.ts'
 import { CHECKS } from '../../../../tc-core/storage/conformance.ts'
 import { interpretError } from '../../../../tc-core/storage/redis/replies.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { random } from '../../core/random.ts'
 import { bytes, laneTo, once, open, slot, start } from './harness.ts'
 import type { Fault } from './stand-in.ts'
@@ -251,41 +252,44 @@ test('a reply of an unexpected type is an error, not a value', async (t) => {
 })
 
 for (const seed of [1, 2, 3]) {
-  test(`under random faults, every index has one writer, which knows it, and all read the same value; seed ${seed}`, async (t) => {
-    const r = random(seed)
-    const cluster = await start(t)
-    const faults: (() => Fault | null)[] = [
-      () => ({ apply: true, line: null, close: true }),
-      () => ({ line: null, close: true }),
-      () => ({ apply: true, line: `-MOVED 0 ${cluster.name((cluster.leader = r.below(3)))}` }),
-      () => ({ apply: true, line: '-TIMEOUT not committed yet' }),
-      () => ({ line: '-TIMEOUT not committed yet' }),
-      () => (r.next() < 0.1 ? { apply: true, line: null } : null), // no answer
-      () => {
-        cluster.leader = r.pick([null, 0, 1, 2])
-        return null
-      }
-    ]
-    cluster.fault = ({ node, name }) => {
-      if (name === 'PING' || name === 'CLUSTER') return null
-      if (cluster.leader === null && r.next() < 0.3) cluster.leader = r.below(3)
-      return node === cluster.leader && r.next() < 0.15 ? r.pick(faults)() : null
-    }
-    const writers = await Promise.all(Array.from({ length: 4 }, () => laneTo(t, cluster, { commandMs: 100 })))
-    const indexes = Array.from({ length: 40 }, (_, i) => `e:${i}`)
-    const outcomes = await Promise.all(
-      writers.map(async (lane, w) => {
-        const of = new Map<string, string>()
-        for (const key of [...indexes.slice(w * 10), ...indexes.slice(0, w * 10)]) {
-          const outcome = await slot(lane, key, `written by ${w}`)
-          of.set(key, outcome.kind === 'taken' ? outcome.bytes.toString() : `${outcome.kind} by ${w}`)
+  slowTest(
+    `under random faults, every index has one writer, which knows it, and all read the same value; seed ${seed}`,
+    async (t) => {
+      const r = random(seed)
+      const cluster = await start(t)
+      const faults: (() => Fault | null)[] = [
+        () => ({ apply: true, line: null, close: true }),
+        () => ({ line: null, close: true }),
+        () => ({ apply: true, line: `-MOVED 0 ${cluster.name((cluster.leader = r.below(3)))}` }),
+        () => ({ apply: true, line: '-TIMEOUT not committed yet' }),
+        () => ({ line: '-TIMEOUT not committed yet' }),
+        () => (r.next() < 0.1 ? { apply: true, line: null } : null), // no answer
+        () => {
+          cluster.leader = r.pick([null, 0, 1, 2])
+          return null
         }
-        return of
-      })
-    )
-    for (const key of indexes) {
-      for (const of of outcomes) t.is(of.get(key), cluster.values.get(key)?.toString(), key)
+      ]
+      cluster.fault = ({ node, name }) => {
+        if (name === 'PING' || name === 'CLUSTER') return null
+        if (cluster.leader === null && r.next() < 0.3) cluster.leader = r.below(3)
+        return node === cluster.leader && r.next() < 0.15 ? r.pick(faults)() : null
+      }
+      const writers = await Promise.all(Array.from({ length: 4 }, () => laneTo(t, cluster, { commandMs: 100 })))
+      const indexes = Array.from({ length: 40 }, (_, i) => `e:${i}`)
+      const outcomes = await Promise.all(
+        writers.map(async (lane, w) => {
+          const of = new Map<string, string>()
+          for (const key of [...indexes.slice(w * 10), ...indexes.slice(0, w * 10)]) {
+            const outcome = await slot(lane, key, `written by ${w}`)
+            of.set(key, outcome.kind === 'taken' ? outcome.bytes.toString() : `${outcome.kind} by ${w}`)
+          }
+          return of
+        })
+      )
+      for (const key of indexes) {
+        for (const of of outcomes) t.is(of.get(key), cluster.values.get(key)?.toString(), key)
+      }
+      t.true(new Set([...cluster.values.values()].map(String)).size > 1)
     }
-    t.true(new Set([...cluster.values.values()].map(String)).size > 1)
-  })
+  )
 }

@@ -8,6 +8,7 @@ import { type Lane, type Storage, StorageError } from '../../../../tc-core/stora
 import { openMemory } from '../../../../tc-core/storage/memory.ts'
 import { openStorage } from '../../../../tc-core/storage/open.ts'
 import { serveStorage } from '../../../../tc-core/storage/shared/server.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'seata-shared-'))
 test.after.always(() => rmSync(directory, { recursive: true, force: true }))
@@ -76,7 +77,7 @@ test('a claim whose answer is lost fails, and took effect once; the next process
   t.deepEqual(calls, ['claim'])
 })
 
-test('limit: while a slow store has much to write, further calls of that client wait in their order', async (t) => {
+slowTest('limit: while a slow store has much to write, further calls of that client wait in their order', async (t) => {
   const path = newPath()
   const { storage, go, asked, calls } = slowStore(1)
   const server = await serveStorage(storage, path)

@@ -6,6 +6,7 @@ import { DatabaseSync } from 'node:sqlite'
 import test from 'ava'
 import { openSqlite } from '../../../../tc-core/storage/sqlite/sqlite.ts'
 import { openDatabase, Tables } from '../../../../tc-core/storage/sqlite/tables.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 import { random } from '../../core/random.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'seata-tables-'))
@@ -111,7 +112,7 @@ test('the number of a log is assigned in the same transaction, or not at all', (
 const FIRST = 'CREATE TABLE IF NOT EXISTS kv (k TEXT PRIMARY KEY, v BLOB NOT NULL)'
 const INSERT = 'INSERT INTO kv (k, v) VALUES (?, ?) ON CONFLICT DO NOTHING'
 
-test('a migration outlasts garbage collections', (t) => {
+slowTest('a migration outlasts garbage collections', (t) => {
   const path = newPath()
   const old = new DatabaseSync(path)
   old.exec(`${FIRST}; WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 10000)

@@ -4,12 +4,12 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import workerThreads, { type Worker } from 'node:worker_threads'
-import test from 'ava'
 import type { SqliteThreadData } from '../../../../tc-core/storage/sqlite/protocol.ts'
 import { openSqlite } from '../../../../tc-core/storage/sqlite/sqlite.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { slowTest } from '../../../support/slow-test.ts'
 
-test('the database thread is replaced as soon as the system allows more threads', async (t) => {
+slowTest('the database thread is replaced as soon as the system allows more threads', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'seata-'))
   const workers: Worker[] = []
   const listen = (worker: Worker) => workers.push(worker)

@@ -1,0 +1,23 @@
+// Runs ava for `npm test`. It leaves out the slow tests without `--slow`, and lists passed tests only with `--verbose`.
+// Everything else is ava's own: the other arguments, the failures, the totals and the exit code.
+import { stripVTControlCharacters } from 'node:util'
+
+const TESTS_PER_LINE = 250
+/** Ava writes each line separately. It uses the second sign on terminals that lack the first. */
+const PASSED = /^ {2}[✔√] /
+
+/** Filters the output, because ava has no quiet reporter, and accepts no custom one. */
+function countPassedTests(): void {
+  const write = process.stdout.write.bind(process.stdout)
+  let passed = 0
+  process.stdout.write = (chunk, ...rest: any[]) => {
+    if (!PASSED.test(stripVTControlCharacters(String(chunk)))) return write(chunk, ...rest)
+    if (++passed % TESTS_PER_LINE === 0) write(`  ${passed} tests so far (${Math.round(process.uptime())} s)\n`)
+    return true
+  }
+}
+
+process.env.ONLY_QUICK_TESTS = process.argv.includes('--slow') ? '' : '1'
+process.argv = process.argv.filter((argument) => argument !== '--slow')
+if (!process.argv.includes('--verbose')) countPassedTests()
+await import(new URL('cli.js', import.meta.resolve('ava')).href)
