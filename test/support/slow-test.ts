@@ -1,5 +1,9 @@
 // Tests that take too long for `npm test`, but must still run for every change.
-import test from 'ava'
+import test, { type Implementation } from 'ava'
+
+export const RUNS_SLOW_TESTS = process.env.ONLY_QUICK_TESTS !== '1'
 
 /** Declares a test that `npm test` runs only with `--slow`. Any other way to run its file includes it. */
-export const slowTest = process.env.ONLY_QUICK_TESTS === '1' ? test.serial.skip : test.serial
+export function slowTest(title: string, implementation: Implementation<[]>): void {
+  if (RUNS_SLOW_TESTS) test.serial(title, implementation)
+}

@@ -8,6 +8,7 @@ import { type Difference, Replay } from '../../golden/replay.ts'
 import { startApp } from '../../support/app.ts'
 import { TestClock } from '../../support/clock.ts'
 import { replaceGlobalClock } from '../../support/global-clock.ts'
+import { RUNS_SLOW_TESTS, slowTest } from '../../support/slow-test.ts'
 
 interface Accepted {
   /** The situation, as in the last table of docs/reference/compatibility.md. Null: only the capture differs, not the servers. */
@@ -164,6 +165,8 @@ const text = (value: unknown) => JSON.stringify(value, (_, v) => (typeof v === '
 /** Conversations in HTTP are repeated in metadata.test.ts and seata-port-http.test.ts. */
 const HTTP = /^probes\/(http|raft-metadata|raft-watch)/
 
+const QUICK = /^java-2\.6\.0\/(at|atlock|tcc|tm)$/
+
 /** Virtual time runs on while the plugin loads its modules. */
 const NO_TIMEOUT = 0
 
@@ -173,7 +176,8 @@ test.before(() => void (restoreClock = replaceGlobalClock(TestClock.automatic())
 test.after.always(() => restoreClock())
 
 for (const capture of captures().filter(({ name }) => !HTTP.test(name))) {
-  test.serial(`${capture.name}: the gateway answers as the Java server did`, async (t) => {
+  const declare: typeof slowTest = QUICK.test(capture.name) ? test.serial : slowTest
+  declare(`${capture.name}: the gateway answers as the Java server did`, async (t) => {
     // Shorter than Java's: a silent RM is called again after four times this timeout, and the captured client must not be idle for 15 s.
     const { port } = await startApp(t, { rpcTcRequestTimeout: 3_500 }, NO_TIMEOUT)
     const replay = new Replay(capture, port)
@@ -188,6 +192,7 @@ for (const capture of captures().filter(({ name }) => !HTTP.test(name))) {
 }
 
 test.after.always('every difference that is accepted is met', (t) => {
+  if (!RUNS_SLOW_TESTS) return
   t.deepEqual(
     ACCEPTED.filter((a) => !used.has(a)).map(({ row }) => row),
     []

@@ -76,7 +76,7 @@ const engines: Record<string, () => Storage | Promise<Storage>> = {
 for (const [engine, open] of Object.entries(engines)) {
   for (const check of CHECKS) {
     // Each connection to SQLite starts a thread.
-    const declare = engine === 'sqlite' ? slowTest : test
+    const declare: typeof slowTest = engine === 'sqlite' ? slowTest : test
     declare(`${engine}: ${check.name}`, async (t) => {
       await t.notThrowsAsync(perform(check, open))
     })
