@@ -109,8 +109,8 @@ export class JavaConnection {
     return this.#transport.unsent
   }
 
-  get isFlushDue(): boolean {
-    return this.#transport.isFlushDue
+  get isAboutToWrite(): boolean {
+    return this.#transport.isAboutToWrite
   }
 
   #tick(): void {

@@ -34,6 +34,11 @@ const LIMIT_LOG_MS = 60_000
  */
 const BUSY_REQUESTS = 8
 const MAX_CONNECTIONS = 4
+/**
+ * Writes to sockets are the gateway's largest cost, so the requests of one turn share a connection. That ends when it
+ * has this many more under way than another one, so that a stuck connection does not attract all requests.
+ */
+const SHARED_WRITE_REQUESTS = 32
 /** A busy application gets one more connection in this time (ms): a short burst does not need all, and the server may have refused the last one. */
 const CONNECT_MS = 1_000
 
@@ -177,7 +182,7 @@ export class JavaServer {
     return entry
   }
 
-  /** The connection for a request: the best one that is ready. Null if there is none now. */
+  /** The connection for a request: the one with the least load. Null if there is none now. */
   #connectionFor(request: LinkRequest): JavaConnection | null {
     if (request.client === GATEWAY_CLIENT) return this.#gateway.connection
     const entry = this.#entryOf(request.client)
@@ -187,7 +192,7 @@ export class JavaServer {
     // In phase two, it first looks for the connection over which the branch was registered, among those with the resource.
     if (!first || typeOf(request) === BranchRegister.code) return first
     let best = first
-    for (const one of entry.more) if (one.isReady && isBetter(one, best)) best = one
+    for (const one of entry.more) if (one.isReady && loadOf(one) < loadOf(best)) best = one
     if (first.waiting >= BUSY_REQUESTS) this.#connectMore(entry)
     return best
   }
@@ -309,13 +314,8 @@ export class JavaServer {
   }
 }
 
-/**
- * Writes to sockets are the gateway's largest cost, so the requests of one turn stay together. They are not merged into
- * one message, because the server would then answer them only when the slowest is done.
- */
-function isBetter(one: JavaConnection, other: JavaConnection): boolean {
-  return one.isFlushDue === other.isFlushDue ? one.waiting < other.waiting : one.isFlushDue
-}
+const loadOf = ({ waiting, isAboutToWrite }: JavaConnection): number =>
+  waiting - (isAboutToWrite ? SHARED_WRITE_REQUESTS : 0)
 
 function close({ application, more }: Entry): void {
   application.close()

@@ -91,8 +91,8 @@ export class Transport {
   }
 
   /** Whether it will write at the end of this turn, so that a further frame costs no system call. */
-  get isFlushDue(): boolean {
-    return this.#isFlushDue
+  get isAboutToWrite(): boolean {
+    return this.#isFlushDue && this.#stream.writableLength === 0
   }
 
   /** All frames of one turn of the event loop leave in one write. */

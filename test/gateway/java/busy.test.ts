@@ -110,6 +110,18 @@ test('the requests of a batch share one connection, and the next batch takes a f
   t.deepEqual([...sent.values()], [12, 7])
 })
 
+test('begins stop following the branches into a connection that answers nothing', async (t) => {
+  const { world, java, client } = await setUp()
+  const branch = { type: 11, xid: await client.begin(), branchType: 1, resourceId: 'tcc' }
+  let stuckBegins = 0
+  java.of('shop')[0]!.onRequest = ({ type }) => void (stuckBegins += Number(type === 1))
+  for (let i = 0; i < 100; i++) {
+    void client.request(batchOf([branch, BEGIN]))
+    await world.advance(10)
+  }
+  t.is(stuckBegins, 16)
+})
+
 test('if the server dies in the middle of a batch, only its unanswered begins are repeated, and no branch', async (t) => {
   const { world, java, client } = await setUp()
   const branch = { type: 11, xid: await client.begin(), branchType: 1, resourceId: 'tcc' }
