@@ -38,6 +38,7 @@ export async function measureLong(args: string[]): Promise<void> {
     const round = await runRound(server, { ...LOAD, seconds, slices: { seconds: 1, add } })
     if (round.seconds === 0) throw new Error(`${name}: ${JSON.stringify(round.errorTexts)}`)
     runs.push({ name, round, rates, p99s })
+    console.log(`  ${name}: ${JSON.stringify(round)}`)
     // Seata's group is no longer needed, so it may lose its leader.
     for (const pid of server.pids) pausable.add(pid)
     await server.stop()

@@ -81,7 +81,7 @@ export function seata(root: string, kind: keyof typeof MODES, way = DIRECTLY): S
   const options = { installed, mode, logLevel: 'WARN', heap: '2048m', flush, jvm } as const
   return {
     name,
-    what: `Seata ${seataVersion()}, ${MODES[kind]}`,
+    what: `Seata ${seataVersion()}, ${MODES[kind]}; it handles a batch ${isParallel(kind) ? 'in parallel' : 'in turn'}`,
     async start() {
       const dir = makeDir(root, 'peer')
       const store = await STORES[mode]?.(dir)

@@ -1,4 +1,6 @@
 // `npm run bench -- snapshot`: what callers notice while our cluster takes snapshots of many open transactions.
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
 import { BranchType, MessageType, ResultCode } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister, GlobalBegin, GlobalBeginResult } from '../../tc-core/wire/messages/index.ts'
 import type { Outgoing } from './channel.ts'
@@ -11,9 +13,9 @@ import type { Server } from './servers.ts'
 import { tablePart } from './table-part.ts'
 import { branchFields } from './workloads.ts'
 
+const CLI = join(import.meta.dirname, '../../plugin/cli.ts')
 const OPEN = 100_000
-/** With many more, the cluster would begin to spread the locks of the table, which is another experiment. */
-const OPENED_AT_ONCE = 48
+const OPENED_AT_ONCE = 128
 const SECONDS = 120
 const INTERVAL_SECONDS = 20
 const SLICE_SECONDS = 0.25
@@ -64,7 +66,7 @@ function snapshotsIn(states: readonly Fragment[][]): { first: number; last: numb
     leaders.flatMap(({ fragment, snapshotIndex, transactions }) => {
       const own = (all: readonly Fragment[] = []) => all.find((one) => one.fragment === fragment)
       const isNew = snapshotIndex > (own(states[last - 1])?.snapshotIndex ?? snapshotIndex)
-      if (!isNew || transactions < OPEN / 100) return []
+      if (!isNew || transactions < OPEN) return []
       return { first: states.findIndex((all) => (own(all)?.index ?? 0) >= snapshotIndex), last, transactions }
     })
   )
@@ -73,6 +75,15 @@ function snapshotsIn(states: readonly Fragment[][]): { first: number; last: numb
 export async function measureSnapshot(args: string[]): Promise<void> {
   const { seconds, maxWarmup, save } = tablePart('snapshot', args, SECONDS)
   const server = await ourCluster('etcd', undefined, ['--snapshot-interval', String(INTERVAL_SECONDS)]).start()
+  // Otherwise the transactions could spread over several fragments, whose snapshots would be smaller.
+  execFileSync(process.execPath, [
+    CLI,
+    'cluster',
+    'set',
+    'spreadAbove=0',
+    '--at',
+    `${server.host}:${server.healthPorts[1]}`
+  ])
   const warmUps = [await warmServer(server, 'at', maxWarmup)]
   await leaveOpen(server)
   const [slices, asked]: [Slice[], Promise<Fragment[]>[]] = [[], []]
@@ -98,7 +109,14 @@ export async function measureSnapshot(args: string[]): Promise<void> {
     return [name, formatted(time, 0), formatted(all.length / time, 0), ...waits]
   })
   const head = ['when', 'seconds', 'transactions per second', 'p50, ms', 'p99, ms']
-  const what = `The figures come from one run of ${seconds} s with ${snapshots.length} snapshots.`
+  const each = snapshots.map(
+    ({ first, last }) =>
+      percentile(
+        slices.slice(first, last + 1).flatMap(({ latencies }) => latencies),
+        0.99
+      ) ?? Infinity
+  )
+  const what = `The figures come from one run of ${seconds} s with ${snapshots.length} snapshots. During the worst of them, p99 was ${formatted(Math.max(...each) / 1000, 1)} ms.`
   const p99s = slices.map(({ latencies }) => percentile(latencies, 0.99))
   save({ title: 'Snapshots', what, head, rows }, [{ round, snapshots, p99s }], warmUps)
 }

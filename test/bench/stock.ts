@@ -15,7 +15,7 @@ import { warmUp } from './warm-up.ts'
 const CALLERS = 32
 const ROWS = 3_000_000
 const ROUNDS = 3
-const PERIOD_MS = 2_000
+const PERIOD_MS = 4_000
 const RECONNECT_MS = 500
 /** The client's own SQL parser, Druid 1.2.25, searches the class path several times for each statement. */
 const PARSER = 'com.alibaba:druid:1.2.23'
@@ -30,12 +30,15 @@ export async function measureStock(args: string[]): Promise<void> {
   const callers = new Dialogue(findTool('java'), [...program, inventory.url, String(CALLERS), String(ROWS)])
   started.add(callers.child.pid!)
 
-  let allCommits = 0
+  let [allCommits, allErrors] = [0, 0]
   async function run(server: Server | null, ms: number) {
     const sample = () => sampleProcesses([callers.child.pid!, ...(server?.pids ?? [])])!
     const [before, answer, after] = [sample(), await callers.ask(`${server !== null} ${ms}`), sample()]
     const [transactions = 0, errors = 0, took = 0] = answer.split(' ').map(Number)
     allCommits += transactions
+    allErrors += errors
+    // Otherwise a server would do its phase two in the time of the next round.
+    await inventory.phaseTwoDone()
     const spent = (field: 'cpuSeconds' | 'compilerSeconds') => after[field] - before[field]
     const perSecond = (1000 * transactions) / took
     return {
@@ -47,8 +50,6 @@ export async function measureStock(args: string[]): Promise<void> {
     }
   }
   async function turnTo(server: Server | null): Promise<void> {
-    // Otherwise the last server would do its phase two in the time of the next one.
-    await inventory.phaseTwoDone()
     if (server) relay.use([server])
     await sleep(RECONNECT_MS)
   }
@@ -70,10 +71,11 @@ export async function measureStock(args: string[]): Promise<void> {
   for (let round = 0; round < ROUNDS; round++)
     for (const { server, rounds } of round % 2 === 0 ? sides : sides.toReversed()) {
       await turnTo(server)
-      await run(server, PERIOD_MS)
+      await run(server, PERIOD_MS / 2)
       rounds.push(await run(server, 1000 * seconds))
     }
-  await inventory.check(allCommits)
+  await inventory.check(allCommits, allErrors)
+  console.log(`${allCommits} commits and ${allErrors} errors, including the warm-up`)
   await stop(callers.child, 'SIGKILL')
   for (const one of [cluster, seata, inventory]) await one.stop()
 
@@ -82,7 +84,7 @@ export async function measureStock(args: string[]): Promise<void> {
     const errors = rounds.reduce((sum, { errors }) => sum + errors, 0)
     return [name, cell(rate, 0), formatted((1000 * CALLERS) / rate.median, 1), String(errors)]
   })
-  const head = ['coordinator', 'deductions per second', 'mean wait of a caller, ms', 'errors']
+  const head = ['coordinator', 'answered deductions per second', 'mean wait of a caller, ms', 'errors']
   const what = `The figures are medians of ${ROUNDS} rounds of ${seconds} s, with the slowest and the fastest round.`
   save(
     { title: 'Random stock', what, head, rows },

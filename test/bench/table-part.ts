@@ -23,10 +23,12 @@ export function tablePart(part: string, args: string[], seconds = 10) {
     maxWarmup: positive(values['max-warmup']),
     save(table: Table, rounds: unknown, warmUps: WorkloadResult['warmUps'] = []): void {
       console.log([table.head, ...table.rows].map((row) => row.join(' | ')).join('\n'))
-      if (values.publish) checkPublishable(commit, warmUps)
       const date = new Date().toISOString()
       const measured = { [part]: { date, commit, table, raw: { rounds, warmUps } } }
-      addMeasured({ part, date, machine, sides: [] }, measured, values.publish ? undefined : DATA)
+      addMeasured({ part, date, machine, sides: [] }, measured, DATA)
+      if (!values.publish) return
+      checkPublishable(commit, warmUps)
+      addMeasured({ part, date, machine, sides: [] }, measured)
     }
   }
 }

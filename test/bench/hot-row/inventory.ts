@@ -21,10 +21,11 @@ export async function startInventory(folder: string, isJava: boolean, rows = 1_0
   await pool.end()
   return {
     url: isJava ? `jdbc:mysql://127.0.0.1:${port}/shop?user=root` : url,
-    /** Rejects unless each commit, and nothing else, has deducted one. */
-    async check(commits: number) {
+    /** Rejects unless each commit, and nothing else, has deducted one. A failed call may have committed. */
+    async check(commits: number, failed = 0) {
       const deducted = async () => Number((await runSql(url, 'SELECT -SUM(amount) AS total FROM stock'))[0].total)
-      await eventually(async () => (await deducted()) === commits, `a stock that fits ${commits} commits`)
+      const fits = (total: number) => total >= commits && total <= commits + failed
+      await eventually(async () => fits(await deducted()), `a stock that fits ${commits} commits`)
     },
     phaseTwoDone: () =>
       eventually(

@@ -40,15 +40,19 @@ public final class RandomStock {
         System.exit(0);
     }
 
-    private static boolean deductGlobally() throws Exception {
+    private static boolean deductGlobally() {
         var transaction = GlobalTransactionContext.createNew();
-        transaction.begin(60_000, "deduct");
-        if (!deduct()) {
-            transaction.rollback();
+        try {
+            transaction.begin(60_000, "deduct");
+            if (!deduct()) {
+                transaction.rollback();
+                return false;
+            }
+            transaction.commit();
+            return true;
+        } catch (Exception error) {
             return false;
         }
-        transaction.commit();
-        return true;
     }
 
     private static boolean deduct() {
