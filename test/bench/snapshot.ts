@@ -16,8 +16,9 @@ import { branchFields } from './workloads.ts'
 const CLI = join(import.meta.dirname, '../../plugin/cli.ts')
 const OPEN = 100_000
 const OPENED_AT_ONCE = 128
-const SECONDS = 120
-const INTERVAL_SECONDS = 20
+const SECONDS = 150
+/** The first snapshot, which is a full one, comes after the warm-up. */
+const INTERVAL_SECONDS = 75
 const SLICE_SECONDS = 0.25
 const PHASES = ['between snapshots', 'while a snapshot is written', 'in the next second, while the old log is deleted']
 
@@ -84,8 +85,8 @@ export async function measureSnapshot(args: string[]): Promise<void> {
     '--at',
     `${server.host}:${server.healthPorts[1]}`
   ])
-  const warmUps = [await warmServer(server, 'at', maxWarmup)]
   await leaveOpen(server)
+  const warmUps = [await warmServer(server, 'at', maxWarmup)]
   const [slices, asked]: [Slice[], Promise<Fragment[]>[]] = [[], []]
   const add = (slice: Slice) => {
     slices.push(slice)
