@@ -24,6 +24,8 @@ import { saveTerms } from './terms.ts'
 /** Records that are deleted at once, and the pause after them (ms). Appends wait meanwhile, and more records would delay them noticeably. */
 const TRIM_BATCH = 32
 const TRIM_PAUSE_MS = 2
+/** So many records are deleted before anybody notices. */
+const SHORT_LOG = 4 * TRIM_BATCH
 /** Records that are looked at in one go when a new leader searches for lead records. */
 const LOOK_BATCH = 128
 const RETRY_MS = 5
@@ -118,11 +120,12 @@ async function learnManifests(log: LogContext): Promise<void> {
 /**
  * Deletes what the newest snapshot covers: all records up to it except lead records, and the chunks of earlier snapshots. Repeating this after an
  * interrupted trim is harmless.
+ * @param pause is awaited between the deletions of a long log
  */
-export async function trim(log: LogContext): Promise<void> {
+export async function trim(log: LogContext, pause?: () => Promise<void>): Promise<void> {
   const { position, keys } = log
   // A replica does not know the lead records after its own index.
-  await deleteRecords(log, Math.min(position.snapshot, position.index))
+  await deleteRecords(log, Math.min(position.snapshot, position.index), pause)
   if (log.abandoned()) return
   position.leads = position.leads.filter((index) => index > position.trimmed)
   await sweep(log)
@@ -130,7 +133,7 @@ export async function trim(log: LogContext): Promise<void> {
   await retryBelowSnapshot(log, () => log.lane.set(keys.hint, hint))
 }
 
-async function deleteRecords(log: LogContext, upTo: number): Promise<void> {
+async function deleteRecords(log: LogContext, upTo: number, pause?: () => Promise<void>): Promise<void> {
   const { position, keys, lane } = log
   while (position.trimmed < upTo) {
     const first = position.trimmed + 1
@@ -141,6 +144,7 @@ async function deleteRecords(log: LogContext, upTo: number): Promise<void> {
     await retryBelowSnapshot(log, (cover) => lane.delete(gone, cover))
     position.trimmed = last
     await log.sleep(TRIM_PAUSE_MS)
+    if (upTo - last > SHORT_LOG) await pause?.()
     if (log.abandoned()) return
   }
 }

@@ -27,11 +27,8 @@ async function startRaftkv(cwd?: string) {
   return { url, pids, stop }
 }
 
-/**
- * @param cwd the checkout that it runs from; default: this one
- * @param options of the nodes
- */
-export function ourCluster(store: 'etcd' | 'raftkv', cwd?: string, options: readonly string[] = []): Side {
+/** @param cwd the checkout that it runs from; default: this one */
+export function ourCluster(store: 'etcd' | 'raftkv', cwd?: string): Side {
   return {
     name: 'cluster',
     what: `fastify-seata, three nodes and a gateway on three members of ${store}`,
@@ -41,7 +38,7 @@ export function ourCluster(store: 'etcd' | 'raftkv', cwd?: string, options: read
       process.once('exit', killStore)
       const started: Server[] = []
       for (let i = 1; i <= NODES; i++) {
-        started.push(await startNode(`n${i}`, [...NODE, '--name', `n${i}`, '--kv', kv.url, ...options], null, {}, cwd))
+        started.push(await startNode(`n${i}`, [...NODE, '--name', `n${i}`, '--kv', kv.url], null, {}, cwd))
       }
       const links = started.map(({ host, port }) => `${host}:${port}`).join(',')
       const front = await startGateway(['--nodes', links], cwd)

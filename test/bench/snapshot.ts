@@ -16,9 +16,7 @@ import { branchFields } from './workloads.ts'
 const CLI = join(import.meta.dirname, '../../plugin/cli.ts')
 const OPEN = 100_000
 const OPENED_AT_ONCE = 128
-const SECONDS = 150
-/** The first snapshot, which is a full one, comes after the warm-up. */
-const INTERVAL_SECONDS = 75
+const SECONDS = 240
 const SLICE_SECONDS = 0.25
 const PHASES = ['between snapshots', 'while a snapshot is written', 'in the next second, while the old log is deleted']
 
@@ -75,7 +73,7 @@ function snapshotsIn(states: readonly Fragment[][]): { first: number; last: numb
 
 export async function measureSnapshot(args: string[]): Promise<void> {
   const { seconds, maxWarmup, save } = tablePart('snapshot', args, SECONDS)
-  const server = await ourCluster('etcd', undefined, ['--snapshot-interval', String(INTERVAL_SECONDS)]).start()
+  const server = await ourCluster('etcd').start()
   // Otherwise the transactions could spread over several fragments, whose snapshots would be smaller.
   execFileSync(process.execPath, [
     CLI,

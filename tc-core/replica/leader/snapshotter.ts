@@ -15,6 +15,7 @@ import { Abandoned } from '../../replication/slot.ts'
 import type { SnapshotPolicy } from '../common/replica-options.ts'
 import { SnapshotBase } from './snapshot-base.ts'
 import { SLICE_BYTES, SnapshotPace } from './snapshot-pace.ts'
+import { StoreShare } from './store-share.ts'
 
 /** How long a new leader waits before it cleans up after its predecessor (ms): waiting clients come first. */
 const TIDY_MS = 2_000
@@ -22,10 +23,14 @@ const TIDY_MS = 2_000
 const DELTA_HASTE = 8
 /** Each change of leader adds records, and restarts the timer of snapshots. So one is due after so many changes. */
 const MAX_TERMS = 20
+/** The shares of the store's time for chunks and for deletions. Deletions must stay well ahead of the appends. */
+const CHUNK_SHARE = 0.04
+const TRIM_SHARE = 0.2
 const POLL_MS = 5
 /** What a record takes in a store beside its effects: its header, its key and the store's index. */
 const RECORD_BYTES = 200
 const MIN_ROOM_BYTES = 16 * 1024
+const AMPLE_ROOM_BYTES = 16 * 1024 * 1024
 
 export interface SnapshotterOptions {
   readonly log: LogContext
@@ -79,6 +84,13 @@ export class Snapshotter {
     return Math.max(records / policy.records, bytes / policy.bytes, (bytes + records * RECORD_BYTES) / room)
   }
 
+  /** Pauses end halfway to the next snapshot. A small store needs the space first, and a single process a short log. */
+  readonly #slack = (): number => {
+    const { log, clock, policy } = this.#options
+    if (log.storage?.embedded !== false || (policy.room?.() ?? AMPLE_ROOM_BYTES) < AMPLE_ROOM_BYTES) return 0
+    return Math.max(0, 1 - 2 * Math.max(this.#growth, (clock.steady() - this.#at) / policy.ms))
+  }
+
   /** To be called when the state is exactly that after record `index`. */
   async take(state: State, index: number, confirmed: Promise<void>): Promise<void> {
     const { log, clock, logger, recorder, policy, protocol, onFailure } = this.#options
@@ -121,14 +133,18 @@ export class Snapshotter {
    * @param haste how many times faster it is
    */
   #sliced(snapshot: Snapshot, haste: number): SnapshotSource {
-    const { log } = this.#options
+    const { log, clock } = this.#options
+    const share = new StoreShare(log, clock, CHUNK_SHARE, this.#slack)
+    let chunk: Buffer | null = null
     const next = async () => {
+      if (chunk?.length === CHUNK_BYTES) await share.pause()
       for (let isComplete = false; !isComplete; ) {
         await this.#pace.turn(this.#growth * haste)
         if (log.abandoned()) throw new Abandoned()
         isComplete = snapshot.prepare(SLICE_BYTES, this.#growth * haste)
       }
-      return snapshot.next()
+      share.callBegins()
+      return (chunk = snapshot.next())
     }
     return { next }
   }
@@ -172,11 +188,12 @@ export class Snapshotter {
 
   /** The first time, also looks for what earlier leaders left behind. */
   async #trim(): Promise<void> {
-    const { log } = this.#options
+    const { log, clock } = this.#options
     if (!this.#tidied) await findLeads(log)
     this.#tidied = true
     // A new leader waits too: the manifest of its predecessor may have arrived after the claim.
     if (log.position.trimmed < log.position.snapshot) await this.#waitForNextRecord()
-    await trim(log)
+    const share = new StoreShare(log, clock, TRIM_SHARE, this.#slack)
+    await trim(log, () => share.pause())
   }
 }

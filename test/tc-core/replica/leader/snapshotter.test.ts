@@ -59,7 +59,7 @@ function leader(transactions: number) {
     return position.base === 0 ? 'full' : 'delta'
   }
   const chunks = () => [...data.values.keys()].filter((key) => key.includes(':c:')).length
-  return { core, clock, position, protocol, state, life, snapshotter, take, next, chunks, failures }
+  return { core, clock, position, protocol, state, life, snapshotter, take, next, chunks, failures, log, policy }
 }
 
 /** Lets time pass, one turn of the event loop after the other, until the promise is settled. Resolves with the number of turns. */
@@ -117,6 +117,33 @@ longTest(
     t.true(position.records < 1.1 * RECORDS, `${position.records} records since it began`)
   }
 )
+
+/** The ms from each chunk to the next, and from each deletion of records to the next, in a store on the network. */
+async function periods({ callMs = 10, isBusy = true, records = 0, room = Infinity, embedded = false } = {}) {
+  const { clock, take, position, log, policy, failures } = leader(600)
+  Object.assign(log, { storage: { embedded } })
+  Object.assign(policy, { room: () => room })
+  Object.assign(position, { index: 200, records })
+  const times = { set: [] as number[], delete: [] as number[] }
+  for (const name of ['set', 'delete'] as const) {
+    const call = log.lane[name].bind(log.lane) as (...args: unknown[]) => Promise<void>
+    log.lane[name] = (...args: unknown[]) => {
+      times[name].push(clock.steady())
+      return clock.sleep(times[name].length === 1 ? callMs : 1).then(() => call(...args))
+    }
+  }
+  await turnsUntil(take(), clock, () => (position.index += Number(isBusy)))
+  if (failures.length > 0) throw failures[0]
+  return Object.values(times).map(([first, second]) => second! - first!)
+}
+
+test('chunks and deletions leave most of the time of a store to the appends, unless they are urgent', async (t) => {
+  t.deepEqual(await periods(), [66 + 24 * 10, 12 + 4 * 12])
+  t.deepEqual(await periods({ callMs: 300 }), [356 + 1_000, 302 + 1_000], 'no pause is longer than a second')
+  for (const unpaced of [{ isBusy: false }, { embedded: true }, { room: 1e7 }])
+    t.deepEqual(await periods(unpaced), [66, 12], JSON.stringify(unpaced))
+  t.deepEqual(await periods({ records: RECORDS / 2 }), [32, 12], 'halfway to the next snapshot')
+})
 
 test('a snapshot of a leader that has ended is given up at once', async (t) => {
   const { clock, take, chunks, life, state, position } = leader(1_000)
