@@ -65,7 +65,7 @@ function snapshotsIn(states: readonly Fragment[][]): { first: number; last: numb
     leaders.flatMap(({ fragment, snapshotIndex, transactions }) => {
       const own = (all: readonly Fragment[] = []) => all.find((one) => one.fragment === fragment)
       const isNew = snapshotIndex > (own(states[last - 1])?.snapshotIndex ?? snapshotIndex)
-      if (!isNew || transactions < OPEN) return []
+      if (!isNew || transactions < 0.9 * OPEN) return []
       return { first: states.findIndex((all) => (own(all)?.index ?? 0) >= snapshotIndex), last, transactions }
     })
   )
@@ -83,8 +83,9 @@ export async function measureSnapshot(args: string[]): Promise<void> {
     '--at',
     `${server.host}:${server.healthPorts[1]}`
   ])
-  await leaveOpen(server)
+  // Meanwhile, the gateway learns in which fragment these transactions should begin.
   const warmUps = [await warmServer(server, 'at', maxWarmup)]
+  await leaveOpen(server)
   const [slices, asked]: [Slice[], Promise<Fragment[]>[]] = [[], []]
   const add = (slice: Slice) => {
     slices.push(slice)
@@ -97,6 +98,7 @@ export async function measureSnapshot(args: string[]): Promise<void> {
   if (open < OPEN) throw new Error(`only ${open} transactions have stayed open`)
 
   const snapshots = snapshotsIn(states)
+  console.log(`open transactions by fragment: ${states.at(-1)!.map(({ transactions }) => transactions)}`)
   const isWithin = (i: number, more: number) => snapshots.some(({ first, last }) => first <= i && i <= last + more)
   const phaseOf = (i: number) => (isWithin(i, 0) ? 1 : isWithin(i, 1 / SLICE_SECONDS) ? 2 : 0)
   const rows = PHASES.map((name, phase) => {
