@@ -1,10 +1,11 @@
 // A delta and its base together are exactly the full snapshot, whatever was packed, needed or ended in between.
+import test from 'ava'
 import { Delta, NewBase, type Reuse } from '../../../../tc-core/core/snapshot/reuse.ts'
 import { Snapshot } from '../../../../tc-core/core/snapshot/snapshot.ts'
 import type { State } from '../../../../tc-core/core/state/state.ts'
 import { longTest } from '../../../support/long-test.ts'
 import { runs } from '../../../support/runs.ts'
-import { slowTest } from '../../../support/slow-test.ts'
+import { RUNS_SLOW_TESTS } from '../../../support/slow-test.ts'
 import { Harness, packAll } from '../harness.ts'
 import { random } from '../random.ts'
 import { Walk } from '../walk.ts'
@@ -28,8 +29,8 @@ function joined(own: Buffer, { ranges }: Delta, base: Buffer): Buffer {
   return Buffer.concat([...parts, own.subarray(ranges.at(-1)?.at ?? 0)])
 }
 
-slowTest('a delta with its base has the bytes of a full snapshot, while the state goes on changing', (t) => {
-  const seeds = runs(10, 40)
+test('a delta with its base has the bytes of a full snapshot, while the state goes on changing', (t) => {
+  const seeds = RUNS_SLOW_TESTS ? runs(10, 40) : 2
   let reused = 0
   for (let seed = 1; seed <= seeds; seed++) {
     const walk = new Walk(seed, { packed: false })

@@ -6,14 +6,14 @@ import { HashIndex } from '../../../../tc-core/core/packed/hash-index.ts'
 import { Snapshot } from '../../../../tc-core/core/snapshot/snapshot.ts'
 import { State } from '../../../../tc-core/core/state/state.ts'
 import { runs } from '../../../support/runs.ts'
-import { slowTest } from '../../../support/slow-test.ts'
+import { RUNS_SLOW_TESTS, slowTest } from '../../../support/slow-test.ts'
 import { restore, stateHash } from '../../../support/state.ts'
 import type { Harness } from '../harness.ts'
 import { packAll } from '../harness.ts'
 import { random } from '../random.ts'
 import { Walk } from '../walk.ts'
 
-const SEEDS = runs(10, 40)
+const SEEDS = RUNS_SLOW_TESTS ? runs(10, 40) : 2
 const STEPS = 400
 
 /** Notes what a fragment answers and logs. */
@@ -46,7 +46,7 @@ function chunksOf(state: State, chunkBytes?: number): Buffer[] {
   return chunks
 }
 
-slowTest('a fragment that packs at any time answers, logs and saves the same as one that never does', (t) => {
+test('a fragment that packs at any time answers, logs and saves the same as one that never does', (t) => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const plain = new Walk(seed, { packed: false })
     const packing = new Walk(seed, { packed: false })

@@ -19,12 +19,12 @@ import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { collectGarbage } from '../../../support/garbage.ts'
 import { measurement } from '../../../support/measuring.ts'
 import { runs } from '../../../support/runs.ts'
-import { slowTest } from '../../../support/slow-test.ts'
+import { RUNS_SLOW_TESTS, slowTest } from '../../../support/slow-test.ts'
 import { restore, stateHash } from '../../../support/state.ts'
 import { random } from '../random.ts'
 import { Walk } from '../walk.ts'
 
-const SEEDS = runs(10, 60)
+const SEEDS = RUNS_SLOW_TESTS ? runs(10, 60) : 3
 
 test("random walks: a replica that follows the effects has the leader's state, byte for byte", (t) => {
   for (let seed = 1; seed <= SEEDS; seed++) {
@@ -34,7 +34,7 @@ test("random walks: a replica that follows the effects has the leader's state, b
   }
 })
 
-slowTest('random walks: a snapshot taken piece by piece while the state moves on is the state of its moment', (t) => {
+test('random walks: a snapshot taken piece by piece while the state moves on is the state of its moment', (t) => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const walk = new Walk(seed)
     for (let i = 0; i < 300; i++) walk.step()
@@ -65,7 +65,7 @@ test('random walks: a restart from a snapshot goes on as the leader would have',
   }
 })
 
-slowTest('random walks: every lock belongs to a session, and when all is over no lock is left', (t) => {
+test('random walks: every lock belongs to a session, and when all is over no lock is left', (t) => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { h, step } = walkTo(seed)
     for (const owner of h.state.locks.owners.values()) t.true(h.state.sessions.has(owner.xid), `seed ${seed}`)
