@@ -25,7 +25,7 @@ import { saveTerms } from './terms.ts'
 const TRIM_BATCH = 32
 const TRIM_PAUSE_MS = 2
 /** So many records are deleted before anybody notices. */
-const SHORT_LOG = 4 * TRIM_BATCH
+const SHORT_LOG = 16 * TRIM_BATCH
 /** Records that are looked at in one go when a new leader searches for lead records. */
 const LOOK_BATCH = 128
 const RETRY_MS = 5

@@ -19,7 +19,7 @@ import { StoreShare } from './store-share.ts'
 
 /** How long a new leader waits before it cleans up after its predecessor (ms): waiting clients come first. */
 const TIDY_MS = 2_000
-/** A delta is little work, so it ends long before the next snapshot is due. */
+/** A delta is little work, so its slices follow each other more closely. */
 const DELTA_HASTE = 8
 /** Each change of leader adds records, and restarts the timer of snapshots. So one is due after so many changes. */
 const MAX_TERMS = 20
@@ -88,6 +88,8 @@ export class Snapshotter {
   readonly #slack = (): number => {
     const { log, clock, policy } = this.#options
     if (log.storage?.embedded !== false || (policy.room?.() ?? AMPLE_ROOM_BYTES) < AMPLE_ROOM_BYTES) return 0
+    // The previous snapshot was interrupted, so the log is longer than its growth says.
+    if ((log.position.barriers.at(-2) ?? 0) > log.position.snapshot) return 0
     return Math.max(0, 1 - 2 * Math.max(this.#growth, (clock.steady() - this.#at) / policy.ms))
   }
 

@@ -119,11 +119,18 @@ longTest(
 )
 
 /** The ms from each chunk to the next, and from each deletion of records to the next, in a store on the network. */
-async function periods({ callMs = 10, isBusy = true, records = 0, room = Infinity, embedded = false } = {}) {
+async function periods({
+  callMs = 10,
+  isBusy = true,
+  records = 0,
+  room = Infinity,
+  embedded = false,
+  barriers = [600]
+} = {}) {
   const { clock, take, position, log, policy, failures } = leader(600)
   Object.assign(log, { storage: { embedded } })
   Object.assign(policy, { room: () => room })
-  Object.assign(position, { index: 200, records })
+  Object.assign(position, { index: 600, records, barriers })
   const times = { set: [] as number[], delete: [] as number[] }
   for (const name of ['set', 'delete'] as const) {
     const call = log.lane[name].bind(log.lane) as (...args: unknown[]) => Promise<void>
@@ -143,6 +150,7 @@ test('chunks and deletions leave most of the time of a store to the appends, unl
   for (const unpaced of [{ isBusy: false }, { embedded: true }, { room: 1e7 }])
     t.deepEqual(await periods(unpaced), [66, 12], JSON.stringify(unpaced))
   t.deepEqual(await periods({ records: RECORDS / 2 }), [32, 12], 'halfway to the next snapshot')
+  t.is((await periods({ barriers: [300, 600] }))[0], 66, 'after an interrupted snapshot')
 })
 
 test('a snapshot of a leader that has ended is given up at once', async (t) => {
@@ -168,7 +176,7 @@ slowTest('idle transactions are written once, and later snapshots are deltas', a
   t.deepEqual(failures, [])
 })
 
-slowTest('there are no deltas before the upgrade is confirmed, and none for a few transactions', async (t) => {
+test('there are no deltas before the upgrade is confirmed, and none for a few transactions', async (t) => {
   const [old, few] = [leader(5_000), leader(3_000)]
   old.protocol.inUse = OLDEST_PROTOCOL
   for (const { state, next } of [old, few]) {
