@@ -18,7 +18,6 @@ const OPEN = 100_000
 const OPENED_AT_ONCE = 128
 const SECONDS = 240
 const SLICE_SECONDS = 0.25
-const PHASES = ['between snapshots', 'while a snapshot is written', 'in the next second, while the old log is deleted']
 
 interface Fragment {
   readonly fragment: number
@@ -99,25 +98,19 @@ export async function measureSnapshot(args: string[]): Promise<void> {
 
   const snapshots = snapshotsIn(states)
   console.log(`open transactions by fragment: ${states.at(-1)!.map(({ transactions }) => transactions)}`)
-  const isWithin = (i: number, more: number) => snapshots.some(({ first, last }) => first <= i && i <= last + more)
-  const phaseOf = (i: number) => (isWithin(i, 0) ? 1 : isWithin(i, 1 / SLICE_SECONDS) ? 2 : 0)
-  const rows = PHASES.map((name, phase) => {
-    const some = slices.filter((_, i) => phaseOf(i) === phase)
-    const all = some.flatMap(({ latencies }) => latencies)
-    if (all.length === 0) throw new Error(`no transaction ended ${name}: raise --seconds`)
-    const time = some.reduce((sum, { seconds }) => sum + seconds, 0)
-    const waits = [0.5, 0.99].map((share) => formatted(percentile(all, share)! / 1000, 1))
-    return [name, formatted(time, 0), formatted(all.length / time, 0), ...waits]
-  })
-  const head = ['when', 'seconds', 'transactions per second', 'p50, ms', 'p99, ms']
-  const each = snapshots.map(
-    ({ first, last }) =>
-      percentile(
-        slices.slice(first, last + 1).flatMap(({ latencies }) => latencies),
-        0.99
-      ) ?? Infinity
+  const isDuring = (i: number) => snapshots.some(({ first, last }) => first <= i && i <= last)
+  const rows = Object.entries({ 'between snapshots': false, 'while a snapshot is written': true }).map(
+    ([name, during]) => {
+      const some = slices.filter((_, i) => isDuring(i) === during)
+      const all = some.flatMap(({ latencies }) => latencies)
+      if (all.length === 0) throw new Error(`no transaction ended ${name}: raise --seconds`)
+      const time = some.reduce((sum, { seconds }) => sum + seconds, 0)
+      const waits = [0.5, 0.99].map((share) => formatted(percentile(all, share)! / 1000, 1))
+      return [name, formatted(time, 0), formatted(all.length / time, 0), ...waits]
+    }
   )
-  const what = `The figures come from one run of ${seconds} s with ${snapshots.length} snapshots. During the worst of them, p99 was ${formatted(Math.max(...each) / 1000, 1)} ms.`
+  const head = ['when', 'seconds', 'transactions per second', 'p50, ms', 'p99, ms']
+  const what = `The figures come from one run of ${seconds} s.`
   const p99s = slices.map(({ latencies }) => percentile(latencies, 0.99))
   save({ title: 'Snapshots', what, head, rows }, [{ round, snapshots, p99s }], warmUps)
 }

@@ -16,8 +16,9 @@ import { savedResults } from '../interop/matrix.ts'
 import { GRPC, SCENARIOS, SETTINGS } from '../interop/rounds.ts'
 import { commandsPage } from './commands.ts'
 import { errorsPage } from './errors.ts'
+import { longRunChart } from './long-run-chart.ts'
 import { ROOT, read } from './markdown.ts'
-import { fullTables, gains, hotRow, measured } from './performance.ts'
+import { comparison, fullTables, gains, hotRow, measured } from './performance.ts'
 import { pluginOptionsFile } from './plugin-options.ts'
 import { seataSettingsPage } from './seata-settings.ts'
 import { tableOf } from './table.ts'
@@ -204,14 +205,16 @@ export const GENERATED: Readonly<Record<string, (path: string) => string>> = {
   'README.zh-CN.md': (path) => filled(path, { gains: () => gains('zh') }),
   'docs/reference/compatibility.md': (path) => filled(path, { matrix: testedClients }),
   'docs/guides/operate/cluster.md': (path) => filled(path, { settings: clusterSettings }),
+  'docs/images/long-run.svg': longRunChart,
   'docs/reference/commands.md': commandsPage,
   'docs/reference/configuration.md': (path) => withLinksFrom(path, configurationPage()),
   'docs/reference/errors.md': (path) => withLinksFrom(path, errorsPage()),
   'docs/reference/performance.md': (path) =>
     filled(path, {
-      comparison: () => gains('en', true),
+      comparison: () => comparison(),
+      long: () => measured('long'),
+      snapshot: () => measured('snapshot', false),
       stock: () => measured('stock'),
-      far: () => measured('far'),
       sale: hotRow
     }),
   'docs/reference/seata-settings.md': (path) => withLinksFrom(path, seataSettingsPage()),

@@ -1,5 +1,6 @@
 // Makes the measured tables of the READMEs, docs/reference/performance.md and test/bench/results/README.md from the results there.
 import type { SaleResult } from '../bench/hot-row/hot-row.ts'
+import type { Machine } from '../bench/proc.ts'
 import { cell, formatted, ratioOf, spreadOf } from '../bench/report.ts'
 import { type Measured, type PartResult, RESULTS, readResult, type WorkloadResult } from '../bench/results.ts'
 import type { Round } from '../bench/round.ts'
@@ -7,49 +8,46 @@ import { tableOf } from './table.ts'
 
 /** Seconds for 1,000 transactions are milliseconds for one. */
 const CPU = 'server CPU s per 1,000 tx'
-const MODES = ['db', 'raft', 'file', 'gateway']
+const FINISHED = 'finished tx/s'
+const MODES = ['db', 'raft', 'sync', 'file', 'gateway']
+
+/** The rows of the tables. Those with Chinese labels are also in the READMEs. */
+const SETUPS: readonly { part: string; ours: string; en: string[]; zh?: string[] }[] = [
+  { part: 'db', ours: 'peers', en: ['db', 'two peers on MariaDB'], zh: ['db', 'MariaDB 上的两个对等进程'] },
+  {
+    part: 'raft',
+    ours: 'cluster',
+    en: ['raft', 'a gateway and three nodes on etcd'],
+    zh: ['raft', '一个网关和 etcd 上的三个节点']
+  },
+  { part: 'raft', ours: 'raftkv', en: ['raft', 'the same on the trial store `raftkv`'] },
+  {
+    part: 'sync',
+    ours: 'ours',
+    en: ['file, `flushDiskMode=sync`', 'one process'],
+    zh: ['file，`flushDiskMode=sync`', '单个进程']
+  },
+  { part: 'file', ours: 'ours', en: ['file', 'one process'], zh: ['file', '单个进程'] },
+  { part: 'db', ours: 'gateway-db', en: ['db', 'a gateway in front of Seata'], zh: ['db', 'Seata 前面的网关'] },
+  { part: 'gateway', ours: 'gateway-file', en: ['file', 'a gateway in front of Seata'] }
+]
 
 const TEXTS = {
   en: {
-    intro: (cores: number, seata: string) =>
-      `The table shows ${seata} (after warm-up) to the left of each arrow, and fastify-seata to the right. Each figure is\nthe median of several benchmark rounds on ${cores} cores. The range in parentheses shows how the speed-up varied across rounds.`,
-    head: [
-      "Seata's store mode",
-      'kind of transaction',
-      'transactions per second',
-      'speed-up',
-      'p99 latency, ms',
-      'CPU time per transaction, ms',
-      'memory, MB'
-    ],
-    workloads: {
-      at: 'one AT branch',
-      tcc: 'one TCC branch',
-      unmerged: 'one AT branch, client batching off',
-      empty: 'only begin and commit'
-    },
-    sides: {
-      raftkv: 'raft, against our nodes on the trial store `raftkv`',
-      'seata-gateway': 'file, against the same server behind our gateway'
-    },
-    weakest: ' (smallest speed-up)'
+    head: ["Seata's mode", 'our setup', 'Seata', 'with fastify-seata', 'ratio'],
+    source: ({ commit, seata, cores }: Machine) => `We measured commit ${commit} and Seata ${seata} on ${cores} cores.`
   },
   zh: {
-    intro: (cores: number, seata: string) =>
-      `从充分预热的 ${seata} 换成 fastify-seata（${cores} 核，各数值为多轮测试的中位数）：`,
-    head: [
-      'Seata 的存储模式',
-      '事务',
-      '每秒事务数',
-      '倍数（各轮的范围）',
-      'p99 延迟（ms）',
-      '每个事务的 CPU 时间（ms）',
-      '内存（MB）'
-    ],
-    workloads: { at: '一个 AT 分支', tcc: '一个 TCC 分支', unmerged: 'AT，请求不合并', empty: '无分支' },
-    sides: { raftkv: 'raft，对比使用试用存储 `raftkv` 的节点', 'seata-gateway': 'file，对比加上网关的同一服务器' },
-    weakest: '（比值最低）'
+    head: ['Seata 的模式', '我们的部署', 'Seata', '使用 fastify-seata', '比值'],
+    source: ({ commit, seata, cores }: Machine) => `测量的是提交 ${commit} 和 Seata ${seata}，机器有 ${cores} 个核。`
   }
+}
+
+const BRANCHES: Readonly<Record<string, string>> = {
+  at: 'AT',
+  unmerged: 'AT, without batches',
+  tcc: 'TCC',
+  empty: 'none'
 }
 
 function median(rounds: readonly Round[], server: string, figure: string, digits = 0): string {
@@ -70,42 +68,58 @@ function comparisons(folder: string): PartResult[] {
   return parts
 }
 
-/** What users of each mode of Seata's server gain. Unless `all` are wanted, with AT and with the weakest workload. */
-export function gains(language: keyof typeof TEXTS, all = false, folder = RESULTS): string {
-  const { intro, head, workloads, weakest, sides: labels } = TEXTS[language]
+/** One for each setup and workload. */
+function casesOf(parts: readonly PartResult[]) {
+  return SETUPS.flatMap((setup) => {
+    const { sides = [], result = {} } = parts.find(({ part }) => part === setup.part) ?? {}
+    return Object.entries(result).map(([workload, { rounds }]) => {
+      const theirs = sides[1]!.name
+      const both = (figure: string, digits = 0) =>
+        [theirs, setup.ours].map((server) => median(rounds, server, figure, digits))
+      const rate = (server: string) => Math.round(spreadOf(rounds, server, FINISHED)!.median)
+      const ratio = `${formatted(rate(setup.ours) / rate(theirs), 1)} ×`
+      return { setup, workload, both, ratio, range: ratioOf(rounds, setup.ours, theirs, FINISHED)! }
+    })
+  })
+}
+
+/** The READMEs' table of finished AT transactions. */
+export function gains(language: keyof typeof TEXTS, folder = RESULTS): string {
+  const { head, source } = TEXTS[language]
   const parts = comparisons(folder)
-  const cases = parts.flatMap(({ part, sides, result }) =>
-    sides.toSpliced(1, 1).flatMap(({ name: ours }) =>
-      Object.entries(result).map(([workload, { rounds }]) => {
-        const theirs = sides[1]!.name
-        const change = (figure: string, digits = 0) =>
-          [theirs, ours].map((server) => median(rounds, server, figure, digits)).join(' → ')
-        const rate = (server: string) => Math.round(spreadOf(rounds, server, 'tx/s')!.median)
-        return {
-          part: Reflect.get(labels, ours) ?? part,
-          replacesSeata: part !== 'gateway',
-          workload: workload as keyof typeof workloads,
-          change,
-          times: rate(ours) / rate(theirs),
-          range: ratioOf(rounds, ours, theirs, 'tx/s')!
-        }
-      })
-    )
-  )
-  const least = Math.min(...cases.flatMap(({ times, replacesSeata }) => (replacesSeata ? times : [])))
-  const rows = cases
-    .filter(({ workload, times }) => all || workload === 'at' || times === least)
-    .map(({ part, workload, change, times, range }) => [
-      part,
-      workloads[workload] + (times === least ? weakest : ''),
+  const rows = casesOf(parts)
+    .filter(({ setup, workload }) => setup.zh && workload === 'at')
+    .map(({ setup, both, ratio }) => [...setup[language]!, ...both(FINISHED), ratio])
+  return `${tableOf(head, rows)}\n\n${source(parts[0]!.machine)}`
+}
+
+export function comparison(folder = RESULTS): string {
+  const parts = comparisons(folder)
+  const head = [
+    ...TEXTS.en.head.slice(0, 2),
+    'branch',
+    'answered per second',
+    'finished per second',
+    'ratio of finished',
+    'p99 latency, ms',
+    'CPU time per answered, ms',
+    'memory, MB'
+  ]
+  const rows = casesOf(parts).map(({ setup, workload, both, ratio, range }) => {
+    const change = (figure: string, digits = 0) => both(figure, digits).join(' → ')
+    const ratios = `${ratio} (${formatted(range.min, 1)}–${formatted(range.max, 1)})`
+    return [
+      ...setup.en,
+      BRANCHES[workload]!,
       change('tx/s'),
-      `${formatted(times, 1)} × (${formatted(range.min, 1)}–${formatted(range.max, 1)})`,
+      change(FINISHED),
+      ratios,
       change('p99 ms'),
       change(CPU, 2),
       change('resident MB')
-    ])
-  const table = `${intro(parts[0]!.machine.cores, parts[0]!.sides[1]!.what.split(',')[0]!)}\n\n${tableOf(head, rows)}`
-  return all ? `${table}\n\n${place(parts[0]!)}` : table
+    ]
+  })
+  return `${tableOf(head, rows)}\n\n${TEXTS.en.source(parts[0]!.machine)}`
 }
 
 const readSales = () => readResult<{ warmUps: WorkloadResult['warmUps']; sales: SaleResult[] }>('hot-row')!
@@ -124,7 +138,7 @@ const WRITES: Readonly<Record<string, string>> = {
 }
 
 export function hotRow(): string {
-  const { sides, result } = readSales()
+  const { sides, result, machine } = readSales()
   const rows = result.sales
     .filter(({ without }) => !without)
     .map(({ what, client, side, commitsPerSecond, gaveUpPercent }) => [
@@ -139,17 +153,19 @@ export function hotRow(): string {
     ['how callers write', 'client', 'coordinator', 'commits per second', 'transactions that fail'],
     grouped
   )
-  return `${table}\n\nEach row is one run of ${result.sales[0]!.seconds} s, counted from the first begin.`
+  return `${table}\n\nEach row is one run of ${result.sales[0]!.seconds} s, counted from the first begin. ${TEXTS.en.source(machine)}`
 }
 
 /** The table of a benchmark that has only one. */
-export function measured(part: string): string {
-  const { table } = readResult<Record<string, Measured>>(part)!.result[part]!
-  return `${tableOf(table.head, table.rows)}\n\n${table.what}`
+export function measured(part: string, hasSeata = true): string {
+  const { machine, result } = readResult<Record<string, Measured>>(part)!
+  const { table } = result[part]!
+  const source = hasSeata ? TEXTS.en.source(machine) : `We measured commit ${machine.commit} on ${machine.cores} cores.`
+  return `${tableOf(table.head, table.rows)}\n\n${table.what} ${source}`
 }
 
 const COLUMNS = [
-  ['with phase two', 'tx/s with phase two', 0],
+  ['finished', FINISHED, 0],
   ['p50 ms', 'p50 ms', 1],
   ['p99 ms', 'p99 ms', 1],
   ['CPU ms per tx', CPU, 3],
@@ -169,7 +185,7 @@ function comparisonSection(found: PartResult): string[] {
   )
   const { round, seconds } = Object.values(found.result)[0]!.rounds.at(-1)!
   return [
-    found.part === 'gateway' ? '## Seata behind a gateway' : `## Seata in ${found.part} mode`,
+    `## Seata ${{ gateway: 'behind a gateway', sync: 'in file mode with flushes' }[found.part] ?? `in ${found.part} mode`}`,
     `${place(found)} ${round} rounds of ${Math.round(seconds)} s.`,
     found.sides.map(({ name, what }) => `- ${name}: ${what}`).join('\n'),
     tableOf(['workload', 'server', 'warm-up s', 'tx/s', ...COLUMNS.map(([name]) => name)], rows)
@@ -196,7 +212,7 @@ function salesSection(): string[] {
   const sides = found.sides.map(({ name, what }) => `- ${name}: ${what}`).join('\n')
   return [
     '## One hot row',
-    `${place(found)} One run of ${sales[0]!.seconds} s each. Warm-up: ${times}.`,
+    `${place(found)} Seata ${found.machine.seata}. One run of ${sales[0]!.seconds} s each. Warm-up: ${times}.`,
     sides,
     tableOf(head, rows)
   ]
