@@ -24,7 +24,7 @@ import { saveTerms } from './terms.ts'
 /** Records that are deleted at once, and the pause after them (ms). Appends wait meanwhile, and more records would delay them noticeably. */
 const TRIM_BATCH = 32
 const TRIM_PAUSE_MS = 2
-/** So many records are deleted before anybody notices. */
+/** Deleting this many records is so quick that it needs no further pauses. */
 const SHORT_LOG = 16 * TRIM_BATCH
 /** Records that are looked at in one go when a new leader searches for lead records. */
 const LOOK_BATCH = 128

@@ -84,7 +84,10 @@ export class Snapshotter {
     return Math.max(records / policy.records, bytes / policy.bytes, (bytes + records * RECORD_BYTES) / room)
   }
 
-  /** Pauses end halfway to the next snapshot. A small store needs the space first, and a single process a short log. */
+  /**
+   * Scales the pauses, which end halfway to the next snapshot. Pauses let the log grow. So there are none in a small
+   * store, or in an embedded one, where clients wait while a restart reads the log.
+   */
   readonly #slack = (): number => {
     const { log, clock, policy } = this.#options
     if (log.storage?.embedded !== false || (policy.room?.() ?? AMPLE_ROOM_BYTES) < AMPLE_ROOM_BYTES) return 0
