@@ -148,3 +148,9 @@ test('a resource in trouble comes first, with its newest error', async (t) => {
     ]
   )
 })
+
+test('the versions of an application are sorted part by part', async (t) => {
+  const { applicationsOf } = await load('model/clients.js')
+  const clients = ['2.10.0', '2.9.0'].map((version) => ({ ...data.clients()[0], version }))
+  t.deepEqual(applicationsOf(clients)[0].versions, ['2.9.0', '2.10.0'])
+})

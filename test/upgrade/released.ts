@@ -27,7 +27,8 @@ export const RELEASED = [
   '0b6f014',
   '643f1b9',
   '6fe744f',
-  '1959ea5'
+  '1959ea5',
+  'e925023'
 ] as const
 /** The releases that the tests run: the last one, and all of them with LONG_TESTS=1. */
 export const TESTED = RELEASED.slice(-runs(1, RELEASED.length))
@@ -51,7 +52,8 @@ const MODULES = {
   '0b6f014': LAYERED,
   '643f1b9': LAYERED,
   '6fe744f': LAYERED,
-  '1959ea5': LAYERED
+  '1959ea5': LAYERED,
+  e925023: LAYERED
 }
 
 /** All exports of one part of a release. @param folder its checkout */

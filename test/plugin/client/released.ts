@@ -5,7 +5,7 @@ import { checkout } from '../../upgrade/released.ts'
 
 export type AddClient = typeof addClient
 
-const COMMITS = { '0.6': '643f1b9', '0.7': '6fe744f', '0.8': '1959ea5' }
+const COMMITS = { '0.6': '643f1b9', '0.7': '6fe744f', '0.8': '1959ea5', '0.9': 'e925023' }
 export type Version = keyof typeof COMMITS
 export const VERSIONS = Object.keys(COMMITS) as Version[]
 /** Where timing decides, any version is right now and then. So only a difference that shows in every round counts. */

@@ -1,4 +1,5 @@
 // A mock of Nacos, alone or as a cluster. It answers as the versions 2.5.1 and 3.0.3 were seen to answer; the versions 3.2 follow Nacos's issue tracker.
+import { parseVersion } from '../../../../tc-core/wire/messages/version.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { HttpRegistry, type Received, type Reply } from './http-registry.ts'
 
@@ -58,9 +59,9 @@ export class FakeNacos {
   #answer(member: number, request: Received): Reply {
     const { version, path: root, withoutV1 } = this.#options
     const [, api, rest = ''] = new RegExp(`^${root}/(v[13])/(?:client/)?(.*)$`).exec(request.path) ?? []
-    if (!api || (api === 'v3' && version < '3')) return 404
+    if (!api || (api === 'v3' && parseVersion(version) < parseVersion('3'))) return 404
     if (rest.endsWith('/login')) return this.#login(request)
-    if (api === 'v1' && version >= '3.2') return rest.startsWith('ns/') ? 501 : 404
+    if (api === 'v1' && parseVersion(version) >= parseVersion('3.2')) return rest.startsWith('ns/') ? 501 : 404
     if (api === 'v1' && withoutV1) return 410
     if (rest === 'admin/core/state')
       return { json: { code: 0, data: { version, startup_mode: this.servers.length > 1 ? 'cluster' : 'standalone' } } }
@@ -68,7 +69,7 @@ export class FakeNacos {
       return { status: 403, text: 'user not found!' }
     if (request.method === 'GET' && !this.mayRead) return { status: 403, text: 'authorization failed!' }
     if (rest.startsWith('cs/config')) return this.#config(request, api === 'v3')
-    const isForwarded = request.method !== 'GET' && (api === 'v1' || version >= '3.2.2')
+    const isForwarded = request.method !== 'GET' && (api === 'v1' || parseVersion(version) >= parseVersion('3.2.2'))
     return this.#naming(isForwarded ? this.servers.length - 1 : member, request, api === 'v3')
   }
 

@@ -21,7 +21,8 @@ const LISTED: Record<Version, readonly RegExp[]> = {
     /^SEATA_ROLL\w+ < .*the isolation level .* cannot be honored/
   ],
   '0.7': [],
-  '0.8': []
+  '0.8': [],
+  '0.9': []
 }
 
 /** Returns a function that finds the releases in which a refused program worked. */
