@@ -2,16 +2,18 @@
 
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
-import { TELL_COMMITTED } from '../../tc-core/wire/messages/codes.ts'
+import { MAY_BE_LATE, TELL_COMMITTED } from '../../tc-core/wire/messages/codes.ts'
 import {
   BranchRegister,
   type GlobalBegin,
+  GlobalRollback,
   GlobalStatus,
   isBadBody,
   readBody,
   writeBody
 } from '../../tc-core/wire/messages/index.ts'
 import { unregisteredResource, withTimeForSaga } from './go-client.ts'
+import { GoRollbacks } from './go-rollbacks.ts'
 import type { Pending } from './pending.ts'
 import type { RmRegistry } from './registration.ts'
 import type { RmCalls } from './rm-calls.ts'
@@ -22,6 +24,7 @@ type Owner = Pick<RmRegistry, 'rmServes'> & { readonly phaseTwo: RmCalls; readon
 export class Corrections {
   readonly #owner: Owner
   readonly #rollbacks = new Rollbacks(() => this.#owner.hasJavaServers)
+  readonly #goRollbacks = new GoRollbacks(() => this.#owner.hasJavaServers)
   readonly #scratch = new Writer(256)
 
   constructor(owner: Owner) {
@@ -42,13 +45,16 @@ export class Corrections {
 
   /** Throws if the body is unreadable. */
   request(pending: Pending, xid: string): void {
-    const { registersOnce, wantsCommitted } = pending.session.workarounds
+    const { registersOnce, wantsCommitted, needsSilence } = pending.session.workarounds
     if (pending.type === BranchRegister.code && registersOnce) this.#adoptResource(pending)
-    if (pending.type === GlobalStatus.code && wantsCommitted) this.#askForCommitted(pending, xid)
+    if (pending.type === GlobalStatus.code && wantsCommitted) this.#addWish(pending, xid, TELL_COMMITTED)
+    if (pending.type === GlobalRollback.code && needsSilence) this.#addWish(pending, xid, MAY_BE_LATE)
   }
 
   answer(pending: Pending, answer: Buffer): Buffer {
-    return pending.session.workarounds.afterOwnRollback ? this.#rollbacks.corrected(pending, answer) : answer
+    const { needsSilence, afterOwnRollback } = pending.session.workarounds
+    if (needsSilence) return this.#goRollbacks.corrected(pending, answer)
+    return afterOwnRollback ? this.#rollbacks.corrected(pending, answer) : answer
   }
 
   /** Whoever registers a branch can also end it. */
@@ -58,8 +64,8 @@ export class Corrections {
     if (parts.length > 0 && !session.closed) this.#owner.rmServes(session, parts)
   }
 
-  #askForCommitted(pending: Pending, xid: string): void {
-    const request = { type: GlobalStatus.code, xid, extraData: TELL_COMMITTED }
+  #addWish(pending: Pending, xid: string, extraData: string): void {
+    const request = { type: pending.type, xid, extraData }
     this.#replace(pending, request)
   }
 

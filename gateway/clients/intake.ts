@@ -13,6 +13,7 @@ import { readHeadMap } from '../../tc-core/wire/head-map.ts'
 import { Codec, MessageType, serializerName } from '../../tc-core/wire/messages/codes.ts'
 import {
   GlobalBegin,
+  GlobalRollback,
   isBadBody,
   RegisterRM,
   RegisterTM,
@@ -26,6 +27,7 @@ import type { ClientSession } from './client-session.ts'
 import { revealsGo } from './go-client.ts'
 import { MergedAnswers, mergeResult, type Part, type Parts, splitMerged } from './merged.ts'
 import type { GatewayMetrics } from './metrics.ts'
+import { asTimeout } from './misread-answers.ts'
 import { type Body, type Envelope, Pending, type PendingOwner } from './pending.ts'
 import { type ClientIdentity, LATER, type RmRegistry, takeRegistration, tooLarge } from './registration.ts'
 import type { RmCalls } from './rm-calls.ts'
@@ -286,7 +288,10 @@ export class Intake {
     if (messageType === MessageType.Response) this.#target.phaseTwo.lost(session, id)
     else this.#target.metrics.rejected(type, ERRORS[code].exception, errorText(code, ...details), option)
     const body = failedBody(this.#scratch, type, session.client?.version ?? 0, dialect, code, ...details)
-    session.answer(frame, body)
+    // A rollback that is refused unread may stand for a commit.
+    const { rollsBackLate, needsSilence } = session.workarounds
+    const mayBeLate = type === GlobalRollback.code && (rollsBackLate || needsSilence)
+    session.answer(frame, mayBeLate ? asTimeout(body) : body)
   }
 }
 

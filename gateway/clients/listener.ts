@@ -248,6 +248,8 @@ export class Listener implements SessionOwner {
   stopAccepting(): void {
     this.#isAccepting = false
     this.#server.close()
+    // Without GOAWAY, a client would open its next stream here again, and not at another server.
+    for (const connection of this.#grpc) connection.end()
   }
 
   /** Whether a client waits for an answer. With `all`: whether any connection is open. */

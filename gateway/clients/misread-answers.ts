@@ -11,7 +11,11 @@ export interface Misreading {
   instead(answer: Buffer): Buffer | null
 }
 
-export const BY_GO: Misreading = { clients: 'seata-go', misreads: isFailedCommit, instead: () => null }
+export const BY_GO: Misreading = {
+  clients: 'seata-go',
+  misreads: (answer) => isFailedCommit(answer) || isLateRollback(answer),
+  instead: () => null
+}
 export const BY_JAVA_1_5: Misreading = { clients: 'Java up to 1.5', misreads: isFailedCommit, instead: asStatus }
 export const BY_JAVA_1_6: Misreading = {
   clients: 'Java 1.6',
@@ -56,7 +60,13 @@ export function isRefusedCommit(answer: Buffer): boolean {
   return answer[2] === ResultCode.Success && isFailedCommit(answer)
 }
 
-function statusIn(answer: Buffer): number {
+export const asTimeout = (answer: Buffer): Buffer => withStatus(answer, GlobalStatus.TimeoutRollbacking)
+
+export function withStatus(answer: Buffer, status: number): Buffer {
+  return Buffer.concat([answer.subarray(0, -1), Buffer.of(status)])
+}
+
+export function statusIn(answer: Buffer): number {
   return answer.at(-1)!
 }
 
@@ -67,8 +77,8 @@ function isFailedCommit(answer: Buffer): boolean {
   return answer[2] === ResultCode.Success ? !isCommitDecided(status) : status !== GlobalStatus.CommitRetrying
 }
 
-/** Past the timeout, Java 1.6 sends a rollback in place of the commit, and returns normally if that is answered. */
-function isLateRollback(answer: Buffer): boolean {
+/** Past the timeout, Java 1.6 and seata-go 2 send a rollback in place of the commit, and succeed if it is answered. */
+export function isLateRollback(answer: Buffer): boolean {
   return answer.readUInt16BE(0) === GlobalRollbackResult.code && TIMED_OUT.includes(statusIn(answer))
 }
 

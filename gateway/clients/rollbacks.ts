@@ -4,18 +4,16 @@
 //   ours. So each of its rollbacks gets the status of a timeout, unless it is known to be in time.
 import { Reader } from '../../tc-core/base/bytes.ts'
 import { RecentMap } from '../../tc-core/base/collections.ts'
-import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { BEGIN_TRANSIT_MS } from '../../tc-core/wire/messages/codes.ts'
 import { GlobalBegin, GlobalCommit, GlobalRollback, readBody } from '../../tc-core/wire/messages/index.ts'
-import { FINISHED, followsOwnRollback, isRefusedCommit, markOwnRollback } from './misread-answers.ts'
+import { asTimeout, FINISHED, followsOwnRollback, isRefusedCommit, markOwnRollback } from './misread-answers.ts'
 import type { Pending } from './pending.ts'
 
-const KEPT_XIDS = 20_000
+export const KEPT_XIDS = 20_000
 /** A commit follows its own rollback as soon as the method returns. */
 const KEPT_ROLLBACKS = 5_000
 /** The size of the column in Seata's tables. */
 const LONGEST_KEPT_XID = 128
-/** How long a begin may have been on its way, while the client's clock was already running (ms). */
-const MARGIN_MS = 500
 
 export class Rollbacks {
   /** By XID: until when a rollback cannot stand for a commit (steady ms). */
@@ -40,7 +38,7 @@ export class Rollbacks {
 
   #begun(pending: Pending, answer: Buffer): void {
     const { xid } = fieldsIn(new Reader(answer), pending)
-    if (xid) this.#deadlines.set(xid, pending.arrivedAt + (requestOf(pending).timeout ?? 0) - MARGIN_MS)
+    if (xid) this.#deadlines.set(xid, pending.arrivedAt + (requestOf(pending).timeout ?? 0) - BEGIN_TRANSIT_MS)
   }
 
   #commit(pending: Pending, answer: Buffer): Buffer {
@@ -61,8 +59,7 @@ export class Rollbacks {
 
   #rollback(pending: Pending, answer: Buffer): Buffer {
     const { xid = '' } = requestOf(pending)
-    if (this.#mayStandForCommit(pending, xid))
-      return Buffer.concat([answer.subarray(0, -1), Buffer.of(GlobalStatus.TimeoutRollbacking)])
+    if (this.#mayStandForCommit(pending, xid)) return asTimeout(answer)
     if (xid.length <= LONGEST_KEPT_XID) this.#rolledBackBy.set(xid, pending.client.clientId)
     return answer
   }
@@ -73,13 +70,13 @@ export class Rollbacks {
   }
 }
 
-type Fields = { type?: number; xid?: string; timeout?: number }
+type Fields = { type?: number; xid?: string; timeout?: number; transactionName?: string }
 
-function requestOf(pending: Pending): Fields {
+export function requestOf(pending: Pending): Fields {
   return fieldsIn(new Reader(pending.bytes, pending.start, pending.end), pending)
 }
 
-function fieldsIn(body: Reader, { dialect }: Pending): Fields {
+export function fieldsIn(body: Reader, { dialect }: Pending): Fields {
   try {
     return readBody(body, dialect)
   } catch {

@@ -11,6 +11,8 @@ export interface Workarounds {
   readonly afterOwnRollback: ((answer: Buffer) => Buffer) | null
   /** Past the timeout, it sends a rollback in place of the commit, and reports a success. See rollbacks.ts. */
   readonly rollsBackLate: boolean
+  /** The same, but only a long silence makes it report an error. See go-rollbacks.ts. */
+  readonly needsSilence: boolean
   /** It registers its resources once in its life, over any one of its connections. See go-client.ts. */
   readonly registersOnce: boolean
   /** The timeout of its sagas is a million times too short. See go-client.ts. */
@@ -41,6 +43,7 @@ export function workaroundsFor(version: number, dialect: Dialect, isTm: boolean,
     misreading: isGo ? BY_GO : isJava16 ? BY_JAVA_1_6 : isOldJava ? BY_JAVA_1_5 : null,
     afterOwnRollback: isGo || isOurs ? null : isOldJava ? () => FINISHED : asPlainRollback,
     rollsBackLate: isJava16,
+    needsSilence: isGo,
     registersOnce: isGo,
     shortensSagas: isGo,
     needsReset: isGo,

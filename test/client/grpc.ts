@@ -1,7 +1,7 @@
 // The test client over gRPC: with @grpc/grpc-js, or with the HTTP/2 frames and the flaws of Seata's Java client.
 import { connect, type Socket } from 'node:net'
 import { Duplex } from 'node:stream'
-import { type ChannelCredentials, Client, credentials, type StatusObject } from '@grpc/grpc-js'
+import { type ChannelCredentials, Client, connectivityState, credentials, type StatusObject } from '@grpc/grpc-js'
 import protobuf from 'protobufjs'
 import { Splitter } from '../../gateway/clients/transports/splitter.ts'
 import { Reader } from '../../tc-core/base/bytes.ts'
@@ -94,7 +94,8 @@ export function grpcChannel(t: TestContext, port: number, security: ChannelCrede
     call.on('data', receive).on('end', () => setImmediate(() => client.close()))
     return Object.assign(client, { call, ended: status })
   }
-  return { stream, client }
+  const isReady = () => channel.getChannel().getConnectivityState(false) === connectivityState.READY
+  return { stream, client, isReady }
 }
 
 const JAVA_STREAM = 3

@@ -31,6 +31,15 @@ export const GlobalStatus = {
 export const TELL_COMMITTED = 'tell-committed'
 /** The same for any remembered outcome. Java servers and nodes before 0.7 ignore it. */
 export const TELL_OUTCOME = 'tell-outcome'
+/**
+ * The `extraData` of a rollback of seata-go, which may stand for a late commit. Near the deadline, the leader records a
+ * timeout, so that all gateways can tell. Java servers and nodes before 0.10 ignore it.
+ */
+export const MAY_BE_LATE = 'may-be-late'
+/** How long a begin may have been on its way, while the client's clock was already running (ms). */
+export const BEGIN_TRANSIT_MS = 500
+/** How much earlier than the coordinator seata-go may see a timeout (ms). It rounds its start down to a second. */
+export const GO_MARGIN_MS = BEGIN_TRANSIT_MS + 1_000
 
 export const BranchStatus = {
   Unknown: 0,

@@ -1,7 +1,9 @@
 // Business calls through the template that @GlobalTransactional uses. Each line of input has a timeout and the time
-// that the work takes, and is answered with what the caller saw.
+// that the work takes, and is answered with what the caller saw. With a time of -1, the work answers with its XID,
+// and lasts until the next number.
 import java.util.Scanner;
 import java.util.concurrent.Callable;
+import org.apache.seata.core.context.RootContext;
 import org.apache.seata.core.rpc.netty.RmNettyRemotingClient;
 import org.apache.seata.rm.RMClient;
 import org.apache.seata.tm.TMClient;
@@ -38,7 +40,8 @@ public class Order {
             int timeout = input.nextInt(), workMs = input.nextInt();
             try {
                 run(timeout, () -> {
-                    Thread.sleep(workMs);
+                    if (workMs < 0) System.out.println("done " + RootContext.getXID());
+                    Thread.sleep(workMs < 0 ? input.nextInt() : workMs);
                     return null;
                 });
                 System.out.println("done success");

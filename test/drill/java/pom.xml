@@ -46,4 +46,34 @@
       <version>1.2.23</version>
     </dependency>
   </dependencies>
+
+  <profiles>
+    <profile>
+      <id>grpc</id>
+      <activation>
+        <property>
+          <name>seata.version</name>
+          <value>2.6.0</value>
+        </property>
+      </activation>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.seata</groupId>
+          <artifactId>seata-serializer-protobuf</artifactId>
+          <version>2.3.0</version>
+          <exclusions>
+            <exclusion>
+              <groupId>*</groupId>
+              <artifactId>*</artifactId>
+            </exclusion>
+          </exclusions>
+        </dependency>
+        <dependency>
+          <groupId>com.google.protobuf</groupId>
+          <artifactId>protobuf-java</artifactId>
+          <version>3.25.5</version>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>

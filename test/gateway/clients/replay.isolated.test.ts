@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
+import { GlobalRollbackResult } from '../../../tc-core/wire/messages/index.ts'
 import { captures } from '../../golden/golden.ts'
 import { type Difference, Replay } from '../../golden/replay.ts'
 import { startApp } from '../../support/app.ts'
@@ -48,6 +49,14 @@ const ACCEPTED: readonly Accepted[] = [
     row: 'a Java client before 1.7 commits a transaction that the coordinator does not know',
     in: /java-1\.[46]\.\d\/tm/,
     ...pair('8 type', 8, 16)
+  },
+  {
+    row: 'seata-go asks for a rollback after the timeout',
+    in: /^seata-go.*\/tcc/,
+    holds: (d) =>
+      d.ours === undefined &&
+      Object(d.java).type === GlobalRollbackResult.code &&
+      Object(d.java).globalStatus === FINISHED
   },
   { row: 'a transaction times out', ...pair('globalStatus', BEGIN, FINISHED) },
   {

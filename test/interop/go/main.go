@@ -32,6 +32,7 @@ const settings = `seata:
   client:
     tm:
       commit-retry-count: 1
+      rollback-retry-count: 1
       default-global-transaction-timeout: 60s
   getty:
     reconnect-interval: 0
@@ -119,6 +120,8 @@ func main() {
 		failures(c)
 	} else if len(os.Args) > 2 && os.Args[2] == "restart" {
 		restart(c)
+	} else if len(os.Args) > 2 && os.Args[2] == "orders" {
+		orders()
 	} else {
 		log := &callLog{calls: map[string][]string{}}
 		t := transfer{debit: proxy("debit", log), credit: proxy("credit", log)}

@@ -1,7 +1,8 @@
 // Requests of TMs: begin, commit, rollback, status, timeouts, and the outcome of ended transactions.
 import test from 'ava'
 import { XID_TAKEN } from '../../../../tc-core/core/transactions/tm.ts'
-import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
+import { BranchStatus, BranchType, GlobalStatus, MAY_BE_LATE } from '../../../../tc-core/wire/messages/codes.ts'
+import { GlobalBegin, GlobalRollback } from '../../../../tc-core/wire/messages/index.ts'
 import { clientOf, Harness } from '../harness.ts'
 
 test('begin answers the proposed xid once it is in the log, and the session is there', (t) => {
@@ -225,4 +226,20 @@ test('a failed commit tells a Java TM that the outcome is open, other failures t
     h.register('1:1:77', BranchType.AT).msg!,
     /^TransactionException\[Could not found global transaction xid = 1:1:77, may be has finished.\]$/
   )
+})
+
+test('a rollback that may stand for a commit is a timeout from 1.5 s before the deadline, also when repeated', (t) => {
+  const h = new Harness()
+  for (const [timeout, extraData, transactionName, isTimeout] of [
+    [1_501, MAY_BE_LATE, 'order', false],
+    [1_500, MAY_BE_LATE, 'order', true],
+    [1_500, '', 'order', false],
+    [1_500, MAY_BE_LATE, '$Saga_order', false]
+  ] as const) {
+    const xid = h.request({ type: GlobalBegin.code, timeout, transactionName })!.xid!
+    const send = () => h.request({ type: GlobalRollback.code, xid, extraData })?.globalStatus
+    t.is(send() === GlobalStatus.TimeoutRollbacking, isTimeout)
+    t.is(send() === GlobalStatus.TimeoutRollbacked, isTimeout)
+  }
+  t.true(h.agrees)
 })

@@ -1,0 +1,51 @@
+// seata-go gets no answer to a rollback that may stand for a late commit, and gets one to all others.
+import test, { type ExecutionContext } from 'ava'
+import { GlobalStatus, MAY_BE_LATE, statusName } from '../../../tc-core/wire/messages/codes.ts'
+import { asGo, isAnswered } from '../../client/go.ts'
+import { grpcChannel } from '../../client/grpc.ts'
+import { connect } from '../../support/app.ts'
+import { begin, begun, bodyOf, start } from '../fake-upstream.ts'
+
+const { Finished, Rollbacked, RollbackRetrying, TimeoutRollbacked, TimeoutRollbacking, UnKnown } = GlobalStatus
+
+async function startGo(t: ExecutionContext, transport: string) {
+  const { upstream, port, clock } = await start(t)
+  const go = asGo(transport === 'TCP' ? await connect(t, { port }) : grpcChannel(t, port).client())
+  let globalStatus: number
+  upstream.on = (request) => {
+    const type = request.bytes.readUInt16BE(request.start)
+    request.answer(
+      type === begin.type ? begun(request.proposed) : bodyOf({ type: type + 1, resultCode: 1, globalStatus })
+    )
+  }
+  const open = async (name = 'order') => (await go.begin(name, 5_000)).xid
+  const hears = (xid: string, status: number = Rollbacked) => {
+    globalStatus = status
+    return isAnswered(go, 'rollback', xid)
+  }
+  return { upstream, clock, open, hears }
+}
+
+for (const transport of ['TCP', 'gRPC'])
+  test(`over ${transport}, a rollback gets no answer from 1.5 s before the timeout`, async (t) => {
+    const { clock, open, hears } = await startGo(t, transport)
+    const [inTime, byOperator, late, saga] = await Promise.all([open(), open(), open(), open('$Saga_order')])
+    clock.skip(3_499)
+    t.true(await hears(inTime))
+    t.true(await hears(byOperator, TimeoutRollbacked))
+    clock.skip(1)
+    for (const status of [Rollbacked, Finished, TimeoutRollbacked]) t.false(await hears(late, status))
+    t.true(await hears(inTime), 'repeated')
+    t.true(await hears(saga))
+  })
+
+test('after a begin at another gateway, the leader is asked whether the rollback is late', async (t) => {
+  const { upstream, hears } = await startGo(t, 'TCP')
+  const xid = 'other:8091:7'
+  for (const status of [Rollbacked, RollbackRetrying, Finished]) t.true(await hears(xid, status), statusName(status))
+  for (const status of [TimeoutRollbacking, TimeoutRollbacked, UnKnown])
+    t.false(await hears(xid, status), statusName(status))
+  t.true(Buffer.from(upstream.requests[0]!.body, 'hex').includes(MAY_BE_LATE))
+  Object.assign(upstream, { javaServers: { fragmentOf: () => 0 } })
+  t.false(await hears(xid, Finished), 'a Java server forgets a timeout')
+})
