@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { FrameReader, writeFrame } from '../../tc-core/wire/frame.ts'
-import { MessageType } from '../../tc-core/wire/messages/codes.ts'
+import { GlobalStatus, MessageType } from '../../tc-core/wire/messages/codes.ts'
 import {
   type Answer,
   type Decoded,
@@ -243,7 +243,9 @@ export class Replay {
   }
 
   async #compare(n: number, java: Answer, connection: Connection): Promise<void> {
-    const until = performance.now() + PATIENCE_MS
+    // Such an answer may be withheld, and the connection must not become idle meanwhile.
+    const mayLack = this.#isGo && java.message?.globalStatus === GlobalStatus.Finished
+    const until = performance.now() + (mayLack ? 5_000 : PATIENCE_MS)
     for (;;) {
       const message = java.message && (this.#translation.of(java.message) as Message)
       const key = java.form === 'request' ? requestKey(message!) : java.key
