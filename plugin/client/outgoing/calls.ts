@@ -1,7 +1,6 @@
 // Which outgoing calls carry the XID, and which may fail.
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { OTHER_RUNTIME } from '../../../tc-core/base/node-version.ts'
-import { invalidOption, SeataError } from '../common/errors.ts'
+import { invalidOption, type SeataError } from '../common/errors.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { Call, type CallKind } from './call.ts'
 
@@ -13,9 +12,6 @@ export class Calls {
 
   constructor(transactions: Transactions, propagateTo: readonly string[] = []) {
     if (!Array.isArray(propagateTo)) throw invalidOrigins()
-    // Deno shows us no call of a fetch that a library took before our import, so the callee would commit alone.
-    if (OTHER_RUNTIME === 'Deno' && propagateTo.length > 0)
-      throw new SeataError('SEATA_OPTION_INVALID', 'propagateTo needs Node.js: on Deno, send seata.headers() yourself')
     this.transactions = transactions
     this.origins = new Set(propagateTo.map(parseOrigin))
   }

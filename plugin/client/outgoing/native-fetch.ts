@@ -1,4 +1,4 @@
-// The XID on calls of fetch in Bun. It is not undici's, so it passes no dispatcher.
+// The XID on calls of fetch in Bun and Deno. It is not undici's, so it passes no dispatcher.
 import { OTHER_RUNTIME } from '../../../tc-core/base/node-version.ts'
 import type { UndiciRequest } from '../../../tc-core/base/undici-request.ts'
 import { SeataError } from '../common/errors.ts'
@@ -7,10 +7,12 @@ import type { Calls } from './calls.ts'
 import { XID_SPELLINGS, xidHeaders } from './headers.ts'
 
 const ON_BUN = 'use node:http or the global fetch, and import the client before code that keeps fetch'
+export const UNSEEN_ON_DENO =
+  'on Deno, a fetch that was kept before the client was imported sends no XID, so a rollback does not undo its work: import the client first, or send seata.headers()'
 const watching = new Set<Calls>()
 
 // At the import, because libraries keep the function that they find when they are loaded.
-if (OTHER_RUNTIME === 'Bun')
+if (OTHER_RUNTIME)
   globalThis.fetch = new Proxy(fetch, { apply: (native, _self, [input, init]) => send(native, input, init) })
 
 /** Returns a function that undoes it. */

@@ -10,7 +10,7 @@ import { Attempts, watchAttempts } from './attempts.ts'
 import type { CallKind } from './call.ts'
 import { Calls } from './calls.ts'
 import { intercept, stopIntercepting } from './global-dispatcher.ts'
-import { refuseBypass, watchNativeFetch } from './native-fetch.ts'
+import { refuseBypass, UNSEEN_ON_DENO, watchNativeFetch } from './native-fetch.ts'
 import { watchNodeHttp } from './node-http.ts'
 import { createInterceptor, type Interceptor } from './undici.ts'
 
@@ -35,6 +35,7 @@ export class Outgoing {
     const calls = new Calls(transactions, propagateTo)
     this.#calls = calls
     this.#log = log
+    if (OTHER_RUNTIME === 'Deno' && calls.origins.size > 0) log.warn({}, UNSEEN_ON_DENO)
     this.#stopMerging = sendTraceHeadersOnce()
     this.api = { interceptor: createInterceptor(calls), mayFail: (work) => calls.mayFail(work) }
   }

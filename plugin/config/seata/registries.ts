@@ -168,7 +168,11 @@ export const REGISTRY_ROWS: readonly Row[] = [
     unused: OF_CLIENTS
   },
   NETWORKS_ROW,
-  same('registry.metadata.external', 'externalAddresses'),
+  {
+    ...same('registry.metadata.external', 'externalAddresses'),
+    // Files that are shared by several environments often name a variable that only one of them sets.
+    values: (settings) => ({ externalAddresses: settings.textIfResolved('registry.metadata.external') })
+  },
   {
     keys: ['registry.metadata.*', 'server.registry.metadata.*'],
     doc: 'a server does not publish custom metadata in registries'

@@ -189,7 +189,12 @@ export class Settings {
     return this.#leniently(() => this.text(key), this.find(key)?.text)
   }
 
-  /** The same for `resolved`. */
+  /** As `text`, but with a placeholder without a value, the setting is left out with a warning. */
+  textIfResolved(key: string): string | undefined {
+    return this.#leniently(() => this.text(key), undefined)
+  }
+
+  /** As `textOrWritten`, for `resolved`. */
   resolvedOrWritten(text: string, key: string, file: string): string {
     return this.#leniently(() => this.resolved(text, key, file), text)
   }

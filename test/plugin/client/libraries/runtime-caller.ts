@@ -2,11 +2,11 @@
 import { request } from 'node:http'
 import undici from 'undici'
 
-const [server, origin, ...propagateTo] = process.argv.slice(2) as [string, string, ...string[]]
+const [server, origin] = process.argv.slice(2) as [string, string]
 const early = fetch
 const { createClient } = await import('../../../../plugin/client/index.ts')
 const kept = fetch
-const seata = await createClient({ servers: [server], applicationId: 'orders', propagateTo })
+const seata = await createClient({ servers: [server], applicationId: 'orders', propagateTo: [origin] })
 const POST = { method: 'POST', headers: { 'content-type': 'text/plain' }, body: 'book' }
 const ways: Record<string, () => Promise<unknown>> = {
   fetch: () => kept(`${origin}/200`, POST),
@@ -20,7 +20,9 @@ const ways: Record<string, () => Promise<unknown>> = {
   undici: () => undici.request(`${origin}/200`, POST)
 }
 const results: Record<string, string> = {}
-for (const name of propagateTo.length > 0 ? Object.keys(ways) : ['byHand', 'refused'])
+// The client only warns of it.
+if (process.versions.deno) delete ways.early
+for (const name of Object.keys(ways))
   results[name] = await seata.transaction({}, ways[name]!).then(
     () => 'committed',
     ({ message }) => message

@@ -15,11 +15,15 @@ const CALLER = join(import.meta.dirname, 'runtime-caller.ts')
 const onLinux = process.platform === 'linux' && process.arch === 'x64' ? test.serial : test.serial.skip
 const server = sharedCoordinator()
 
-async function run(t: ExecutionContext, runtime: keyof typeof RUNTIMES, ...args: string[]): Promise<string> {
+async function run(
+  t: ExecutionContext,
+  runtime: keyof typeof RUNTIMES,
+  ...args: string[]
+): Promise<{ stdout: string; stderr: string }> {
   const [name, path, ...flags] = RUNTIMES[runtime]
   const program = join(await install(name), 'node_modules', name, path)
   const env = { ...process.env, DO_NOT_TRACK: '1', DENO_NO_UPDATE_CHECK: '1', DENO_DIR: temporaryDirectory(t) }
-  return (await promisify(execFile)(program, [...flags, ...args], { env })).stdout
+  return promisify(execFile)(program, [...flags, ...args], { env })
 }
 
 for (const runtime of ['Bun', 'Deno'] as const)
@@ -35,10 +39,10 @@ for (const runtime of ['Bun', 'Deno'] as const)
       }
     )
     const origin = await listen()
-    const call = (...propagateTo: string[]) => run(t, runtime, CALLER, server(), origin, ...propagateTo)
-    if (runtime === 'Deno') await t.throwsAsync(call(origin), { message: /propagateTo needs Node\.js/ })
-    const output = await (runtime === 'Deno' ? call() : call(origin))
-    const errors = { refused: /sold out/, failed: /answered 500/, early: /needs Node\.js/, undici: /needs Node\.js/ }
+    const { stdout: output, stderr } = await run(t, runtime, CALLER, server(), origin)
+    t.is(stderr.match(/sends no XID/g)?.length, runtime === 'Deno' ? 1 : undefined, stderr)
+    const bypasses = runtime === 'Bun' && { early: /needs Node\.js/, undici: /needs Node\.js/ }
+    const errors = { refused: /sold out/, failed: /answered 500/, ...bypasses }
     for (const [index, [way, result]] of Object.entries<string>(JSON.parse(output)).entries()) {
       const error = Reflect.get(errors, way)
       t.regex(result, error || /^committed$/, way)

@@ -71,10 +71,11 @@ test("a later file may still lead away from another coordinator's store", async 
   t.is(config.kv, `sqlite:${folder}/new`)
 })
 
-test('a placeholder without a value is a warning in the settings that 0.2 did not resolve', async (t) => {
+test('a placeholder without a value is a warning in the settings that earlier releases did not resolve', async (t) => {
   const keys = [
     ...['active', 'include', 'default', 'group.default'].map((key) => `spring.profiles.${key}`),
-    ...['spring.config.import', 'spring.config.activate.on-profile', 'server.ssl.enabled', 'config.nacos.dataId']
+    ...['spring.config.import', 'spring.config.activate.on-profile', 'server.ssl.enabled', 'config.nacos.dataId'],
+    'registry.metadata.external'
   ]
   for (const key of keys) {
     const files = { 'a.properties': `config.type=nacos\nserver.port=7100\n#---\n${key}=\${STAGE}` }
