@@ -1,17 +1,18 @@
 // `fastify-seata migrate`: creates and updates the client's tables and triggers in the database of an application.
 import { Option } from 'commander'
-import { checkDatabase } from '../client/at/migration.ts'
+import { checkDatabase, type Findings } from '../client/at/migration.ts'
 import { databaseOf } from '../client/databases/databases.ts'
 import { OWN_TABLES } from '../client/databases/own-tables.ts'
 import { migrate, migrationSql } from '../client/instance/migrate.ts'
 import { checkXa } from '../client/xa/check.ts'
 import { type Format, formatOption, isPostgres, printFindings, scriptOf, withPool } from './common/app-database.ts'
 import type { Command, Context } from './common/command.ts'
+import { plain, type Terminal } from './common/terminal.ts'
 
 const HELP =
   'Creates and updates the tables and triggers that the client for Node.js needs in the database of a service. Run this command after your own migrations. You can safely run it more than once.'
 
-type Flags = { mode?: 'at' | 'xa'; print?: boolean; format?: Format; adaptTriggers?: boolean }
+type Flags = { mode?: 'at' | 'xa' | 'tcc'; print?: boolean; format?: Format; adaptTriggers?: boolean }
 
 export function defineMigrate(command: Command, { terminal }: Context): void {
   command
@@ -22,8 +23,8 @@ export function defineMigrate(command: Command, { terminal }: Context): void {
     .addOption(
       new Option(
         '--mode <mode>',
-        '"xa" creates no triggers, and checks that the database is fit for XA (default: "at")'
-      ).choices(['at', 'xa'])
+        'only "at" adds triggers. "tcc" creates the tables for TCC actions, saga steps, messages and idempotency keys. "xa" also checks that the database is fit for XA (default: "at")'
+      ).choices(['at', 'xa', 'tcc'])
     )
     .option('--print', 'print the SQL, and change nothing')
     .addOption(formatOption().implies({ print: true }))
@@ -36,8 +37,19 @@ export function defineMigrate(command: Command, { terminal }: Context): void {
         if (mode === 'xa') {
           for (const warning of await checkXa(databaseOf(pool))) terminal.print(`WARNING    ${warning}`)
           terminal.print('The database is ready for XA')
-        } else printFindings(terminal, await checkDatabase(pool))
+        } else if (mode === 'tcc') terminal.print("The client's tables are ready, and no triggers were added")
+        else printAt(terminal, await checkDatabase(pool))
         if (!isPostgres(url)) terminal.print(`Tell your migration tool to ignore: ${OWN_TABLES.join(', ')}`)
       })
     )
+}
+
+function printAt(terminal: Terminal, findings: Findings): void {
+  printFindings(terminal, findings)
+  const names = findings.withTriggers
+  if (names.length === 0) return
+  terminal.print(plain(`These tables have the triggers of AT mode: ${names.join(', ')}`))
+  terminal.print(
+    'If no service uses AT, apply the SQL from "fastify-seata at-sql URL --remove", and use --mode tcc or xa'
+  )
 }

@@ -31,6 +31,8 @@ export async function atRemovalSql(pool: DatabasePool): Promise<string[]> {
 export interface Findings extends Pick<Installation, 'warnings'> {
   /** Each table, and why the user of the pool cannot write it in global transactions. */
   readonly tables: readonly Pick<Table, 'name' | 'problem'>[]
+  /** The names of those that have our triggers. */
+  readonly withTriggers: readonly string[]
 }
 
 /** Rejects with SEATA_AT_UNAVAILABLE if no table can be written. */
@@ -41,7 +43,8 @@ export async function checkDatabase(pool: DatabasePool): Promise<Findings> {
   try {
     const { tables, otherTables, undoLog, warnings } = await engine.inspect()
     await database.transaction((session) => new UndoLog(undoLog, database.dialect).checkPrivileges(session))
-    return { tables: [...tables, ...otherTables].sort((a, b) => (a.name < b.name ? -1 : 1)), warnings }
+    const withTriggers = tables.map(({ name }) => name)
+    return { tables: [...tables, ...otherTables].sort((a, b) => (a.name < b.name ? -1 : 1)), withTriggers, warnings }
   } finally {
     await databases.close()
   }

@@ -92,7 +92,7 @@ export interface MessageContext {
 }
 
 export interface AfterCommitDefinition<Input> {
-  /** A database that `migrate` has prepared. Default: the client's `pool`. */
+  /** A database that `migrate --mode tcc` has prepared. Default: the client's `pool`. */
   readonly outbox?: DatabasePool | undefined
   /** Gets the input after JSON. If it throws, it is called again later, unless it throws NeedsOperator. */
   readonly run: (input: Input, context: MessageContext) => unknown

@@ -89,7 +89,7 @@ export async function checkTable(database: Database, name: TableName): Promise<v
   const { dialect } = database
   const { table } = sqlFor(dialect, name)
   await database.query(`SELECT id FROM ${table} WHERE 1 = 0`).catch((cause) => {
-    const remedy = `run "fastify-seata migrate URL", or apply the SQL from "fastify-seata fence-sql ${dialect} --all"`
+    const remedy = `run "fastify-seata migrate URL --mode tcc", or apply the SQL from "fastify-seata fence-sql ${dialect} --all"`
     const text = isMissingTable(cause)
       ? `the database has no table ${table}: ${remedy}`
       : `the table ${table} cannot be read: ${cause.message || cause.code}`

@@ -10,8 +10,11 @@ import { query, queryableOf } from '../databases/mysql-driver.ts'
 import { checkXa } from '../xa/check.ts'
 
 export interface MigrateOptions {
-  /** With `xa`, no table gets triggers, and `migrate` checks that the database is fit for XA. Default: `at`. */
-  readonly mode?: 'at' | 'xa' | undefined
+  /**
+   * Only `at`, the default, adds triggers. `tcc` is for TCC actions, saga steps, messages and idempotency keys. `xa`
+   * creates the same tables, and checks that the database is fit for XA.
+   */
+  readonly mode?: 'at' | 'xa' | 'tcc' | undefined
   /** Those that get triggers. Default: all that can be undone. */
   readonly tables?: readonly string[] | undefined
   /** Also change the application's own triggers, so that they do not fire in a rollback. */
@@ -27,12 +30,12 @@ const TURN_WAIT_SECONDS = 600
 export async function migrationSql(pool: DatabasePool, options: MigrateOptions = {}): Promise<string[]> {
   checkKeys('the options of the migration', options, ['mode', 'tables', 'adaptTriggers'])
   const { mode = 'at', tables, adaptTriggers = false } = options
-  if (mode !== 'at' && mode !== 'xa') throw invalidOption('mode', 'at or xa')
-  if (mode === 'xa' && (tables || adaptTriggers))
-    throw invalidOption('tables and adaptTriggers', 'left out with the mode xa, which has no triggers')
+  if (!['at', 'xa', 'tcc'].includes(mode)) throw invalidOption('mode', 'at, xa or tcc')
+  if (mode !== 'at' && (tables || adaptTriggers))
+    throw invalidOption('tables and adaptTriggers', `left out with the mode ${mode}, which has no triggers`)
   if (typeof adaptTriggers !== 'boolean') throw invalidOption('adaptTriggers', 'true or false')
   const own = tablesSql(databaseOf(pool).dialect).map((sql) => sql.replace(/;$/, ''))
-  return mode === 'xa' ? own : [...own, ...(await atSql(pool, tables, { adaptTriggers }))]
+  return mode !== 'at' ? own : [...own, ...(await atSql(pool, tables, { adaptTriggers }))]
 }
 
 /** Call it after the application's own migrations. It may be repeated, also under load and by several processes at once. */

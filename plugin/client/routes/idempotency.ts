@@ -15,7 +15,7 @@ import type { ExchangeOptions } from './exchange.ts'
 import { discard, removeHeader, withStatus } from './response.ts'
 
 export interface IdempotencyOptions {
-  /** A database that `migrate` has prepared, the same for all routes. Default: the client's `pool`. */
+  /** A database that `migrate --mode tcc` has prepared, the same for all routes. Default: the client's `pool`. */
   readonly pool?: DatabasePool | undefined
   /** Names the caller, such as the id of the user. Callers with the same scope can get each other's responses. It runs after all `preHandler` hooks. */
   readonly scope: (request: FastifyRequest) => string | number | bigint | Promise<string | number | bigint>

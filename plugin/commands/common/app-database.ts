@@ -29,7 +29,7 @@ export function scriptOf(url: string, statements: readonly string[], format: For
   return statements.map((sql) => `${sql};`).join(format === 'drizzle' ? '\n--> statement-breakpoint\n' : '\n\n')
 }
 
-export function printFindings(terminal: Terminal, { tables, warnings }: Findings): void {
+export function printFindings(terminal: Terminal, { tables, warnings }: Omit<Findings, 'withTriggers'>): void {
   for (const { name, problem } of tables)
     terminal.print(plain(problem ? `NOT READY  ${name}: ${problem}` : `ready      ${name}`))
   for (const warning of warnings) terminal.print(plain(`WARNING    ${warning}`))

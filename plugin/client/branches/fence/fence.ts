@@ -60,7 +60,7 @@ export class Fence {
     } catch (cause) {
       const { code = '', message } = cause as NodeJS.ErrnoException
       const text = isMissingTable(cause)
-        ? `the database has no table tcc_fence_log: run "fastify-seata migrate URL", or apply the SQL from "fastify-seata fence-sql ${dialect}"`
+        ? `the database has no table tcc_fence_log: run "fastify-seata migrate URL --mode tcc", or apply the SQL from "fastify-seata fence-sql ${dialect}"`
         : `the table tcc_fence_log cannot be read: ${message || code}`
       throw new SeataError('SEATA_FENCE_UNAVAILABLE', text, { cause })
     }

@@ -1,5 +1,8 @@
 // `migrate`, as a command and as a function.
-import { migrate, seataTables } from '../../../../plugin/client/index.ts'
+
+import { checkTable } from '../../../../plugin/client/branches/tables.ts'
+import { databaseOf } from '../../../../plugin/client/databases/databases.ts'
+import { atRemovalSql, migrate, seataTables } from '../../../../plugin/client/index.ts'
 import { TABLE as STORE_TABLE } from '../../../../tc-core/storage/sql/dialect.ts'
 import { startApp } from '../../../support/app.ts'
 import { runCommand } from '../../../support/command.ts'
@@ -17,7 +20,7 @@ atTest('migrate runs in several processes at once, and again while a transaction
     await database.sql('ALTER TABLE stock ADD note INT; CREATE TABLE loose (n INT)')
     t.regex(
       (await runCommand(['migrate', database.url])).join('\n'),
-      /^NOT READY .*loose.*\nready .*stock.*\n1 of 2 tables are ready(\nTell.*)?$/
+      /^NOT READY .*loose.*\nready .*stock.*\n1 of 2 tables are ready\nThese tables have the triggers of AT mode: \S*stock\S*\nIf no.*(\nTell.*)?$/
     )
     await pool.query('UPDATE stock SET note = 1')
   })
@@ -55,4 +58,24 @@ atTest(
     )
   },
   'postgres'
+)
+
+atTest(
+  'the advice for a missing table adds no triggers, and removing triggers keeps that table',
+  async (t, database) => {
+    await database.sql('CREATE TABLE untouched (id INT PRIMARY KEY)')
+    const pool = database.pool(1)
+    const check = () => checkTable(databaseOf(pool), 'outbox')
+    const triggers = () =>
+      database.sql("SELECT 1 FROM information_schema.triggers WHERE event_object_table = 'untouched'")
+    const [, flags] = /migrate URL ([^"]+)/.exec((await t.throwsAsync(check)).message)!
+    await runCommand(['migrate', database.url, ...flags!.split(' ')])
+    await check()
+    t.deepEqual(await triggers(), [])
+    await migrate(pool)
+    t.notDeepEqual(await triggers(), [])
+    for (const sql of await atRemovalSql(pool)) await database.sql(sql)
+    await check()
+    t.deepEqual([await triggers(), await database.sql('SELECT 1 FROM tcc_fence_log')], [[], []])
+  }
 )
