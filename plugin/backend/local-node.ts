@@ -26,7 +26,11 @@ export function localBackend({ config, logger, metadata, tracing, audit }: Local
     fragments: config.fragments,
     lockParts: config.lockParts,
     ...fragmentSettingsOf(config),
-    history: { days: config.historyDays, bytes: config.historyBytes },
+    history: {
+      days: config.historyDays,
+      bytes: config.historyBytes,
+      isChosen: config.sources?.historyBytes !== undefined
+    },
     logger,
     audit,
     metrics,

@@ -121,6 +121,7 @@ export async function openNode(
     historySettings: HistorySettings.of({
       days: config.historyDays,
       bytes: config.historyBytes,
+      isChosen: config.sources?.historyBytes !== undefined,
       fragments: config.fragments
     }),
     logger: app.log,

@@ -13,6 +13,8 @@ export interface HistoryLimits {
 }
 
 export interface HistoryOptions extends HistoryLimits {
+  /** Somebody has set the size, even if to its default. */
+  readonly isChosen?: boolean
   /** Number of fragments that share the space. */
   readonly fragments: number
   /** A transaction that took longer is notable (ms). */
@@ -64,6 +66,7 @@ export class HistorySettings {
   readonly following: readonly [TokenBucket, TokenBucket]
   /** Space of all fragments. */
   readonly #total: number
+  readonly #isChosen: boolean
   #fragments = 1
   #store: StoreSize = { quotaBytes: null, shards: 1 }
 
@@ -84,6 +87,7 @@ export class HistorySettings {
     this.packer = packer
     this.ms = days * DAY_MS
     this.#total = options.bytes
+    this.#isChosen = options.isChosen ?? false
     this.share(fragments)
     this.perSecond = [ordinaryPerSecond, notablePerSecond]
     this.leading = [new TokenBucket(ordinaryPerSecond), new TokenBucket(notablePerSecond)]
@@ -102,7 +106,7 @@ export class HistorySettings {
 
   get #ownBytes(): number {
     const quota = this.#store.quotaBytes ?? Number.POSITIVE_INFINITY
-    const share = this.#total === DEFAULT_HISTORY.bytes ? OF_QUOTA.byDefault : OF_QUOTA.chosen * this.#store.shards
+    const share = this.#isChosen ? OF_QUOTA.chosen * this.#store.shards : OF_QUOTA.byDefault
     return (this.#total > quota * share ? quota * OF_QUOTA.instead : this.#total) / this.#fragments
   }
 
