@@ -1,5 +1,4 @@
 // The ends of the certificates that this process uses, as a metric and as a fact for the alerts.
-import { RENEWAL_MS } from '../../tc-core/base/limits.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 import type { Facts } from '../problems/rules.ts'
 import type { Expiry } from '../security/tls/expiry.ts'
@@ -29,13 +28,19 @@ export function watchCertificate({
 }: CertificateContext): () => Facts {
   const files = certificateFilesOf({ ...config, ...(worker.kv && { kv: worker.kv }) })
   // What counts is the certificate in use, which stays if its new file is refused.
-  if (tls) files.unshift({ name: `${config.tlsCert} (tlsCert)`, expires: () => Date.parse(tls.health.expires) })
+  if (tls)
+    files.unshift({
+      name: `${config.tlsCert} (tlsCert)`,
+      expires: () => Date.parse(tls.health.expires),
+      needsRenewal: () => tls.health.trouble !== null
+    })
   // Workers share their files, so the first one reports for all.
   if (files.length === 0 || worker.number > 1) return () => ({})
-  const ends = () => files.map((file) => ({ file: file.name, at: file.expires() })).sort((a, b) => a.at - b.at)
+  const ends = (some = files) =>
+    some.map((file) => ({ file: file.name, at: file.expires() })).sort((a, b) => a.at - b.at)
   families.push(certificateGauge(() => ends()[0]!.at))
   return () => {
-    const [first, ...others] = ends().filter(({ at }) => at - Date.now() <= RENEWAL_MS)
+    const [first, ...others] = ends(files.filter((file) => file.needsRenewal()))
     if (!first) return {}
     const expires = new Date(first.at).toISOString()
     return { expiring: { name, file: first.file, expires, others: others.map(({ file }) => file).join(', ') } }

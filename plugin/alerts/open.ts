@@ -81,7 +81,11 @@ export async function nodeAlerts(scope: FastifyInstance, context: NodeContext): 
     store,
     databases,
     resources,
-    facts: () => ({ ...certificate?.(), findings: watchers.flatMap(({ findings }) => findings) }),
+    facts: () => ({
+      ...certificate?.(),
+      ...(context.hasGateway && { loads: [] }),
+      findings: watchers.flatMap(({ findings }) => findings)
+    }),
     sends: config.alertUrl !== ''
   })
   await startAlerts(context, source, () => '')

@@ -22,14 +22,21 @@ export function certificateOf(stream: ByteStream): PeerCertificate | null {
   return { commonName: [subject.CN ?? ''].flat()[0] ?? '', dnsNames: dnsNamesIn(subjectaltname) }
 }
 
-/** When a certificate expires (Unix ms). */
-export function endOf(certificate: PeerCertificateOfNode | null): number | undefined {
-  return Date.parse(certificate?.valid_to ?? '') || undefined
+/** When a certificate begins and expires (Unix ms). */
+export interface Validity {
+  readonly certificateStart: number
+  readonly certificateEnd: number
+}
+
+export function validityOf(certificate: PeerCertificateOfNode | null): Validity | undefined {
+  const certificateStart = Math.max(0, Date.parse(certificate?.valid_from ?? '') || 0)
+  const certificateEnd = Date.parse(certificate?.valid_to ?? '')
+  return certificateEnd ? { certificateStart, certificateEnd } : undefined
 }
 
 /** The same for the other end of a connection; undefined if it is not encrypted. */
-export function peerEndOf(socket: unknown): number | undefined {
-  return socket instanceof TLSSocket ? endOf(socket.getPeerCertificate()) : undefined
+export function peerValidityOf(socket: unknown): Validity | undefined {
+  return socket instanceof TLSSocket ? validityOf(socket.getPeerCertificate()) : undefined
 }
 
 /**

@@ -164,5 +164,11 @@ export const MAX_I32 = 2 ** 31 - 1
 /** The stores of a cluster, with the first one. Every node has connections to each. */
 export const MAX_STORES = 32
 
-/** Operators are warned so long before a certificate expires (ms). */
-export const RENEWAL_MS = 14 * 24 * 60 * 60 * 1000
+const RENEWAL_MS = 14 * 24 * 60 * 60 * 1000
+/** Tools renew a certificate when a half or a third of its lifetime is left. */
+const RENEWAL_SHARE = 0.2
+
+/** From when on operators are warned of a certificate's end. All are Unix ms. Nodes before 0.10 do not tell the start. */
+export function renewalTime(start: number | undefined, end: number): number {
+  return end - Math.min(RENEWAL_MS, (end - (start ?? 0)) * RENEWAL_SHARE)
+}

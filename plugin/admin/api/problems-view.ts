@@ -1,6 +1,7 @@
 // The problems of a cluster now, from other answers of the API. `fastify-seata status` uses it too, so it works with gateways of earlier versions.
 import type { OVERVIEW, Ranking } from '../../../gateway/operations/operations.ts'
 import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
+import { processOf } from '../../../tc-core/cluster/metadata/transient.ts'
 import type { OpenAlert } from '../../alerts/open-alerts.ts'
 import type { ClockReading } from '../../problems/clocks.ts'
 import { type Finding, found, readFindings, subjectsOf } from '../../problems/finding.ts'
@@ -104,7 +105,8 @@ function* unknownIn({ cluster, status, overview, errors }: Answers, findings: re
     storeDoubts(cluster).size > 0 ||
     findings.some(({ kind }) => ['store-outage', 'no-leader', 'no-nodes', 'node-failing', 'upstream'].includes(kind))
   if (!status) yield unknown('alerts', errors.status)
-  for (const name of status?.unreachable ?? []) yield unknown(`process ${name}`, 'no answer over HTTP')
+  for (const name of new Set(status?.unreachable?.map(processOf)))
+    yield unknown(`process ${name}`, 'no answer over HTTP')
   if (isStopped) return
   if (!overview) yield unknown('transactions', errors.overview)
   for (const fragment of overview?.unavailable ?? []) yield unknown(`fragment ${fragment}`, 'no answer from its leader')

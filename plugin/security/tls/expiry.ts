@@ -1,5 +1,4 @@
 // Says in time that the certificate of this process is about to expire.
-import { RENEWAL_MS } from '../../../tc-core/base/limits.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import type { Identity } from './identity.ts'
 
@@ -10,35 +9,42 @@ export interface Expiry {
 }
 
 const DAY_MS = 24 * 60 * 60 * 1000
+/** A certificate may last only an hour. */
+const CHECK_MS = 60_000
 
 export class ExpiryWatch {
   readonly #identity: () => Identity
   readonly #logger: Logger
   readonly #timer: NodeJS.Timeout
+  /** The end and the days left at the last warning, so that there is one a day. */
+  #logged: string | null = null
 
   constructor(identity: () => Identity, logger: Logger) {
     this.#identity = identity
     this.#logger = logger
     this.#warn()
-    this.#timer = setInterval(() => this.#warn(), DAY_MS).unref()
+    this.#timer = setInterval(() => this.#warn(), CHECK_MS).unref()
   }
 
   get state(): Expiry {
-    const { expires } = this.#identity()
+    const { expires, renewAt } = this.#identity()
     const date = new Date(expires).toISOString()
     const left = expires - Date.now()
     const trouble =
-      left > RENEWAL_MS
+      Date.now() < renewAt
         ? null
         : left <= 0
           ? `the certificate has expired on ${date}`
-          : `the certificate expires in ${Math.floor(left / DAY_MS)} days, on ${date}`
+          : `the certificate expires in ${left < DAY_MS ? 'less than a day' : `${Math.floor(left / DAY_MS)} days`}, on ${date}`
     return { expires: date, trouble }
   }
 
   #warn(): void {
     const { trouble, expires } = this.state
-    if (trouble !== null) this.#logger.warn({ expires }, trouble)
+    const key = `${expires} ${Math.floor((Date.parse(expires) - Date.now()) / DAY_MS)}`
+    if (trouble === null || key === this.#logged) return
+    this.#logged = key
+    this.#logger.warn({ expires }, trouble)
   }
 
   close(): void {

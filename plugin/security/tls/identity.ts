@@ -1,15 +1,29 @@
 // The certificate and key of this process, and the authorities that it trusts, from PEM files as people have them.
 import { constants, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
+import { renewalTime } from '../../../tc-core/base/limits.ts'
 
-export interface Identity {
+/** Of several certificates, in Unix ms. */
+export interface Deadlines {
+  /** When the first of them expires. */
+  readonly expires: number
+  /** From when on one of them should have been renewed. */
+  readonly renewAt: number
+}
+
+export function deadlinesOf(all: readonly X509Certificate[]): Deadlines {
+  return {
+    expires: Math.min(...all.map(({ validTo }) => Date.parse(validTo))),
+    renewAt: Math.min(...all.map(({ validFrom, validTo }) => renewalTime(Date.parse(validFrom), Date.parse(validTo))))
+  }
+}
+
+export interface Identity extends Deadlines {
   readonly options: SecureContextOptions
   /** For connections that this process opens. */
   readonly context: SecureContext
   /** The certificate of this process; null if it only trusts others. */
   readonly certificate: X509Certificate | null
-  /** When the first certificate of the chain expires (Unix time in ms). */
-  readonly expires: number
 }
 
 /** Throws an error that says what is wrong. The files may be the same one. Without `ca`, the authorities are those that Node.js trusts. */
@@ -28,7 +42,7 @@ export function readIdentity(cert: Buffer | null, key: Buffer | null, ca: Buffer
     options,
     context: createSecureContext(options),
     certificate: own?.chain[0] ?? null,
-    expires: Math.min(...(own?.chain ?? []).map(({ validTo }) => Date.parse(validTo)))
+    ...deadlinesOf(own?.chain ?? [])
   }
 }
 

@@ -11,6 +11,9 @@ export const isTransient = (name: string) => name.startsWith(PREFIX)
 /** The name of the gateway in the process of a transient node. */
 export const gatewayOf = (name: string) => name.slice(PREFIX.length)
 
+/** The one name of a peer, given that of its node or of its gateway. Other names stay. */
+export const processOf = (name: string): string => (isTransient(name) ? gatewayOf(name) : name)
+
 /** The most transient members without replicas that a new peer leaves in the cluster if it finds none of them running. */
 export const MAX_LEFTOVERS = 16
 

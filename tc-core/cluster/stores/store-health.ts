@@ -16,6 +16,7 @@ const MEMBER = object(
   {
     unsafe: list(text('A setting and its remedy'), 'Settings with which it can lose confirmed writes'),
     certificateEnd: time('When the certificate that it presents expires, if that is verified'),
+    certificateStart: time('Since when that certificate is valid'),
     refusedLogin: text('Why it refuses new logins. Open connections may still work')
   }
 )

@@ -46,6 +46,7 @@ export interface StoreMember {
   readonly servesAlone?: boolean
   /** When the certificate that it presents expires (Unix ms). Only if we verify it. */
   readonly certificateEnd?: number
+  readonly certificateStart?: number
   /** Why it refuses new logins. Open connections may still work. */
   readonly refusedLogin?: string
   /** Its settings that can lose confirmed writes, each with its remedy: `it has no append-only file: set appendonly yes`. */

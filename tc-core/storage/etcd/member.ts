@@ -4,7 +4,7 @@ import { isIP, type Socket } from 'node:net'
 import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls'
 import { Channel, type ChannelOptions, credentials, Metadata, status } from '@grpc/grpc-js'
 import { parseAddress } from '../../base/address.ts'
-import { peerEndOf } from '../../base/certificate.ts'
+import { peerValidityOf, type Validity } from '../../base/certificate.ts'
 import type { StoreFailureKind } from '../../base/store-failure.ts'
 import { kindOfError } from '../common/port.ts'
 import { readTlsFiles, type TlsFiles } from '../common/tls-files.ts'
@@ -102,7 +102,7 @@ export class EtcdMember {
   id = ''
   leader = ''
   /** See StoreMember. */
-  certificateEnd: number | undefined
+  validity: Validity | undefined
   /** The connection was refused. */
   #refusedConnection = false
   readonly #tls: TlsFiles | null
@@ -121,7 +121,7 @@ export class EtcdMember {
   /** Connects. This or `ready` must come before any call. */
   async open(ms: number): Promise<void> {
     const context = this.#tls && this.#secureContext(this.#tls, ms)
-    this.certificateEnd = await probeHttp2(this.address, context, ms).catch((error: NodeJS.ErrnoException) => {
+    this.validity = await probeHttp2(this.address, context, ms).catch((error: NodeJS.ErrnoException) => {
       this.#refusedConnection = error.code === 'ECONNREFUSED'
       // Permanent: an untrusted certificate stays untrusted.
       const code = /CERT|SIGNATURE/.test(error.code ?? '') ? status.FAILED_PRECONDITION : status.UNAVAILABLE
@@ -135,7 +135,7 @@ export class EtcdMember {
   async rereadCertificate(ms: number): Promise<void> {
     if (!this.#tls) return
     try {
-      this.certificateEnd = await probeHttp2(this.address, this.#secureContext(this.#tls, ms), ms)
+      this.validity = await probeHttp2(this.address, this.#secureContext(this.#tls, ms), ms)
     } catch {
       // It may have expired, and then the warning has to stay.
     }
@@ -275,16 +275,16 @@ function channelTo(address: string, context: SecureContext | null): Channel {
 /**
  * Resolves when the server at this address speaks HTTP/2. A frozen process accepts connections and then says nothing; a gRPC channel to it would stay
  * in the connecting state forever, and closing the channel would not release the socket.
- * @returns the end of its certificate
+ * @returns the validity of its certificate
  */
-function probeHttp2(address: string, secureContext: SecureContext | null, ms: number): Promise<number | undefined> {
+function probeHttp2(address: string, secureContext: SecureContext | null, ms: number): Promise<Validity | undefined> {
   return new Promise((resolve, reject) => {
     const session = secureContext ? connect(`https://${address}`, { secureContext }) : connect(`http://${address}`)
     let socket: Socket | undefined
-    let certificateEnd: number | undefined
+    let validity: Validity | undefined
     session.once('connect', (_, connected) => {
       socket = connected
-      certificateEnd = peerEndOf(connected)
+      validity = peerValidityOf(connected)
     })
     const end = (error?: Error) => {
       clearTimeout(timer)
@@ -292,7 +292,7 @@ function probeHttp2(address: string, secureContext: SecureContext | null, ms: nu
       // The session waits for its last write, which never ends after a refused certificate.
       if (error) setImmediate(() => socket?.destroy())
       if (error) reject(error)
-      else resolve(certificateEnd)
+      else resolve(validity)
     }
     const timer = setTimeout(() => end(new Error(`no connection within ${ms} ms`)), ms)
     session.once('remoteSettings', () => end())

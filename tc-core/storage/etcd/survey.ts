@@ -74,8 +74,8 @@ export class EtcdSurvey {
     return this.#listed.map((listed) => {
       const answer = answerOf(listed)
       if (!answer) return silent(listed, results.get(listed.addresses[0] ?? ''))
-      const certificateEnd = this.#connections.get(answer.address)?.member.certificateEnd
-      return { ...living(listed, answer, newest), ...(certificateEnd && { certificateEnd }) }
+      const validity = this.#connections.get(answer.address)?.member.validity
+      return { ...living(listed, answer, newest), ...validity }
     })
   }
 

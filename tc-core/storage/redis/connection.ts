@@ -4,7 +4,7 @@
 import { isIP } from 'node:net'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { createClient, ErrorReply, RESP_TYPES } from 'redis'
-import { endOf } from '../../base/certificate.ts'
+import { type Validity, validityOf } from '../../base/certificate.ts'
 import { systemRuntime } from '../../base/runtime.ts'
 import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
 import { withDeadline } from '../../base/timing.ts'
@@ -79,7 +79,7 @@ function identityOf(hosts: readonly string[], seen: OnCertificate) {
 export class Connection {
   readonly node: string
   /** See StoreMember. */
-  readonly certificateEnd: number | undefined
+  readonly validity: Validity | undefined
   readonly #client: ReturnType<typeof clientTo>
   readonly #commandMs: number
   /** Send times of the commands in flight, oldest first. */
@@ -87,8 +87,8 @@ export class Connection {
   #deadline: NodeJS.Timeout | null = null
   #fault: StoreFailure | null = null
 
-  private constructor(node: string, client: ReturnType<typeof clientTo>, commandMs: number, certificateEnd?: number) {
-    this.certificateEnd = certificateEnd
+  private constructor(node: string, client: ReturnType<typeof clientTo>, commandMs: number, validity?: Validity) {
+    this.validity = validity
     this.node = node
     this.#client = client
     this.#commandMs = commandMs
@@ -97,8 +97,8 @@ export class Connection {
 
   /** Rejects with CredentialsRefused, or with another error if the node cannot be reached. */
   static async open(node: string, address: Login, tuning: Limits): Promise<Connection> {
-    let certificateEnd: number | undefined
-    const client = clientTo(node, address, tuning, (certificate) => (certificateEnd = endOf(certificate)))
+    let validity: Validity | undefined
+    const client = clientTo(node, address, tuning, (certificate) => (validity = validityOf(certificate)))
     client.on('error', ignore)
     let timedOut = false
     const connecting = client.connect()
@@ -116,7 +116,7 @@ export class Connection {
       const kind = error instanceof ErrorReply ? kindOfReply(error.message) : kindOfError(error)
       throw new StorageError(messageOf(error as Error), { kind })
     }
-    return new Connection(node, client, tuning.commandMs, certificateEnd)
+    return new Connection(node, client, tuning.commandMs, validity)
   }
 
   get up(): boolean {

@@ -50,7 +50,7 @@ export class RedisSurvey {
       const bytes = (field: string) => Number(new RegExp(`^${field}:(\\d+)`, 'm').exec(info)?.[1]) || null
       const config = /^aof_enabled:/m.test(info) ? await this.#configOf(connection) : null
       const refusedLogin = this.#refusals.get(connection)
-      const { certificateEnd } = connection
+      const { validity } = connection
       const member: StoreMember = {
         ...about,
         role: leads ? 'leader' : 'follower',
@@ -59,7 +59,7 @@ export class RedisSurvey {
         quotaBytes: bytes('maxmemory'),
         unsafe: unsafeSettings(info, config, this.#address.isDurable),
         ...evictableIn(info),
-        ...(certificateEnd && { certificateEnd }),
+        ...validity,
         ...(refusedLogin && { refusedLogin }),
         ...(this.#isCluster && { servesAlone: true })
       }

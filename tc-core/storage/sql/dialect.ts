@@ -1,5 +1,7 @@
 // What the SQL store needs of a kind of database. Each call is one statement, and commits by itself.
+
 import type { Socket } from 'node:net'
+import type { Validity } from '../../base/certificate.ts'
 import type { StoreFailureKind } from '../../base/store-failure.ts'
 import type { Expected, Replication } from '../common/port.ts'
 import type { Server, SqlAddress } from './url.ts'
@@ -25,8 +27,8 @@ export interface Settings {
 }
 
 export interface Connection {
-  /** When the server's certificate expires (Unix ms). */
-  readonly certificateEnd?: number | undefined
+  /** Of the server's certificate. */
+  readonly validity?: Validity | undefined
   /** Finds or creates the table, and checks it. To be called once, before all calls that use it. */
   prepare(): Promise<void>
   isReadOnly(): Promise<boolean>

@@ -1,7 +1,7 @@
 // The SQL store on MySQL and MariaDB. It avoids INSERT IGNORE, which cuts values, and the row count of ON DUPLICATE KEY, which depends on the driver.
 import { once } from 'node:events'
 import type { Connection as Client, QueryError, ResultSetHeader } from 'mysql2/promise'
-import { peerEndOf } from '../../base/certificate.ts'
+import { peerValidityOf } from '../../base/certificate.ts'
 import type { StoreFailureKind } from '../../base/store-failure.ts'
 import { readTlsFiles } from '../common/tls-files.ts'
 import { type Connection, type Dialect, missingDriver, type Row, SetupError, TABLE } from './dialect.ts'
@@ -88,7 +88,7 @@ export async function mysql(): Promise<Dialect> {
       await client.query('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED')
       // Otherwise a delete logs each value again. MySQL wants a privilege for this.
       await client.query("SET SESSION binlog_row_image = 'MINIMAL'").catch(() => {})
-      return { ...connectionOf(client), certificateEnd: peerEndOf(Reflect.get(core, 'stream')) }
+      return { ...connectionOf(client), validity: peerValidityOf(Reflect.get(core, 'stream')) }
     },
     classify,
     kindOf(error) {

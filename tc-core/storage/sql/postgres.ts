@@ -1,7 +1,7 @@
 // The SQL store on PostgreSQL. Behind PgBouncer, each statement may go to another backend. So only direct connections
 // get settings and prepared statements.
 import type { Client, DatabaseError } from 'pg'
-import { peerEndOf } from '../../base/certificate.ts'
+import { peerValidityOf } from '../../base/certificate.ts'
 import type { StoreFailureKind } from '../../base/store-failure.ts'
 import { StorageError } from '../common/port.ts'
 import { readTlsFiles } from '../common/tls-files.ts'
@@ -87,7 +87,7 @@ export async function postgres(): Promise<Dialect> {
         stream: () => socket
       })
       await client.on('error', () => {}).connect()
-      return { ...connectionOf(client, table, searchPath), certificateEnd: peerEndOf(client.connection.stream) }
+      return { ...connectionOf(client, table, searchPath), validity: peerValidityOf(client.connection.stream) }
     },
     classify,
     kindOf(error) {

@@ -1,7 +1,9 @@
 // Chooses one of the listed servers for all connections of a process. Several may accept writes: the nodes of Galera,
 // two proxies, but also two asynchronous masters, or a former primary that has booted again.
+
 import { randomUUID } from 'node:crypto'
 import { formatAddress } from '../../base/address.ts'
+import type { Validity } from '../../base/certificate.ts'
 import { systemRuntime as clock } from '../../base/runtime.ts'
 import { withDeadline } from '../../base/timing.ts'
 import type { Dialect } from './dialect.ts'
@@ -26,7 +28,7 @@ export class ServerChoice {
   /** Set while another server accepts writes, and has other data. */
   conflict: string | null = null
   /** See StoreMember. As of the last login to the chosen server. */
-  certificateEnd: number | undefined
+  validity: Validity | undefined
   readonly #dialect: Dialect
   readonly #address: SqlAddress
   readonly #sessions = new Set<Session>()
@@ -63,7 +65,7 @@ export class ServerChoice {
     owner.add(session)
     await session.open(this.#dialect, this.#address, ms)
     if (server === this.server && this.#address.tlsMode.startsWith('verify'))
-      this.certificateEnd = session.connection.certificateEnd
+      this.validity = session.connection.validity
     return session
   }
 

@@ -198,7 +198,7 @@ class SqlStorage implements Storage {
     this.#choice.watch()
     this.#logins.watch(() => this.#choice.tryLogin())
     const refusedLogin = this.#logins.refusal
-    const { server, conflict, certificateEnd } = this.#choice
+    const { server, conflict, validity } = this.#choice
     const address = nameOf(server)
     const unknown = { lag: null, usedBytes: null, quotaBytes: null }
     return [
@@ -209,7 +209,7 @@ class SqlStorage implements Storage {
           role: trouble === null ? 'leader' : 'unknown',
           trouble,
           ...unknown,
-          ...(certificateEnd && { certificateEnd }),
+          ...validity,
           ...(refusedLogin && { refusedLogin }),
           unsafe: this.#settings.unsafe.concat(conflict ?? [])
         }

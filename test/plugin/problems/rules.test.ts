@@ -8,6 +8,7 @@ import { KIND_NAMES } from '../../../plugin/problems/kinds.ts'
 import { listOf } from '../../../plugin/problems/list.ts'
 import { areLedWithout, type Facts, findProblems } from '../../../plugin/problems/rules.ts'
 import { errorText } from '../../../tc-core/base/errors.ts'
+import { UNOPENED } from '../../../tc-core/cluster/stores/store-health.ts'
 import { DatabaseUses, MAX_USES, REMEMBERED_MS } from '../../../tc-core/replica/common/database-uses.ts'
 import { summary } from '../../gateway/operations/fake-fragments.ts'
 
@@ -164,4 +165,25 @@ test('others serve only if they lead every fragment', (t) => {
   t.false(othersServe('n2', null))
   t.false(othersServe('n2', 'n1'))
   t.false(othersServe())
+})
+
+test('the node and the gateway of a peer are one overloaded process', (t) => {
+  const loads = ['a', 'peer:a', 'peer:b', 'b'].map((name) => ({ name, cpu: 99, memory: 0 }))
+  t.deepEqual(subjects({ loads }), ['overload process a', 'overload process b'])
+})
+
+test("a store's certificate is a problem in the last fifth of its life, and for at most 14 days", (t) => {
+  const inDays = (days: number) => Date.now() + days * 86_400_000
+  const warns = (start: number | null, end: number) => {
+    const member = {
+      ...({ name: 'm', address: 'm:1', role: 'leader', trouble: null } as const),
+      ...{ lag: null, usedBytes: null, quotaBytes: null, unsafe: [], certificateEnd: inDays(end) },
+      ...(start !== null && { certificateStart: inDays(start) })
+    }
+    return subjects({ stores: [{ ...UNOPENED, url: 'redis://m:1', members: [member] }] }).includes(
+      'certificate store member m'
+    )
+  }
+  t.deepEqual([warns(0, 1), warns(-0.79, 0.21), warns(-350, 15), warns(null, 15)], [false, false, false, false])
+  t.deepEqual([warns(-0.81, 0.19), warns(-2, -1), warns(-352, 13), warns(null, 13)], [true, true, true, true])
 })

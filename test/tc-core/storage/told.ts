@@ -16,8 +16,8 @@ export const TOLD = {
 
 /** For how long the certificate of the store's only server is still valid. */
 export async function certificateDays(storage: Storage): Promise<number | undefined> {
-  const end = (await storage.members!()!).flat()[0]?.certificateEnd
-  return end && Math.round((end - Date.now()) / 86_400_000)
+  const { certificateStart: start, certificateEnd: end } = (await storage.members!()!).flat()[0] ?? {}
+  return start && end && Math.round((end - Date.now()) / 86_400_000)
 }
 
 /** The title and the advice. */

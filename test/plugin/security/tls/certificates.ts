@@ -34,6 +34,8 @@ export interface CertificateOptions {
   readonly isAuthority?: boolean
   /** From now on; negative: it has expired. */
   readonly days?: number
+  /** Days since it was issued. */
+  readonly age?: number
   readonly type?: 'ec' | 'rsa'
 }
 
@@ -43,6 +45,7 @@ export function createCertificate({
   by,
   isAuthority = by === undefined,
   days = 365,
+  age = 365,
   type = 'ec'
 }: CertificateOptions = {}): Certificate {
   const { privateKey, publicKey } =
@@ -63,7 +66,7 @@ export function createCertificate({
     der(INTEGER, Buffer.from([1, ...crypto.getRandomValues(new Uint8Array(8))])),
     algorithm,
     nameOf(by?.name ?? name),
-    der(SEQUENCE, time(Math.min(0, days) - 1), time(days)),
+    der(SEQUENCE, time(-age), time(days)),
     nameOf(name),
     publicKey.export({ type: 'spki', format: 'der' }),
     der(0xa3, extensions)

@@ -85,17 +85,19 @@ test('options that do not fit together are refused', (t) => {
 test('a certificate that is about to expire is a warning', (t) => {
   const warnings: string[] = []
   const logger = { ...silentLog, warn: (_: object, text: string) => warnings.push(text) }
-  const stateOf = (days: number) => {
-    const { cert, key } = createCertificate({ days })
+  const stateOf = (days: number, age = 365) => {
+    const { cert, key } = createCertificate({ days, age })
     const watch = new ExpiryWatch(() => read(cert, key), logger)
     t.teardown(() => watch.close())
     return watch.state
   }
   t.is(stateOf(15).trouble, null)
+  t.is(stateOf(0.25, 0.75).trouble, null)
   t.deepEqual(warnings, [])
   t.regex(stateOf(13.5).trouble!, /^the certificate expires in 13 days, on 20/)
   t.regex(stateOf(-1).trouble!, /^the certificate has expired on 20/)
-  t.is(warnings.length, 2)
+  t.regex(stateOf(0.19, 0.81).trouble!, /in less than a day/)
+  t.is(warnings.length, 3)
   const early = createCertificate({ name: 'early', names: [], isAuthority: true, by: root, days: 3.5 })
   const { cert, key } = createCertificate({ by: early })
   const { state } = new ExpiryWatch(() => read(cert + early.cert, key), logger)
