@@ -63,3 +63,29 @@ test('a report does not change what a node of 0.8 reads from a decision', (t) =>
   t.deepEqual([workIn(commit), workIn(rollback), reasonIn(rollback)], ['a=3', 'a=3', 'DECLINED'])
   for (const bad of ['a=1\x1b', 'a'.repeat(MAX_REPORT + 1)]) t.is(workIn(withWork('', bad)), '')
 })
+
+test('a long wait for the coordinator is reported, and is no call after a refusal', (t) => {
+  let now = 0
+  const log = new CallLog('pay', { steady: () => now })
+  const wait = (ms: number, isConflict = false) => {
+    const end = log.awaitCoordinator()
+    now += ms
+    end(isConflict)
+  }
+  for (let i = 0; i <= MAX_CALLS; i++) wait(0)
+  wait(9)
+  wait(91, true)
+  t.true(log.isEmpty)
+  log.end(log.begin('bank'), 402)
+  now++
+  wait(500)
+  t.is(log.work(now), 'pay=100&bank=0u&pay=1&the+coordinator=500')
+  t.is(log.reason('HTTP 402', true), 'HTTP 402 in bank')
+  for (let i = 0; i < MAX_CALLS; i++) wait(10)
+  t.true(log.lacksCalls)
+})
+
+test('the report of a timeout names only the calls that are open', (t) => {
+  const log = logOf({ origin: 'stock', start: 0, end: 100 }, { origin: 'pay', start: 100 })
+  t.is(log.work(NOW, true), 'orders=0&stock=100u&pay=1900u&open+pay=0')
+})

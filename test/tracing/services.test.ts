@@ -48,9 +48,10 @@ test('a report names one service, and an inference names all candidates', (t) =>
   t.is(text('orders=40&stock=20&pay=940'), 'pay, phase one')
   t.is(text('orders=40&stock=20&pay=880t&pay=60'), 'pay, its caller or the network between them')
   t.is(text('orders=40&stock=20&bank=880u&pay=60'), 'bank, or a service that it called')
-  t.is(text('orders=40&java=960u'), `${inferred} java, pay`)
-  t.regex(text('orders=40&stock=20&http://pay=940u'), /^pay, phase one\. .* also be http:\/\/pay$/)
-  for (const work of ['', 'orders=x', 'orders=940&pay=60']) t.is(text(work), `${inferred} orders, pay`)
+  t.is(text('orders=40&java=960u'), `${inferred} java, pay, or the coordinator`)
+  t.regex(text('orders=40&stock=20&http://pay=940u'), /^pay, phase one\. .* also be http:\/\/pay, or the coordinator$/)
+  for (const work of ['', 'orders=x', 'orders=940&pay=60'])
+    t.is(text(work), `${inferred} orders, pay, or the coordinator`)
 })
 
 test('each service has one lane with both phases, and nobody waits for the cleanup of AT', (t) => {
@@ -90,4 +91,18 @@ test('the pause before a retry belongs to the XA branch that has failed, not to 
     { kind: 'answer', branch: 'stock', at: 5_000, took: 10, status: DONE }
   ])
   t.like(shares[0], { kind: 'rm', service: 'stock', ms: 4_000 })
+})
+
+test('a reported wait for the coordinator is charged to no service, even if the report lacks one', (t) => {
+  for (const work of ['orders=40&pay=10&the+coordinator=900&pay=50', 'orders=50&the+coordinator=900&orders=50'])
+    t.is(view({ pay: ['TCC', 50] }, [{ ...DECISION, work }]).cause.text, 'The coordinator took 900 of 1,000 ms')
+})
+
+test('a timeout names the calls that were open, and otherwise no service', (t) => {
+  const hint = (work: string) =>
+    view({ stock: ['AT', 50] }, [{ ...DECISION, work }], { status: 'TimeoutRollbacked' }).cause.text.split('. ')[1]
+  t.is(hint('orders=40&stock=20&http://pay=940u&open+http://pay=0'), 'Its call to http://pay was still open')
+  t.is(hint('orders=40&the+coordinator=960&open+the+coordinator=0'), 'It was waiting for the coordinator')
+  for (const work of ['', 'orders=40&http://stock=960u'])
+    t.is(hint(work), 'It may have waited for another service, or for the coordinator')
 })

@@ -117,7 +117,7 @@ longTest('a slow RM, store and application, a lock conflict and a killed leader 
     failover,
     'Slowest',
     'ship-parcel',
-    new RegExp(`^Waiting for a leader took .* because ${killed} was lost`)
+    new RegExp(`^Waiting for a leader took .* because ${killed} lost the lead`)
   )
   await spans(page, new RegExp(`missing.*${killed}`))
     .first()

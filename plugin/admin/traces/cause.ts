@@ -2,11 +2,12 @@
 
 import { firstLine, inline } from '../../../tc-core/base/texts.ts'
 import { SLOW_MS } from '../../../tc-core/telemetry/sampling.ts'
-import { Attribute, BEGIN, isRmCall, REGISTER, RM_CALL, SpanName } from '../../../tc-core/telemetry/span-names.ts'
+import { Attribute, BEGIN, isRmCall, RM_CALL, SpanName } from '../../../tc-core/telemetry/span-names.ts'
 import { isFailure } from '../../../tc-core/telemetry/trace-head.ts'
+import { COORDINATOR, OPEN_CALL } from '../../../tc-core/wire/work-report.ts'
 import { isConflict, type Period, refusalsOf, resourceOf, sharesOf } from './critical-path.ts'
 import type { Trace } from './gather.ts'
-import { serviceOf, servicesOf } from './phase-one.ts'
+import { reportOf, serviceOf, servicesOf } from './phase-one.ts'
 import { type Code, msText, sentence } from './sentences.ts'
 import { errorOf, isJava, type SpanNode, textOf } from './tree.ts'
 import type { Cause } from './views.ts'
@@ -55,10 +56,14 @@ export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly
       const { part, began, finished, candidates = [] } = work
       const likely = service.split(' / ')
       const others = listOf([...new Set(candidates)].filter((name) => name !== '' && !likely.includes(name)))
+      // Without a report or a span, nothing tells how long the request before that time has waited for the store.
+      const mayBeOurs =
+        candidates.length > 0 && (!part || began || finished) && !nodes.some(({ name }) => name === BEGIN)
       const named = {
         ...values,
         resource: textOf(finished ?? began, Attribute.Resource),
-        ...(others && { last: 'others', others })
+        ...(others && { last: 'others', others }),
+        ...(mayBeOurs && { last: others ? 'othersOrOurs' : 'ours' })
       }
       if (refusalsOf(trace, nodes).some((at) => at >= from && at <= to)) return sentence('contended', named)
       if (part && (part.kind === 'own' || !(began ?? finished))) return sentence(part.kind, named)
@@ -100,7 +105,8 @@ function whyRolledBack(nodes: readonly SpanNode[]): Code {
   return nodes.some(({ name }) => name.endsWith('/GlobalRollback')) ? 'requested' : 'rolledBack'
 }
 
-function failureOf({ head, record }: Trace, nodes: readonly SpanNode[]): Cause | null {
+function failureOf(trace: Trace, nodes: readonly SpanNode[]): Cause | null {
+  const { head, record } = trace
   const { application, status, ended } = head
   const root = nodes[0]!
   const begin = nodes.find(({ name }) => name === BEGIN)
@@ -127,8 +133,11 @@ function failureOf({ head, record }: Trace, nodes: readonly SpanNode[]): Cause |
   // Operators and refused commits lead to the same status.
   if (!status.startsWith('Timeout') || !['', 'timeout'].includes(textOf(root, Attribute.Cause))) return null
   const total = msText((calls[0]?.start ?? root.end) - root.start)
-  // The launcher may have waited for any of them.
-  const services = new Set(nodes.filter(({ name }) => name === REGISTER).map(serviceOf))
-  const others = listOf([...services].filter((name) => name !== application))
-  return sentence('timeout', { application, total, last: others ? 'awaited' : 'called', others })
+  // Registrations tell nothing, because a service with a branch has often finished.
+  const open = reportOf(trace, nodes).flatMap(({ service, ms }) =>
+    ms === 0 && service.startsWith(OPEN_CALL) ? service.slice(OPEN_CALL.length) : []
+  )
+  const others = listOf(open.filter((name) => name !== COORDINATOR))
+  const hint = open.includes(COORDINATOR) ? 'stalled' : others ? 'awaited' : 'called'
+  return sentence('timeout', { application, total, last: hint, others })
 }

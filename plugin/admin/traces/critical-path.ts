@@ -159,6 +159,8 @@ function gapsOf({ record, head }: Trace, nodes: readonly SpanNode[], decided: nu
     if (from >= decided && from <= newLeader && newLeader <= to) return 'leader'
     // The record has only the last of equal failures.
     if (from >= decided && isFailedCall(after) && after!.process === '') return 'rm'
+    // Where requests have spans, the rest of a wait for them is their way.
+    if (from < decided && phaseOne.isWaiting(from)) return hasBegin ? 'gateway' : 'coordinator'
     // Outside its report, the launcher waits for its begin or sends its decision.
     if (from < decided && phaseOne.isReported)
       return phaseOne.workAt(from).part ? 'application' : hasBegin ? 'gateway' : 'coordinator'

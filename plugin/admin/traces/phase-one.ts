@@ -2,7 +2,7 @@
 // registrations: an AT branch registers after its work, an XA branch in the middle, and any other branch before it.
 import { Attribute, BEGIN, REGISTER } from '../../../tc-core/telemetry/span-names.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
-import { parseWork, totalOf, type WorkPart } from '../../../tc-core/wire/work-report.ts'
+import { COORDINATOR, parseWork, totalOf, type WorkPart } from '../../../tc-core/wire/work-report.ts'
 import { HTTP_APPLICATION } from '../../security/clients/rules.ts'
 import type { Trace } from './gather.ts'
 import { errorOf, type SpanNode, textOf } from './tree.ts'
@@ -40,32 +40,41 @@ const isXa = (span: SpanNode) => span.attributes[Attribute.BranchType] === Branc
 export const isAt = (span: SpanNode): boolean =>
   isLockQuery(span) || span.attributes[Attribute.BranchType] === BranchType.AT
 
+/** Empty if the launcher has sent none. */
+export function reportOf({ record }: Trace, nodes: readonly SpanNode[]): WorkPart[] {
+  const decision = nodes.find(({ attributes }) => Attribute.Work in attributes)
+  return parseWork(record?.events?.find(({ work }) => work)?.work ?? textOf(decision, Attribute.Work))
+}
+
 export class PhaseOne {
+  readonly isReported: boolean
   readonly #requests: readonly SpanNode[]
-  readonly #parts: Placed[] = []
+  readonly #parts: readonly Placed[]
   /** The services that have not reported their own time. */
   readonly #silent: string[]
   readonly #launcher: string
 
   /** @param decided when the decision has arrived */
-  constructor({ head, record }: Trace, nodes: readonly SpanNode[], decided: number) {
-    this.#launcher = head.application
+  constructor(trace: Trace, nodes: readonly SpanNode[], decided: number) {
+    this.#launcher = trace.head.application
     this.#requests = nodes.filter((span) => span.name === REGISTER || isLockQuery(span))
     const services = [...new Set(this.#requests.map(serviceOf))]
-    const decision = nodes.find(({ attributes }) => Attribute.Work in attributes)
-    const parts = parseWork(record?.events?.find(({ work }) => work)?.work ?? textOf(decision, Attribute.Work))
+    const parts = reportOf(trace, nodes)
     const silent = services.filter((name) => !parts.some(({ kind, service }) => kind === 'own' && service === name))
     // A service has got the XID in a way that the client does not see, so its time would count as its caller's.
     const hasGaps = silent.length > 0 && parts.every(({ kind }) => kind !== 'unreported')
     this.#silent = hasGaps ? services : silent
-    if (hasGaps) return
+    this.isReported = parts.length > 0 && !hasGaps
     // The decision may have been sent again, so the answer to the begin is the better mark.
     let at = Math.min(nodes.find(({ name }) => name === BEGIN)?.end ?? Infinity, decided - totalOf(parts))
-    for (const part of parts) this.#parts.push({ ...part, from: at, to: (at += part.ms) })
+    this.#parts = parts
+      .map((part) => ({ ...part, from: at, to: (at += part.ms) }))
+      .filter(({ service }) => !hasGaps || service === COORDINATOR)
   }
 
-  get isReported(): boolean {
-    return this.#parts.length > 0
+  /** Whether a service has reported that it was waiting for us. */
+  isWaiting(at: number): boolean {
+    return this.#parts.some(({ service, from, to }) => service === COORDINATOR && from <= at && at < to)
   }
 
   /** When the report next turns to another service; Infinity if it does not. */

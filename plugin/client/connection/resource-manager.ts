@@ -38,11 +38,17 @@ const STORE_FAILED = /Failed to store branch xid = \S+ branchId = /
 const OTHER_COORDINATOR =
   ' Unless the transaction has just ended, its XID belongs to another coordinator. All services must use the same one: give their coordinator plugins the same kv, or their clients the same servers'
 
+/** The code on whose behalf a request is sent. */
+interface Caller {
+  traceparent(): string
+  awaitCoordinator(xid: string | undefined): ((isConflict: boolean) => void) | undefined
+}
+
 export class ResourceManager implements Resources {
   readonly servers: Servers
   readonly phaseTwo: PhaseTwo
   readonly #resources = new Map<string, Resource>()
-  readonly #traceparent: () => string
+  readonly #caller: Caller
   readonly #once: Policy<Result>
   readonly #repeated: Policy<Result>
   readonly #vital: Policy<Result>
@@ -50,13 +56,12 @@ export class ResourceManager implements Resources {
   #isRegistrationDue = false
   #isSealed = false
 
-  /** @param traceparent that of the calling code */
-  constructor(network: Network, traceparent: () => string) {
+  constructor(network: Network, caller: Caller) {
     const { settings, runtime } = network
     this.phaseTwo = new PhaseTwo(this.#resources, settings, runtime)
     const role = rmRole(settings, () => this.#resources.keys(), this.phaseTwo)
     this.servers = new Servers(role, network)
-    this.#traceparent = traceparent
+    this.#caller = caller
     this.#once = { patience: settings.connectTimeout, isRepeatable: false, isNewWork: true, isFinal: () => true }
     this.#repeated = { ...this.#once, isRepeatable: true, isNewWork: false }
     const isFinal = ({ exception }: Result) => !isOfStore(exception)
@@ -101,7 +106,7 @@ export class ResourceManager implements Resources {
     this.#isSealed = true
   }
 
-  async register(branch: NewBranch, traceparent = this.#traceparent()): Promise<bigint> {
+  async register(branch: NewBranch, traceparent = this.#caller.traceparent()): Promise<bigint> {
     const request = requestFor(BranchRegister.code, branch)
     const { branchId } = await this.#request<MessageOf<typeof BranchRegisterResult>>(request, this.#once, traceparent)
     if (traceparent !== '') this.phaseTwo.trace(branchId, traceparent)
@@ -123,9 +128,15 @@ export class ResourceManager implements Resources {
   async #request<Answer extends Result>(
     request: Request,
     policy: Policy<Result>,
-    traceparent = this.#traceparent()
+    traceparent = this.#caller.traceparent()
   ): Promise<Answer> {
-    const answer = await this.servers.request<Answer>(request, policy, traceparent)
+    const endWait = this.#caller.awaitCoordinator(request.xid)
+    let answer: Answer | undefined
+    try {
+      answer = await this.servers.request<Answer>(request, policy, traceparent)
+    } finally {
+      endWait?.(answer?.exception?.startsWith('LockKeyConflict') ?? false)
+    }
     const { exception, msg } = answer
     if (exception === undefined) return answer
     const code = (!STORE_FAILED.test(msg) && CERTAIN_FAILURES[exception]) || 'SEATA_NO_ANSWER'

@@ -95,7 +95,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   // As in Java, each role has its own connections: commits that a server reads slowly must not hold up the answers to phase two that they wait for.
   const servers = new Servers(tmRole(settings), network)
   const transactions: TransactionManager = new TransactionManager(servers, (xid) => resources.phaseTwo.calledFor(xid))
-  const resources = new ResourceManager(network, () => transactions.traceparent())
+  const resources = new ResourceManager(network, transactions)
   const databases = new Databases()
   if (settings.pool !== undefined) databases.of(settings.pool, 'pool')
   const actions = new Actions(transactions, resources, databases, settings)

@@ -391,6 +391,7 @@ export class Exchange implements Handler {
     if (isLauncher) {
       // An upstream's work in this transaction is no part of the caller's.
       removeHeader(this.#reply, HAS_WORKED_HEADER)
+      removeHeader(this.#reply, ROLLBACK_ONLY_HEADER)
       // 503 invites the caller to repeat the request.
       const isStuck = hasCode(this.#error ?? this.#commitError, 'SEATA_NEEDS_OPERATOR')
       if (statusCode === 503 && (outcome !== 'rolledBack' || isStuck)) this.#reply.code(500)

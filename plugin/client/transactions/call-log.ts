@@ -2,11 +2,20 @@
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import { inline } from '../../../tc-core/base/texts.ts'
 import { MAX_REASON } from '../../../tc-core/wire/own-client.ts'
-import { formatWork, parseWork, totalOf, type WorkPart } from '../../../tc-core/wire/work-report.ts'
+import {
+  COORDINATOR,
+  formatWork,
+  OPEN_CALL,
+  parseWork,
+  totalOf,
+  type WorkPart
+} from '../../../tc-core/wire/work-report.ts'
 
 export const MAX_CALLS = 1_000
 /** Stands for the origin of a forwarded request, which is known only when it is sent. */
 export const UPSTREAM = 'the upstream'
+/** Shorter waits for the coordinator are normal, and would only fill the report (ms). */
+const MIN_WAIT_MS = 10
 const AFTER = ', after '
 
 export interface LoggedCall {
@@ -24,12 +33,17 @@ export interface LoggedCall {
   failure: string
 }
 
+type Wait = Pick<LoggedCall, 'origin' | 'start' | 'end' | 'work'>
+
 export class CallLog {
   /** Then nobody knows whether the time between the calls was this service's own. */
   lacksCalls = false
+  /** The time before a report is the coordinator's, so even one without calls then tells something. */
+  hasSlowBegin = false
   readonly #service: string
   readonly #clock: Pick<Clock, 'steady'>
   readonly #calls: LoggedCall[] = []
+  readonly #waits: Wait[] = []
 
   constructor(service: string, clock: Pick<Clock, 'steady'>) {
     this.#service = service
@@ -51,8 +65,26 @@ export class CallLog {
     call.status = status
   }
 
+  get isEmpty(): boolean {
+    return this.#calls.length + this.#waits.length === 0 && !this.lacksCalls && !this.hasSlowBegin
+  }
+
+  /** Returns a function that ends the wait. The console has its own words for one that ends in a lock conflict. */
+  awaitCoordinator(): (isConflict: boolean) => void {
+    const wait = { origin: COORDINATOR, start: this.#clock.steady(), end: Infinity, work: '' }
+    if (this.#waits.length >= MAX_CALLS) {
+      this.lacksCalls = true
+      return () => {}
+    }
+    this.#waits.push(wait)
+    return (isConflict) => {
+      wait.end = this.#clock.steady()
+      if (isConflict || wait.end - wait.start < MIN_WAIT_MS) this.#waits.splice(this.#waits.lastIndexOf(wait), 1)
+    }
+  }
+
   /** The report on the last `ms`. It goes back in time: of parallel calls, the service waited for the last to end. */
-  work(ms: number): string {
+  work(ms: number, namesOpenCalls = false): string {
     const own = { kind: this.lacksCalls ? 'unreported' : 'own', service: this.#service } as const
     const parts: WorkPart[] = []
     const now = this.#clock.steady()
@@ -62,7 +94,8 @@ export class CallLog {
       parts.push({ ...part, ms: step })
       at -= step
     }
-    for (const call of this.#calls.toReversed().sort((a, b) => b.end - a.end)) {
+    for (const call of [...this.#waits, ...this.#calls].reverse().sort((a, b) => b.end - a.end)) {
+      if (namesOpenCalls && call.end === Infinity) parts.push({ kind: 'own', service: OPEN_CALL + call.origin, ms: 0 })
       let end = Math.min(call.end, now)
       goBack(own, end)
       for (const part of partsOf(call, end - call.start).reverse()) goBack(part, Math.max(call.start, (end -= part.ms)))
@@ -95,7 +128,8 @@ export class CallLog {
 
 const refusalOf = ({ reason, status, origin }: LoggedCall): string => reason || `HTTP ${status} in ${origin}`
 
-function partsOf({ origin, work }: LoggedCall, ms: number): WorkPart[] {
+function partsOf({ origin, work }: Wait, ms: number): WorkPart[] {
+  if (origin === COORDINATOR) return [{ kind: 'own', service: origin, ms }]
   const parts = parseWork(work)
   if (!parts[0]) return [{ kind: 'unreported', service: origin, ms }]
   return [{ kind: 'transit', service: parts[0].service, ms: Math.max(0, ms - totalOf(parts)) }, ...parts]

@@ -88,10 +88,10 @@ export class Launcher extends Scope {
     const { requests, log, clock } = this.shared
     const { xid } = this
     const reason = this.reasonFor(cause)
-    const extraData = withWork(reason && REASON + reason, this.workSince(this.#workingSince))
+    const isTimeout = hasCode(cause, 'SEATA_TIMEOUT') && cause.xid === xid
+    const extraData = withWork(reason && REASON + reason, this.workSince(this.#workingSince, isTimeout))
     if (reason) this.span?.setAttribute('seata.cause.reason', reason)
     const send = () => inSpan(this.span, () => requests.rollback(xid, traceparentOf(this.span), extraData))
-    const isTimeout = hasCode(cause, 'SEATA_TIMEOUT') && cause.xid === xid
     const answer = isTimeout
       ? new Promise<void>((resolve) => clock.timer(COORDINATOR_LAG_MS, resolve)).then(send)
       : send()

@@ -159,9 +159,10 @@ export abstract class Scope implements ManagedTransaction {
     return (this.#callLog ??= new CallLog(this.shared.applicationId, this.shared.clock))
   }
 
-  /** Without calls, there is nothing that the coordinator does not see itself. */
-  protected workSince(start: number): string {
-    return this.#callLog?.work(this.shared.clock.steady() - start) ?? ''
+  /** Without calls and waits, there is nothing that the coordinator does not see itself. */
+  protected workSince(start: number, namesOpenCalls = false): string {
+    const log = this.#callLog
+    return log && !log.isEmpty ? log.work(this.shared.clock.steady() - start, namesOpenCalls) : ''
   }
 
   reasonFor(error: unknown, status = 0): string {

@@ -145,6 +145,12 @@ export class TransactionManager implements Transactions {
     return traceparentOf(activeSpan() ?? this.current()?.span)
   }
 
+  /** Notes that the calling code waits for the coordinator. Returns a function that ends the wait. */
+  awaitCoordinator(xid: string | undefined): ((isConflict: boolean) => void) | undefined {
+    const scope = this.current()
+    return scope && scope.xid === xid ? scope.callLog.awaitCoordinator() : undefined
+  }
+
   async open(options: TransactionOptions, incomingXid?: string, traceparent = ''): Promise<Scope | undefined> {
     checkTransactionOptions(options)
     if (incomingXid !== undefined) checkXid(incomingXid)
@@ -214,6 +220,7 @@ export class TransactionManager implements Transactions {
       const xid = await begin
       const startedAt = Math.max(sentAt, this.#shared.clock.steady() - BEGIN_MS)
       const scope = new Launcher(xid, this.#shared, span, startedAt, timeout)
+      if (startedAt > sentAt) scope.callLog.hasSlowBegin = true
       if (this.#isAbandoned) void scope.abandon(clientClosed(scope.xid))
       else if (signal) scope.follow(signal)
       return scope

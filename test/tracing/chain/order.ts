@@ -22,6 +22,8 @@ export interface Order {
   readonly calls: 'chain' | 'in turn' | 'at once'
   readonly transport: 'fetch' | 'node:http'
   readonly fault?: Fault | undefined
+  /** `ledger` waits there until the judge lets it go on. */
+  readonly pause?: 'before' | 'after'
 }
 
 /** What the services have seen of an order. */
@@ -33,6 +35,7 @@ export interface Seen {
   /** Its arrival, on the clock of the services. */
   readonly since: number
   delayMs: number
+  isPaused?: boolean
 }
 
 export interface Setup {
@@ -42,3 +45,6 @@ export interface Setup {
   readonly database: string
   readonly origins: Record<Service, string>
 }
+
+/** Of the orders at `/hurried`. */
+export const SHORT_TIMEOUT_MS = 3_000

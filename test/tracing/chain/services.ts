@@ -6,11 +6,12 @@ import Fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import pg from 'pg'
 import seataClient, { migrate } from '../../../plugin/client/index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { type Fault, type Order, SERVICES, type Seen, type Service, type Setup } from './order.ts'
+import { type Fault, type Order, SERVICES, type Seen, type Service, type Setup, SHORT_TIMEOUT_MS } from './order.ts'
 
 const MIN_DELAY_MS = 300
 const { server, coordinator, database, origins } = JSON.parse(process.argv[2]!) as Setup
 const seen = new Map<number, Seen>()
+let resume = () => {}
 
 async function post(url: string, value: object, transport = 'fetch'): Promise<number> {
   const options = { method: 'POST', headers: { 'content-type': 'application/json' } }
@@ -40,7 +41,11 @@ async function start(service: Service): Promise<void> {
   const propagateTo = Object.values(origins)
   await app.register(seataClient, { servers: [server], applicationId: service, trust: () => true, propagateTo })
 
-  async function reach(place: Fault['place'], { id, fault, calls }: Order): Promise<void> {
+  async function reach(place: Fault['place'], { id, fault, calls, pause }: Order): Promise<void> {
+    if (service === 'ledger' && place === pause) {
+      seen.get(id)!.isPaused = true
+      await new Promise<void>((resolve) => (resume = resolve))
+    }
     if (fault?.service !== service || fault.place !== place) return
     if (fault.kind === 'constraint') await plain.query('INSERT INTO entry (amount) VALUES (0)')
     const statusCode = fault.kind === 'decline' ? 402 : 500
@@ -83,9 +88,11 @@ async function start(service: Service): Promise<void> {
   }
 
   app.post('/', { config: { transaction: true } }, handle)
+  app.post('/hurried', { config: { transaction: { timeout: SHORT_TIMEOUT_MS } } }, handle)
+  app.post('/resume', (_request, reply) => reply.send(resume()))
   app.post('/http', handle)
   app.post<{ Body: { data: Order } }>('/callback', ({ body }) => commit(body.data).then(() => ({})))
-  app.get<{ Params: { id: string } }>('/seen/:id', ({ params }) => seen.get(Number(params.id)))
+  app.get<{ Params: { id: string } }>('/seen/:id', ({ params }) => seen.get(Number(params.id)) ?? {})
   await app.listen({ host: '127.0.0.1', port: Number(new URL(origins[service]).port) })
 }
 

@@ -241,3 +241,18 @@ test('a call is not blamed for an own branch that the question could not list', 
     t.is(await branches.find(), 'unclear')
   }
 })
+
+test("an upstream's demand for a rollback does not reach the outside caller", async (t) => {
+  const back = await createService(t, server(), { trust: () => true })
+  back.app.post('/', TRANSACTIONAL, async ({ transaction }) => {
+    await back.work()
+    transaction.setRollbackOnly()
+    return {}
+  })
+  const base = await back.listen()
+  const { app } = await createService(t, server(), { propagateTo: [base] })
+  await app.register(from, { base })
+  await app.post('/', TRANSACTIONAL, (_, reply) => reply.from()).ready()
+  const { statusCode, headers } = await app.inject().post('/')
+  t.deepEqual([statusCode, headers['seata-rollback-only'], await back.fate(0)], [500, undefined, 'rolled back'])
+})
