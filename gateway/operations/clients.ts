@@ -42,6 +42,7 @@ export async function clientsOf(
       address,
       role: isRm ? 'RM' : 'TM',
       version: versionOf(client.version),
+      ...(session.isOwnClient && { isNodeClient: true }),
       transport: session.transport.name,
       resources: resources.lists().flatMap(idsOf).map(shownResource),
       requests: inFlight,

@@ -1,6 +1,6 @@
 // What every gateway can tell operators about the whole cluster, and do for them. The HTTP API, the pages, the command line and the endpoints of Seata's
 // console all use it.
-import { list, object, oneOf, orNull, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
+import { flag, list, object, oneOf, orNull, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
 import {
   type Action,
   type ActionPlan,
@@ -69,7 +69,10 @@ const client = object(
     since: time('When it connected')
   },
   'A connected client. TM and RM of one process have a connection each',
-  { transport: oneOf(['TCP', 'gRPC'], 'How it is connected. Gateways before 0.9 leave it out, and serve only TCP') }
+  {
+    transport: oneOf(['TCP', 'gRPC'], 'How it is connected. Gateways before 0.9 leave it out, and serve only TCP'),
+    isNodeClient: flag('It is our client for Node.js, whose version is that of the protocol which it speaks')
+  }
 )
 export type ClientView = TypeOf<typeof client>
 

@@ -101,3 +101,31 @@ test.serial('a row says who holds it, since when, and who waits', async (t) => {
   await page.getByRole('heading', { name: 'pay-invoice' }).waitFor()
   t.pass()
 })
+
+test.serial('on no page does a duration grow while its data are not read again', async (t) => {
+  const fake = await startFake(t)
+  const { page } = await open(t, 'about:blank')
+  await page.clock.install()
+  await page.route('**/stream*', (route) => route.abort())
+  const durations = {
+    transactions: 'td.number time',
+    locks: 'td.number time',
+    overview: '.numbers time',
+    applications: 'details time',
+    [`transactions/${encodeURIComponent(data.OPEN)}`]: '.facts div:has(dt:text("Duration")) time'
+  }
+  for (const [path, selector] of Object.entries(durations)) {
+    await page.goto(`${fake.url}#/${path}`)
+    await page.reload()
+    const duration = page.locator(selector).first()
+    await duration.waitFor({ state: 'attached' })
+    await page.route('**/api/**', (route) => route.abort())
+    await page.clock.fastForward(20_000)
+    await page.getByText('The server is unreachable.').waitFor()
+    const before = await duration.textContent()
+    await page.clock.fastForward(86_400_000)
+    await page.clock.runFor(1_000)
+    t.is(await duration.textContent(), before, path)
+    await page.unroute('**/api/**')
+  }
+})

@@ -49,7 +49,10 @@ export class NodeClient {
   async #nodes(at: string, name: string): Promise<string[]> {
     const url = urlAt(at)
     const { text } = await this.#send('GET', url, '/health/detail')
-    const detail = JSON.parse(text) as { nodes?: { node: string; up: boolean }[] }
+    const detail = JSON.parse(text) as { nodes?: { node: string; up: boolean }[]; fsyncs?: number | null }
+    // Only a single process has this field.
+    if ('fsyncs' in detail)
+      throw new Error(`${url} is a single process, and not a cluster. To see its state, use status`)
     if (!detail.nodes) return [url]
     const up = detail.nodes.filter((link) => link.up).map(({ node }) => node)
     if (up.length === 0) throw new Error(`the gateway at ${at} reaches no node`)

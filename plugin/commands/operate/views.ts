@@ -186,11 +186,24 @@ export function eventTable(items: readonly RecentEvent[]): string[] {
 
 export function clientTable(items: readonly ClientView[], now: number): string[] {
   const rows = items.map(
-    ({ application, role, address, version, group, gateway, since, requests, calls, resources, transport }) => [
+    ({
+      application,
+      role,
+      address,
+      version,
+      group,
+      gateway,
+      since,
+      requests,
+      calls,
+      resources,
+      transport,
+      isNodeClient
+    }) => [
       short(application, 30),
       role,
       address,
-      short(version, 20),
+      isNodeClient ? 'Node.js' : short(version, 20),
       transport ?? 'TCP',
       short(group, 30),
       short(gateway, 30),

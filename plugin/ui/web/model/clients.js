@@ -24,7 +24,9 @@ export function applicationsOf(clients) {
     .map(([name, own]) => ({
       name,
       groups: distinct(own.map(({ group }) => group)),
-      versions: distinct(own.map(({ version }) => version)).sort(new Intl.Collator('en', { numeric: true }).compare),
+      versions: distinct(own.map(({ version, isNodeClient }) => (isNodeClient ? 'Node.js' : version))).sort(
+        new Intl.Collator('en', { numeric: true }).compare
+      ),
       transports: distinct(own.map(({ transport = 'TCP' }) => transport)),
       instances: distinct(own.map(({ address }) => hostOf(address))),
       resources: distinct(own.flatMap(({ resources }) => resources)),

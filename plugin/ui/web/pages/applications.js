@@ -41,7 +41,7 @@ export function ApplicationsPage() {
     }
     <${Table}
       label=${t('page.applications')}
-      columns=${applicationColumns()}
+      columns=${applicationColumns(live.at)}
       rows=${live.data && applicationsOf(clients)}
       keyOf=${(/** @type {Application} */ { name }) => name}
       busy=${isReading}
@@ -62,8 +62,11 @@ export function ApplicationsPage() {
   `
 }
 
-/** @returns {import('../parts/table.js').Column<Application>[]} */
-function applicationColumns() {
+/**
+ * @param {number} until when the connections were read
+ * @returns {import('../parts/table.js').Column<Application>[]}
+ */
+function applicationColumns(until) {
   return [
     {
       key: 'name',
@@ -88,19 +91,19 @@ function applicationColumns() {
     { key: 'rms', label: 'RM', kind: 'number', cell: ({ rms }) => count(rms) },
     { key: 'requests', label: t('column.requests'), kind: 'number', cell: ({ requests }) => count(requests) },
     { key: 'calls', label: t('column.pending'), kind: 'number', cell: ({ calls }) => count(calls) },
-    { key: 'connections', label: t('column.connections'), kind: 'wide', cell: Connections }
+    { key: 'connections', label: t('column.connections'), kind: 'wide', cell: (one) => Connections(one, until) }
   ]
 }
 
-/** @param {Application} application */
-function Connections({ clients }) {
+/** @param {Application} application @param {number} until */
+function Connections({ clients }, until) {
   return html`<details class="data">
     <summary>${t('clients.count', { count: clients.length, number: count(clients.length) })}</summary>
     <ul class="rows">
       ${clients.slice(0, MAX_CLIENTS).map(
         ({ gateway, address, role, since, transport = 'TCP' }, i) => html`<li key=${i}>
           <span class="mode">${role}</span> <span class="mono">${visible(address)}</span>
-          <span class="quiet"> → ${visible(gateway)} · ${transport} · <${Age} at=${since} /></span>
+          <span class="quiet"> → ${visible(gateway)} · ${transport} · <${Age} at=${since} until=${until} /></span>
         </li>`
       )}
       ${clients.length > MAX_CLIENTS && html`<li class="quiet">${t('act.moreRows', { count: clients.length - MAX_CLIENTS })}</li>`}

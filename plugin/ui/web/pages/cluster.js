@@ -30,7 +30,7 @@ export function ClusterPage() {
   const live = /** @type {import('../server/live.js').Live<ClusterAnswer>} */ (
     useData('api/v1/cluster', { every: 3_000 })
   )
-  const problems = useProblems().data?.items ?? []
+  const problems = useProblems()
   const { data, reload } = live
   if (data === null) {
     return html`<div class="title"><h1>${t('page.cluster')}</h1></div>
@@ -43,7 +43,7 @@ export function ClusterPage() {
     <div class="title"><h1>${t('page.cluster')}</h1></div>
     <${Trouble} of=${live} />
     ${done !== '' && html`<${Notice} tone="good">${done}<//>`}
-    <${Problems} of=${problems.filter(({ page }) => page === 'cluster')} />
+    <${Problems} of=${problems.data?.items.filter(({ page }) => page === 'cluster') ?? []} until=${problems.at} />
     ${stores.length === 0 && html`<dl class="facts"><div><dt>${t('store')}</dt><dd><${Name} text=${store} mono whole /></dd></div></dl>`}
     <section>
       <h2>${heading} <span class="quiet">${count(members.length)}</span></h2>

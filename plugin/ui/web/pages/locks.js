@@ -54,7 +54,7 @@ export function LocksPage() {
     </div>
     <${Table}
       label=${t('page.locks')}
-      columns=${columnsOf(holders, setWanted)}
+      columns=${columnsOf(holders, setWanted, live.at)}
       rows=${data && rows}
       keyOf=${(/** @type {LockDetail} */ { resource, table, key }) => JSON.stringify([resource, table, key])}
       toneOf=${(/** @type {LockDetail} */ { waiting }) => (waiting.length > 0 ? 'warn' : '')}
@@ -79,9 +79,10 @@ export function LocksPage() {
 /**
  * @param {ReadonlyMap<string, TransactionDetail>} holders
  * @param {(wanted: Wanted) => void} act
+ * @param {number} until when the rows were read
  * @returns {import('../parts/table.js').Column<LockDetail>[]}
  */
-function columnsOf(holders, act) {
+function columnsOf(holders, act, until) {
   return [
     { key: 'row', label: t('column.row'), cell: ({ table, key }) => html`<${Name} text=${`${table}:${key}`} mono />` },
     { key: 'resource', label: t('column.resource'), cell: ({ resource }) => html`<${Name} text=${resource} />` },
@@ -95,7 +96,7 @@ function columnsOf(holders, act) {
         const holder = holders.get(xid)
         if (!holder) return html`<span class="quiet">–</span>`
         const event = holder.events.find((one) => one.kind === 'register' && one.branch === branch)
-        return html`<${Age} at=${event?.at ?? holder.begun} />`
+        return html`<${Age} at=${event?.at ?? holder.begun} until=${until} />`
       }
     },
     { key: 'waiting', label: t('column.waiting'), kind: 'wide', cell: (lock) => html`<${Waiting} of=${lock} />` },

@@ -11,7 +11,6 @@ import { Ranking } from '../parts/ranking.js'
 import { Table } from '../parts/table.js'
 import { useData } from '../server/live.js'
 import { link, route } from '../state/route.js'
-import { now } from '../state/state.js'
 import { count, duration } from '../texts/format.js'
 import { fromServer } from '../texts/server-text.js'
 import { named, t } from '../texts/text.js'
@@ -41,7 +40,7 @@ export function OverviewPage() {
     /** @type {import('../server/live.js').Live<import('../../../../gateway/operations/operations.ts').Ranking>} */ (
       useData(`api/v1/conflicts?range=${ranked}`)
     )
-  const { data } = live
+  const { data, until } = live
   const { tightest } = status.data ?? {}
   const isFine = live.error === null && problems.error === null && problems.data?.items.length === 0
   // A current problem names the cause, so it comes before the error that is its effect.
@@ -54,11 +53,11 @@ export function OverviewPage() {
     ${!hasProblems && trouble}
     ${!problems.data && problems.error === null && html`<p class="quiet" aria-busy="true">${t('overview.checking')}</p>`}
     ${isFine && html`<p class="fine"><span aria-hidden="true">✓</span> ${t('overview.fine')}</p>`}
-    <${Problems} of=${problems.data?.items ?? []} />
+    <${Problems} of=${problems.data?.items ?? []} until=${problems.at} />
     ${hasProblems && trouble}
     <${Incomplete} of=${data} />
-    <${Groups} title=${t('overview.failed')} stage="failed" of=${data?.failed ?? []} total=${data?.stages.failed ?? 0} />
-    <${Groups} title=${t('overview.retrying')} of=${data?.retrying ?? []} total=${data?.retryingCount ?? 0} />
+    <${Groups} title=${t('overview.failed')} stage="failed" of=${data?.failed ?? []} total=${data?.stages.failed ?? 0} until=${until} />
+    <${Groups} title=${t('overview.retrying')} of=${data?.retrying ?? []} total=${data?.retryingCount ?? 0} until=${until} />
     <section>
       <h2>${t('overview.now')}</h2>
       <ul class="numbers">
@@ -74,7 +73,7 @@ export function OverviewPage() {
           data?.oldest &&
           html`<li>
             <a href=${link(`transactions/${encodeURIComponent(data.oldest.xid)}`)}>
-              <strong>${duration(now.value - data.oldest.begun)}</strong> ${t('overview.oldest')}
+              <strong><${Age} at=${data.oldest.begun} until=${until} /></strong> ${t('overview.oldest')}
             </a>
           </li>`
         }
@@ -104,8 +103,8 @@ export function OverviewPage() {
   `
 }
 
-/** @param {{ title: string, of: readonly TransactionSummary[], total?: number, stage?: Stage }} props */
-function Groups({ title, of, total = of.length, stage }) {
+/** @param {{ title: string, of: readonly TransactionSummary[], total?: number, stage?: Stage, until?: number }} props */
+function Groups({ title, of, total = of.length, stage, until }) {
   if (of.length === 0) return null
   const queryOf = (/** @type {TransactionSummary} */ { name, application, stage, status }) => ({
     stage,
@@ -135,7 +134,7 @@ function Groups({ title, of, total = of.length, stage }) {
       key: 'since',
       label: t('column.oldest'),
       kind: 'number',
-      cell: ({ first }) => html`<${Age} at=${first.begun} />`
+      cell: ({ first }) => html`<${Age} at=${first.begun} until=${until} />`
     },
     { key: 'attempts', label: t('column.attempts'), kind: 'number', cell: ({ first }) => first.attempts || '' },
     {

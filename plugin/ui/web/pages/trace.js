@@ -24,7 +24,9 @@ const SERVICES = ['application', 'rm', 'locks']
 export function TracePage({ xid }) {
   const live = /** @type {import('../server/live.js').Live<TraceView>} */ (useData(tracePath(xid)))
   const saving = useRequest()
-  const { data, error } = live
+  const { error } = live
+  // It has ended without a record, so what was read before no longer holds.
+  const data = error?.code === 404 && ['open', 'stuck'].includes(live.data?.state ?? '') ? null : live.data
   const toTransaction = html`<a class="button" href=${transactionLink(data?.xid ?? xid)}>${t('trace.transaction')}</a>`
   const trouble = error?.code === 404 ? html`<${Notice}>${t('trace.unknown')}<//>` : html`<${Trouble} of=${live} />`
   if (data === null) {

@@ -51,6 +51,7 @@ export function TracesPage() {
         ${RANGES.map((one) => html`<a key=${one} href=${filtered(query, { range: one, from: '', to: '' })} aria-current=${one === range ? 'true' : undefined}>${duration(one)}</a>`)}
       </div>
       ${range === 0 && data && html`<span class="badge open">${time(data.from)} – ${time(data.to)}</span>`}
+      ${data && html`<span class="quiet since">${t('asOf', { time: time(live.at) })}</span>`}
       ${data && html`<${Coverage} of=${data} />`}
     </div>
     <${Search} key=${String(query)} query=${query} />

@@ -63,11 +63,11 @@ export function TransactionPage({ xid }) {
     reload()
   }
   return html`
-    <${Head} of=${data} />
+    <${Head} of=${isGone && data.ended === null ? { ...data, status: 'Finished' } : data} until=${live.until} />
     ${isGone ? html`<${Notice} tone="warn">${t('transaction.gone')}<//>` : html`<${Trouble} of=${live} />`}
     ${done !== '' && html`<${Notice} tone="good">${done}<//>`}
     ${data.server !== undefined && html`<${Notice}>${t('transaction.elsewhere')} <${Name} text=${data.server} whole mono /><//>`}
-    <${Summary} of=${data} />
+    <${Summary} of=${data} until=${live.until} />
     <${Actions} of=${data} onAct=${setWanted} />
     ${(data.server === undefined && may('operator') ? dirtyBranches(data) : []).map((branch) => html`<${RepairGuide} key=${branch.id} of=${data} branch=${branch} onAct=${setWanted} />`)}
     <${LiveTimeline} of=${data} />
@@ -81,8 +81,8 @@ export function TransactionPage({ xid }) {
   `
 }
 
-/** @param {{ of: TransactionDetail }} props */
-function Head({ of }) {
+/** @param {{ of: TransactionDetail, until?: number }} props */
+function Head({ of, until }) {
   const { xid, name, application, group, begun, ended, timeout, trace } = of
   const link = trace === '' ? '' : traceLink(trace)
   return html`
@@ -97,7 +97,7 @@ function Head({ of }) {
       <div><dt>${t('column.application')}</dt><dd><${Name} text=${application} /></dd></div>
       <div><dt>${t('column.group')}</dt><dd><${Name} text=${group} /></dd></div>
       <div><dt>${t('column.begun')}</dt><dd><${Time} at=${begun} /></dd></div>
-      <div><dt>${t('column.duration')}</dt><dd>${ended === null ? html`<${Age} at=${begun} />` : duration(ended - begun)}</dd></div>
+      <div><dt>${t('column.duration')}</dt><dd>${ended === null ? html`<${Age} at=${begun} until=${until} />` : duration(ended - begun)}</dd></div>
       <div><dt>${t('column.timeout')}</dt><dd>${duration(timeout)}</dd></div>
       ${
         trace !== '' &&
@@ -130,11 +130,11 @@ function LiveTimeline({ of: { xid, status } }) {
   </section>`
 }
 
-/** @param {{ of: TransactionDetail }} props */
-function Summary({ of }) {
+/** @param {{ of: TransactionDetail, until?: number }} props */
+function Summary({ of, until = now.value }) {
   const cause = causeOf(of, MARKS)
   // What Java servers do next is not known here.
-  const next = of.server === undefined ? outlook(of, now.value, MARKS) : null
+  const next = of.server === undefined ? outlook(of, until, MARKS) : null
   const tone = of.stage === 'failed' ? 'bad' : of.trouble !== '' ? 'warn' : ''
   return html`<dl class=${`summary ${tone}`}>
     ${cause !== null && html`<dt>${t('why')}</dt><dd>${cause}</dd>`}

@@ -37,7 +37,7 @@ export function TransactionsPage() {
     useData(`api/v1/transactions?${asked}`, { hold, every: isEnded ? ENDED_MS : LIVE_MS })
   )
   const { data, busy, at, reload } = live
-  const columns = transactionColumns()
+  const columns = transactionColumns(at)
   const next = new URLSearchParams(query)
   if (data?.next) next.set('after', data.next)
   const first = new URLSearchParams(query)

@@ -56,9 +56,12 @@ export function Time({ at, precise = false }) {
   return html`<time datetime=${fullTime(at)} title=${fullTime(at)}>${time(at, { precise })}</time>`
 }
 
-/** How long ago something was. @param {{ at: number }} props */
-export function Age({ at }) {
-  return html`<time datetime=${fullTime(at)} title=${fullTime(at)}>${duration(now.value - at)}</time>`
+/**
+ * How long ago something was. For what may have ended meanwhile, pass the `until` of its data.
+ * @param {{ at: number, until?: number | undefined }} props
+ */
+export function Age({ at, until = now.value }) {
+  return html`<time datetime=${fullTime(at)} title=${fullTime(at)}>${duration(Math.max(0, until - at))}</time>`
 }
 
 /** @param {{ text: string, label: string }} props */

@@ -13,8 +13,8 @@ export function useProblems() {
   return useData('api/v1/problems', { every: 3_000 })
 }
 
-/** @param {{ of: readonly Problem[] }} props */
-export function Problems({ of }) {
+/** @param {{ of: readonly Problem[], until: number }} props */
+export function Problems({ of, until }) {
   if (of.length === 0) return null
   return html`<section>
     <h2>${t('overview.problems')}</h2>
@@ -24,7 +24,7 @@ export function Problems({ of }) {
         const { title, detail, advice } = wordsOf(problem)
         const href = page === 'transactions' && count === 1 ? transactionLink(subjects[0] ?? '') : link(page)
         return html`<li key=${`${code} ${i}`} class=${severity === 'critical' ? 'bad' : 'warn'}>
-          ${since && html`<span class="since small-text">${t('problem.alert')} <${Age} at=${since} /></span>`}
+          ${since && html`<span class="since small-text">${t('problem.alert')} <${Age} at=${since} until=${until} /></span>`}
           <a href=${href}>${visible(title)}</a> <bdi>${visible(detail)}</bdi>
           <div class="small-text">${withCode(visible(advice))}</div>
         </li>`

@@ -13,8 +13,11 @@ import { html } from './html.js'
  * @typedef {import('./table.js').Column<TransactionSummary> & { raw: (row: TransactionSummary) => unknown }} TransactionColumn
  */
 
-/** @returns {readonly TransactionColumn[]} */
-export function transactionColumns() {
+/**
+ * @param {number} [until] when the rows were read
+ * @returns {readonly TransactionColumn[]}
+ */
+export function transactionColumns(until) {
   return [
     {
       key: 'status',
@@ -65,7 +68,8 @@ export function transactionColumns() {
       key: 'duration',
       label: t('column.duration'),
       kind: 'number',
-      cell: ({ begun, ended }) => (ended === null ? html`<${Age} at=${begun} />` : duration(ended - begun)),
+      cell: ({ begun, ended }) =>
+        ended === null ? html`<${Age} at=${begun} until=${until} />` : duration(ended - begun),
       raw: ({ begun, ended }) => (ended ?? serverTime()) - begun
     },
     {

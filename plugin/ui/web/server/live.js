@@ -8,7 +8,8 @@ const TRUSTED_MS = 15_000
 
 /**
  * @template T
- * @typedef {{ data: T | null, error: Failure | null, at: number, busy: boolean, reload: () => void }} Live busy: the data are those of an earlier path
+ * @typedef {{ data: T | null, error: Failure | null, at: number, until: number | undefined, busy: boolean, reload: () => void }} Live
+ * busy: the data are those of an earlier path. until: when they were last known to hold; undefined while changes are streamed
  */
 
 /**
@@ -21,7 +22,7 @@ const TRUSTED_MS = 15_000
  */
 export function useData(path, { every = 5_000, skips, hold, event, stream = '' } = {}) {
   const [state, setState] = useState(
-    /** @type {Omit<Live<T>, 'reload' | 'busy'> & { path: string | null }} */ ({
+    /** @type {Omit<Live<T>, 'reload' | 'busy' | 'until'> & { path: string | null }} */ ({
       data: null,
       error: null,
       at: 0,
@@ -82,7 +83,8 @@ export function useData(path, { every = 5_000, skips, hold, event, stream = '' }
     }
   }, [read, every])
   const busy = state.path !== path
-  return { ...state, ...(busy && { error: null }), busy, reload: read }
+  const until = isStreamed.current && state.error === null ? undefined : state.at
+  return { ...state, ...(busy && { error: null }), until, busy, reload: read }
 }
 
 /**

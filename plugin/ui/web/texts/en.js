@@ -92,7 +92,7 @@ export const en = {
   'curves.latency': 'Latency (ms), slowest gateway',
   'curves.p50': 'p50',
   'curves.p99': 'p99',
-  'curves.failures': 'Errors per second',
+  'curves.failures': 'Errors and lock conflicts per second',
   'curves.failed': 'Rejected requests',
   'curves.noAnswer': 'Unanswered RM calls',
   'curves.range': 'Time range',

@@ -92,7 +92,7 @@ export const zh = {
   'curves.latency': '响应时间（毫秒），最慢的网关',
   'curves.p50': 'p50',
   'curves.p99': 'p99',
-  'curves.failures': '每秒错误数',
+  'curves.failures': '每秒错误和锁冲突数',
   'curves.failed': '被拒绝的请求',
   'curves.noAnswer': 'RM 无响应',
   'curves.range': '时间范围',

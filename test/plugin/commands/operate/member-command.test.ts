@@ -9,7 +9,7 @@ test('a process that does not know how to confirm an upgrade is named', async (t
   const { app } = await startApp(t)
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
   await t.throwsAsync(runCommand(['confirm-upgrade', '--at', new URL(url).host], {}), {
-    message: `${url} cannot confirm an upgrade: it is not a node of a cluster, or its version is too old`
+    message: `${url} is a single process, and not a cluster. To see its state, use status`
   })
 })
 
@@ -17,7 +17,7 @@ test('the command cluster says that a single process is no cluster', async (t) =
   const { app } = await startApp(t)
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
   await t.throwsAsync(runCommand(['cluster', '--at', new URL(url).host], {}), {
-    message: `${url} cannot show the cluster: it is not a node of a cluster, or its version is too old`
+    message: `${url} is a single process, and not a cluster. To see its state, use status`
   })
 })
 
