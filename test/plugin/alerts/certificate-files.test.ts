@@ -1,6 +1,7 @@
 // Which files of certificates are watched, and which authority of a bundle counts.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { mock } from 'node:test'
 import test, { type ExecutionContext } from 'ava'
 import { type CertificateOptions, certificateFilesOf } from '../../../plugin/alerts/certificate-files.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
@@ -30,4 +31,18 @@ test('an expired authority counts only if it has signed our certificate, or if n
   t.deepEqual(daysLeft({ tlsCa }), [30])
   t.deepEqual(daysLeft({ tlsCa, tlsCert: fileOf(t, createCertificate({ by: expired })) }), [-1])
   t.deepEqual(daysLeft({ tlsCa: fileOf(t, expired) }), [-1])
+})
+
+test.serial('a renewed file is read again, and a half-written one changes nothing', (t) => {
+  let now = 0
+  const clock = mock.method(performance, 'now', () => (now += 60_000))
+  t.teardown(() => clock.mock.restore())
+  const tlsCa = fileOf(t, lasting(3))
+  const { expires } = certificateFilesOf({ tlsCa })[0]!
+  const before = expires()
+  const { cert } = lasting(90)
+  writeFileSync(tlsCa, cert.slice(0, 100))
+  t.is(expires(), before)
+  writeFileSync(tlsCa, cert)
+  t.is(Math.round((expires() - before) / 86_400_000), 87)
 })

@@ -178,3 +178,17 @@ test('a gateway that stops sends its last answers, and takes no new stream', asy
   t.like(await standard.ended, { code: status.UNAVAILABLE })
   await eventually(() => java.socket.closed)
 })
+
+test('a client that is sent away loses its connection, but not one that has ended its stream itself', async (t) => {
+  const { connection, listener, clock } = await start(t, { frame: (client) => client.end() })
+  const { session, open } = await connection()
+  const first = open()
+  first.stream.end()
+  await eventually(() => [...listener.sessions][0]?.stream.isHalfClosed)
+  clock.pass(2_000)
+  t.is(await first.ending(), `${status.OK} `)
+  const second = open()
+  second.stream.write(PING)
+  t.regex(await second.ending(), new RegExp(`^${status.UNAVAILABLE} `))
+  await eventually(() => session.destroyed, 'the end of the connection')
+})
