@@ -49,12 +49,13 @@ export async function bundle(outdir = 'dist') {
         join(dirname(file), `${lazy ?? thread}.ts`)
       )
     )
+  const { dependencies, optionalDependencies } = JSON.parse(readFileSync('package.json', 'utf8'))
   const { metafile } = await build({
     entryPoints: [...new Set([...ENTRIES.map((file) => join(file)), ...loadedByPath])],
     outdir,
     outbase: '.',
     chunkNames: `${CHUNKS}/[name]-[hash]`,
-    external: Object.keys(JSON.parse(readFileSync('package.json', 'utf8')).dependencies),
+    external: Object.keys({ ...dependencies, ...optionalDependencies }),
     bundle: true,
     splitting: true,
     platform: 'node',

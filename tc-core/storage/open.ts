@@ -9,7 +9,7 @@ import type { Storage } from './common/port.ts'
 /** Only the engine in use is loaded: LMDB has a native library, and each client costs 0.2 s and 30 MB. */
 const ENGINES: Record<StoreName, (url: string, signal?: AbortSignal) => Promise<Storage>> = {
   sqlite: async (url) => (await import('./sqlite/sqlite.ts')).openSqlite(placeOf(url)),
-  lmdb: async (url) => (await import('./lmdb/lmdb.ts')).openLmdb(placeOf(url)),
+  lmdb: async (url) => (await loadLmdb(url)).openLmdb(placeOf(url)),
   memory: async () => (await import('./memory.ts')).openMemory(),
   // Its node opens it by its address. For anybody else, the engine says how to write one.
   managedEtcd: (url, signal) => ENGINES.etcd(url, signal),
@@ -30,4 +30,16 @@ export async function openStorage(url: string, signal?: AbortSignal): Promise<St
   if (kind && (kind.place === 'nothing' || placeOf(url) !== ''))
     return withUntracedMethods(await untraced(() => ENGINES[kind.name](url, signal)), 'lane')
   throw new SeataError('SEATA_STORE_OPEN_FAILED', [withoutLogin(url), `a store is one of ${STORE_FORMS}`])
+}
+
+/** The package may be missing, or only its native library for this platform. */
+async function loadLmdb(url: string): Promise<typeof import('./lmdb/lmdb.ts')> {
+  try {
+    return await import('./lmdb/lmdb.ts')
+  } catch (error) {
+    const [cause] = (error as Error).message.split('\n')
+    const advice = 'Install fastify-seata again with its optional dependencies (npm: --include=optional)'
+    const reason = `the optional package lmdb cannot be loaded (${cause}). ${advice}`
+    throw new SeataError('SEATA_STORE_OPEN_FAILED', [url, reason], error)
+  }
 }

@@ -54,7 +54,7 @@ test.serial('the files of a release are complete, and their examples run', async
 
   const listed = (name?: string): string[] => json(`${name}.cdx.json`).components.map(({ name }: any) => name)
   t.deepEqual(listed(client), ['@opentelemetry/api', 'fastify-plugin'])
-  for (const name of [...Object.keys(manifest.dependencies), 'pino', 'preact'])
+  for (const name of [...Object.keys(manifest.dependencies), 'lmdb', 'pino', 'preact'])
     t.true(listed(full).includes(name), name)
   t.false(listed(full).includes('ava'))
 

@@ -152,14 +152,21 @@ test('packages are imported only by the folders that need them', (t) => {
 })
 
 test('the package declares what it imports, as ranges that an app can share', (t) => {
-  const { dependencies, peerDependencies } = manifest
+  const dependencies = { ...manifest.dependencies, ...manifest.optionalDependencies }
   // The build bundles the imports of this file.
   for (const file of shipped.filter((file) => file !== 'plugin/telemetry/sdk.ts'))
     for (const name of importedPackages(file))
       t.true(name.startsWith('node:') || name in dependencies, `${file}: ${name}`)
-  for (const [name, range] of Object.entries(dependencies)) t.regex(range, /^\^/, name)
+  const { hashring, ...shared } = dependencies
+  t.is(hashring, '3.2.0', 'it decides the homes of row locks, on which all processes of all versions must agree')
+  for (const [name, range] of Object.entries(shared)) t.regex(range, /^\^/, name)
   // Not every package manager installs a missing peer.
-  t.like(dependencies, peerDependencies)
+  t.like(manifest.dependencies, manifest.peerDependencies)
+})
+
+test('the script that builds an install from a git URL is where packing puts it back', (t) => {
+  const advice = 'after an interrupted `npm pack`, run `npm run postpack`'
+  t.deepEqual(Object.entries(manifest.scripts).at(-1), ['prepare', manifest.scripts.build], advice)
 })
 
 test('the core is pure: no clock, chance, socket, timer or waiting in it', (t) => {

@@ -1,7 +1,7 @@
 // The package as npm distributes it: packed, installed into an empty project, imported with its types, and run as a command.
 
 import { type SpawnSyncReturns, spawn, spawnSync } from 'node:child_process'
-import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import test from 'ava'
@@ -65,16 +65,24 @@ console.log(files.size)
 test('npm pack gives a package that works in an empty project: import, types and command', async (t) => {
   const project = temporaryDirectory(t)
   writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'user', type: 'module', private: true }))
-  const installed = run(
-    'npm',
-    ['install', '--no-audit', '--no-fund', await packageFile(), 'fastify@5', '@types/node@24'],
-    project
-  )
+  const file = await packageFile()
+  t.is(readFileSync(join(file, '../package.json'), 'utf8'), readFileSync(join(root, 'package.json'), 'utf8'))
+  const installed = run('npm', ['install', '--no-audit', '--no-fund', file, 'fastify@5', '@types/node@24'], project)
   t.is(installed.status, 0, installed.stderr)
 
   // TypeScript's older module resolution (`moduleResolution: node`) ignores `exports`.
   const manifest = JSON.parse(readFileSync(join(project, 'node_modules/fastify-seata/package.json'), 'utf8'))
   t.deepEqual(manifest.exports['.'], { types: `./${manifest.types}`, default: `./${manifest.main}` })
+  t.false('prepare' in manifest.scripts)
+
+  const start = [join(project, 'node_modules/.bin/fastify-seata'), 'start', '--port', '0', '--http-port', '0']
+  t.regex(await firstLine(t, [...start, '--kv', 'lmdb:./with'], project), /store lmdb:/)
+  // All that follows works without the optional packages.
+  t.is(run('npm', ['prune', '--omit=optional', '--no-audit'], project).status, 0)
+  t.false(existsSync(join(project, 'node_modules/lmdb')))
+  const refused = run(node, [...start, '--kv', 'lmdb:./without'], project)
+  t.is(refused.status, 1)
+  t.regex(refused.stderr, /the optional package lmdb cannot be loaded .* --include=optional/)
 
   writeFileSync(join(project, 'user.ts'), USER)
   const ran = run(node, ['user.ts'], project)
@@ -103,13 +111,7 @@ test('npm pack gives a package that works in an empty project: import, types and
   )
   t.regex(said, /^Seata on port \d+$/)
 
-  const command = spawn(
-    node,
-    [join(project, 'node_modules/.bin/fastify-seata'), 'start', '--port', '0', '--http-port', '0'],
-    {
-      cwd: project
-    }
-  )
+  const command = spawn(node, start, { cwd: project })
   t.teardown(() => command.kill('SIGKILL'))
   const line = await new Promise<string>((resolve) =>
     command.stdout.once('data', (chunk: Buffer) => resolve(chunk.toString()))
