@@ -3,8 +3,19 @@
 // Modules that are imported before the cache is enabled are not cached, so the commands are imported after it.
 import { mkdirSync, statSync } from 'node:fs'
 import module from 'node:module'
-import { homedir } from 'node:os'
+import { constants, homedir } from 'node:os'
 import { join } from 'node:path'
+import { runsServer } from './commands/common/words.ts'
+
+// The first process of a container ignores signals without a handler, so these come before all slow work. A server
+// replaces them as soon as it has something to close, and other commands may add their own.
+const isServer = runsServer(process.argv.slice(2))
+if (isServer || process.pid === 1)
+  for (const signal of ['SIGTERM', 'SIGINT'] as const)
+    process.on(signal, () => {
+      if (isServer) process.exit(0)
+      if (process.listenerCount(signal) === 1) process.exit(128 + constants.signals[signal])
+    })
 
 try {
   await import('./system/node-version.ts')

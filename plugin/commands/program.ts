@@ -3,6 +3,7 @@ import { invalid } from '../system/invalid.ts'
 import { VERSION } from '../system/version.ts'
 import { Command, type Context } from './common/command.ts'
 import type { Terminal } from './common/terminal.ts'
+import { isHelpFlag, isHostFlag, withCommand } from './common/words.ts'
 
 /** Adds the description, the options and the action to a command. */
 type Define = (command: Command, context: Context) => void
@@ -78,17 +79,18 @@ const HELP = [
     ...entries.map(([name, summary]) => lineOf(name, summary)),
     ''
   ]),
+  lineOf('<flags>', 'the same as start <flags>'),
   lineOf('<command> --help', 'show the options of a command, and an example'),
   lineOf('--version', 'print the version')
 ].join('\n')
 
-const isHelpFlag = (word: string) => /^(-h|--help(=.*)?)$/.test(word)
+const entryOf = (name?: string): Entry | undefined =>
+  Object.values(COMMANDS)
+    .flat()
+    .find(([known]) => known === name)
 
 export async function loadCommand(name: string, context: Context): Promise<Command> {
-  const [, , load] =
-    Object.values(COMMANDS)
-      .flat()
-      .find(([known]) => known === name) ?? []
+  const [, , load] = entryOf(name) ?? []
   if (!load) throw invalid(`${name.replace(/=.*/s, '=…')} is not a command\n\n${HELP}`)
   const command = new Command(name).helpOption(false).enablePositionalOptions()
   const define = await load()
@@ -100,14 +102,14 @@ export async function loadCommand(name: string, context: Context): Promise<Comma
 export async function runProgram(words: readonly string[], env: NodeJS.ProcessEnv, terminal: Terminal): Promise<void> {
   if (words[0] === '--version') return terminal.print(VERSION)
   if (words[0] === 'worker') return (await import('../workers/worker.ts')).runWorker()
-  const [name, ...args] = words[0] === 'help' ? [...words.slice(1), '--help'] : words
+  if (words.length === 2 && words[0] === '-h' && entryOf(words[1])) return terminal.print(HELP)
+  const [name, ...args] = words[0] === 'help' ? [...words.slice(1), '--help'] : withCommand(words)
   if (name === undefined || isHelpFlag(name)) return terminal.print(HELP)
   const command = await loadCommand(name, { args, env, terminal })
-  const isHost = (i: number) => args[i] === '-h' && /^(?!-)/.test(args[i + 1] ?? '-')
-  const help = args.findIndex((word, i) => isHelpFlag(word) && !(name === 'start' && isHost(i)))
+  const help = args.findIndex((word, i) => isHelpFlag(word) && !(name === 'start' && isHostFlag(args, i)))
   if (help < 0) return void (await command.parseAsync(args, { from: 'user' }))
   // Seata's own server and the clients of databases take a host this way. Help would end such a script with success.
-  if (isHost(help))
+  if (isHostFlag(args, help))
     throw invalid('-h shows the help and takes no value: a server listens on --host, and other commands ask --at')
   // Help comes before any mistake in the other arguments.
   const meant = command.commands.find((one) => one.name() === args[0]) ?? command

@@ -27,6 +27,7 @@ import { invalid } from '../system/invalid.ts'
 import { logTo } from '../system/log-stream.ts'
 import { VERSION } from '../system/version.ts'
 import { startSdk } from '../telemetry/telemetry.ts'
+import { listenersOf, refuseImpossiblePorts } from './check/ports.ts'
 import { type Arguments, loadArguments } from './common/arguments.ts'
 import { notesOf } from './common/notes.ts'
 
@@ -36,6 +37,7 @@ export async function serve(command: Command, args: readonly string[], loaded: A
   const app = createApp(config.logLevel, logTo(process.stderr))
   app.log.info({ command, version: VERSION, ...given }, 'starts with these options, all others have their defaults')
   for (const { level, text, keys } of notesOf(loaded)) app.log[level]({ keys }, text)
+  await refuseImpossiblePorts(listenersOf(command, config))
   if (command === 'node') refuseLoneNode(config, sharing)
   if (command === 'start') await refuseUnfinishedFolder(config, sharing)
   app.addHook('onClose', await guardFolder(config, sharing, app.log, (error) => giveUp(app, error)))
@@ -129,8 +131,8 @@ async function runNode(
 function stopOnSignals(app: FastifyInstance, config: Config): AbortSignal {
   const stopping = new AbortController()
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
-    // The process may have started before, under another name.
-    process.removeAllListeners(signal)
+    // Those of the executable, or of a start under another name. Without any for a moment, a signal could be lost.
+    const earlier = process.listeners(signal)
     process.on(signal, () => {
       if (stopping.signal.aborted) process.exit(1)
       stopping.abort(signal)
@@ -143,6 +145,7 @@ function stopOnSignals(app: FastifyInstance, config: Config): AbortSignal {
         }
       )
     })
+    for (const listener of earlier) process.off(signal, listener)
   }
   return stopping.signal
 }

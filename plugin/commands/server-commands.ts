@@ -61,7 +61,7 @@ export function defineServer(command: Command, context: Context): void {
   // These commands accept more spellings than commander does, so flags.ts reads their flags.
   command.uncheckedAction(async () => {
     if (args.includes(CHECK))
-      return (await import('./check.ts')).check(name, { ...context, args: args.filter((arg) => arg !== CHECK) })
+      return (await import('./check/check.ts')).check(name, { ...context, args: args.filter((arg) => arg !== CHECK) })
     const loaded = await loadArguments(name, args, env, undefined, awaitingNacos())
     const { serve } = await import('./serve.ts')
     await serve(name, args, loaded)

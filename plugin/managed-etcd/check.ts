@@ -7,13 +7,12 @@ import { tlsOf } from './managed-etcd.ts'
 import { checkVersion } from './process.ts'
 import type { EtcdTopology } from './topology.ts'
 
-/** Rejects with SEATA_OPTION_INVALID. */
+/** Rejects with SEATA_OPTION_INVALID, or with SEATA_STORE_OPEN_FAILED if no fitting etcd is installed. */
 export async function checkEtcd(config: Config, topology: EtcdTopology, logger: Logger): Promise<void> {
-  // The settings may be meant for another machine.
-  await checkVersion().catch(({ message }: Error) => logger.warn({}, message))
   // Only warnings are certain, because the name that etcd requires depends on the other nodes.
   const node = { config, topology, logger: { ...logger, info() {} } }
   const certificateName = await requiredName(node, tlsOf(config), [])
   logAccess(node, certificateName)
   warnOfIgnoredVariables(argumentsOf(config, config.name, topology, '', certificateName), logger)
+  await checkVersion()
 }

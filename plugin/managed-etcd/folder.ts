@@ -83,7 +83,9 @@ export class Folder {
   /** By another process. */
   async isInUse(): Promise<boolean> {
     const { node } = this.#notes
-    return !!node?.identity && node.pid !== process.pid && (await identityOf(node.pid)) === node.identity
+    // In a new container, the id of the earlier node may now be that of this process, or of one of its threads.
+    if (!node?.identity || node.pid === process.pid || existsSync(`/proc/self/task/${node.pid}`)) return false
+    return (await identityOf(node.pid)) === node.identity
   }
 
   get notes(): Notes {

@@ -17,7 +17,7 @@ const MAX_FRAGMENTS = 128
 /** A socket's path has at most 103 bytes on some systems. Ours takes 35 of them behind the folder for temporary files. */
 const MAX_TEMPORARY_BYTES = 68
 
-function temporaryFolder(): string {
+export function temporaryFolder(): string {
   const folder = tmpdir()
   return process.platform === 'win32' || Buffer.byteLength(folder) <= MAX_TEMPORARY_BYTES ? folder : '/tmp'
 }

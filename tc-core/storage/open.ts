@@ -33,7 +33,7 @@ export async function openStorage(url: string, signal?: AbortSignal): Promise<St
 }
 
 /** The package may be missing, or only its native library for this platform. */
-async function loadLmdb(url: string): Promise<typeof import('./lmdb/lmdb.ts')> {
+export async function loadLmdb(url: string): Promise<typeof import('./lmdb/lmdb.ts')> {
   try {
     return await import('./lmdb/lmdb.ts')
   } catch (error) {

@@ -88,6 +88,7 @@ ${index.join('\n')}
 The [glossary](./glossary.md) explains the terms.
 
 A command exits with 0 if it succeeds, with 1 if it fails, and with 2 if its arguments or options are wrong.
+Flags without a command go to \`start\`, unless they ask for the help or the version.
 
 Wherever a command takes the URL of a database, you can also give a JDBC URL, such as
 \`'jdbc:mysql://db:3306/seata?user=seata&password=secret'\`. Put the URL in quotes, because the shell interprets \`&\`.

@@ -81,6 +81,10 @@ To try settings without a start, add \`--check\` to \`start\`, \`node\` or \`gat
 source, hides secrets, and adds the warnings about your settings. It reads Nacos and the files that the options name,
 but opens no port and no store. The exit code is 0, or 2 if a setting is wrong.
 
+Run the check on the server's machine or in its container, and as its user. It also fails for two equal ports, an
+address of another machine, a folder that the user cannot write to, and a missing etcd. Only a start finds out whether
+a port is free, whether the store answers, and whether the data in the store fits your settings.
+
 ## Options
 
 In each table, the last column lists the commands that accept the option. In that column, *plugin* means a Fastify app

@@ -11,11 +11,9 @@ const MAX_PAUSE_MS = 5_000
 export function awaitingNacos(): (outage: string) => Promise<void> {
   let failures = 0
   return async (reason) => {
-    // The first process of a container ignores signals without a handler. The server replaces these handlers later.
-    if (failures++ === 0) for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => process.exit(0))
     // There is no logger yet, because its options are among the settings.
     const msg = `${NACOS_FAILED}: retrying. To start without Nacos, set --kv`
     logTo(process.stderr).write(`${JSON.stringify({ level: WARN, time: Date.now(), reason, msg })}\n`)
-    await sleep(backoff(failures, FIRST_PAUSE_MS, MAX_PAUSE_MS))
+    await sleep(backoff(++failures, FIRST_PAUSE_MS, MAX_PAUSE_MS))
   }
 }

@@ -23,7 +23,7 @@ export function withServer(command: Command, env: NodeJS.ProcessEnv): Command {
     .optionsGroup('Connection:')
     .option(
       '--at <HOST:PORT>',
-      'the HTTP address of any coordinator process. If its routes have a path prefix, give a full URL that includes the prefix. By default, the command tries ports 7091 and 7191 on 127.0.0.1 (SEATA_AT)'
+      'the HTTP address of any coordinator process. If its routes have a path prefix, give a full URL that includes the prefix. By default, the command tries ports 7091 and 7191 on 127.0.0.1, and then the address that a server would take from the same variables and files (SEATA_AT)'
     )
     .option('--token <TEXT>', 'your access token, if the coordinator requires a login (SEATA_TOKEN)')
     .option('--cluster-key <TEXT>', 'the cluster key, which you can give instead of a token (SEATA_CLUSTER_KEY)')

@@ -1,10 +1,15 @@
-// Finds the process that a command asks: at `--at`, at SEATA_AT, or at the default ports of this machine.
+// Finds the process that a command asks: at `--at`, at SEATA_AT, at the default ports, or where the settings say.
 import { requestPeer } from '../../../gateway/http/peer-fetch.ts'
+import { formatAddress, parseAddress } from '../../../tc-core/base/address.ts'
 import { fieldsOf, reasonOf } from '../../../tc-core/base/http-client.ts'
 import { type Credentials, headersOf } from './credentials.ts'
 import { send, urlAt } from './requests.ts'
 
 export const DEFAULT_ADDRESSES = { gateway: '127.0.0.1:7091', node: '127.0.0.1:7191' }
+const LOOPBACK_OF = new Map([
+  ['0.0.0.0', '127.0.0.1'],
+  ['::', '::1']
+])
 const PROBE_TIMEOUT_MS = 2_000
 /** A command fails without this answer, so it waits as long as for any other. */
 const DETAIL_TIMEOUT_MS = 15_000
@@ -28,11 +33,28 @@ export function serverOf(
   const find = async () => {
     const address = await firstListening([...new Set([defaults[preferred], defaults.gateway, defaults.node])])
     if (address !== undefined) return address
-    throw new Error(
-      `nothing answers at ${defaults.gateway} or ${defaults.node}: name a gateway or node with --at or SEATA_AT`
-    )
+    const usual = [defaults.gateway, defaults.node]
+    const configured = (await configuredAddresses(env, usual)).filter((one) => !usual.includes(one))
+    const own = await firstListening(configured)
+    if (own !== undefined) return own
+    const tried = [...usual, ...configured].join(' or ')
+    throw new Error(`nothing answers at ${tried}: name a gateway or node with --at or SEATA_AT`)
   }
   return () => (found ??= find())
+}
+
+/** Where a server with these variables and their files listens. In a container, commands share both with the server. */
+async function configuredAddresses(env: NodeJS.ProcessEnv, usual: readonly string[]): Promise<string[]> {
+  const { readArguments } = await import('../common/arguments.ts')
+  try {
+    // The store does not matter here, and that of a node may not suit `start`.
+    const { host, httpPort, sources } = readArguments('start', ['--kv=memory:', '--peers=false'], env).config
+    const ports = 'httpPort' in sources ? [httpPort] : usual.map((address) => parseAddress(address)!.port)
+    return ports.filter(Boolean).map((port) => formatAddress({ host: LOOPBACK_OF.get(host) ?? host, port }))
+  } catch {
+    // No server runs with these settings.
+    return []
+  }
 }
 
 /** The gateway behind a node; null if the process at this address is no node. */

@@ -87,10 +87,18 @@ function withoutEffect(given: readonly (readonly [Row, readonly string[]])[], se
   })
   return [...Map.groupBy(idle, ({ level, reason }) => level + reason).values()].map((group) => {
     const { level, reason } = group[0]!
-    const labels = [...new Set(group.map(({ label }) => label))]
-    const text = `${listOf(labels)} ${labels.length > 1 ? 'have' : 'has'} no effect: ${reason.replaceAll('`', '')}`
+    const patterns = [...new Set(group.map(({ label }) => label))]
+    const labels = patterns.map((one) => (isPartlyRead(one, settings) ? `other settings of ${one.slice(0, -2)}` : one))
+    const isPlural = labels.length > 1 || labels[0] !== patterns[0]
+    const text = `${listOf(labels)} ${isPlural ? 'have' : 'has'} no effect: ${reason.replaceAll('`', '')}`
     return { level, text, keys: group.map(({ key }) => key) }
   })
+}
+
+/** Whether a pattern such as `store.db.*` also covers a setting that has an effect. */
+function isPartlyRead(pattern: string, settings: Settings): boolean {
+  const prefix = `${nameOf(pattern.slice(0, -2))}.`
+  return pattern.endsWith('.*') && settings.names.some((name) => name.startsWith(prefix) && settings.isRead(name))
 }
 
 /** How many names a line shows. The record in the log has all of them. */

@@ -5,6 +5,7 @@ import test from 'ava'
 import { readArguments } from '../../../plugin/commands/common/arguments.ts'
 import { pluginConfig } from '../../../plugin/config/config.ts'
 import { nodeConfig } from '../../../plugin/config/node-config.ts'
+import { openStorage } from '../../../tc-core/storage/open.ts'
 import { startApp } from '../../support/app.ts'
 import { runCommand } from '../../support/command.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
@@ -53,6 +54,48 @@ test('it fails for what would prevent a start', async (t) => {
     await t.throwsAsync(check(words), { code: 'SEATA_OPTION_INVALID', message })
 })
 
+test('it foresees mistakes in ports, addresses and folders, and names the setting to change', async (t) => {
+  const folder = temporaryDirectory(t)
+  writeFileSync(join(folder, 'seata.db'), 'some other text')
+  for (const [words, message] of [
+    ['-p 7091', /^port 7091 is needed both for Seata's clients and for HTTP: change --port or --http-port$/],
+    ['start --kv mysql://127.0.0.1/seata --peer-link 127.0.0.1:8090', /port 8091 .*--peer-link or --port/],
+    ['gateway --nodes 127.0.0.1:9091 --workers 2 --port 7093', /7093 .*HTTP of worker 2/],
+    ['node --link 127.0.0.1:7191', /7191 .*--link or --http-port/],
+    ['node --link 127.0.0.1:65535 --workers 2', /would be 65536.*lower --link/],
+    [`node --kv etcd:${folder} --etcd-port 9090`, /9091 .*etcd's members .*--etcd-port or --link/],
+    ['start --host 192.0.2.77', /not an address of this machine: change --host/],
+    [`start --kv sqlite:${folder}/seata.db/data`, /seata.db is not a folder.*--kv/],
+    [`start --kv sqlite:${folder}`, /seata.db is damaged.*--kv/],
+    [`start --access ${folder}`, /is a folder.*--access/],
+    [`start --tls-cert ${folder}/missing`, /does not exist.*--tls-cert/],
+    [`start --kv rediss://127.0.0.1:1?cert=${folder}/seata.db&key=${folder}/seata.db`, /in PEM format.*Change --kv/],
+    [`node --kv etcd:${folder}/new --store-id 0123-4567-89ab-cdef`, /^--store-id names an existing store/],
+    [`start --kv sqlite:${folder}/new --store-id 0123-4567-89ab-cdef`, /^--store-id names an existing store/]
+  ] as const)
+    await t.throwsAsync(check(words), { code: 'SEATA_OPTION_INVALID', message })
+})
+
+test('it accepts a used store, and ports that the system chooses', async (t) => {
+  const kv = `sqlite:${temporaryDirectory(t)}`
+  await (await openStorage(kv)).close()
+  t.regex(await check(`start --kv ${kv} --port 0 --http-port 0 --workers 2`), /settings are valid/)
+})
+
+test('flags without a command are those of start, except for help and the version', async (t) => {
+  t.regex(await check('-h 127.0.0.9 -p 8095'), /^advertise +127.0.0.9:8095 /m)
+  for (const words of [[], ['-h'], ['--help'], ['-h', 'tx'], ['--help', 'tx']])
+    t.is((await runCommand(words))[0], 'Run a coordinator:')
+  t.regex((await runCommand(['--version'])).join(), /^[\d.]+$/)
+})
+
+test('in db mode, only the other settings of store.db have no effect', async (t) => {
+  const file = join(temporaryDirectory(t), 'seata.properties')
+  writeFileSync(file, 'store.db.url=jdbc:mysql://127.0.0.1/seata\nstore.db.user=seata\nstore.db.maxConn=9')
+  t.regex(await check(`start --config ${file} -m db`), /^note: other settings of store.db have no effect/m)
+  t.regex(await check(`start --config ${file} -m file`), /store.db.\* have no effect/)
+})
+
 test('a value that follows from another setting is not called a default', async (t) => {
   const text = await check('start --http-port 7000 --kv postgres://127.0.0.1/seata')
   t.deepEqual(text.match(/^\w+(?= .*\(derived from other settings\)$)/gm)?.sort(), ['peers', 'port'])
@@ -79,11 +122,13 @@ test.serial('it warns of the settings of a managed etcd, and finds the host as a
     process.env.PATH = PATH
     delete process.env.ETCD_DATA_DIR
   })
-  const text = await check(`node --kv etcd:${folder}/etcd --join 127.0.0.1 --cluster-key key`)
+  const words = `node --kv etcd:${folder}/data --join 127.0.0.1 --cluster-key key`
+  await t.throwsAsync(check(words), { code: 'SEATA_OPTION_INVALID', message: /no etcd on the PATH/ })
+  writeFileSync(join(folder, 'etcd'), '#!/bin/sh\necho etcd Version: 3.5.0', { mode: 0o755 })
+  const text = await check(words)
   t.regex(text, /^warning: the cluster key does not protect etcd/m)
   t.regex(text, /^warning: these variables are ignored.*ETCD_DATA_DIR/m)
-  t.regex(text, /^warning: .*no etcd on the PATH/m)
   t.regex(text, /^host +127.0.0.1 /m)
   t.notRegex(text, /have no login/)
-  t.deepEqual(readdirSync(folder), [])
+  t.deepEqual(readdirSync(folder), ['etcd'])
 })

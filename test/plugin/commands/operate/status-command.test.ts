@@ -64,6 +64,9 @@ test('commands find whichever process runs, and a node leads them to a gateway',
   t.is(await serverOf(undefined, {}, 'node', { gateway: host, node })(), node)
   t.is(await serverOf(undefined, {}, 'node', { gateway: host, node: closed })(), host)
   t.is(await serverOf(undefined, { SEATA_AT: '' }, 'gateway', { gateway: closed, node })(), node)
+  const ofServer = { SEATA_HOST: '0.0.0.0', SEATA_HTTP_PORT: host.split(':')[1], SEATA_KV: 'etcd:data' }
+  t.is(await serverOf(undefined, ofServer, 'node', { gateway: closed, node: closed })(), host)
+  t.is(await serverOf(undefined, ofServer, 'node', { gateway: closed, node })(), node)
   await t.throwsAsync(serverOf(undefined, {}, 'node', { gateway: closed, node: closed }), {
     message: /--at or SEATA_AT$/
   })
