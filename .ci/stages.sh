@@ -6,7 +6,7 @@ work=$(mktemp -d)
 lanes=() # The process groups that `background` has started.
 trap 'kill -- "${lanes[@]/#/-}" 2> /dev/null; rm -rf "$work"' EXIT
 touch "$work/times" "$work/counts" "$work/failures" "$work/all.log"
-export FORCE_COLOR=0 PATH=$PATH:$work/consul/bin:$work/kubernetes/bin
+export FORCE_COLOR=0 PATH=$PATH:$work/consul/bin:$work/kubernetes/bin:$work/compose/bin
 STAGE_SECONDS=3600
 
 checkout() {
@@ -17,7 +17,8 @@ checkout() {
 # Installs the outside programs that tests need, unless all are there (Debian).
 install_tools() {
   local tool missing=""
-  for tool in java javac mvn mariadbd etcd etcdctl redis-server go prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl ip psql /usr/sbin/pgbouncer /usr/sbin/nginx /usr/sbin/nft /usr/sbin/haproxy pip3 /usr/share/zookeeper/bin/zkServer.sh; do
+  for tool in java javac mvn mariadbd etcd etcdctl redis-server go prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl ip psql /usr/sbin/pgbouncer /usr/sbin/nginx /usr/sbin/nft /usr/sbin/haproxy pip3 /usr/share/zookeeper/bin/zkServer.sh \
+    podman crun /usr/lib/podman/{netavark,aardvark-dns} /usr/sbin/iptables catatonit busybox wget nc.openbsd; do
     command -v "$tool" > /dev/null || missing+=" $tool"
   done
   [ -n "$missing" ] || return 0
@@ -29,6 +30,7 @@ install_tools() {
   $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
     openjdk-17-jdk-headless maven mariadb-server etcd-server etcd-client redis-server zookeeper golang-go prometheus prometheus-alertmanager strace chromium stunnel4 curl openssl \
     postgresql pgbouncer nginx-light python3-pip iproute2 nftables haproxy galera-4 rsync \
+    podman crun netavark aardvark-dns iptables catatonit busybox wget netcat-openbsd \
     > "$work/apt.log" 2>&1 || { tail -20 "$work/apt.log"; return 1; }
 }
 
@@ -40,6 +42,11 @@ install_consul() {
 # Nor Helm and Kubernetes.
 install_kubernetes() {
   ! command -v micromamba > /dev/null || micromamba create -qy -p "$work/kubernetes" -c conda-forge kubernetes-helm kubernetes-server
+}
+
+# Nor a current Compose.
+install_compose() {
+  docker compose version 2> /dev/null || micromamba create -qy -p "$work/compose" -c conda-forge docker-compose
 }
 
 # Nor MySQL. It stays off the PATH, where tests look for MariaDB's programs.
@@ -62,7 +69,7 @@ build_etcd() ( # version
 
 # Stages run in a shell of their own.
 export work
-export -f install_tools install_consul install_kubernetes install_mysql on_oldest_node build_etcd
+export -f install_tools install_consul install_kubernetes install_compose install_mysql on_oldest_node build_etcd
 
 # The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".
 counted() { # result log

@@ -26,6 +26,21 @@ jobs:
       - run: npm ci
       - run: npm test
 
+  # Not inside a container, so that it has Docker and the real base images.
+  containers:
+    needs: quick
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: npm run test:containers
+        env:
+          LONG_TESTS: '1'
+
   full:
     needs: quick
     runs-on: ubuntu-latest
@@ -46,3 +61,5 @@ jobs:
       # The checkout belongs to another user than the container's.
       - run: git config --global --add safe.directory '*'
       - run: .ci/run
+        env:
+          CONTAINER_ENGINE: none

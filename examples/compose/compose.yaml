@@ -28,8 +28,6 @@ x-seata: &seata
     context: ../..
     dockerfile: examples/compose/Dockerfile
     target: without-etcd
-  # Forwards signals, also while the process is still starting.
-  init: true
   restart: unless-stopped
 
 x-node: &node

@@ -59,9 +59,9 @@ export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   // The settings of Seata's clients, which get them as properties there.
   [/^seata:$/, 'test/interop/java-client.ts'],
   // These need Docker, or change the machine.
-  [/^docker (build|push)/, 'test/deploy/image.upgrade.ts'],
+  [/^docker (build|push)/, 'test/containers/image.containers.ts'],
   [/^kubectl/, 'test/deploy/helm.kv.ts'],
-  [/^docker compose/, 'test/docs/compose.test.ts'],
+  [/^docker compose/, 'test/containers/examples.containers.ts'],
   [/^(useradd|chown|chmod|cp .*examples\/systemd|ln -sf|systemctl)/, 'test/deploy/systemd.kv.ts']
 ]
 
