@@ -46,3 +46,11 @@ test.serial('a renewed file is read again, and a half-written one changes nothin
   writeFileSync(tlsCa, cert)
   t.is(Math.round((expires() - before) / 86_400_000), 87)
 })
+
+test('a fresh certificate for one day needs no renewal, and does not hide an old one that ends later', (t) => {
+  const fresh = createCertificate({ days: 1, age: 0 })
+  const needs = (file: string) =>
+    certificateFilesOf({ kv: `rediss://db:1?ca=${file}&cert=${file}&key=${file}` }).map((one) => one.needsRenewal())
+  t.deepEqual(needs(fileOf(t, fresh)), [false, false])
+  t.deepEqual(needs(fileOf(t, fresh, lasting(10))), [true, true])
+})

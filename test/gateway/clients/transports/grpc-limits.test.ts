@@ -161,7 +161,7 @@ test("Seata's pings and those of HTTP/2 keep a client, but silent and unused con
   t.is(listener.sessions.size, 2)
 })
 
-test('a gateway that stops sends its last answers, and takes no new stream', async (t) => {
+test('a gateway that stops sends its last answers, and sends new streams elsewhere at once', async (t) => {
   const { port, gateway, upstream, clock } = await startGateway(t)
   upstream.on = () => {}
   const channel = grpcChannel(t, port)
@@ -170,7 +170,7 @@ test('a gateway that stops sends its last answers, and takes no new stream', asy
   const answers = Promise.all([standard.begin(), java.begin()])
   await eventually(() => upstream.requests.length === 2)
   const stopped = gateway.stop(60_000)
-  t.like(await channel.client().ended, { code: status.UNAVAILABLE, details: 'the server is stopping' })
+  await eventually(() => !channel.isReady(), 'GOAWAY, although a stream is still open')
   for (const request of upstream.requests) request.answer(begun('last'))
   clock.pass(5)
   await stopped
