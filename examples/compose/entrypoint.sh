@@ -1,6 +1,7 @@
-#!/bin/sh
+#!/bin/bash
 # Runs fastify-seata in the image. Linux drops a signal for which process 1 has no handler, and Node.js must load
 # before it can set one. So a server runs as the child of this shell, which is ready at once.
+# It must be bash: other shells drop variables with dots in their names, such as seata.store.mode.
 case " $* " in
   *' --check '*) exec fastify-seata "$@" ;;
   ' start '* | ' node '* | ' gateway '* | ' -'*) ;;
