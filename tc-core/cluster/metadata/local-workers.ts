@@ -19,6 +19,7 @@ export interface LocalWorkers {
 }
 
 export const workerName = (number: number) => `worker:${number}`
+export const isWorker = (name: string): boolean => NAME.test(name)
 
 export function hasWorkers({ members }: ClusterState): boolean {
   return [...members.keys()].some((name) => NAME.test(name))

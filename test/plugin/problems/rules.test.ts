@@ -167,8 +167,8 @@ test('others serve only if they lead every fragment', (t) => {
   t.false(othersServe())
 })
 
-test('the node and the gateway of a peer are one overloaded process', (t) => {
-  const loads = ['a', 'peer:a', 'peer:b', 'b'].map((name) => ({ name, cpu: 99, memory: 0 }))
+test('the node and the gateway of a peer or worker are one overloaded process', (t) => {
+  const loads = ['a', 'peer:a', 'peer:b', 'b', 'worker:1'].map((name) => ({ name, cpu: 99, memory: 0 }))
   t.deepEqual(subjects({ loads }), ['overload process a', 'overload process b'])
 })
 

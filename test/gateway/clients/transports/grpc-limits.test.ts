@@ -184,7 +184,7 @@ test('a client that is sent away loses its connection, but not one that has ende
   const { session, open } = await connection()
   const first = open()
   first.stream.end()
-  await eventually(() => [...listener.sessions][0]?.stream.isHalfClosed)
+  await eventually(() => [...listener.sessions][0]?.stream.isHalfClosed === true)
   clock.pass(2_000)
   t.is(await first.ending(), `${status.OK} `)
   const second = open()
