@@ -159,7 +159,7 @@ longTest('an export says what is missing in it', async (t) => {
     page.getByRole('button', { name: 'Export as CSV' }).click(),
     page.waitForEvent('download')
   ])
-  await page.getByText('Fragment 2 is unreachable').waitFor()
+  await page.getByText('Fragment 2 did not answer in full').waitFor()
   t.regex(file.suggestedFilename(), /csv$/)
 })
 
