@@ -7,6 +7,7 @@ import { catchUp } from '../../../../tc-core/replication/follow.ts'
 import { RecordKind } from '../../../../tc-core/replication/record.ts'
 import { Abandoned } from '../../../../tc-core/replication/slot.ts'
 import { MemoryData } from '../../../../tc-core/storage/memory.ts'
+import { turns } from '../../../support/eventually.ts'
 import { replica, snapshot } from '../../replication/replicas.ts'
 
 async function leading(t: ExecutionContext) {
@@ -24,7 +25,7 @@ async function leading(t: ExecutionContext) {
     return successor
   }
   const prove = () => proof.prove([], (isProven) => told.push(isProven ? 'proven' : 'unproven'))
-  return { data, proof, prove, told, takeOver, append: () => appender.append(RecordKind.Data, Buffer.from('one')) }
+  return { proof, prove, told, takeOver, append: () => appender.append(RecordKind.Data, Buffer.from('one')) }
 }
 
 test('safety rule 2: a read that an own append overtakes neither proves the lead nor ends it', async (t) => {
@@ -42,4 +43,15 @@ test('safety rule 2: a deposed leader cannot prove its lead, even after its last
   await snapshot(successor, ['one'])
   await prove()
   t.deepEqual(told, ['proven', 'deposed', 'deposed'])
+})
+
+test('safety rule 1: an idle leader keeps checking, and stops once its next index is taken', async (t) => {
+  const { proof, told, takeOver } = await leading(t)
+  proof.verify()
+  await turns(1)
+  t.deepEqual(told, [])
+  await takeOver()
+  proof.verify()
+  await turns(1)
+  t.deepEqual(told, ['deposed'])
 })

@@ -2,6 +2,7 @@
 import test from 'ava'
 import { MAX_RECORD_BYTES } from '../../../../tc-core/base/limits.ts'
 import {
+  BranchChanged,
   BranchRemoved,
   type Effect,
   RowsUnlocked,
@@ -29,10 +30,18 @@ function box() {
   const outbox = new Outbox({})
   const take = (
     now: number,
-    { effect = false, reply, send }: { effect?: boolean; reply?: Release; send?: Release }
+    {
+      effect = false,
+      effects = [],
+      reply,
+      call,
+      send
+    }: { effect?: boolean; effects?: Effect[]; call?: Release; reply?: Release; send?: Release }
   ) => {
     const out = new Outputs()
     if (effect) out.effects.push({ type: SessionEnded.code, xid: XID, status: GlobalStatus.Committed })
+    out.effects.push(...effects)
+    if (call) out.calls.push({ call: {} as never, release: call })
     if (reply) out.replies.push({ request: {} as never, message: {} as never, release: reply })
     if (send) out.sends.push({ to: 1, message: { type: RowsFreed.code, xid: XID, branchIds: [1n] }, release: send })
     outbox.take(out, now, leave)
@@ -134,4 +143,70 @@ longTest('a step that exceeds one record fills several, and is answered with the
     if (before > 0) t.is(read[before]!.type, RowsUnlocked.code)
   }
   t.deepEqual(read.slice(1), out.effects)
+})
+
+test('safety rule 2: a call of phase two waits for the record of its decision', (t) => {
+  const { outbox, left, take } = box()
+  take(10, { effect: true, call: 'confirmed' })
+  t.deepEqual(left, [])
+  t.is(outbox.next()!.calls.length, 1)
+})
+
+test('safety rule 2: the confirmation of one record releases nothing that depends on the next', (t) => {
+  const { outbox, left, take } = box()
+  take(10, { effect: true, reply: 'confirmed' })
+  const first = outbox.next()!
+  take(11, { effect: true, reply: 'confirmed' })
+  const second = outbox.next()!
+  outbox.confirmed(first)
+  take(12, { reply: 'logged' })
+  t.deepEqual([left, second.replies.length], [[], 2])
+})
+
+test('safety rule 2: reads without a proof wait for another one, or for the next record', (t) => {
+  const { outbox, left, take } = box()
+  take(10, { reply: 'confirmed' })
+  outbox.returnReads(outbox.takeReads()!)
+  const reads = outbox.takeReads()!
+  take(11, { effect: true })
+  outbox.returnReads(reads)
+  t.true(outbox.isAwaited)
+  t.deepEqual([left, outbox.next()!.replies.length], [[], 1])
+})
+
+test('safety rule 2: waiting for the log includes the effects that nobody else waits for', (t) => {
+  const { outbox, take } = box()
+  take(10, { effect: true })
+  outbox.awaitLog(11)
+  t.true(outbox.isAwaited)
+})
+
+/** An effect that leaves so many bytes of a record free. */
+function filler(free: number): Effect {
+  const empty = { type: BranchChanged.code, xid: XID, branchId: 1n, status: 0, applicationData: '' }
+  return { ...empty, applicationData: 'x'.repeat(MAX_RECORD_BYTES - bytesOf([empty]) - free) }
+}
+
+function bytesOf(effects: Effect[]): number {
+  const { outbox, take } = box()
+  take(0, { effects })
+  return outbox.bytes
+}
+
+test('safety rule 2: a read waits for a full record that is not written yet', (t) => {
+  const { outbox, take } = box()
+  take(10, { effects: [filler(0)] })
+  take(11, { reply: 'confirmed' })
+  t.true(outbox.isAwaited)
+  t.is(outbox.next()!.replies.length, 1)
+})
+
+test('safety rules 4 and 5: a record ends within its limit, but never between freed rows and their branch', (t) => {
+  const { outbox, take } = box()
+  const undone = rollbackOf(1).slice(1)
+  take(10, { effects: [filler(bytesOf(undone) - 1), ...undone], reply: 'confirmed' })
+  const [first, second] = [outbox.next()!, outbox.next()!]
+  t.true(first.payload.length <= MAX_RECORD_BYTES)
+  t.is(second.payload.length, bytesOf(undone))
+  t.deepEqual([first.replies.length, second.replies.length], [0, 1])
 })
