@@ -24,7 +24,7 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
   /** The questions to homes that have not answered yet, by home. */
   readonly #open = new Map<number, HomeMessage>()
   #retryDelay = FIRST_RETRY_MS
-  #isRepeated = false
+  #repeatedAt = 0
 
   constructor(f: Context, request: Request) {
     this.f = f
@@ -54,7 +54,7 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
   /** Handles a home's answer. Only the first one of each home counts. */
   answered(home: number, answer: A): void {
     if (!this.#open.has(home)) return
-    if (!this.#isRepeated) this.f.rounds.progress.answered(home, this.#askedAt, this.f.now)
+    this.f.rounds.progress.answered(home, this.#askedAt, this.f.now, this.#repeatedAt)
     if (!this.agrees(answer)) {
       this.close()
       return this.refused(answer)
@@ -82,7 +82,7 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
     }
     for (const [home, message] of this.#open) {
       if (f.rounds.progress.isBehind(home, this.#askedAt, this.#retryDelay, f.now)) continue
-      this.#isRepeated = true
+      this.#repeatedAt = f.now
       f.send(home, message, 'now')
     }
     this.#retryDelay *= 2

@@ -23,7 +23,7 @@ export class Unlock implements Due {
   #repeat = FIRST_REPEAT_MS
   /** When homes were told of the newest debts (Unix ms); 0 if an earlier leader did that. */
   #toldAt = 0
-  #isRepeated = false
+  #repeatedAt = 0
 
   constructor(f: Context, session: Session) {
     this.#f = f
@@ -36,6 +36,7 @@ export class Unlock implements Due {
     const { debts } = this.#session
     tellHomes(f, this.#session, debts.slice(debts.findLastIndex((debt) => debt.told) + 1))
     this.#toldAt = f.now
+    this.#repeatedAt &&= f.now
     this.#repeat = FIRST_REPEAT_MS
     f.timers.set(this, f.now + this.#repeat)
   }
@@ -44,14 +45,16 @@ export class Unlock implements Due {
     const f = this.#f
     const isUnderWay = ({ home, told }: Debt) => told && f.unlocking.isBehind(home, this.#toldAt, this.#repeat, f.now)
     const lost = this.#session.debts.filter((debt) => !isUnderWay(debt))
-    this.#isRepeated ||= lost.length > 0
+    if (lost.length > 0) this.#repeatedAt = f.now
     tellHomes(f, this.#session, lost)
     this.#repeat = Math.min(this.#repeat * 2, LAST_REPEAT_MS)
     f.timers.set(this, f.now + this.#repeat)
   }
 
   confirmed(home: number): void {
-    if (!this.#isRepeated) this.#f.unlocking.answered(home, this.#toldAt, this.#f.now)
+    // Otherwise it answers an earlier leader.
+    if (this.#toldAt + this.#repeatedAt > 0)
+      this.#f.unlocking.answered(home, this.#toldAt, this.#f.now, this.#repeatedAt)
   }
 }
 

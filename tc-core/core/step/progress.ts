@@ -4,25 +4,35 @@
 /** Older questions are repeated in any case (ms). */
 const MAX_LAG_MS = 2_000
 
-export class Progress {
-  /** By home: when the newest question that it has answered was asked, and when its last answer came (Unix ms). */
-  readonly #homes = new Map<number, { askedAt: number; answeredAt: number }>()
+interface Home {
+  /** When the newest question that it has answered was asked, and when its last answer came (Unix ms). */
+  askedAt: number
+  answeredAt: number
+  /** How long that answer took, or a later one at least (ms). */
+  took: number
+}
 
-  /** Only for questions that were sent once: the answer to a repeated one says nothing about the others, which may have been lost with it. */
-  answered(home: number, askedAt: number, now: number): void {
-    const known = this.#homes.get(home)
-    if (!known) return void this.#homes.set(home, { askedAt, answeredAt: now })
+export class Progress {
+  readonly #homes = new Map<number, Home>()
+
+  /** @param repeatedAt when the question was last repeated; 0 if it was sent once */
+  answered(home: number, askedAt: number, now: number, repeatedAt = 0): void {
+    let known = this.#homes.get(home)
+    if (!known) this.#homes.set(home, (known = { askedAt: 0, answeredAt: 0, took: 0 }))
+    // The answer may be to any of the copies, and other questions may have been lost with the first one.
+    if (repeatedAt > 0) return void (known.took = Math.max(known.took, now - repeatedAt))
     known.askedAt = Math.max(known.askedAt, askedAt)
     known.answeredAt = now
+    known.took = now - askedAt
   }
 
   /**
-   * Whether the home has answered lately, but nothing that was asked after `askedAt`.
+   * Whether the home has answered nothing that was asked after `askedAt`, but answers, or is known to take this long.
    * @param waited since the question was last due (ms). Only the second half counts as lately
    */
   isBehind(home: number, askedAt: number, waited: number, now: number): boolean {
     const known = this.#homes.get(home)
     if (!known || now - askedAt > MAX_LAG_MS) return false
-    return known.answeredAt > now - waited / 2 && known.askedAt <= askedAt
+    return known.askedAt <= askedAt && (known.answeredAt > now - waited / 2 || now - askedAt < 2 * known.took)
   }
 }

@@ -64,3 +64,9 @@ test('limit: a home counts as behind for two seconds', (t) => {
   progress.answered(1, 0, 2_000)
   t.deepEqual([progress.isBehind(1, 1, 100, 2_001), progress.isBehind(1, 1, 100, 2_002)], [true, false])
 })
+
+test('a home that answers even repetitions late gets twice that time', (t) => {
+  const progress = new Progress()
+  progress.answered(1, 1, 601, 301)
+  t.deepEqual([progress.isBehind(1, 1_000, 100, 1_599), progress.isBehind(1, 1_000, 100, 1_600)], [true, false])
+})
