@@ -66,6 +66,7 @@ type ReplicaParts = Pick<
   readonly limits?: Limits
   readonly readRate?: number
   readonly room?: SnapshotPolicy['room']
+  readonly nodes?: SnapshotPolicy['nodes']
   /** Default: the first store. */
   readonly store?: StoreAccess
   readonly isStoreDown?: Settings['isStoreDown']
@@ -148,6 +149,7 @@ export class ReplicaFactory {
     limits = this.limits,
     readRate,
     room,
+    nodes,
     store,
     isStoreDown,
     ...parts
@@ -169,7 +171,7 @@ export class ReplicaFactory {
         ...settings,
         limits
       },
-      snapshots: { ...DEFAULT_SNAPSHOTS, readRate, room, ...snapshots },
+      snapshots: { ...DEFAULT_SNAPSHOTS, readRate, room, nodes, ...snapshots },
       audit,
       tracing,
       metrics,

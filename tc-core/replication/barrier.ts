@@ -7,6 +7,7 @@ import { deleteChunks, sweep } from './chunk-sweep.ts'
 import type { LogContext } from './context.ts'
 import { type Range, writeRanges } from './delta.ts'
 import { noteManifest } from './follow.ts'
+import { AT_ONCE, type Pace } from './pace.ts'
 import { decodeRecord, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
 import { Abandoned, readAll, retry } from './slot.ts'
@@ -21,11 +22,11 @@ import {
 } from './snapshots.ts'
 import { saveTerms } from './terms.ts'
 
-/** Records that are deleted at once, and the pause after them (ms). Appends wait meanwhile, and more records would delay them noticeably. */
-const TRIM_BATCH = 32
+/** Records that are deleted at once. Appends wait meanwhile. Over a network, a call costs more than its keys. */
+const TRIM_BATCH = { embedded: 32, remote: 128 }
 const TRIM_PAUSE_MS = 2
-/** Deleting this many records is so quick that it needs no further pauses. */
-const SHORT_LOG = 16 * TRIM_BATCH
+/** The share of a trim that its records stand for. The rest is for the chunks. */
+const RECORDS_SHARE = 0.8
 /** Records that are looked at in one go when a new leader searches for lead records. */
 const LOOK_BATCH = 128
 const RETRY_MS = 5
@@ -45,9 +46,10 @@ export async function saveSnapshot(
   log: LogContext,
   index: number,
   term: number,
-  source: SnapshotSource
+  source: SnapshotSource,
+  pace: Pace = AT_ONCE
 ): Promise<Manifest | null> {
-  const writer = new ChunkWriter(log, index)
+  const writer = new ChunkWriter(log, index, pace)
   const own = await writer.write(() => source.next())
   let content: Omit<Manifest, 'k'> = { index, term, ...own }
   if (source.delta) {
@@ -55,6 +57,11 @@ export async function saveSnapshot(
     const table = await writer.write(() => ranges.next().value ?? null)
     content = { ...content, delta: { base: source.delta.base, table } }
   }
+  return pace(() => saveManifest(log, content, writer.anchor))
+}
+
+async function saveManifest(log: LogContext, content: Omit<Manifest, 'k'>, anchor?: Anchor): Promise<Manifest | null> {
+  const { index } = content
   // A failover that nobody has noticed may have taken records, and the manifest would hide that.
   const primary = log.storage?.primary
   if (primary && !(await primary.read([log.keys.entry(index)], 1).catch(() => []))[0]) log.journal?.doubt()
@@ -63,7 +70,7 @@ export async function saveSnapshot(
   const { position, keys } = log
   while (position.snapshot < index || !keeps(log, 'chain-rises')) {
     const manifest = { k: position.manifest + 1, ...content }
-    const { kind } = await writeAnchored(log, keys.manifest(manifest.k), encodeManifest(manifest), writer.anchor)
+    const { kind } = await writeAnchored(log, keys.manifest(manifest.k), encodeManifest(manifest), anchor)
     if (kind === 'written') {
       noteManifest(log, manifest)
       return manifest
@@ -82,11 +89,13 @@ export async function saveSnapshot(
 class ChunkWriter {
   readonly #log: LogContext
   readonly #index: number
+  readonly #pace: Pace
   #written = 0
   anchor: Anchor | undefined
 
-  constructor(log: LogContext, index: number) {
+  constructor(log: LogContext, index: number, pace: Pace) {
     this.#log = log
+    this.#pace = pace
     this.#index = index
     this.anchor = snapshotAnchor(log)
   }
@@ -99,10 +108,11 @@ class ChunkWriter {
       const key = log.keys.chunk(this.#index, this.#written++)
       const bytes = chunk
       checksum = crc32(bytes, checksum)
-      await retry(log, async () => {
+      const write = async () => {
         await log.lane.set(key, bytes)
         await confirmAnchor(log, this.anchor)
-      })
+      }
+      await this.#pace(() => retry(log, write))
       if (log.storage?.primary) log.journal?.keep('chunk', log.keys, this.#written - 1, lastingCopy(bytes), this.#index)
       this.anchor = chunkAnchor(key, bytes, this.#index)
       if (log.abandoned()) throw new Abandoned()
@@ -120,31 +130,32 @@ async function learnManifests(log: LogContext): Promise<void> {
 /**
  * Deletes what the newest snapshot covers: all records up to it except lead records, and the chunks of earlier snapshots. Repeating this after an
  * interrupted trim is harmless.
- * @param pause is awaited between the deletions of a long log
  */
-export async function trim(log: LogContext, pause?: () => Promise<void>): Promise<void> {
+export async function trim(log: LogContext, pace: Pace = AT_ONCE): Promise<void> {
   const { position, keys } = log
   // A replica does not know the lead records after its own index.
-  await deleteRecords(log, Math.min(position.snapshot, position.index), pause)
+  await deleteRecords(log, Math.min(position.snapshot, position.index), pace)
   if (log.abandoned()) return
   position.leads = position.leads.filter((index) => index > position.trimmed)
-  await sweep(log)
+  await sweep(log, pace)
   const hint = encodeHint({ k: position.manifest, trimmed: position.trimmed })
-  await retryBelowSnapshot(log, () => log.lane.set(keys.hint, hint))
+  await pace(() => retryBelowSnapshot(log, () => log.lane.set(keys.hint, hint)))
 }
 
-async function deleteRecords(log: LogContext, upTo: number, pause?: () => Promise<void>): Promise<void> {
+async function deleteRecords(log: LogContext, upTo: number, pace: Pace = AT_ONCE): Promise<void> {
   const { position, keys, lane } = log
+  const batch = TRIM_BATCH[log.storage?.embedded === false ? 'remote' : 'embedded']
+  const from = position.trimmed
   while (position.trimmed < upTo) {
     const first = position.trimmed + 1
-    const last = Math.min(first + TRIM_BATCH - 1, upTo)
+    const last = Math.min(first + batch - 1, upTo)
     const stay = new Set(keeps(log, 'lead-stays') ? position.leads : [])
     const gone: string[] = []
     for (let i = first; i <= last; i++) if (!stay.has(i)) gone.push(keys.entry(i))
-    await retryBelowSnapshot(log, (cover) => lane.delete(gone, cover))
+    const done = (RECORDS_SHARE * (position.trimmed - from)) / (upTo - from)
+    await pace(() => retryBelowSnapshot(log, (cover) => lane.delete(gone, cover)), done)
     position.trimmed = last
     await log.sleep(TRIM_PAUSE_MS)
-    if (upTo - last > SHORT_LOG) await pause?.()
     if (log.abandoned()) return
   }
 }
@@ -153,22 +164,24 @@ async function deleteRecords(log: LogContext, upTo: number, pause?: () => Promis
  * Finds what a new leader has to know before it trims: the newest snapshot, and the lead records between the trimmed part and that snapshot. A
  * replica that started from a snapshot has not read them, and an interrupted trim may have left records behind.
  */
-export async function findLeads(log: LogContext): Promise<void> {
+export async function findLeads(log: LogContext, pace: Pace = AT_ONCE): Promise<void> {
   const { position, keys } = log
   await learnManifests(log)
   position.trimmed = Math.max(position.trimmed, (await readHint(log, keys)).trimmed)
   // Other leaders may have cleaned up since this replica looked.
   position.swept = null
-  const known = new Set(position.leads)
-  for (let first = position.trimmed + 1; first <= position.snapshot; first += LOOK_BATCH) {
-    const count = Math.min(LOOK_BATCH, position.snapshot - first + 1)
+  const found: number[] = []
+  // It has read the later records itself.
+  const upTo = Math.min(position.snapshot, position.from)
+  for (let first = position.trimmed + 1; first <= upTo; first += LOOK_BATCH) {
+    const count = Math.min(LOOK_BATCH, upTo - first + 1)
     const names = Array.from({ length: count }, (_, i) => keys.entry(first + i))
-    const values = await readAll(log, names)
+    const values = await pace(() => readAll(log, names), (first - position.trimmed) / (upTo - position.trimmed))
     for (const [i, bytes] of values.entries()) {
-      if (bytes && isLead(bytes, first + i, names[i]!)) known.add(first + i)
+      if (bytes && isLead(bytes, first + i, names[i]!)) found.push(first + i)
     }
   }
-  position.leads = [...known].sort((a, b) => a - b)
+  position.leads = [...new Set([...position.leads, ...found])].sort((a, b) => a - b)
 }
 
 /** A damaged record is kept too: the snapshot covers it, but it may have been a lead record. */

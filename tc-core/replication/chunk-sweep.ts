@@ -3,6 +3,7 @@
 // A base that the newest snapshot does not need is never needed again: a leader writes deltas only of its own last full snapshot.
 import { retryBelowSnapshot } from './anchor.ts'
 import type { LogContext } from './context.ts'
+import { AT_ONCE, type Pace } from './pace.ts'
 import { keeps } from './rules.ts'
 import { Abandoned, readAll, retry } from './slot.ts'
 import { manifestAt, readSwept, writeSwept } from './snapshots.ts'
@@ -19,27 +20,27 @@ const SEARCH_PAUSE_MS = 20
 const SEARCH_NOTE = 500
 
 /** Deletes the chunks of all older snapshots that this replica knows. */
-export async function sweep(log: LogContext): Promise<void> {
+export async function sweep(log: LogContext, pace: Pace = AT_ONCE): Promise<void> {
   const { position } = log
   const swept = await sweptUpTo(log)
   const { snapshot, base, bases, barriers } = position
   const isOver = (index: number) => index < snapshot && (index !== base || !keeps(log, 'base-stays'))
   const due = [...barriers.filter((index) => index >= swept), ...bases].filter(isOver)
   // Delete each snapshot twice, one snapshot interval apart: a process that was frozen while writing chunks may have continued meanwhile.
-  for (const [index, count] of position.deleted) await deleteChunks(log, index, count)
+  for (const [index, count] of position.deleted) await deleteChunks(log, index, count, pace)
   const deleted = new Map<number, number>()
-  for (const index of new Set(due)) deleted.set(index, await deleteChunks(log, index, position.chunks))
+  for (const index of new Set(due)) deleted.set(index, await deleteChunks(log, index, position.chunks, pace))
   position.deleted = deleted
   position.bases = position.bases.filter((index) => !deleted.has(index))
   position.barriers = position.barriers.filter((index) => index >= snapshot)
-  if (swept >= position.from) await saveProgress(log, snapshot)
+  if (swept >= position.from) await pace(() => saveProgress(log, snapshot))
 }
 
 /**
  * Searches for chunks among the records that this replica has not read: leaders of earlier versions left some behind, and nothing tells where. This
  * is done once for a store; a later leader continues where this one stops.
  */
-export async function searchLeftovers(log: LogContext): Promise<void> {
+export async function searchLeftovers(log: LogContext, pace: Pace = AT_ONCE): Promise<void> {
   const { from } = log.position
   if ((await sweptUpTo(log)) >= from) return
   let batch: number[] = []
@@ -47,11 +48,11 @@ export async function searchLeftovers(log: LogContext): Promise<void> {
   for await (const index of possibleLeftovers(log)) {
     batch.push(index)
     if (batch.length < SEARCH_BATCH) continue
-    await search(log, batch)
+    await search(log, batch, pace)
     batch = []
     if (++looks % SEARCH_NOTE === 0) await saveProgress(log, index + 1)
   }
-  await search(log, batch)
+  await search(log, batch, pace)
   await saveProgress(log, from)
 }
 
@@ -78,14 +79,12 @@ async function* possibleLeftovers(log: LogContext): AsyncGenerator<number> {
   }
 }
 
-async function search(log: LogContext, indexes: readonly number[]): Promise<void> {
-  const found = await readAll(
-    log,
-    indexes.map((index) => log.keys.chunk(index, 0))
-  )
+async function search(log: LogContext, indexes: readonly number[], pace: Pace): Promise<void> {
+  const names = indexes.map((index) => log.keys.chunk(index, 0))
+  const found = await pace(() => readAll(log, names))
   for (const [i, index] of indexes.entries()) {
     // The sweep deletes a base when its time has come.
-    if (found[i] && !log.position.bases.includes(index)) await deleteChunks(log, index, log.position.chunks)
+    if (found[i] && !log.position.bases.includes(index)) await deleteChunks(log, index, log.position.chunks, pace)
   }
   await log.sleep(SEARCH_PAUSE_MS)
   if (log.abandoned()) throw new Abandoned()
@@ -108,14 +107,19 @@ async function saveProgress(log: LogContext, index: number): Promise<void> {
  * Deletes the chunks of one snapshot, the last one first: after an interruption, the first ones show that there are more. There are `count` chunks,
  * or more if one is found behind them. Returns the number of keys that were deleted.
  */
-export async function deleteChunks(log: LogContext, index: number, count: number): Promise<number> {
+export async function deleteChunks(
+  log: LogContext,
+  index: number,
+  count: number,
+  pace: Pace = AT_ONCE
+): Promise<number> {
   const { lane, keys } = log
   let all = Math.max(1, count)
   while (await retry(log, () => lane.get(keys.chunk(index, all)))) all += BATCH
   for (let end = all; end > 0; end -= DELETE_BATCH) {
     const first = Math.max(0, end - DELETE_BATCH)
     const names = Array.from({ length: end - first }, (_, i) => keys.chunk(index, first + i))
-    await retryBelowSnapshot(log, (cover) => lane.delete(names, cover))
+    await pace(() => retryBelowSnapshot(log, (cover) => lane.delete(names, cover)))
     await log.sleep(DELETE_PAUSE_MS)
     if (log.abandoned()) throw new Abandoned()
   }

@@ -29,6 +29,8 @@ const OUTCOMES_PIECE = 64 * 1024
 const MAX_CATCH_UP_BYTES = CHUNK_BYTES / 2
 /** Leaving out an item takes about as long as writing this many bytes. */
 const LEFT_OUT_BYTES = 4
+/** The usual size of a session or a lock owner. */
+const ITEM_BYTES = 200
 
 /** The state at one moment, as chunks that the caller asks for one by one. It ends when `next` returns null or `stop` is called. */
 export class Snapshot implements SnapshotWatch {
@@ -111,6 +113,12 @@ export class Snapshot implements SnapshotWatch {
 
   get #work(): number {
     return this.#out.pos + this.#leftOut * LEFT_OUT_BYTES
+  }
+
+  /** Roughly the share that is written. */
+  get done(): number {
+    const outcomes = this.#outcomes.reduce((sum, { length }) => sum + length, 0)
+    return (this.#itemsDone * ITEM_BYTES + this.#outcomesDone + 1) / (this.#items * ITEM_BYTES + outcomes + 1)
   }
 
   /** Bytes so far. */

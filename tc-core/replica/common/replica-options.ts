@@ -27,6 +27,8 @@ export interface SnapshotPolicy {
   readonly readRate?: number | undefined
   /** The bytes that the store has for this log now. A full store could no longer take the snapshot that frees it. */
   readonly room?: (() => number) | undefined
+  /** The nodes that take snapshots in the same store. Default: only this one. */
+  readonly nodes?: (() => number) | undefined
 }
 
 /** Sends a message from one fragment to the leader of another; it may be lost. `term` is the sender's, `trace` has the form of a request's. */

@@ -11,11 +11,12 @@ import { BATCH_DELAY_MS, DELTA_PROTOCOL, type Protocol, recordDelay } from '../.
 import { findLeads, type SnapshotSource, saveSnapshot, trim } from '../../replication/barrier.ts'
 import { searchLeftovers } from '../../replication/chunk-sweep.ts'
 import type { LogContext } from '../../replication/context.ts'
+import type { Pace } from '../../replication/pace.ts'
 import { Abandoned } from '../../replication/slot.ts'
 import type { SnapshotPolicy } from '../common/replica-options.ts'
 import { SnapshotBase } from './snapshot-base.ts'
 import { SLICE_BYTES, SnapshotPace } from './snapshot-pace.ts'
-import { StoreShare } from './store-share.ts'
+import { StoreBudget } from './store-budget.ts'
 
 /** How long a new leader waits before it cleans up after its predecessor (ms): waiting clients come first. */
 const TIDY_MS = 2_000
@@ -23,9 +24,14 @@ const TIDY_MS = 2_000
 const DELTA_HASTE = 8
 /** Each change of leader adds records, and restarts the timer of snapshots. So one is due after so many changes. */
 const MAX_TERMS = 20
-/** The shares of the store's time for chunks and for deletions. Deletions must stay well ahead of the appends. */
-const CHUNK_SHARE = 0.04
-const TRIM_SHARE = 0.2
+/**
+ * When each job begins and ends at the latest, in shares of the way from one snapshot to the next. A job that falls
+ * behind this exceeds the store's budget, but only by as much as it needs to keep up with the log.
+ */
+const SCHEDULE = { chunks: [0.1, 0.4], leads: [0.1, 0.45], trim: [0.5, 0.9] } as const
+/** Pauses let the log grow, so a small store gets only this share of the time. */
+const SMALL_STORE = 0.4
+const AFTER_INTERRUPTION = 0.1
 const POLL_MS = 5
 /** What a record takes in a store beside its effects: its header, its key and the store's index. */
 const RECORD_BYTES = 200
@@ -47,8 +53,11 @@ export interface SnapshotterOptions {
 export class Snapshotter {
   readonly #options: SnapshotterOptions
   readonly #pace: SnapshotPace
+  readonly #budget: StoreBudget
   #busy = false
   #tidied = false
+  /** An earlier leader did not finish its snapshot, so the log is longer than its growth says. */
+  #wasInterrupted = false
   /** When the last snapshot was taken, or this node became the leader (ms). */
   #at: number
   #base: SnapshotBase | null = null
@@ -60,15 +69,25 @@ export class Snapshotter {
   constructor(options: SnapshotterOptions) {
     this.#options = options
     this.#pace = new SnapshotPace(options.clock, options.log.sleep)
+    this.#budget = StoreBudget.of(options.log.storage ?? options.log, options.clock, options.policy.nodes)
     this.#at = options.clock.steady()
   }
 
   get isDue(): boolean {
+    if (this.#busy || this.#options.clock.steady() < this.#notBefore) return false
+    return this.#progress >= 1 || this.#wasInterrupted
+  }
+
+  /** How much of the way to the next snapshot is over. */
+  get #progress(): number {
     const { clock, policy } = this.#options
-    const now = clock.steady()
-    return (
-      !this.#busy && now >= this.#notBefore && (this.#growth >= 1 || now - this.#at >= policy.ms || this.#hasManyTerms)
-    )
+    return this.#hasManyTerms ? 1 : Math.max(this.#growth, (clock.steady() - this.#at) / policy.ms)
+  }
+
+  /** The snapshots that were begun after the last complete one. A new leader knows that only once it has tidied. */
+  get #unsaved(): number {
+    const { barriers, snapshot } = this.#options.log.position
+    return barriers.filter((index) => index > snapshot).length
   }
 
   get #hasManyTerms(): boolean {
@@ -84,22 +103,30 @@ export class Snapshotter {
     return Math.max(records / policy.records, bytes / policy.bytes, (bytes + records * RECORD_BYTES) / room)
   }
 
+  /** @param scale shortens the schedule; at 0, there are no pauses */
+  #paceOf(job: keyof typeof SCHEDULE, scale = 1): Pace {
+    const { log, policy } = this.#options
+    const [from, to] = SCHEDULE[job]
+    const factor = () => scale * ((policy.room?.() ?? AMPLE_ROOM_BYTES) < AMPLE_ROOM_BYTES ? SMALL_STORE : 1)
+    return (step, done = 1) =>
+      this.#budget.spend(log, () => this.#progress >= factor() * (from + done * (to - from)), step)
+  }
+
   /**
-   * Scales the pauses, which end halfway to the next snapshot. Pauses let the log grow. So there are none in a small
-   * store, or in an embedded one, where clients wait while a restart reads the log.
+   * There are no pauses in an embedded store, where clients wait while a restart reads the log. After each
+   * interruption, the schedule is much shorter, so that a snapshot fits between frequent changes of leader.
    */
-  readonly #slack = (): number => {
-    const { log, clock, policy } = this.#options
-    if (log.storage?.embedded !== false || (policy.room?.() ?? AMPLE_ROOM_BYTES) < AMPLE_ROOM_BYTES) return 0
-    // The previous snapshot was interrupted, so the log is longer than its growth says.
-    if ((log.position.barriers.at(-2) ?? 0) > log.position.snapshot) return 0
-    return Math.max(0, 1 - 2 * Math.max(this.#growth, (clock.steady() - this.#at) / policy.ms))
+  #paceOfChunks(snapshot: Snapshot): Pace {
+    const isRemote = this.#options.log.storage?.embedded === false
+    const pace = this.#paceOf('chunks', isRemote ? AFTER_INTERRUPTION ** Math.max(0, this.#unsaved - 1) : 0)
+    return (step) => pace(step, snapshot.done)
   }
 
   /** To be called when the state is exactly that after record `index`. */
   async take(state: State, index: number, confirmed: Promise<void>): Promise<void> {
     const { log, clock, logger, recorder, policy, protocol, onFailure } = this.#options
     this.#busy = true
+    this.#wasInterrupted = false
     this.#at = clock.steady()
     // Keep the current term: a transfer record may raise it before the snapshot is saved.
     const { term } = log.position
@@ -116,7 +143,7 @@ export class Snapshotter {
         ...this.#sliced(snapshot, delta ? DELTA_HASTE : 1),
         ...(delta && { delta: { base: base.chunks, ranges: delta.ranges } })
       }
-      const manifest = await saveSnapshot(log, index, term, source)
+      const manifest = await saveSnapshot(log, index, term, source, this.#paceOfChunks(snapshot))
       if (!manifest) return
       const bytes = (this.#bytes = snapshot.size)
       this.#base ??= new SnapshotBase(manifest, bytes)
@@ -138,18 +165,14 @@ export class Snapshotter {
    * @param haste how many times faster it is
    */
   #sliced(snapshot: Snapshot, haste: number): SnapshotSource {
-    const { log, clock } = this.#options
-    const share = new StoreShare(log, clock, CHUNK_SHARE, this.#slack)
-    let chunk: Buffer | null = null
+    const { log } = this.#options
     const next = async () => {
-      if (chunk?.length === CHUNK_BYTES) await share.pause()
       for (let isComplete = false; !isComplete; ) {
         await this.#pace.turn(this.#growth * haste)
         if (log.abandoned()) throw new Abandoned()
         isComplete = snapshot.prepare(SLICE_BYTES, this.#growth * haste)
       }
-      share.callBegins()
-      return (chunk = snapshot.next())
+      return snapshot.next()
     }
     return { next }
   }
@@ -175,8 +198,8 @@ export class Snapshotter {
       if (stopped()) return
       if (!this.#busy && !this.#tidied) await this.#trimAlone()
       // Without transactions, no record would begin the snapshot.
-      if (this.#hasManyTerms && !stopped()) this.#options.requestRecord()
-      await searchLeftovers(log)
+      if ((this.#hasManyTerms || this.#wasInterrupted) && !stopped()) this.#options.requestRecord()
+      await searchLeftovers(log, (step) => this.#budget.spend(log, () => false, step))
     } catch (error) {
       onFailure(error)
     }
@@ -186,6 +209,7 @@ export class Snapshotter {
     this.#busy = true
     try {
       await this.#trim()
+      this.#wasInterrupted = this.#unsaved > 0
     } finally {
       this.#busy = false
     }
@@ -193,12 +217,11 @@ export class Snapshotter {
 
   /** The first time, also looks for what earlier leaders left behind. */
   async #trim(): Promise<void> {
-    const { log, clock } = this.#options
-    if (!this.#tidied) await findLeads(log)
+    const { log } = this.#options
+    if (!this.#tidied) await findLeads(log, this.#paceOf('leads'))
     this.#tidied = true
     // A new leader waits too: the manifest of its predecessor may have arrived after the claim.
     if (log.position.trimmed < log.position.snapshot) await this.#waitForNextRecord()
-    const share = new StoreShare(log, clock, TRIM_SHARE, this.#slack)
-    await trim(log, () => share.pause())
+    await trim(log, this.#paceOf('trim'))
   }
 }

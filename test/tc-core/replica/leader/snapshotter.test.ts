@@ -119,14 +119,7 @@ longTest(
 )
 
 /** The ms from each chunk to the next, and from each deletion of records to the next, in a store on the network. */
-async function periods({
-  callMs = 10,
-  isBusy = true,
-  records = 0,
-  room = Infinity,
-  embedded = false,
-  barriers = [600]
-} = {}) {
+async function periods({ callMs = 10, records = 0, room = Infinity, embedded = false, barriers = [600] } = {}) {
   const { clock, take, position, log, policy, failures } = leader(600)
   Object.assign(log, { storage: { embedded } })
   Object.assign(policy, { room: () => room })
@@ -139,18 +132,34 @@ async function periods({
       return clock.sleep(times[name].length === 1 ? callMs : 1).then(() => call(...args))
     }
   }
-  await turnsUntil(take(), clock, () => (position.index += Number(isBusy)))
+  await turnsUntil(take(), clock, () => (position.index += 1))
   if (failures.length > 0) throw failures[0]
   return Object.values(times).map(([first, second]) => second! - first!)
 }
 
 test('chunks and deletions leave most of the time of a store to the appends, unless they are urgent', async (t) => {
-  t.deepEqual(await periods(), [66 + 24 * 10, 12 + 4 * 12])
-  t.deepEqual(await periods({ callMs: 300 }), [356 + 1_000, 302 + 1_000], 'no pause is longer than a second')
-  for (const unpaced of [{ isBusy: false }, { embedded: true }, { room: 1e7 }])
-    t.deepEqual(await periods(unpaced), [66, 12], JSON.stringify(unpaced))
-  t.deepEqual(await periods({ records: RECORDS / 2 }), [32, 12], 'halfway to the next snapshot')
-  t.is((await periods({ barriers: [300, 600] }))[0], 66, 'after an interrupted snapshot')
+  const paused = async (options = {}) => (await periods(options)).map((ms) => ms >= 10 / 0.06)
+  t.deepEqual(await paused(), [true, true])
+  t.deepEqual(await paused({ embedded: true }), [false, true])
+  t.deepEqual(await paused({ records: 0.25 * RECORDS }), [true, true])
+  t.deepEqual(await paused({ records: 0.45 * RECORDS }), [false, true])
+  t.deepEqual(await paused({ records: 0.9 * RECORDS }), [false, false])
+  t.deepEqual(await paused({ records: 0.25 * RECORDS, room: 1e7 }), [false, false], 'in a small store')
+  t.deepEqual(await paused({ records: 0.05 * RECORDS, barriers: [300, 600] }), [false, true], 'after an interruption')
+})
+
+test('a new leader soon repeats an interrupted snapshot, and only that', async (t) => {
+  for (const barriers of [[], [1]]) {
+    const { clock, position, snapshotter, take } = leader(1)
+    Object.assign(position, { index: 2, barriers })
+    await turnsUntil(
+      snapshotter.tidy(() => false),
+      clock
+    )
+    t.is(snapshotter.isDue, barriers.length > 0)
+    await turnsUntil(take(), clock)
+    t.false(snapshotter.isDue)
+  }
 })
 
 test('a snapshot of a leader that has ended is given up at once', async (t) => {
