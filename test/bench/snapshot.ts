@@ -1,6 +1,4 @@
 // `npm run bench -- snapshot`: what callers notice while our cluster takes snapshots of many open transactions.
-import { execFileSync } from 'node:child_process'
-import { join } from 'node:path'
 import { BranchType, MessageType, ResultCode } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister, GlobalBegin, GlobalBeginResult } from '../../tc-core/wire/messages/index.ts'
 import type { Outgoing } from './channel.ts'
@@ -13,7 +11,6 @@ import type { Server } from './servers.ts'
 import { tablePart } from './table-part.ts'
 import { branchFields } from './workloads.ts'
 
-const CLI = join(import.meta.dirname, '../../plugin/cli.ts')
 const OPEN = 100_000
 const OPENED_AT_ONCE = 128
 const SECONDS = 240
@@ -73,15 +70,6 @@ function snapshotsIn(states: readonly Fragment[][]): { first: number; last: numb
 export async function measureSnapshot(args: string[]): Promise<void> {
   const { seconds, maxWarmup, save } = tablePart('snapshot', args, SECONDS)
   const server = await ourCluster('etcd').start()
-  // Otherwise the transactions could spread over several fragments, whose snapshots would be smaller.
-  execFileSync(process.execPath, [
-    CLI,
-    'cluster',
-    'set',
-    'spreadAbove=0',
-    '--at',
-    `${server.host}:${server.healthPorts[1]}`
-  ])
   // Meanwhile, the gateway learns in which fragment these transactions should begin.
   const warmUps = [await warmServer(server, 'at', maxWarmup)]
   await leaveOpen(server)

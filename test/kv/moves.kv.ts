@@ -22,7 +22,7 @@ longTest(`${ROUNDS * TABLES} moves of homes with killed nodes pass the judge, an
   // As if it had grown from a single process.
   const cluster = new Cluster(t, etcd.url, ['--fragments', '1', '--snapshot-records', '300'])
   for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
-  const settings = ['sampleInterval=100', 'maxFragments=3', 'replaceAfter=0', 'spreadAbove=0', 'balanceAbove=0']
+  const settings = ['sampleInterval=100', 'maxFragments=3', 'replaceAfter=0', 'spreadAbove=100', 'balanceAbove=0']
   await cluster.command('cluster', 'set', ...settings)
   await cluster.settled(3)
   const gateway = await cluster.gateway()
@@ -46,7 +46,12 @@ longTest(`${ROUNDS * TABLES} moves of homes with killed nodes pass the judge, an
       to: someHomes(),
       rate: 0
     }))
-    await log.change(() => moves.map((move) => ({ type: MoveBegun.code, ...move })))
+    // The automation may just be sending a table home.
+    await log.change(({ layout }) =>
+      moves.flatMap((move) =>
+        layout.tables.some((one) => one.table === move.table && one.move) ? [] : { type: MoveBegun.code, ...move }
+      )
+    )
     // In each phase of the moves, sooner or later.
     await load.more(chance.below(150))
     const killed = round % 2 === 1 ? cluster.nodes.get(`n${1 + chance.below(3)}`) : undefined
@@ -62,7 +67,7 @@ longTest(`${ROUNDS * TABLES} moves of homes with killed nodes pass the judge, an
   load.stop()
   await running
   await cluster.empty()
-  t.is(log.state.layout.version, 2 * ROUNDS * TABLES)
+  t.true(log.state.layout.version >= 2 * ROUNDS * TABLES)
   t.deepEqual(judge.verdict(), [])
   t.is(load.lost, 0, load.lastError)
   t.true(judge.conflicts > ROUNDS)

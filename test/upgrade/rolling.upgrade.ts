@@ -88,6 +88,8 @@ longTest('a cluster of 0.2.0 is upgraded under load, and spreads its hot table w
   const before = gateway
   gateway = await cluster.gateway()
   await before.process.kill('SIGTERM')
+  // Spreading pays from four nodes on.
+  await cluster.node('n4')
   // Any load counts as busy, however fast this machine is.
   await cluster.command('cluster', 'set', 'spreadAbove=1', 'maxFragments=64')
   await load.more(10 * TRANSACTIONS)
@@ -95,7 +97,7 @@ longTest('a cluster of 0.2.0 is upgraded under load, and spreads its hot table w
   const { lost } = load
   t.regex(await cluster.command('confirm-upgrade'), /protocol 6/)
   await eventually(
-    async () => /^t0 .* spread$/m.test(await cluster.command('cluster')),
+    async () => /t0 is guarded by 4 fragments/.test(await cluster.command('cluster', 'events')),
     'the table being spread',
     300_000
   )

@@ -15,6 +15,7 @@ import {
 import { type PlacementRules, placementChanges, replicasIn } from '../metadata/placement.ts'
 import { isTransient } from '../metadata/transient.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
+import { cpuOf } from './work.ts'
 
 /** So many samples in a row have to be above the limit: a short peak passes. */
 const SAMPLES = 3
@@ -67,9 +68,10 @@ export class Growth implements AutomationRule {
     const { growAbove } = settingsOf(state.settings)
     const share = shareOf(open, open)
     // A peer, or any node before MOVES_PROTOCOL, may lead nothing. Only then does one more fragment help busy leaders.
-    const leaders = new Set(open.map(({ leader }) => leader))
+    // A node that does not lead the fragments that it was given would not lead a new one either.
+    const leaders = new Set(open.flatMap(({ fragment, leader }) => [leader, state.candidatesOf(fragment)[0]]))
     const idle = state.named('member').filter((name) => !leaders.has(name) && !silent.has(name))
-    const busy = Math.min(...open.map((load) => load.busy))
+    const busy = Math.min(...open.map(cpuOf))
     const isFull = share > growAbove
     this.#samplesAbove = isFull || (busy > BUSY && idle.length > 0) ? this.#samplesAbove + 1 : 0
     this.#reason = isFull
@@ -78,7 +80,7 @@ export class Growth implements AutomationRule {
     const isCalm =
       open.length > leastOpen(state) &&
       shareOf(open, open.slice(0, -1)) < growAbove * CALM &&
-      open.every((load) => load.busy < BUSY * CALM)
+      open.every((load) => cpuOf(load) < BUSY * CALM)
     this.#calmSince = isCalm ? (this.#calmSince ?? now) : null
   }
 

@@ -1,7 +1,7 @@
 // Adds up the loads of fragments by node and table, as the average of some samples.
 import type { TableName } from '../../link/lock-layout.ts'
 import type { Sample } from './rule.ts'
-import { workOf, workOfTable } from './work.ts'
+import { cpuOf, workOf, workOfTable } from './work.ts'
 
 /** Per second. */
 export interface TableWork extends TableName {
@@ -12,7 +12,7 @@ export interface TableWork extends TableName {
 
 export interface NodeLoad {
   readonly name: string
-  /** How much of the time it was at work (percent), in its quietest sample. */
+  /** How much CPU time it has used (percent), in its quietest sample. */
   readonly busy: number
   /** See work.ts. */
   readonly work: number
@@ -42,7 +42,7 @@ export function averageLoads(samples: readonly Sample['loads'][], isOpen: (fragm
     }))
     return {
       name,
-      busy: Math.min(...loads.map(({ busy }) => busy)),
+      busy: Math.min(...loads.map(cpuOf)),
       work: share * sum(loads, workOf),
       fragments: [...new Set(loads.map(({ fragment }) => fragment))].filter(isOpen).sort((a, b) => a - b),
       tables

@@ -22,10 +22,14 @@ export type Choose = (fragments: readonly number[], work: number) => number
 /** store-plan.ts plans for stores as if they were nodes. */
 export interface PlanOptions {
   readonly choose?: Choose
+  /** The fewest nodes over which a table may be spread. Default: 2. */
+  leastHomes?(table: TableName): number
   /** Why it needs help, for people. */
   reason?(busy: NodeLoad): string
 }
 
+/** A spread table costs twice the CPU time, and all nodes also follow more logs. With fewer nodes, nothing is gained. */
+export const MIN_NODES = 4
 /** A node with less work (see work.ts) is busy with something else. */
 const MIN_WORK = 500
 /** A node is relieved if it has this many times the average work. */
@@ -39,7 +43,7 @@ const ALONE = 0.5
 const STILL_HEAVY = 0.15
 /** A branch with more rows than this would ask most homes of a spread table, so that none of them would have less to do. */
 const MAX_ROWS = 8
-const MAX_CHANGES = 16
+export const MAX_CHANGES = 16
 
 /**
  * @param placed the tables that have moved before
@@ -118,7 +122,9 @@ class Plan {
     const others = this.#nodes
       .filter((one) => !holders.includes(one) && one.fragments.length > 0)
       .sort((a, b) => this.workOf(a) - this.workOf(b))
-    const more = Math.max(1, holders.length)
+    const leastHomes = this.#options.leastHomes?.(table) ?? 2
+    if (holders.length + others.length < leastHomes) return false
+    const more = Math.max(leastHomes - holders.length, holders.length)
     const isLast = 3 * (holders.length + more) >= 2 * (holders.length + others.length)
     this.#add(node, table, [...holders, ...(isLast ? others : others.slice(0, more))])
     return true
@@ -145,6 +151,8 @@ class Plan {
     const { choose = ([first]) => first!, reason: why } = this.#options
     const reason = `${why?.(busy) ?? `${busy.name} is busy for ${busy.busy} % of the time`}, and locks its rows for ${Math.round(branches)} branches/s`
     const homes = to.map(({ fragments }) => choose(fragments, work / to.length)).sort((a, b) => a - b)
-    this.changes.push({ ...name, to: homes, rate: placed?.rate ?? Math.round(branches), reason })
+    // The rate that one node has carried.
+    const rate = placed && placed.homes.length > 1 ? placed.rate : Math.round(branches)
+    this.changes.push({ ...name, to: homes, rate, reason })
   }
 }

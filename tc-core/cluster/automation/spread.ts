@@ -1,23 +1,22 @@
-// Moves tables away from busy nodes and stores, spreads those that keep a node busy alone, and sends them back when they are quiet. spread-plan.ts chooses them.
+// Moves tables away from busy nodes and stores, spreads those that keep a node busy alone, and sends them back.
+// spread-plan.ts and homecoming.ts choose them.
 
-import { MAX_PLACED_TABLES, type PlacedTable } from '../../link/lock-layout.ts'
+import { MAX_PLACED_TABLES, type PlacedTable, type TableName } from '../../link/lock-layout.ts'
 import { MOVES_PROTOCOL } from '../../link/protocol.ts'
 import { settingsOf } from '../metadata/cluster-settings.ts'
 import type { ClusterState } from '../metadata/cluster-state.ts'
 import { MoveBegun } from '../metadata/table-placement.ts'
+import { Homecoming } from './homecoming.ts'
 import { nameOfHomes, nameOfTable } from './move-ends.ts'
 import { averageLoads } from './node-loads.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
-import { type Change, planMoves } from './spread-plan.ts'
+import { type Change, MAX_CHANGES, MIN_NODES, planMoves } from './spread-plan.ts'
 import { leastLoaded, planStoreMoves, storeLoads } from './store-plan.ts'
-import { rateOf } from './work.ts'
 
 /** A move is based on so many samples with the same leaders and the same layout: a short peak passes. */
 const SAMPLES = 3
 /** Samples that still show the time before a change: the others arrive up to one sample late. */
 const OUTDATED = 2
-/** A table is quiet below this share of the locks with which it left its first home. */
-const QUIET = 0.25
 
 export class Spread implements AutomationRule {
   /** The leaders and the layout to which the samples belong. */
@@ -25,11 +24,11 @@ export class Spread implements AutomationRule {
   #version = 0
   /** The newest last. */
   #samples: Sample['loads'][] = []
-  #now = 0
-  /** For each table that has moved: since when it is where it is, and since when it is quiet (ms). */
-  #since = new Map<PlacedTable, { readonly placed: number; readonly quiet: number | null }>()
+  readonly #homecoming = new Homecoming()
 
-  observe({ now, loads }: Sample, { layout, total }: ClusterState): void {
+  observe(sample: Sample, state: ClusterState): void {
+    const { loads } = sample
+    const { layout, total } = state
     const leaders = Array.from({ length: total }, (_, fragment) => loads.get(fragment)?.leader)
     const situation = `${layout.version} ${leaders}`
     // Without a leader, loads are not known, and no move could end.
@@ -37,52 +36,49 @@ export class Spread implements AutomationRule {
     this.#samples = isSteady ? [...this.#samples, loads].slice(-SAMPLES - OUTDATED) : [loads]
     this.#situation = situation
     this.#version = layout.version
-    this.#now = now
-    const since = layout.tables.map((table) => {
-      const { placed = now, quiet = null } = this.#since.get(table) ?? {}
-      const isQuiet = !table.move && rateOf(table, loads.values()) <= table.rate * QUIET
-      return [table, { placed, quiet: isQuiet ? (quiet ?? now) : null }] as const
-    })
-    this.#since = new Map(since)
+    this.#homecoming.observe(sample, this.#current, state)
+  }
+
+  /** Empty until there are enough samples of the present situation. */
+  get #current(): Sample['loads'][] {
+    return this.#samples.length < SAMPLES + OUTDATED ? [] : this.#samples.slice(OUTDATED)
   }
 
   propose(state: ClusterState): Proposal | null {
+    if (state.protocol < MOVES_PROTOCOL) return null
+    if (settingsOf(state.settings).spreadAbove === 0) return sendBack(state, () => 'spreadAbove is 0')
     // Another node may have acted on the same observations.
-    if (
-      state.protocol < MOVES_PROTOCOL ||
-      state.layout.version !== this.#version ||
-      this.#samples.length < SAMPLES + OUTDATED
-    )
-      return null
-    return this.#relieve(state) ?? this.#sendBack(state)
+    if (state.layout.version !== this.#version || this.#current.length === 0) return null
+    return sendBack(state, (table) => this.#homecoming.reasonFor(table, state)) ?? this.#relieve(state)
   }
 
   #relieve(state: ClusterState): Proposal | null {
     const { spreadAbove, closeAfter } = settingsOf(state.settings)
-    if (spreadAbove === 0) return null
-    const tables = [...this.#since].map(([table, { placed }]) => ({
+    const tables = state.layout.tables.map((table) => ({
       ...table,
-      isSettled: this.#now - placed >= closeAfter * 1_000
+      isSettled: this.#homecoming.stayOf(table) >= closeAfter * 1_000
     }))
     const isOpen = (fragment: number) => fragment < state.total && !state.closed.has(fragment)
-    const nodes = averageLoads(this.#samples.slice(OUTDATED), isOpen).filter(
-      ({ name }) => state.members.get(name)?.role === 'member'
-    )
+    const nodes = averageLoads(this.#current, isOpen).filter(({ name }) => state.members.get(name)?.role === 'member')
     const room = MAX_PLACED_TABLES - tables.length
     const storeOf = (fragment: number) => state.stores.of(fragment)
-    const stores = { samples: this.#samples.slice(OUTDATED), placed: tables, room, nodes, storeOf, isOpen }
-    const forNodes = planMoves(nodes, tables, spreadAbove, room, { choose: leastLoaded(storeLoads(stores)) })
-    const changes = forNodes.length > 0 ? forNodes : planStoreMoves(stores)
+    const stores = { samples: this.#current, placed: tables, room, nodes, storeOf, isOpen }
+    const atLeast = (homes: number) => (table: TableName) =>
+      this.#homecoming.wasSpreadInVain(table) ? Number.POSITIVE_INFINITY : homes
+    const choose = leastLoaded(storeLoads(stores))
+    const forNodes = planMoves(nodes, tables, spreadAbove, room, { choose, leastHomes: atLeast(MIN_NODES) })
+    const changes = forNodes.length > 0 ? forNodes : planStoreMoves(stores, { leastHomes: atLeast(2) })
     if (changes.length === 0) return null
     return proposalOf(changes.some(({ to }) => to.length > 1) ? 'spread' : 'move', changes)
   }
+}
 
-  #sendBack({ settings }: ClusterState): Proposal | null {
-    const { closeAfter } = settingsOf(settings)
-    const [table] =
-      [...this.#since].find(([, { quiet }]) => quiet !== null && this.#now - quiet >= closeAfter * 1_000) ?? []
-    return table ? proposalOf('join', [{ ...table, to: [], reason: `it has been quiet for ${closeAfter} s` }]) : null
-  }
+function sendBack({ layout }: ClusterState, reasonFor: (table: PlacedTable) => string | null): Proposal | null {
+  const changes = layout.tables.flatMap((table) => {
+    const reason = table.move ? null : reasonFor(table)
+    return reason === null ? [] : { ...table, to: [], reason }
+  })
+  return changes.length > 0 ? proposalOf('join', changes.slice(0, MAX_CHANGES)) : null
 }
 
 function proposalOf(event: string, changes: readonly Change[]): Proposal {

@@ -3,7 +3,7 @@
 import { isSameTable } from '../../link/lock-layout.ts'
 import { averageLoads, type NodeLoad, sum } from './node-loads.ts'
 import type { Sample } from './rule.ts'
-import { type Change, type Choose, type Placed, planMoves } from './spread-plan.ts'
+import { type Change, type Choose, type Placed, type PlanOptions, planMoves } from './spread-plan.ts'
 
 /** A store is relieved if it has this many times the average work. Below that, moves would cost more than they are worth. */
 const ABOVE_AVERAGE = 1.15
@@ -47,7 +47,7 @@ export function leastLoaded(loads: readonly NodeLoad[]): Choose {
   }
 }
 
-export function planStoreMoves(situation: StoresSituation): Change[] {
+export function planStoreMoves(situation: StoresSituation, options: PlanOptions = {}): Change[] {
   const { placed, room, nodes } = situation
   const stores = storeLoads(situation)
   const average = sum(stores, ({ work }) => work) / stores.length
@@ -67,7 +67,7 @@ export function planStoreMoves(situation: StoresSituation): Change[] {
   }))
   const reason = ({ name }: NodeLoad) =>
     `${name} has ${stores.find((store) => store.name === name)!.busy} % of the work`
-  return planMoves(bins, placed, 0, room, { choose: leastLoaded(nodes), reason })
+  return planMoves(bins, placed, 0, room, { ...options, choose: leastLoaded(nodes), reason })
 }
 
 /**

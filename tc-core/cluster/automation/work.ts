@@ -8,6 +8,11 @@ const MESSAGES_OF_BRANCH = 2
 /** Begin, one branch, end. */
 const SMALLEST_TRANSACTION = 3
 
+/** What the fragment's leader has really used (percent). More work on other nodes does not help one that waits for a core. */
+export function cpuOf({ busy, cpu = busy }: FragmentLoad): number {
+  return cpu
+}
+
 export function workOf({ requests, lockMessages = 0 }: FragmentLoad): number {
   return requests + lockMessages
 }
@@ -19,8 +24,16 @@ export function workOfTable({ first, others }: TableLoad, load: FragmentLoad): n
   return Math.max(SMALLEST_TRANSACTION, ofTransaction) * first + MESSAGES_OF_BRANCH * others
 }
 
+function loadsOf(table: TableName, loads: Iterable<FragmentLoad>): TableLoad[] {
+  return [...loads].flatMap(({ tables = [] }) => tables.filter((one) => isSameTable(one, table)))
+}
+
 /** The branches per second that lock rows of a table. Those that ask several homes count at each. */
 export function rateOf(table: TableName, loads: Iterable<FragmentLoad>): number {
-  const all = [...loads].flatMap(({ tables = [] }) => tables.filter((one) => isSameTable(one, table)))
-  return all.reduce((sum, { first, others }) => sum + first + others, 0)
+  return loadsOf(table, loads).reduce((sum, { first, others }) => sum + first + others, 0)
+}
+
+/** The rows of a table that are locked per second. */
+export function rowsOf(table: TableName, loads: Iterable<FragmentLoad>): number {
+  return loadsOf(table, loads).reduce((sum, { rows }) => sum + rows, 0)
 }

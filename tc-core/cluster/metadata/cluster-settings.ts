@@ -53,7 +53,7 @@ export const CLUSTER_SETTINGS = {
     initial: 600,
     min: 1,
     max: 86_400,
-    text: 'Under high load, the cluster adds fragments, and may move the row locks of a busy table to other fragments. After this many seconds of low load, it stops beginning transactions in the added fragments, and moves the locks back.'
+    text: 'Under high load, the cluster adds fragments, and may move the row locks of a busy table to other fragments. After this many seconds of low load, it stops beginning transactions in the added fragments, and moves back the locks that have not returned yet.'
   },
   balanceAbove: {
     initial: 25,
@@ -65,7 +65,7 @@ export const CLUSTER_SETTINGS = {
     initial: 70,
     min: 0,
     max: 100,
-    text: 'Each row lock is managed by one node. When a node is busy for more than this percentage of the time, it hands some of its row locks over to less busy nodes. Set 0 to turn this off.'
+    text: 'Each row lock is managed by one node. When a node uses more than this percentage of a core, or of its CPU limit, it hands some of its row locks over to less busy nodes. Set 0 to turn this off, and to move all locks back.'
   }
 } as const satisfies Readonly<Record<string, Definition>>
 

@@ -21,7 +21,7 @@ measurement(
       client.onBranch = () => BranchStatus.PhaseTwo_Committed
       return client
     }
-    const workers = new WorkersProcess(t, 2, kv)
+    const workers = new WorkersProcess(t, 4, kv)
     let client = await clientOf(workers)
     const lock = async (row: string) => {
       const { xid } = await client.begin('hot', 600_000)
@@ -38,7 +38,7 @@ measurement(
     })
     await eventually(async () => (tables = (await workers.nodes())[0]!.tables).length > 0, 'the move of the table')
     await Promise.all(load)
-    t.deepEqual([tables[0]!.table, tables[0]!.to?.length], ['hot', 2])
+    t.deepEqual([tables[0]!.table, tables[0]!.to?.length], ['hot', 4])
     holders.push(...(await Promise.all(ROWS.slice(4).map(lock))))
     t.true(holders.every(({ isLocked }) => isLocked))
     await workers.kill('SIGTERM')

@@ -21,6 +21,10 @@ class Script {
   /** Transactions per second, by table. */
   rates: Record<string, number> = {}
   rowsPerBranch = 1
+  /** The share of its time at work in which a node has a core. */
+  coreShare = 1
+  /** The rate of a spread table, as a share of its rate in `rates`. */
+  gain = 1
   /** Requests per second at fragment 0 that lock nothing. */
   other = 0
   /** What old homes report; default: that the current moves are drained. */
@@ -47,8 +51,9 @@ class Script {
       requests: fragment === 0 ? this.other : 0,
       lockMessages: 0
     }
-    const tables = Object.entries(this.rates).flatMap(([table, rate]) => {
+    const tables = Object.entries(this.rates).flatMap(([table, whole]) => {
       const homes = this.homesOf(table)
+      const rate = homes.length > 1 ? this.gain * whole : whole
       const here = homes.includes(fragment) ? rate / homes.length : 0
       const isWhole = homes.length === 1
       load.requests += 3 * (isWhole ? here : rate / total)
@@ -61,7 +66,7 @@ class Script {
     const busy = Math.min(100, (100 * (load.requests + load.lockMessages)) / CAPACITY)
     const drained = this.drained ?? layout.tables.flatMap(({ move }) => move?.version ?? [])
     const rest = { transactions: 0, maxTransactions: 1, locks: 0, lastGuest: -1, finished: 0 }
-    return { ...load, ...rest, begins: load.requests / 3, tables, busy, drained }
+    return { ...load, ...rest, begins: load.requests / 3, tables, busy, cpu: busy * this.coreShare, drained }
   }
 
   /** Takes samples a second apart, and does what is proposed. Returns the events. */
@@ -82,30 +87,59 @@ class Script {
 
 const kinds = (events: readonly { event: string }[]) => events.map(({ event }) => event)
 
-test('a table that alone keeps its home busy is spread step by step, says why, and goes back when it is quiet', (t) => {
+test('a table that alone keeps its home busy is spread step by step, says why, and goes back when one node can carry it', (t) => {
   const s = new Script(12)
   s.rates = { stock: 16_000 }
   const events = s.samples(100)
-  t.deepEqual(kinds(events), ['spread', 'moved', 'spread', 'moved', 'spread', 'moved'])
+  t.deepEqual(kinds(events), ['spread', 'moved', 'spread', 'moved'])
   t.regex(
     events[0]!.text,
-    /^stock moves to 2 fragments: n\d+ is busy for 100 % of the time, and locks its rows for 16000 branches\/s$/
+    /^stock moves to 4 fragments: n\d+ is busy for 100 % of the time, and locks its rows for 16000 branches\/s$/
   )
   t.notRegex(events[0]!.subject, /secret/)
   t.is(s.homesOf('stock').length, 12)
-  s.rates = { stock: 4_001 }
-  t.deepEqual(s.samples(200), [])
-  s.rates = { stock: 100 }
-  t.deepEqual(s.samples(59), [])
-  t.deepEqual(kinds(s.samples(5)), ['join', 'moved'])
+  s.rates = { stock: 2_000 }
+  t.like(s.samples(4), [{ text: 'stock moves to its first home: one node can carry it again' }, { event: 'moved' }])
   t.deepEqual(s.state.layout.tables, [])
+})
+
+test('a table whose load comes in waves stays spread between them', (t) => {
+  const s = new Script(4)
+  const wave = () => [5_000, 100].flatMap((stock) => kinds(Object.assign(s, { rates: { stock } }).samples(25)))
+  t.deepEqual([wave(), wave(), wave()], [['spread', 'moved', 'join', 'moved'], ['spread', 'moved'], []])
+  t.deepEqual(kinds(s.samples(40)), ['join', 'moved'])
+})
+
+test('a table that spreading has slowed down goes back at once, and is left alone for closeAfter', (t) => {
+  const s = Object.assign(new Script(6), { rates: { stock: 5_000 }, gain: 0.6 })
+  const events = s.samples(15)
+  t.deepEqual(kinds(events), ['spread', 'moved', 'join', 'moved'])
+  t.regex(events[2]!.text, /its rate has fallen below the 5000 branches/)
+  t.deepEqual(s.samples(55), [])
+  s.gain = 1.2
+  t.deepEqual(kinds(s.samples(200)), ['spread', 'moved'])
+})
+
+test('a table goes back at the same rate if its nodes have got more CPU time, and at once with spreadAbove=0', (t) => {
+  const [faster, off] = [new Script(4), new Script(4)]
+  for (const s of [faster, off]) Object.assign(s, { rates: { stock: 5_000 } }).samples(20)
+  faster.coreShare = 0.2
+  t.deepEqual(kinds(faster.samples(20)), ['join', 'moved'])
+  Object.assign(off.state.settings, { spreadAbove: 0 })
+  t.deepEqual(kinds(off.samples(1)), ['join'])
+})
+
+test('a table that an earlier version has spread over three nodes goes back', (t) => {
+  const s = Object.assign(new Script(3), { rates: { stock: 9_000 } })
+  s.state.apply({ type: MoveBegun.code, resourceId: RESOURCE, table: 'stock', to: [0, 1, 2], rate: 168 })
+  t.deepEqual(kinds(s.samples(100)), ['moved', 'join', 'moved'])
 })
 
 test('it gets no more homes than it needs', (t) => {
   const s = new Script(12)
   s.rates = { stock: 3_000 }
   s.samples(100)
-  t.is(s.homesOf('stock').length, 2)
+  t.is(s.homesOf('stock').length, 4)
 })
 
 test('tables that share a busy node move as a whole, and then stay', (t) => {
@@ -120,7 +154,7 @@ test('tables that share a busy node move as a whole, and then stay', (t) => {
   )
 })
 
-test('nothing moves for a short peak, a node with room, other work, branches of many rows, or if it is not allowed', (t) => {
+test('nothing moves for a short peak, a node with room, other work, branches of many rows, starved or few nodes, or if it is not allowed', (t) => {
   const peak = new Script(4)
   peak.samples(10)
   for (let n = 0; n < 10; n++) {
@@ -133,6 +167,8 @@ test('nothing moves for a short peak, a node with room, other work, branches of 
     [new Script(4), { rates: { stock: 5_000 }, rowsPerBranch: 9 }],
     [new Script(4, { spreadAbove: 0 }), { rates: { stock: 5_000 } }],
     [new Script(4, {}, AUTOMATION_PROTOCOL), { rates: { stock: 5_000 } }],
+    [new Script(4), { rates: { stock: 5_000 }, coreShare: 0.5 }],
+    [new Script(3), { rates: { stock: 5_000 } }],
     [new Script(1), { rates: { stock: 5_000 } }]
   ]
   for (const [s, load] of cases) t.deepEqual(Object.assign(s, load).samples(30), [], JSON.stringify(load))

@@ -1,0 +1,117 @@
+// Decides when a table that has moved goes back to its first home. A spread table costs twice the CPU time and more
+// messages, so it goes back soon. A table that has moved as a whole costs nothing, and can wait.
+import { isSameTable, type PlacedTable, type TableName } from '../../link/lock-layout.ts'
+import { settingsOf } from '../metadata/cluster-settings.ts'
+import type { ClusterState } from '../metadata/cluster-state.ts'
+import { averageLoads, sum } from './node-loads.ts'
+import type { Sample } from './rule.ts'
+import { MIN_NODES } from './spread-plan.ts'
+import { rateOf, rowsOf } from './work.ts'
+
+/** Shares of the rate that one node carried when the table left it: a quiet table, and one that is worse off. */
+const QUIET = 0.25
+const SLOWER = 0.9
+
+/** The time that a table spends away from its first home. Times are in ms. */
+interface Absence {
+  table: PlacedTable
+  /** When it got its present homes. */
+  placedAt: number
+  /** It began soon after the previous one. The load comes in waves, so the table waits for the next one. */
+  readonly isRepeated: boolean
+  /** The rows of a branch before the move, after which each home counts the branch. NaN if this node has not seen it. */
+  readonly rows: number
+  /** It was spread, and had at least about its first rate. */
+  hasKeptUp: boolean
+  /** It is spread and in demand, but has been worse off all the time. */
+  isInVain: boolean
+  /** Since when one node could carry it. */
+  fitsSince: number | null
+  endedAt: number | null
+}
+
+export class Homecoming {
+  /** Includes those that have ended within `closeAfter`. */
+  #absences: Absence[] = []
+  #now = 0
+  #lastLoads: Sample['loads'] = new Map()
+
+  /** @param samples the latest ones, if they all show the present leaders and homes. Otherwise empty */
+  observe({ now, loads }: Sample, samples: readonly Sample['loads'][], state: ClusterState): void {
+    const { closeAfter } = settingsOf(state.settings)
+    const ended = new Set(this.#absences)
+    const current = state.layout.tables.map((table) => {
+      const known = this.#find(table)
+      if (known) ended.delete(known)
+      const absence = known?.endedAt === null ? known : this.#begin(table, now, known !== undefined)
+      if (absence.table !== table) Object.assign(absence, { table, placedAt: now, fitsSince: null })
+      if (samples.length > 0 && !table.move) judge(absence, now, samples, state)
+      return absence
+    })
+    this.#now = now
+    if (state.layout.tables.every(({ move }) => !move)) this.#lastLoads = loads
+    this.#absences = [...current, ...[...ended].filter((one) => now - (one.endedAt ??= now) < closeAfter * 1_000)]
+  }
+
+  #begin(table: PlacedTable, placedAt: number, isRepeated: boolean): Absence {
+    const rows = rowsOf(table, this.#lastLoads.values()) / rateOf(table, this.#lastLoads.values())
+    return { table, placedAt, isRepeated, rows, hasKeptUp: false, isInVain: false, fitsSince: null, endedAt: null }
+  }
+
+  #find(table: TableName): Absence | undefined {
+    return this.#absences.find((one) => isSameTable(one.table, table))
+  }
+
+  /** For how long a table has had its present homes (ms). */
+  stayOf(table: TableName): number {
+    return this.#now - (this.#find(table)?.placedAt ?? this.#now)
+  }
+
+  /** Whether spreading has lately slowed the table down, as it does if the nodes share their cores. */
+  wasSpreadInVain(table: TableName): boolean {
+    return this.#find(table)?.isInVain === true
+  }
+
+  /** Why the table should go home now, for people; null if it stays. */
+  reasonFor(table: PlacedTable, state: ClusterState): string | null {
+    const { closeAfter } = settingsOf(state.settings)
+    const { fitsSince = null, isInVain, isRepeated } = this.#find(table) ?? {}
+    if (isInVain) return `its rate has fallen below the ${table.rate} branches/s that it had before`
+    const isCostly = isSpreadForNodes(table, state)
+    // A node that has been replaced may be back soon.
+    const nodes = state.named('member').length + state.named('replaced').length
+    if (isCostly && nodes < MIN_NODES) return `spreading does not pay with fewer than ${MIN_NODES} nodes`
+    if (fitsSince === null || this.#now - fitsSince < (isCostly && !isRepeated ? 0 : closeAfter * 1_000)) return null
+    return isCostly ? 'one node can carry it again' : `it has been quiet for ${closeAfter} s`
+  }
+}
+
+/** With several stores, a table may be spread to relieve a store, however little its nodes have to do. */
+function isSpreadForNodes({ homes }: PlacedTable, { stores }: ClusterState): boolean {
+  return homes.length > 1 && stores.count === 1
+}
+
+function judge(absence: Absence, now: number, samples: readonly Sample['loads'][], state: ClusterState): void {
+  const { table, rows } = absence
+  const rateIn = (loads: Sample['loads']) =>
+    rows > 0 ? rowsOf(table, loads.values()) / rows : rateOf(table, loads.values())
+  const rate = Math.max(...samples.map(rateIn))
+  const isQuiet = rate <= QUIET * table.rate
+  const isSlower = rate < SLOWER * table.rate
+  // The first rate says too little if the node had less CPU time then than it has now.
+  const isLight = samples.every((loads) => costOf(table, loads) < settingsOf(state.settings).spreadAbove)
+  const fits = isQuiet || (isSpreadForNodes(table, state) && (isSlower || isLight))
+  absence.fitsSince = fits ? (absence.fitsSince ?? now) : null
+  if (table.homes.length < 2) return
+  absence.hasKeptUp ||= !isSlower
+  absence.isInVain = !absence.hasKeptUp && !isQuiet
+}
+
+/** What all nodes together spend on a table (percent of one node). */
+function costOf(table: TableName, loads: Sample['loads']): number {
+  const nodes = averageLoads([loads], () => true)
+  return sum(
+    nodes,
+    ({ busy, work, tables }) => (busy * (tables.find((one) => isSameTable(one, table))?.work ?? 0)) / (work || 1)
+  )
+}
