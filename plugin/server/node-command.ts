@@ -15,7 +15,7 @@ import { DeferredStorage } from '../../tc-core/node/deferred-storage.ts'
 import { fragmentSettingsOf } from '../../tc-core/node/settings.ts'
 import { warmUp } from '../../tc-core/node/warm-up.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
-import { measureBusy } from '../../tc-core/telemetry/busy.ts'
+import { measureBusy, measureCpu } from '../../tc-core/telemetry/busy.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { EventLog } from '../admin/events/event-log.ts'
 import { nodeApi } from '../admin/node-api.ts'
@@ -105,6 +105,7 @@ export async function openNode(
     storeId: config.storeId,
     metrics,
     busy: measureBusy(),
+    cpu: measureCpu(),
     host,
     port,
     key: wiring?.links.key ?? config.clusterKey,

@@ -3,6 +3,8 @@
 
 /** Each side of a link sends a frame this often. For a slower network, raise this: the times that depend on the network follow from it. */
 export const HEARTBEAT_MS = 150
+/** How often a node checks these times, because no event announces them. */
+export const TICK_MS = 50
 
 // A node falls silent.
 

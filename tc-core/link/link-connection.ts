@@ -8,6 +8,7 @@ import { WriteBuffer } from '../base/write-buffer.ts'
 import { HEARTBEAT_MS, HELLO_MS, LINK_SILENT_MS } from './failover-times.ts'
 import { Hello, type LinkFrame, linkFrames, MAX_LINK_FRAME_BYTES, Ping } from './link-frames.ts'
 import { OLDEST_PROTOCOL, Protocol } from './protocol.ts'
+import { TurnLimit } from './turn-limit.ts'
 
 export interface LinkHandler {
   /** The frame is valid only during the call. */
@@ -45,6 +46,7 @@ export class LinkConnection {
   #bufferedBytes = 0
   /** Bytes needed before the next frame can be read: its length field, then the whole frame. */
   #neededBytes = 4
+  readonly #turn: TurnLimit
   #closed = false
   #onRelease: ((rest: Buffer) => void) | null = null
   #pingSequence = 0
@@ -68,10 +70,11 @@ export class LinkConnection {
     this.#out = new WriteBuffer(stream)
     this.#handler = handler
     this.#clock = clock
+    this.#turn = new TurnLimit(clock, () => this.#resume())
     this.#openedAt = this.receivedAt = this.#lastHeartbeatAt = clock.steady()
     stream.on('data', (chunk: Buffer) => this.#onData(chunk))
-    stream.on('error', (error) => this.close(error.message))
-    stream.on('close', () => this.close(CLOSED_BY_OTHER))
+    stream.on('error', (error) => this.#ended(error.message))
+    stream.on('close', () => this.#ended(CLOSED_BY_OTHER))
     this.#stopHeartbeats = every(clock, HEARTBEAT_MS, () => this.#heartbeat())
   }
 
@@ -92,6 +95,11 @@ export class LinkConnection {
   /** By how much the other side's clock is ahead (ms); undefined if it has not told. A delay can only lower a reading. */
   get aheadMs(): number | undefined {
     return this.#clockDifferences.length < TIME.kept ? undefined : Math.max(...this.#clockDifferences)
+  }
+
+  /** Frames wait for the next turn. */
+  get isBehind(): boolean {
+    return this.#turn.isReached
   }
 
   get isQuiet(): boolean {
@@ -161,15 +169,19 @@ export class LinkConnection {
 
   #onData(chunk: Buffer): void {
     if (this.#closed) return
-    this.receivedAt = this.#clock.steady()
-    this.#heartbeatsWithoutData = 0
     this.#pieces.push(chunk)
     this.#bufferedBytes += chunk.length
-    if (this.#bufferedBytes < this.#neededBytes) return
-    const bytes = this.#pieces.length === 1 ? chunk : Buffer.concat(this.#pieces, this.#bufferedBytes)
+    this.#read()
+  }
+
+  #read(isLast = false): void {
+    this.receivedAt = this.#clock.steady()
+    this.#heartbeatsWithoutData = 0
+    if (this.#bufferedBytes < this.#neededBytes || (this.isBehind && !isLast)) return
+    const bytes = this.#pieces.length === 1 ? this.#pieces[0]! : Buffer.concat(this.#pieces, this.#bufferedBytes)
     let pos = 0
     this.#neededBytes = 4
-    while (!this.#closed && bytes.length - pos >= this.#neededBytes) {
+    while (!this.#closed && (!this.isBehind || isLast) && bytes.length - pos >= this.#neededBytes) {
       const length = bytes.readUInt32BE(pos)
       if (length === 0 || length > MAX_LINK_FRAME_BYTES) return this.close(`a frame of ${length} bytes came`)
       const end = pos + 4 + length
@@ -177,11 +189,25 @@ export class LinkConnection {
       else {
         this.#handleFrame(bytes, pos + 4, end)
         pos = end
+        this.#turn.count()
       }
     }
     if (this.#onRelease) return this.#onRelease(Buffer.from(bytes.subarray(pos)))
     this.#bufferedBytes = bytes.length - pos
     this.#pieces = this.#bufferedBytes === 0 ? [] : [Buffer.from(bytes.subarray(pos))]
+    if (this.isBehind && !this.#closed) this.#stream.pause()
+  }
+
+  #resume(): void {
+    if (this.#closed) return
+    this.#read()
+    if (!this.isBehind) this.#stream.resume()
+  }
+
+  /** The last frames of a process that stops may still be waiting for their turn. */
+  #ended(reason: string): void {
+    if (this.isBehind && !this.#closed) this.#read(true)
+    this.close(reason)
   }
 
   #handleFrame(bytes: Buffer, start: number, end: number): void {

@@ -8,7 +8,7 @@ export class NodeBeside implements OwnNode {
   readonly name: string
   readonly isTransient: boolean
   /** Null until the node has started. */
-  node: Pick<ClusterNode, 'fragment'> | null = null
+  node: Pick<ClusterNode, 'fragment' | 'isBehind'> | null = null
 
   constructor(name: string) {
     this.name = name
@@ -18,6 +18,8 @@ export class NodeBeside implements OwnNode {
   takes(request: LinkRequest): boolean {
     const replica = this.node?.fragment(request.fragment)
     if (!replica?.serving || isStray(request)) return false
+    // It must not overtake the requests of other gateways, whose queues would then grow without end.
+    if (this.node!.isBehind) return false
     request.keep()
     request.hop?.(this.name)
     replica.request(request)

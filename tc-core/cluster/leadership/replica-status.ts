@@ -1,5 +1,5 @@
 // What a node remembers of one of its replicas between two decisions.
-import { OUTAGE_MS, RESERVATION_MS, TROUBLE_MS } from '../../link/failover-times.ts'
+import { OUTAGE_MS, RESERVATION_MS, TICK_MS, TROUBLE_MS } from '../../link/failover-times.ts'
 import type { Replica } from '../../replica/replica.ts'
 
 export class ReplicaStatus {
@@ -20,6 +20,7 @@ export class ReplicaStatus {
   /** The end of the log at the last check, and when it moved last (ms). */
   #index = 0
   #movedAt = 0
+  #observedAt = 0
   /** When the log was read, or a record arrived (ms). */
   readAt: number
   /** Since when the preferred leader could take the fragment back (ms); 0: it cannot. */
@@ -50,7 +51,10 @@ export class ReplicaStatus {
     this.#index = index
     const isCutOff = storeSilence >= OUTAGE_MS && now - this.#movedAt >= OUTAGE_MS
     if (role !== 'leader' || (leading && !isCutOff)) this.troubledSince = 0
-    else this.troubledSince ||= now
+    else if (this.troubledSince === 0) this.troubledSince = now
+    // While this process was too busy to look, it could not read the store's answer either.
+    else if (!this.isFailing(this.#observedAt)) this.troubledSince += Math.max(0, now - this.#observedAt - TICK_MS)
+    this.#observedAt = now
   }
 
   /** Reserves the lead for a node that has it or is about to take it. */

@@ -50,6 +50,11 @@ export class GatewayLink {
     return this.#connection.aheadMs
   }
 
+  /** See LinkConnection. */
+  get isBehind(): boolean {
+    return this.#connection.isBehind
+  }
+
   send(frame: f.LinkFrame): void {
     this.#connection.send(frame)
   }

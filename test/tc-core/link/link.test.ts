@@ -311,3 +311,16 @@ test('the end of the stream or an error closes the link once', (t) => {
   broken.wire.emit('close')
   t.deepEqual(broken.closed, ['ECONNRESET'])
 })
+
+test('limit: a burst is handled over several turns and in order, and none of it is lost when the other side closes', async (t) => {
+  const { wire, frames, closed } = end(t)
+  const burst = Array.from({ length: 1_000 }, (_, client) => ({ type: f.ClientGone.code, client }))
+  wire.emit('data', bytesOf(...burst.slice(0, 200)))
+  wire.emit('data', bytesOf(...burst.slice(200)))
+  t.deepEqual([frames.length, wire.isPaused()], [256, true])
+  await turn()
+  t.is(frames.length, 512)
+  wire.emit('close')
+  t.deepEqual(frames, burst)
+  t.is(closed.length, 1)
+})
