@@ -12,6 +12,7 @@ import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { fromSeata, newContext } from '../../tc-core/wire/serializers/serializer.ts'
 import type { Traffic } from './metrics.ts'
 import { followsOwnRollback } from './misread-answers.ts'
+import { PostponedInput, type ReadAhead } from './postponed-input.ts'
 import { type ClientStream, type ClientTransport, TCP } from './transports/client-stream.ts'
 import { type Workarounds, workaroundsFor } from './workarounds.ts'
 
@@ -37,6 +38,7 @@ export interface SessionOwner {
   readonly maxInFlight: number
   /** Requests of all sessions that wait for an answer. */
   waiting: number
+  readonly readAhead: ReadAhead
   readonly traffic: Traffic
 }
 
@@ -99,8 +101,7 @@ export class ClientSession {
   #holdsAnswers = false
   /** Nothing more is read until the answers are released or the connection ends. */
   #readingStopped = false
-  /** Input that is read when other connections had their turn. */
-  #postponed: Buffer | null = null
+  readonly #postponed: PostponedInput
   #work = 0
   /** Further input is read and dropped. */
   #ignoresInput = false
@@ -118,6 +119,7 @@ export class ClientSession {
     this.transport = stream.transport ?? TCP
     this.#out = new WriteBuffer(stream, OUT_BYTES_KEPT)
     this.#owner = owner
+    this.#postponed = new PostponedInput(owner.readAhead)
     // For an IPv4 client on a dual-stack socket, show the same address as Java.
     this.ip = (stream.remoteAddress ?? '').replace(/^::ffff:/, '')
     this.port = stream.remotePort ?? 0
@@ -135,6 +137,7 @@ export class ClientSession {
       owner.waiting -= this.#inFlight
       this.#inFlight = 0
       this.#setHeld(0)
+      this.#postponed.clear()
       owner.closed(this)
     })
   }
@@ -146,6 +149,16 @@ export class ClientSession {
   /** Requests that wait for an answer. */
   get inFlight(): number {
     return this.#inFlight
+  }
+
+  /** The same with those that have long been waiting to be read. */
+  get waiting(): number {
+    return this.#inFlight + this.#postponed.requests
+  }
+
+  /** Input may be waiting that has not been looked at. */
+  get isBehind(): boolean {
+    return this.paused || this.#postponed.bytes !== null
   }
 
   /** Adds requests that wait for an answer. */
@@ -210,8 +223,9 @@ export class ClientSession {
   #onData(chunk: Buffer): void {
     if (this.closed) return
     this.#owner.traffic.bytesIn += chunk.length
-    if (this.#postponed) this.#postponed = Buffer.concat([this.#postponed, chunk])
-    else this.#read(chunk)
+    if (!this.#postponed.bytes) return this.#read(chunk)
+    if (!this.#ignoresInput) this.#postponed.append(chunk)
+    this.#adjustReading()
   }
 
   /** Large input is read over several turns of the event loop, so that other clients get theirs. */
@@ -220,14 +234,28 @@ export class ClientSession {
     if (this.receivedAtExact === 0 && this.#owner.handOver(this, chunk)) return
     this.receivedAt = this.#owner.now()
     this.receivedAtExact = exactNow()
-    // A large frame costs little until it is complete.
-    const turn = this.#inFlight < MANY_IN_FLIGHT ? TURN_BYTES : TURN_BYTES / 4
-    const isMuch = chunk.length > turn && this.#reader.bufferedBytes < TURN_BYTES
+    const turn = this.#turnBytes
+    const isMuch = chunk.length > turn
     this.#work = 0
+    const { traffic } = this.#owner
+    const framesBefore = traffic.framesIn
     this.#push(isMuch ? chunk.subarray(0, turn) : chunk)
-    this.#postponed = isMuch ? chunk.subarray(turn) : this.#reader.paused ? NO_BYTES : null
-    if (this.#postponed) this.#owner.defer(this.#readPostponed)
+    if (this.closed || !(isMuch || this.#reader.paused)) this.#postponed.clear()
+    else {
+      this.#postponed.set(
+        isMuch ? chunk.subarray(turn) : NO_BYTES,
+        this.receivedAt,
+        (traffic.framesIn - framesBefore) / turn
+      )
+      this.#owner.defer(this.#readPostponed)
+    }
     this.#adjustReading()
+  }
+
+  get #turnBytes(): number {
+    // A large frame costs little until it is complete.
+    if (this.#reader.bufferedBytes >= TURN_BYTES) return 4 * TURN_BYTES
+    return Math.max(this.#inFlight < MANY_IN_FLIGHT ? TURN_BYTES : TURN_BYTES / 4, this.#postponed.turnBytes)
   }
 
   /** The current input causes as much work as `bytes` would. Above a limit, the rest of it is read in a later turn of the event loop. */
@@ -237,7 +265,7 @@ export class ClientSession {
   }
 
   readonly #readPostponed = () => {
-    if (this.#postponed) this.#read(this.#postponed)
+    if (this.#postponed.bytes) this.#read(this.#postponed.bytes)
   }
 
   /** Handles input of a former turn of the event loop, unless the connection is closed. A fault of ours closes it, and affects no other client. */
@@ -332,7 +360,8 @@ export class ClientSession {
   #adjustReading(): void {
     const hold =
       !this.#ignoresInput &&
-      (this.#postponed !== null ||
+      (this.#postponed.isFull ||
+        this.#reader.paused ||
         this.#readingStopped ||
         this.stuck ||
         (this.#inFlight >= this.#owner.maxInFlight && this.calls.size === 0))

@@ -25,6 +25,8 @@ export class FairShare {
   /** Slots for each application. */
   #share = Number.POSITIVE_INFINITY
   #until = 0
+  /** Slots in use, without those beyond a share: decisions are never refused, and may all wait for one slow service. */
+  #used = 0
 
   /** @param slots how many requests may wait */
   constructor(sessions: Iterable<ClientSession>, slots: number) {
@@ -33,36 +35,41 @@ export class FairShare {
   }
 
   /** Gives the client a slot for one more request, or returns false. */
-  take({ client, inFlight }: ClientSession, now: number): boolean {
+  take({ client, waiting: own }: ClientSession, now: number): boolean {
     if (now >= this.#until) this.#count(now)
-    const application = this.#applications.get(client?.applicationId ?? '')
-    if (!application) return true
+    // Between two counts, any number of new applications may come.
+    if (this.#used >= 2 * this.#slots) return false
+    const id = client?.applicationId ?? ''
+    const application = this.#applications.get(id) ?? { waiting: 0, connections: 1, refusedAt: 0 }
     const { waiting, connections } = application
     const share = this.#share
-    if (waiting >= share && (waiting >= SPARE * share || 2 * inFlight * connections >= share)) {
+    if (waiting >= share && (waiting >= SPARE * share || 2 * own * connections >= share)) {
       application.refusedAt = now
       return false
     }
-    application.waiting++
+    if (application.waiting++ === 0) this.#applications.set(id, application)
+    this.#used++
     return true
   }
 
   #count(now: number): void {
     const before = this.#applications
     const applications = new Map<string, Application>()
-    for (const { client, inFlight } of this.#sessions) {
-      if (inFlight === 0) continue
+    for (const { client, waiting } of this.#sessions) {
+      if (waiting === 0) continue
       const id = client?.applicationId ?? ''
       let application = applications.get(id)
       if (!application) {
         application = { waiting: 0, connections: 0, refusedAt: before.get(id)?.refusedAt ?? 0 }
         applications.set(id, application)
       }
-      application.waiting += inFlight
+      application.waiting += waiting
       application.connections++
     }
     this.#applications = applications
     this.#share = shareOf([...applications.values()], this.#slots, now - SCARCE_MS)
+    this.#used = 0
+    for (const { waiting } of applications.values()) this.#used += Math.min(waiting, Math.ceil(this.#share))
     this.#until = now + COUNT_MS
   }
 }

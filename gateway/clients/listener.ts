@@ -10,6 +10,7 @@ import { withDeadline } from '../../tc-core/base/timing.ts'
 import { type Frame, FrameError } from '../../tc-core/wire/frame.ts'
 import { ClientSession, type SessionOwner } from './client-session.ts'
 import type { Traffic } from './metrics.ts'
+import type { ReadAhead } from './postponed-input.ts'
 import { type ClientStream, TCP } from './transports/client-stream.ts'
 import { protocolOf } from './transports/first-bytes.ts'
 import type { GrpcConnection } from './transports/grpc-connection.ts'
@@ -42,6 +43,7 @@ export class Listener implements SessionOwner {
   readonly maxInFlight: number
   readonly traffic: Traffic
   waiting = 0
+  readonly readAhead: ReadAhead = { bytes: 0, requests: 0 }
   readonly #options: ListenerOptions
   readonly #server: ByteServer
   readonly #sessions = new Set<ClientSession>()
@@ -218,7 +220,7 @@ export class Listener implements SessionOwner {
     for (const session of this.#sessions) {
       session.keepAlive(now)
       if (now - session.receivedAt >= session.transport.idleMs && !session.paused) this.#closeIdle(session)
-      else if (session.stream.isHalfClosed && session.inFlight === 0 && !session.paused) session.end()
+      else if (session.stream.isHalfClosed && session.inFlight === 0 && !session.isBehind) session.end()
       else if (session.headerOnlySince > 0 && now - session.headerOnlySince >= HEADER_ONLY_MS) {
         // If the body still arrives, the frame is complete. If another frame begins instead, the reader notices it.
         session.headerOnlySince = 0

@@ -84,7 +84,7 @@ export class GatewayMetrics {
   #lateCommits = 0
   /** By the type of request. */
   readonly attempts = new Attempts()
-  /** Only refusals, by the option of the limit. One kind of transaction may always fail among many others. */
+  /** Only refusals, by the limit's option or by service. One kind of transaction may always fail among many others. */
   readonly overLimits = new Attempts()
 
   /** Prometheus misses the first increase of a series that does not start at 0. */
@@ -122,6 +122,10 @@ export class GatewayMetrics {
     const isDeliberate = option === 'beginRate' || option === 'loadControl'
     this.attempts.count(type, isDeliberate ? 'throttled' : 'refusals', reason)
     if (option && !isDeliberate) this.overLimits.count(option, 'request-limit', reason)
+  }
+
+  heldBack(service: string, { message }: Failure): void {
+    this.overLimits.count(service, 'backlog', message)
   }
 
   registered(type: number): void {

@@ -1,16 +1,12 @@
-// Refuses new transactions: while too many requests wait, while RMs do not keep up with phase two, or because of a configured rate.
+// Refuses new transactions: while too many requests wait, or because of a configured rate.
 
 import type { Limits } from '../../tc-core/base/limits.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
-import type { Failure } from '../../tc-core/wire/failure.ts'
 import type { Admission, Overload } from './admission.ts'
 import type { ClientSession } from './client-session.ts'
 import { FairShare, SCARCE_MS } from './fair-share.ts'
 import type { Listener } from './listener.ts'
 import type { GatewayMetrics } from './metrics.ts'
-
-/** How long begins are refused after a fragment refused one because RMs do not keep up (ms). Forwarding every begin would only add to its load. */
-const REFUSE_MS = 10
 
 interface Options {
   readonly limits: Limits
@@ -24,8 +20,6 @@ export class OverloadGuard {
   readonly #metrics: GatewayMetrics
   readonly #share: FairShare
   readonly #logLimit = new RateLimited()
-  /** Begins are refused until then (ms). */
-  #refuseUntil = 0
   /** Slots are divided among the applications until then (ms). Otherwise the one that sends most would get those that become free. */
   #scarceUntil = 0
 
@@ -45,22 +39,16 @@ export class OverloadGuard {
   }
 
   #overload(session: ClientSession): Overload | null {
-    const { waiting } = this.#listener
+    const waiting = this.#listener.waiting + this.#listener.readAhead.requests
     const max = this.#options.limits.maxWaiting
     const now = session.receivedAt
     const isScarce = waiting >= max || now < this.#scarceUntil
-    const isFull = isScarce && (waiting >= 2 * max || !this.#share.take(session, now))
-    if (!isFull && now >= this.#refuseUntil) return null
-    if (isFull) this.#scarceUntil = now + SCARCE_MS
-    const reason: Overload = isFull ? ['SEATA_OVERLOADED', waiting] : ['SEATA_RM_BEHIND']
+    if (!isScarce || this.#share.take(session, now)) return null
+    this.#scarceUntil = now + SCARCE_MS
+    const reason: Overload = ['SEATA_OVERLOADED', waiting]
     this.#logLimit.pass(now, (held) =>
       this.#options.logger.warn({ code: reason[0], waiting, held }, 'overload: new transactions are refused')
     )
     return reason
-  }
-
-  /** Called for each failure that a client is told of. */
-  requestFailed({ code }: Failure): void {
-    if (code === 'SEATA_RM_BEHIND') this.#refuseUntil = this.#listener.now() + REFUSE_MS
   }
 }

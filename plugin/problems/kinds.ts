@@ -186,6 +186,14 @@ const KINDS = {
     advice:
       'Transactions that begin there do not see the locks at the Java servers, so two of them can hold the same row. Give all gateways the same option upstream.'
   },
+  backlog: {
+    ...OF_CALLERS,
+    title: (subjects) => `${they(subjects, 'does', 'do')} not keep up with commits and rollbacks`,
+    detail: ({ example }) => `${example}`,
+    advice:
+      'Transactions that need this service fail until it has caught up. Check the service and its database, or start more instances of it.',
+    page: 'applications'
+  },
   transactions: {
     ...CRITICAL,
     ...OF_TRANSACTIONS,

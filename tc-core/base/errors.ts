@@ -129,8 +129,8 @@ export const ERRORS = {
     'Fail to store global session, %s transactions are active and that is the limit'
   ),
   SEATA_RM_BEHIND: transaction(
-    'BeginFailed',
-    'Fail to store global session, resource managers do not keep up with phase two, try again later'
+    'FailedToAddBranch',
+    'The resource managers do not keep up with phase two in service %s for resource %s, try again later'
   ),
   SEATA_QUEUE_TOO_LONG: transaction(
     'BeginFailed',

@@ -52,11 +52,11 @@ export const MAX_LOCK_PARTS = 1024
 /** Branch ids that a leader may assign ahead of its confirmed log. A new leader skips this many ids. */
 export const BRANCH_ID_GAP = 2 ** 24
 /**
- * Phase-two calls in flight to one resource of one application, or the number that it answered in the last second if that is higher. Further calls
- * are queued.
+ * Phase-two calls in flight to one resource of one application, or more if it answers many (core/model/call-queue.ts).
+ * Further calls are queued.
  */
 export const MAX_CALLS_PER_RESOURCE = 512
-/** Length of such a queue at which begins are refused: the RMs answer, but more slowly than new transactions arrive. */
+/** Length of such a queue at which that application gets no new branches for that resource. */
 export const MAX_CALLS_IN_LINE = 10_000
 /** Requests of a fragment that wait for the homes of their rows. Further requests are refused. */
 export const MAX_WAITING_FOR_HOMES = 20_000

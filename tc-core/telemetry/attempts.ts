@@ -1,6 +1,13 @@
 // Counts what callers have tried and how it has failed, until the alerts take the counts.
 
-export const FAILURE_KINDS = ['timeouts', 'lock-conflicts', 'refusals', 'throttled', 'request-limit'] as const
+export const FAILURE_KINDS = [
+  'timeouts',
+  'lock-conflicts',
+  'refusals',
+  'throttled',
+  'request-limit',
+  'backlog'
+] as const
 export type FailureKind = (typeof FAILURE_KINDS)[number]
 
 export type Tried = { total: number } & { [Kind in FailureKind]?: { count: number; readonly example: string } }

@@ -15,9 +15,10 @@ export interface Failure {
 }
 
 /** Seata's results have no field for our codes, and several errors share an exception: only the text tells them apart. Without its number, here. */
-const CODE_OF_MESSAGE: ReadonlyMap<string, AnswerCode> = new Map(
-  (['SEATA_RM_BEHIND', 'SEATA_TOO_MANY_TRANSACTIONS'] as const).map((code) => [errorMessage(code), code])
-)
+const TOO_MANY_TRANSACTIONS = errorMessage('SEATA_TOO_MANY_TRANSACTIONS')
+
+/** This text up to the name of the service. */
+const RM_BEHIND = errorMessage('SEATA_RM_BEHIND', '|').split('|')[0]!
 
 /** This text ends with a reason and a bracket. */
 const STORE_UNAVAILABLE = errorMessage('SEATA_STORE_UNAVAILABLE', '').slice(0, -1)
@@ -34,6 +35,7 @@ export function failureIn(result: Buffer, dialect: Dialect, version: number): Fa
   const message = msg.read(r, dialect)
   const exception = exceptionName(r.left > 0 ? r.u8() : 0, version)
   if (message.startsWith(STORE_UNAVAILABLE)) return { exception, message, code: 'SEATA_STORE_UNAVAILABLE' }
+  if (message.startsWith(RM_BEHIND)) return { exception, message, code: 'SEATA_RM_BEHIND' }
   const [, home, isDown] = ABSENT_HOME.exec(message) ?? []
   if (home)
     return {
@@ -42,7 +44,8 @@ export function failureIn(result: Buffer, dialect: Dialect, version: number): Fa
       code: isDown ? 'SEATA_LOCK_STORE_DOWN' : 'SEATA_LOCK_HOME_SILENT',
       lockHome: Number(home)
     }
-  return { exception, message, code: CODE_OF_MESSAGE.get(message.replace(/\d+/, '')) }
+  const isFull = message.replace(/\d+/, '') === TOO_MANY_TRANSACTIONS
+  return { exception, message, code: isFull ? 'SEATA_TOO_MANY_TRANSACTIONS' : undefined }
 }
 
 export function isLockConflict(exception: ExceptionName | undefined): boolean {

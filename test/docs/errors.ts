@@ -72,8 +72,8 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string | null, remedy:
     'Look for old transactions with `tx list --older-than 10m`, or raise `maxTransactions`.'
   ],
   SEATA_RM_BEHIND: [
-    'Your services commit or roll back branches more slowly than new transactions begin.',
-    'Retry later. Find the slow service on the Traces page of the web console.'
+    'This service has too many commits and rollbacks to catch up on, so it gets no new branch or saga.',
+    'Retry later. Check the service and its database.'
   ],
   SEATA_QUEUE_TOO_LONG: [
     null,

@@ -112,6 +112,7 @@ fixed. A client that exceeds a limit gets [an error](reference/errors.md).
 | connections from gateways and other nodes to one node | 1,000 |
 | unanswered requests from one gateway to one node | 100,000 |
 | requests that one gateway queues during a failover | 64 MiB in total. The option \`maxParked\` also limits the number of these requests |
+| commits and rollbacks in one fragment that wait for one resource of one service | At 10,000, that service gets no new branches for that resource |
 | branches in one fragment that are waiting for another fragment to grant their row locks | 20,000 |
 | data from one gateway that a node has not read yet | 32 MiB. Further requests wait at the gateway |
 

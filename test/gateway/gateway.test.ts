@@ -138,17 +138,21 @@ test('begins that are refused together share one answer, which is renewed after 
   c.send(begin, { id: 1 })
   await eventually(() => upstream.requests.length === 1)
   const refused = (waiting: number) => ({ type: 2, resultCode: 0, msg: errorMessage('SEATA_OVERLOADED', waiting) })
-  t.like(await c.request(begin, { id: 2 }), refused(1))
-  c.send({ type: 7, xid: '10.1.1.1:8091:1', extraData: '' }, { id: 3 })
-  await eventually(() => upstream.requests.length === 2)
-  t.like(await old.request(begin, { id: 4 }), refused(1))
-  t.like(await c.request(begin, { id: 5, version: 2 }), refused(1))
+  const commit = async (id: number) => {
+    c.send({ type: 7, xid: '10.1.1.1:8091:1', extraData: '' }, { id })
+    await eventually(() => upstream.requests.length === id)
+  }
+  await commit(2)
+  t.like(await c.request(begin, { id: 7 }), refused(2))
+  await commit(3)
+  t.like(await old.request(begin, { id: 4 }), refused(2))
+  t.like(await c.request(begin, { id: 5, version: 2 }), refused(2))
   clock.pass(10)
-  t.like(await c.request(begin, { id: 6 }), refused(2))
+  t.like(await c.request(begin, { id: 6 }), refused(3))
 })
 
 test('the answer to a refused begin has the same bytes for every version and dialect', (t) => {
-  for (const code of ['SEATA_OVERLOADED', 'SEATA_RM_BEHIND'] as const) {
+  for (const code of ['SEATA_OVERLOADED', 'SEATA_RATE_LIMITED'] as const) {
     const forms = new Set<string>()
     for (const client of ['', '0.9.0', '1.4.2', '1.5.0', '2.0.0', '2.7.0'])
       for (const version of [0, 1, 2] as const)
@@ -158,26 +162,6 @@ test('the answer to a refused begin has the same bytes for every version and dia
         }
     t.is(forms.size, 1)
   }
-})
-
-test('after a fragment refused a begin because RMs do not keep up, further begins are refused with the same message without asking it', async (t) => {
-  const { upstream, client, clock } = await start(t)
-  const c = await client()
-  const msg = errorMessage('SEATA_RM_BEHIND')
-  upstream.on = (request) => request.answer(bodyOf({ type: 2, resultCode: 0, msg, transactionExceptionCode: 10 }))
-  for (let id = 1; id <= 3; id++) t.like(await c.request(begin, { id }), { type: 2, resultCode: 0, msg })
-  t.is(upstream.requests.length, 1)
-  const merged = await c.request({ type: 59, messages: [begin], msgIds: [9] }, { id: 8 })
-  t.is((merged.messages as { msg: string }[])[0]!.msg, msg)
-  // Other requests than begins pass.
-  c.send({ type: 7, xid: '10.1.1.1:8091:1', extraData: '' }, { id: 10 })
-  await eventually(() => upstream.requests.length === 2)
-  clock.pass(9)
-  t.is((await c.request(begin, { id: 11 })).resultCode, 0)
-  t.is(upstream.requests.length, 2)
-  upstream.on = (request) => request.answer(begun(request.proposed))
-  clock.pass(1)
-  t.is((await c.request(begin, { id: 12 })).resultCode, 1)
 })
 
 test('parked requests of a closed connection are not sent', async (t) => {

@@ -82,6 +82,15 @@ const ALL: readonly Incident[] = [
   },
   ...OF_REQUESTS,
   {
+    ...RESTARTED,
+    title: 'a service hangs until its backlog is full',
+    fails: true,
+    isLong: true,
+    severity: 'critical',
+    cause: callers({ stock: 'hangs', row: 'stock:#', moreBranches: 50, perSecond: 15 }),
+    first: /^backlog: Service stock does not keep up.*for resource stock-db/
+  },
+  {
     ...RISK,
     title: 'the services use all connections',
     limits: ['maxClients'],

@@ -19,7 +19,7 @@ export const USUAL = {
   timeout: 60_000,
   /** Between the branch and the decision. */
   workMs: 10,
-  /** The row that all want; empty: the branches are TCC. */
+  /** The row that all want, unless it has a `#` for the order's number; empty: the branches are TCC. */
   row: '',
   /** How often a refused branch is tried, 20 ms apart. */
   attempts: 1,
@@ -154,7 +154,7 @@ export class Shop {
       xid,
       branchType: row ? BranchType.AT : BranchType.TCC,
       resourceId: resources[turn % resources.length],
-      lockKey: row,
+      lockKey: row.replace('#', String(turn)),
       applicationData: '{"undoLog":"node-postgres","database":"d1"}'
     }
     let left = attempts

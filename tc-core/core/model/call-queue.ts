@@ -7,26 +7,24 @@ export interface CallQueue<Call> {
   inFlight: number
   /** Maximum calls in flight. It grows with the RM's throughput, so a long round trip does not limit it. */
   window: number
-  /** Answers per second, as measured over the last complete interval. */
-  rate: number
   /** Answers in the current interval, which began at `intervalStart` (Unix ms). */
   answers: number
   intervalStart: number
-  lastAnswerAt: number
   /** Calls that are not in flight yet. Those before `head` have left the queue. */
   waiting: Call[]
   head: number
 }
 
 const INTERVAL_MS = 1_000
-/** An RM without an answer for this long (ms) is silent, not overloaded: transactions that do not need it need not wait for it. */
-const SILENT_MS = 1_000
-/** Below this rate (answers per second) an RM counts as broken, not overloaded: its backlog does not stop new transactions. */
-const MIN_RATE = 100
+/**
+ * In an overload, answers wait behind all requests, which takes a slow coordinator some seconds. If the window did not
+ * cover that, a healthy service would get a backlog.
+ */
+const OVERLOAD = { seconds: 4, calls: 4_096 }
 
 export function newCallQueue<Call>(key: string, now: number): CallQueue<Call> {
   const window = MAX_CALLS_PER_RESOURCE
-  return { key, inFlight: 0, window, rate: 0, answers: 0, intervalStart: now, lastAnswerAt: 0, waiting: [], head: 0 }
+  return { key, inFlight: 0, window, answers: 0, intervalStart: now, waiting: [], head: 0 }
 }
 
 export function waitingCalls({ waiting, head }: CallQueue<unknown>): number {
@@ -44,17 +42,11 @@ export function dequeue<Call>(queue: CallQueue<Call>): Call {
   return next
 }
 
-/** Whether the RMs answer, but more slowly than calls come in. */
-export function isOverloaded({ lastAnswerAt, rate }: CallQueue<unknown>, now: number): boolean {
-  return rate >= MIN_RATE && now - lastAnswerAt < SILENT_MS
-}
-
 export function recordAnswer(queue: CallQueue<unknown>, now: number): void {
   queue.answers++
-  queue.lastAnswerAt = now
   if (now - queue.intervalStart < INTERVAL_MS) return
-  queue.rate = Math.round((queue.answers * INTERVAL_MS) / (now - queue.intervalStart))
-  queue.window = Math.max(MAX_CALLS_PER_RESOURCE, queue.rate)
+  const rate = Math.round((queue.answers * INTERVAL_MS) / (now - queue.intervalStart))
+  queue.window = Math.max(MAX_CALLS_PER_RESOURCE, rate, Math.min(OVERLOAD.seconds * rate, OVERLOAD.calls))
   queue.answers = 0
   queue.intervalStart = now
 }

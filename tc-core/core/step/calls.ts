@@ -4,7 +4,7 @@ import { SlotMap } from '../../base/collections.ts'
 import { MAX_CALLS_IN_LINE } from '../../base/limits.ts'
 import type { BranchCall, CallFailure } from '../../link/contract.ts'
 import { parseClientId } from '../../wire/client-id.ts'
-import { type CallQueue, dequeue, isOverloaded, newCallQueue, recordAnswer, waitingCalls } from '../model/call-queue.ts'
+import { type CallQueue, dequeue, newCallQueue, recordAnswer, waitingCalls } from '../model/call-queue.ts'
 import { type Branch, Call, type Direction, type Pass, type Session } from '../model/global-session.ts'
 import type { MemoryBudget } from '../model/memory-budget.ts'
 import type { Release } from '../model/release.ts'
@@ -29,13 +29,13 @@ interface Caller {
 /** What is called: a branch, or a saga as a whole. */
 type Called = Branch | Session
 
+const keyOf = (resourceId: string, applicationId: string): string => `${resourceId}\n${applicationId}`
+
 export class Calls {
   readonly #f: Caller
   /** All calls that an RM may still answer, by id. */
   readonly #calls = new SlotMap<number, Call>()
   readonly #queues = new SlotMap<string, CallQueue<Call>>()
-  /** Queues with many waiting calls. */
-  readonly #long = new Set<CallQueue<Call>>()
   /** Sessions whose last pass found no connected RM, by resource. */
   readonly #blocked = new Map<string, Set<Session>>()
   #lastId = 0
@@ -46,10 +46,10 @@ export class Calls {
     this.#f = f
   }
 
-  /** Backpressure: whether RMs that do answer have so many calls waiting that no new transaction should begin. The queues would grow without end. */
-  hasBacklog(now: number): boolean {
-    for (const queue of this.#long) if (isOverloaded(queue, now)) return true
-    return false
+  /** Backpressure: whether so many calls wait for these RMs that they should get no new work. */
+  hasBacklog(resourceId: string, applicationId: string): boolean {
+    const queue = this.size >= MAX_CALLS_IN_LINE && this.#queues.get(keyOf(resourceId, applicationId))
+    return !!queue && waitingCalls(queue) >= MAX_CALLS_IN_LINE
   }
 
   /** Until when a branch must not be called, because an RM may still be at work on it (Unix ms); 0: it may be called now. */
@@ -98,7 +98,7 @@ export class Calls {
 
   #enqueue(call: Call): void {
     const { resourceId, clientId } = call.request
-    const key = `${resourceId}\n${parseClientId(clientId).applicationId}`
+    const key = keyOf(resourceId, parseClientId(clientId).applicationId)
     let queue = this.#queues.get(key)
     if (!queue) this.#queues.set(key, (queue = newCallQueue(key, this.#f.now)))
     call.queue = queue
@@ -106,7 +106,6 @@ export class Calls {
     if (queue.inFlight < queue.window) return this.#send(call, queue)
     call.isWaiting = true
     queue.waiting.push(call)
-    if (waitingCalls(queue) >= MAX_CALLS_IN_LINE) this.#long.add(queue)
   }
 
   #send(call: Call, queue: CallQueue<Call>): void {
@@ -187,7 +186,6 @@ export class Calls {
         this.size--
       }
     }
-    if (waitingCalls(queue) < MAX_CALLS_IN_LINE) this.#long.delete(queue)
   }
 
   #block({ session, request }: Call): void {

@@ -8,6 +8,7 @@ import { SPREAD } from '../../link/table-homes.ts'
 import { BranchStatus, BranchType, GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { BranchRegister, BranchReport } from '../../wire/messages/index.ts'
 import { V2_3_0, V2_4_0, V2_7_0 } from '../../wire/messages/version.ts'
+import { shownResource } from '../../wire/shown-resource.ts'
 import { byHome, type Division, toAsk } from '../locking/by-home.ts'
 import { isBehindOwnFence } from '../locking/drain.ts'
 import { checkConflict } from '../locking/lock-sweep.ts'
@@ -25,7 +26,7 @@ import { conflictCode, failure, NOT_NOW, success } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
 import { keeps } from '../step/rules.ts'
 import { callReported } from './call-results.ts'
-import { isSaga } from './saga.ts'
+import { engineOf, isSaga } from './saga.ts'
 
 type Register = MessageOf<typeof BranchRegister>
 /** Why a request is refused: the error code and its details. */
@@ -55,6 +56,8 @@ export function register(
   const refusal = check(f, request, message, session, known)
   if (refusal) return refuse(f, request, refusal)
   if (known) return registerAgain(f, request, message, session!, known)
+  const backlog = backlogError(f, request, message, session!)
+  if (backlog) return refuse(f, request, backlog)
   const plan = planBranch(f, message, f.newBranchId())
   if (Array.isArray(plan)) return refuse(f, request, plan)
   // Before it waits for a row, because the gateway has to send it again anyway.
@@ -138,6 +141,16 @@ function check(
   if (tooLarge) return tooLarge
   if (session.status === GlobalStatus.Begin || (joinsAnyTime(branchType) && isSaga(session))) return null
   return ['SEATA_GLOBAL_NOT_ACTIVE', xid, statusName(session.status)]
+}
+
+/** Only a saga's first step adds work for its engine. The further ones, and its compensations, help it to end. */
+function backlogError(f: Context, { client }: Request, message: Register, session: Session): Refusal | null {
+  if (isSaga(session)) return null
+  const beginsSaga = message.branchType === BranchType.SAGA && session.branches.length === 0
+  const resourceId = beginsSaga ? engineOf(session) : message.resourceId
+  const { applicationId } = beginsSaga ? session : client
+  if (!f.calls.hasBacklog(resourceId, applicationId)) return null
+  return ['SEATA_RM_BEHIND', applicationId, shownResource(resourceId)]
 }
 
 /** Reads the lock key, and finds the homes of its rows. */

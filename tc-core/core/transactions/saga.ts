@@ -12,6 +12,11 @@ export function isSaga({ branches, transactionName }: Pick<Session, 'branches' |
   return first ? first.branchType === BranchType.SAGA : transactionName.startsWith(SAGA_NAME_PREFIX)
 }
 
+/** The resource under which the engine of an application's sagas is called. */
+export function engineOf(owner: Pick<Session, 'applicationId' | 'transactionServiceGroup'>): string {
+  return `${owner.applicationId}#${owner.transactionServiceGroup}`
+}
+
 /** Sends one call to any RM of `application#group`. Its application data is the transaction's status. */
 export function startSaga(f: Context, session: Session, pass: Pass, release: Release): void {
   if (skipIfBusy(f, pass, session)) return retryLater(f, session)
@@ -27,7 +32,7 @@ export function startSaga(f: Context, session: Session, pass: Pass, release: Rel
       kind: pass.kind,
       branchId: -1n,
       branchType: BranchType.SAGA,
-      resourceId: `${session.applicationId}#${session.transactionServiceGroup}`,
+      resourceId: engineOf(session),
       clientId: anyClientOf(session.applicationId),
       applicationData: statusName(session.status),
       anyApplication: true

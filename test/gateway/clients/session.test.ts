@@ -45,6 +45,7 @@ function start(frame: (session: ClientSession) => void, isSlow = false) {
     heldChanged() {},
     maxInFlight: 100,
     waiting: 0,
+    readAhead: { bytes: 0, requests: 0 },
     traffic: { bytesIn: 0, bytesOut: 0, framesIn: 0 }
   }
   const session = new ClientSession(stream as unknown as ByteStream, owner)
@@ -144,4 +145,18 @@ test('the requests of a client that is gone no longer count as waiting', (t) => 
   t.is(owner.waiting, 3)
   closes()
   t.is(owner.waiting, 0)
+})
+
+test('limit: unread requests count as waiting once they have stood for a second, and only 2 MiB are taken in', (t) => {
+  const { session, owner, turn, asks, closes } = start(() => owner.traffic.framesIn++)
+  asks(5_000)
+  t.deepEqual([session.waiting, session.paused], [0, false])
+  owner.now = () => 1_000
+  turn()
+  t.true(Math.abs(session.waiting - (5_000 - owner.traffic.framesIn)) < 10)
+  t.is(owner.readAhead.requests, session.waiting)
+  asks(Math.ceil(2 ** 21 / request.length))
+  t.true(session.paused)
+  closes()
+  t.deepEqual(owner.readAhead, { bytes: 0, requests: 0 })
 })

@@ -130,6 +130,7 @@ export const names = {
   'alert.store-login': 'Store rejects new logins',
   'alert.limit-reached': 'New connections are refused',
   'alert.limit-near': 'Connections or files near their limit',
+  'alert.backlog': 'A service does not keep up',
   'alert.request-limit': 'Requests exceed a limit',
   'alert.throttled': 'Transactions are throttled',
   'alert.store-too-small': 'Store too small for the settings',

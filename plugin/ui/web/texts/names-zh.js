@@ -131,6 +131,7 @@ export const names = {
   'alert.store-login': '存储拒绝新的登录',
   'alert.limit-reached': '新连接被拒绝',
   'alert.limit-near': '连接数或文件数接近上限',
+  'alert.backlog': '服务处理积压',
   'alert.request-limit': '请求超出上限',
   'alert.throttled': '事务被限流',
   'alert.store-too-small': '存储容量不足以满足当前设置',

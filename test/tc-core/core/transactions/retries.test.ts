@@ -279,50 +279,39 @@ slowTest(
   }
 )
 
-slowTest(
-  'limit: calls in line for RMs that answer well; one more begin is refused, until the line is shorter or they answer few',
-  (t) => {
+for (const [decision, done] of [
+  ['commit', PhaseTwo_Committed],
+  ['rollback', PhaseTwo_Rollbacked]
+] as const)
+  slowTest(`limit: a service that owes too many calls to ${decision} gets no new branch, but all others do`, (t) => {
     const h = new Harness({ packed: IS_LONG })
-    const owe = (count: number) => {
-      const xids = Array.from({ length: count }, () => h.begin())
-      for (const xid of xids) {
-        h.tcc(xid, 'slow')
-        h.commit(xid)
-      }
+    const resourceId = 'jdbc:sqlserver://slow;password=secret'
+    const register = (xid = h.begin(), resource = resourceId, client = h.client) =>
+      h.request({ type: 11, xid, branchType: 1, resourceId: resource, lockKey: '', applicationData: '' }, client)!
+    for (let n = 0; n < MAX_CALLS_PER_RESOURCE + MAX_CALLS_IN_LINE; n++) {
+      const xid = h.begin()
+      register(xid)
+      h[decision](xid)
     }
-    const answer = (count: number) => {
-      for (let i = 0; i < count; i++) h.answer(PhaseTwo_Committed)
-    }
-    const refused = () => h.request({ type: 1, timeout: 60_000, transactionName: 'one more' })?.resultCode === 0
-    // An RM that never or hardly answers delays no other transaction.
-    owe(MAX_CALLS_PER_RESOURCE + MAX_CALLS_IN_LINE)
-    t.false(refused())
-    h.pass(1000)
-    answer(1)
-    owe(1)
-    t.false(refused())
-    answer(99)
-    h.pass(1000)
-    answer(1)
-    owe(99)
-    t.false(refused())
-    owe(1)
-    const refusal = h.request({ type: 1, timeout: 60_000, transactionName: 'one more' })!
-    t.like(refusal, { resultCode: 0, release: 'now' })
-    t.regex(refusal.msg!, /resource managers do not keep up/)
-    answer(1)
-    t.false(refused())
-    owe(1)
-    h.pass(999)
-    t.true(refused())
-    h.pass(1)
-    t.false(refused(), 'they are silent')
-    answer(1)
-    owe(1)
-    t.false(refused(), 'they answer few')
+    t.regex(register().msg!, /do not keep up with phase two in service app for resource jdbc:sqlserver:..slow/)
+    t.notRegex(register().msg!, /secret/)
+    t.is(register(h.begin(), 'other').resultCode, 1)
+    t.is(register(h.begin(), resourceId, { ...h.client, applicationId: 'other' }).resultCode, 1)
+    h.answer(done)
+    t.is(register().resultCode, 1)
     t.true(h.agrees)
-  }
-)
+  })
+
+slowTest('limit: an engine that owes too many calls gets no new saga, but its running ones go on', (t) => {
+  const h = new Harness()
+  const begin = { type: 1, timeout: 60_000, transactionName: '$Saga_order' }
+  const running = h.request(begin)!.xid!
+  for (let n = 0; n < MAX_CALLS_PER_RESOURCE + MAX_CALLS_IN_LINE; n++) h.rollback(h.request(begin)!.xid!)
+  t.regex(h.request(begin)!.msg!, /do not keep up with phase two in service app/)
+  t.regex(h.register(h.begin(), BranchType.SAGA).msg!, /do not keep up with phase two in service app/)
+  t.is(h.register(running, BranchType.SAGA).resultCode, 1)
+  t.is(h.register(h.begin(), BranchType.TCC).resultCode, 1)
+})
 
 slowTest(
   'RMs that answer much get as many calls at a time as they answered in a second; silent ones get no more',
@@ -381,7 +370,7 @@ slowTest('what a new leader has to call for thousands of branches is spread over
   const h = new Harness({ packed: IS_LONG })
   for (let i = 0; i < 20; i++) {
     const xid = h.begin()
-    for (let n = 0; n < 1000; n++) h.at(xid, `t:${i}_${n}`)
+    for (let n = 0; n < 1000; n++) h.at(xid, `t:${n}`, `r${i}`)
     h.commit(xid)
   }
   const { state } = h
