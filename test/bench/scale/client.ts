@@ -19,7 +19,8 @@ export interface Client {
   close(): void
 }
 
-export function connect(runtime: Runtime, address: Address): Client {
+/** @param serve does the work of phase two, and then calls `answer` */
+export function connect(runtime: Runtime, address: Address, serve = (answer: () => void) => answer()): Client {
   const stream = runtime.connect(address)
   const waiting = new Map<number, (answer: Message) => void>()
   const body = new Writer(512)
@@ -40,7 +41,7 @@ export function connect(runtime: Runtime, address: Address): Client {
     const { type, xid, branchId } = message
     const branchStatus = DONE[type]
     if (branchStatus)
-      return send(MessageType.Response, id, { type: type + 1, resultCode: 1, xid, branchId, branchStatus })
+      return serve(() => send(MessageType.Response, id, { type: type + 1, resultCode: 1, xid, branchId, branchStatus }))
     if (type === m.UndoLogDelete.code) return
     waiting.get(id)?.(message)
     waiting.delete(id)

@@ -4,6 +4,7 @@ import type { Address } from '../../../tc-core/base/address.ts'
 import type { ByteServer, ByteStream, Runtime } from '../../../tc-core/base/runtime.ts'
 import { Time } from '../../sim/time.ts'
 import { type Random, random } from '../../tc-core/core/random.ts'
+import { type Cores, OWN_CORE } from './cores.ts'
 import { type Counts, type Event, PRICES } from './counts.ts'
 
 export const NETWORK_MS = 0.1
@@ -34,7 +35,9 @@ export class Machine implements Runtime {
   readonly counts: Counts = {}
   /** Work of the running callback (ms). */
   debt = 0
-  #busyMs = 0
+  cores: Cores = OWN_CORE
+  /** `busy` includes the time in which it waited for a core (ms). */
+  readonly #spent = { busy: 0, cpu: 0 }
   readonly #prices: Counts
   readonly #inbox: (() => void)[] = []
   readonly #deferred: (() => void)[] = []
@@ -55,6 +58,11 @@ export class Machine implements Runtime {
     this.debt += ((this.#prices[event] ?? 0) * n) / 1000
   }
 
+  /** When the work that the running callback has done so far is over. */
+  get doneAt(): number {
+    return this.cores.endOf(this.world.time.now, this.debt)
+  }
+
   /** Runs a function on this machine when its turn has come. */
   enter(then: () => void, queue = this.#inbox): void {
     queue.push(then)
@@ -66,8 +74,10 @@ export class Machine implements Runtime {
   readonly #pump = (): void => {
     const { time } = this.world
     if (this.debt > 0) {
-      time.after(this.debt, this.#pump)
-      this.#busyMs += this.debt
+      const end = this.cores.run(time.now, this.debt)
+      time.at(end, this.#pump)
+      this.#spent.busy += end - time.now
+      this.#spent.cpu += this.debt
       this.debt = 0
       return
     }
@@ -99,12 +109,12 @@ export class Machine implements Runtime {
   }
 
   /** Returns a function that tells how much of the time since its last call the machine was at work (percent). */
-  meter(): () => number {
+  meter(kind: 'busy' | 'cpu' = 'busy'): () => number {
     const { time } = this.world
-    let last = { at: time.now, busyMs: this.#busyMs }
+    let last = { at: time.now, ms: this.#spent[kind] }
     return () => {
-      const percent = Math.round((100 * (this.#busyMs - last.busyMs)) / Math.max(1, time.now - last.at))
-      last = { at: time.now, busyMs: this.#busyMs }
+      const percent = Math.round((100 * (this.#spent[kind] - last.ms)) / Math.max(1, time.now - last.at))
+      last = { at: time.now, ms: this.#spent[kind] }
       return Math.min(100, percent)
     }
   }
@@ -138,6 +148,9 @@ class Socket implements ByteStream {
   readonly #machine: Machine
   readonly #handlers: Record<string, ((chunk: never) => void)[]> = {}
   readonly #unread: Buffer[] = []
+  #isPaused = false
+  #isClosed = false
+  #arrivesAt = 0
 
   constructor(machine: Machine, remoteAddress: string, remotePort: number) {
     this.#machine = machine
@@ -159,19 +172,40 @@ class Socket implements ByteStream {
     const copy = Buffer.from(bytes)
     machine.count('io')
     machine.count('writes')
-    machine.world.time.after(machine.debt + NETWORK_MS, () => {
+    this.#travel(() => {
       if (peer.#unread.push(copy) === 1) peer.#machine.enter(peer.#read)
     })
   }
 
+  #travel(arrived: () => void): void {
+    this.#arrivesAt = Math.max(this.#arrivesAt, this.#machine.doneAt + NETWORK_MS)
+    this.#machine.world.time.at(this.#arrivesAt, arrived)
+  }
+
   readonly #read = (): void => {
+    if (this.#isPaused || this.#isClosed || this.#unread.length === 0) return
     const chunks = this.#unread.splice(0)
     this.#machine.count('io')
     this.emit('data', chunks.length === 1 ? chunks[0] : Buffer.concat(chunks))
   }
 
-  pause(): void {}
-  resume(): void {}
-  end(): void {}
-  destroy(): void {}
+  pause(): void {
+    this.#isPaused = true
+  }
+
+  resume(): void {
+    this.#isPaused = false
+    this.#machine.enter(this.#read)
+  }
+
+  end(): void {
+    this.destroy()
+  }
+
+  destroy(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#machine.enter(() => this.emit('close'))
+    this.#travel(() => this.peer.#machine.enter(() => this.peer.destroy()))
+  }
 }

@@ -1,0 +1,69 @@
+// The troubles of the judge, and the sites in which it plants them.
+import { GlobalCommit, GlobalRollback } from '../../tc-core/wire/messages/index.ts'
+import { LimitedCore, SharedCores } from '../bench/scale/cores.ts'
+import type { Setup } from './site.ts'
+import * as troubles from './troubles.ts'
+
+const SITES = {
+  peers: {},
+  'one peer': { peers: 1 },
+  cluster: { nodes: 3 },
+  'six nodes': { nodes: 6 },
+  'one fragment': { nodes: 1, fragments: 1 },
+  '64 fragments': { nodes: 3, fragments: 64 }
+} satisfies Record<string, Setup>
+
+const shared = (count: number, others: number) =>
+  troubles.starvedNodes(() => {
+    const cores = new SharedCores(count, others)
+    return () => cores
+  })
+
+type Row = [trouble: troubles.Trouble, slowness: number, ...sites: (keyof typeof SITES)[]]
+
+const ROWS: Record<string, Row> = {
+  'a service is slow': [troubles.slowService, 1, 'peers', 'cluster'],
+  'a service hangs': [troubles.hangingService('AT'), 1, 'cluster', 'peers'],
+  'a service hangs while its callers wait': [troubles.hangingService('TCC'), 1, 'peers', 'cluster'],
+  'a service returns to rollbacks': [troubles.backlog(GlobalRollback.code, true), 1, 'cluster', 'peers'],
+  'a service returns to commits': [troubles.backlog(GlobalCommit.code, true), 1, 'peers', 'cluster'],
+  'all callers of a service roll back at once': [troubles.backlog(GlobalRollback.code, false), 1, 'cluster', 'peers'],
+  'other programs take the cores': [shared(2, 3), 25, 'cluster', 'peers', 'six nodes'],
+  'the nodes share three cores': [shared(3, 0), 50, 'six nodes', 'cluster'],
+  'the nodes have a CPU limit': [
+    troubles.starvedNodes(() => () => new LimitedCore(0.3)),
+    15,
+    'cluster',
+    'peers',
+    'six nodes'
+  ],
+  'one path to the store is slow': [troubles.slowPath, 60, 'cluster', 'peers'],
+  'a table saturates its node': [troubles.saturation('AT', 1.2), 50, 'six nodes'],
+  'the only fragment is saturated': [troubles.saturation('TCC', 1.1), 50, 'peers'],
+  'a fivefold burst': [troubles.burst(), 15, 'peers', 'one peer', 'cluster', 'six nodes'],
+  'a fivefold burst on shared cores': [troubles.burst(() => new SharedCores(2, 3)), 10, 'cluster', 'peers'],
+  'snapshots are due': [troubles.dueSnapshots, 1, 'cluster', 'peers', 'one fragment', '64 fragments'],
+  'the quota is small': [troubles.smallQuota, 1, 'cluster', 'one fragment', '64 fragments']
+}
+
+/** These run for every change, and the others with LONG_TESTS=1. */
+const QUICK = [
+  'peers: a service is slow',
+  'cluster: a service hangs',
+  'peers: a service returns to commits',
+  'cluster: all callers of a service roll back at once',
+  'cluster: other programs take the cores',
+  'cluster: one path to the store is slow',
+  'peers: the only fragment is saturated',
+  'peers: a fivefold burst on shared cores',
+  'cluster: a fivefold burst on shared cores',
+  'cluster: snapshots are due',
+  'one fragment: the quota is small'
+]
+
+export const CASES = Object.entries(ROWS).flatMap(([name, [trouble, slowness, ...sites]]) =>
+  sites.map((site) => {
+    const title = `${site}: ${name}`
+    return { title, trouble, setup: { ...SITES[site], slowness }, isLong: !QUICK.includes(title) }
+  })
+)

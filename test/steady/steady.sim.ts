@@ -1,0 +1,83 @@
+// The judge of how well the coordinator serves during trouble. Each planted bug turns off one of the rules for that.
+import { mock } from 'node:test'
+import test from 'ava'
+import { PostponedInput } from '../../gateway/clients/postponed-input.ts'
+import { Homecoming } from '../../tc-core/cluster/automation/homecoming.ts'
+import { Calls } from '../../tc-core/core/step/calls.ts'
+import { Progress } from '../../tc-core/core/step/progress.ts'
+import { TurnLimit } from '../../tc-core/link/turn-limit.ts'
+import { ClusterNode } from '../../tc-core/node/cluster-node.ts'
+import { StoreBudget } from '../../tc-core/replica/leader/store-budget.ts'
+import { IS_LONG } from '../support/runs.ts'
+import { CASES } from './cases.ts'
+import { Verdict } from './verdict.ts'
+
+const longTest = IS_LONG ? test.serial : test.serial.skip
+
+async function judge(title: string): Promise<Verdict> {
+  const { trouble, setup } = CASES.find((one) => one.title === title)!
+  const verdict = new Verdict()
+  await trouble(setup, verdict)
+  return verdict
+}
+
+for (const { title, isLong } of CASES)
+  (isLong ? longTest : test.serial)(title, async (t) => {
+    const { broken, notes } = await judge(title)
+    t.log(notes.join('\n'))
+    t.deepEqual(broken, [])
+  })
+
+const { spend } = StoreBudget.prototype
+const spendAs = (isLate: boolean) => () =>
+  mock.method(StoreBudget.prototype, 'spend', function (this: StoreBudget, ...[log, , work]: Parameters<typeof spend>) {
+    return spend.call(this, log, () => isLate, work)
+  })
+
+const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: string]> = {
+  'no work is held back': [
+    () => mock.method(Calls.prototype, 'hasBacklog', () => false),
+    'cluster: a service hangs',
+    'the backlog is bounded'
+  ],
+  'a table stays spread': [
+    () => mock.method(Homecoming.prototype, 'reasonFor', () => null),
+    'six nodes: the nodes share three cores',
+    'automation does no harm'
+  ],
+  'a busy home is asked again and again': [
+    () => mock.method(Progress.prototype, 'isBehind', () => false),
+    'six nodes: a table saturates its node',
+    'automation does no harm'
+  ],
+  'a link is read to its end': [
+    () => mock.method(TurnLimit.prototype, 'count', () => {}),
+    'cluster: a fivefold burst on shared cores',
+    'no lead is lost'
+  ],
+  'input waits in the sockets': [
+    () => {
+      const { set } = PostponedInput.prototype
+      mock.method(PostponedInput.prototype, 'set', function (this: PostponedInput, rest: Buffer, now: number) {
+        set.call(this, rest, now, 0)
+      })
+    },
+    'one peer: a fivefold burst',
+    'overload does not lower the useful work'
+  ],
+  'a peer prefers its own clients': [
+    () => mock.getter(ClusterNode.prototype, 'isBehind', () => false),
+    'peers: a fivefold burst',
+    'only begins are refused'
+  ],
+  'housekeeping never pauses': [spendAs(true), 'cluster: snapshots are due', 'housekeeping is hardly felt'],
+  'housekeeping never hurries': [spendAs(false), '64 fragments: the quota is small', 'the logs stay bounded']
+}
+
+for (const [bug, [plant, title, rule]] of Object.entries(PLANTED_BUGS))
+  longTest(`the judge finds the planted bug that ${bug}`, async (t) => {
+    plant()
+    t.teardown(() => mock.reset())
+    const { broken, notes } = await judge(title)
+    t.true(broken.includes(rule), notes.join('\n'))
+  })
