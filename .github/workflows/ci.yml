@@ -1,5 +1,4 @@
 # Only calls the project's own scripts, so that you can run the same checks on your machine.
-# actionlint accepts this file, but it has not run on GitHub yet.
 name: CI
 
 on:

@@ -1,5 +1,4 @@
 # Publishes the release of a version tag. It needs the secret NPM_TOKEN, and a public repository for npm's provenance.
-# actionlint accepts this file, but it has not run on GitHub yet.
 name: Release
 
 on:

@@ -4,7 +4,9 @@ mode: single
 
 # The chart ignores this. A parent chart can use it as the condition of its dependency.
 enabled: true
-# The name of the Service, with which all other names begin. Default: that of the release. Do not change it later.
+# The name of the Service, with which all other names begin. Default: that of the release.
+# If this chart is a dependency of yours, set it before the first installation, or our names may collide with yours.
+# Do not change it later, because the names of the volumes depend on it.
 fullnameOverride: ""
 
 image:
@@ -16,6 +18,7 @@ image:
   pullSecrets: []
 
 # Each secret is either the name of an existing Secret with the keys that are listed, or values from which the chart makes one.
+# The pods reload the Secrets for `access` and `tls`. After you change any other Secret, restart the pods.
 
 clusterKey:
   # Key: cluster-key. Without it and without a value, the chart makes a random key, and keeps it at upgrades.
@@ -140,6 +143,7 @@ gateways:
 # These need the Prometheus Operator.
 monitoring:
   serviceMonitor: false
+  # The rules cover all releases of this chart, so turn them on in only one release.
   rules: false
   # The labels by which your Prometheus selects both objects.
   labels: {}

@@ -191,7 +191,12 @@ export class Listener implements SessionOwner {
     const code = 'SEATA_FRAME_INVALID'
     if (error instanceof FrameError) this.#log(code, 'warn', { code, client }, errorText(code, error.message))
     else
-      this.#log('fault', 'error', { err: error, client }, 'a frame could not be handled, so its connection was closed')
+      this.#log(
+        'fault',
+        'error',
+        { err: error, client, advice: 'This is a bug in fastify-seata. Please report it.' },
+        'a frame could not be handled, so its connection was closed'
+      )
   }
 
   heldChanged(bytes: number): void {

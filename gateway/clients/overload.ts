@@ -47,7 +47,10 @@ export class OverloadGuard {
     this.#scarceUntil = now + SCARCE_MS
     const reason: Overload = ['SEATA_OVERLOADED', waiting]
     this.#logLimit.pass(now, (held) =>
-      this.#options.logger.warn({ code: reason[0], waiting, held }, 'overload: new transactions are refused')
+      this.#options.logger.warn(
+        { code: reason[0], waiting, held, advice: 'maxWaiting is reached. Check the store, or add capacity.' },
+        'overload: new transactions are refused'
+      )
     )
     return reason
   }

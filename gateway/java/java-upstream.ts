@@ -103,7 +103,13 @@ export class JavaUpstream {
           changed: (server, trouble) => this.#changed(server, trouble),
           refused: ({ address }, { applicationId, transactionServiceGroup }, reason) =>
             options.logger.warn(
-              { address, applicationId, transactionServiceGroup, reason },
+              {
+                address,
+                applicationId,
+                transactionServiceGroup,
+                reason,
+                advice: 'Read the log of that server, and check that its serializer is seata or protobuf.'
+              },
               'a Java server does not accept an application'
             ),
           answered: (server, request, result, body) => this.#answered(server, request, result, body),

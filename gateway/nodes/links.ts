@@ -275,7 +275,14 @@ export class Links implements Upstream, NodeLinkOwner {
 
   foreign({ address }: NodeLink, reason: string): void {
     this.#refusals.set(address, reason)
-    this.#options.logger.error({ address, reason }, 'cannot link to the process at the address of a node')
+    this.#options.logger.error(
+      {
+        address,
+        reason,
+        advice: 'Check the versions of both processes, and their options cluster, clusterKey and advertise.'
+      },
+      'cannot link to the process at the address of a node'
+    )
   }
 
   down(link: NodeLink, reason: string): void {
@@ -309,7 +316,10 @@ export class Links implements Upstream, NodeLinkOwner {
     const wrong = this.#leaders.fragmentsOf().filter((fragment) => this.#leaders.update(fragment, this.#view.born))
     if (wrong.length === 0) return
     this.mismatches += wrong.length
-    this.#options.logger.warn({ fragments: wrong }, 'wrong routes were corrected')
+    this.#options.logger.warn(
+      { fragments: wrong, advice: 'This is a bug in fastify-seata. Please report it.' },
+      'wrong routes were corrected'
+    )
     this.#routesChanged(wrong)
   }
 
@@ -423,7 +433,15 @@ export class Links implements Upstream, NodeLinkOwner {
     const wanted = fullIdOf(this.#view.born) || this.#options.storeId
     const reason = `its store has the id ${fullIdOf(born)} instead of ${wanted}; if the cluster was created anew or restored, restart this gateway`
     this.#refusals.set(address, reason)
-    this.#options.logger.warn({ node, address, reason }, 'a node has another store, and so belongs to another cluster')
+    this.#options.logger.warn(
+      {
+        node,
+        address,
+        reason,
+        advice: 'Give all nodes the same kv. If you have recreated the cluster on purpose, restart this gateway.'
+      },
+      'a node has another store, and so belongs to another cluster'
+    )
     this.#prune()
   }
 

@@ -72,9 +72,9 @@ export type PluginOptions = {
   checkHost?: Switch
   /** A second cluster key that this process accepts, so that you can replace the key (docs/guides/operate/security.md#the-cluster-key) without downtime. */
   acceptedClusterKey?: string
-  /** URL of the webhook, chat bot or Alertmanager that receives alerts (docs/guides/operate/on-call.md#send-alerts). Set it on all peers, nodes and gateways. Allowed: http://… or https://…. */
+  /** URL of the webhook, chat bot or Alertmanager that receives alerts (docs/reference/alerts.md#send-alerts). Set it on all peers, nodes and gateways. Allowed: http://… or https://…. */
   alertUrl?: string
-  /** The format in which alerts are sent (docs/guides/operate/on-call.md#send-alerts). With the value `auto`, the process picks a chat bot's format if it recognizes the bot's URL in `alertUrl`, and uses `json` otherwise. Default: `auto`. */
+  /** The format in which alerts are sent (docs/reference/alerts.md#send-alerts). With the value `auto`, the process picks a chat bot's format if it recognizes the bot's URL in `alertUrl`, and uses `json` otherwise. Default: `auto`. */
   alertFormat?: Choice<'auto' | 'json' | 'dingtalk' | 'wecom' | 'feishu' | 'slack' | 'alertmanager'>
   /** Secret with which the process signs alerts, so that the receiver can verify the sender. Pass the secret in an environment variable, because other users of the machine can see command-line flags. */
   alertSecret?: string
@@ -110,9 +110,9 @@ export type PluginOptions = {
   rollbackFailedXa?: Switch
   /** Lets an application commit or roll back only the transactions that it began. This option also prevents an application from reporting that another application's branch has succeeded or failed. See rules for clients (docs/guides/operate/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
-  /** Limits how many transactions of a given name run at once, so that they do not compete for the same hot row (docs/guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers. Allowed: transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none. */
+  /** Limits how many transactions of a given name run at once, so that they do not compete for the same hot row (docs/guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. For a name without a number, the coordinator sets a limit by itself once it has seen conflicts, so expect some transactions to fail. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers. Allowed: transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none. */
   loadControl?: List
-  /** Lets a branch wait at the coordinator for a row that another transaction has locked. The branch gives up if one transaction keeps the lock for this many ms. With the value `0`, the branch gets a lock conflict at once. See waiting for a lock (docs/guides/operate/hot-rows.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
+  /** Lets a branch wait at the coordinator for a row that another transaction has locked. The branch gives up if one transaction keeps the lock for this many ms. With the value `0`, the branch gets a lock conflict at once. Branches that wait still fail when the holder rolls back, so prefer `loadControl`. Branches of seata-go and of Java clients before 2.3 never wait. Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
   /** If a database reports an XA branch as unknown (`XAER_NOTA`), the coordinator keeps retrying the commit or rollback for this many ms after the timeout of the transaction. Then it treats the branch as finished. A transaction whose timeout is longer than this value is retried until it is twice as old as its timeout. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration

@@ -89,7 +89,8 @@ export class LinkServer {
         if (!end && (hello || reason !== CLOSED_BY_OTHER))
           this.#refusedLog.pass(runtime.steady(), (held) => {
             const fields = { peer: address, name: who.slice(0, MAX_LOGGED), reason: reason.slice(0, MAX_LOGGED), held }
-            logger.warn(fields, 'a link was closed before it was up')
+            const advice = 'If that process is one of yours, check its version, and its options cluster and clusterKey.'
+            logger.warn({ ...fields, advice }, 'a link was closed before it was up')
           })
         end?.closed()
       }

@@ -1,5 +1,12 @@
 // Foresees that a store will fill up. Logs and the history adapt to a quota. Remembered outcomes do not, because an
 // operator has to decide for how long repeated requests get the true answer.
+//
+// The coordinator begins to trim the logs when they take 15 % of the quota, or half of the free space. Expiring keys
+// that Redis may evict count as free.
+//
+// The history is cut to a quarter of the quota in two cases:
+// - `historyBytes` is not set, and its default is more than half of the quota.
+// - It is set to more than 80 % of the quota of all shards together.
 
 import type { StoreHealth } from '../cluster/stores/store-health.ts'
 import { OUTCOME_BYTES } from '../core/state/outcomes.ts'

@@ -490,7 +490,13 @@ export class Replica {
   /** Another node writes this fragment's log: unconfirmed changes are lost, and the log is read again. */
   #deposed(view: LogView): void {
     if (view.over) return
-    this.#options.logger.warn({ fragment: this.#options.fragment }, 'another node took the lead of this fragment')
+    this.#options.logger.warn(
+      {
+        fragment: this.#options.fragment,
+        advice: 'Check whether this process was paused or cut off, or whether a second one uses its store by mistake.'
+      },
+      'another node took the lead of this fragment'
+    )
     void this.follow()
   }
 
@@ -500,7 +506,11 @@ export class Replica {
     const { logger, fragment, clock } = this.#options
     const failure = error instanceof SeataError ? error.message : String((error as Error)?.message ?? error)
     const known = this.#phase.name === 'starting' ? this.#phase.failure : null
-    if (failure !== known) logger.error({ fragment, err: error }, 'the fragment is stopped')
+    if (failure !== known)
+      logger.error(
+        { fragment, err: error, advice: 'See "Store failures" in docs/reference/processes.md.' },
+        'the fragment is stopped'
+      )
     const cancelRestart = clock.timer(RESTART_MS, () => void this.follow())
     this.#enter({ name: 'stopped', view, failure, cancelRestart })
   }

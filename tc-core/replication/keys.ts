@@ -8,6 +8,14 @@
 //   {cluster:fragment}:alive           a liveness probe for the leader, or its answer
 //   {cluster:fragment}:h:<n>           a segment of the history of ended transactions
 //   {cluster:fragment}:n:<n>           a segment of their counts
+// The store also has these keys of the whole cluster:
+//   {cluster:meta}:e:<index>           the cluster log, which is never trimmed
+//   {cluster:meta}:link-key            the key with which peers authenticate each other if they have no cluster key
+//   {cluster:meta}:…                   the ids, marks and roll calls that the methods below describe
+//   {cluster:groups}:e:<index>         the log of groups that have moved from or to Java servers; never trimmed
+//   {cluster:live}:<node>              the heartbeat of a node
+//   {cluster:contact}:<node>           the addresses at which a peer may be reachable
+//   {cluster:folder}:alive             the heartbeat of a server that should use this database, but uses a folder
 // Numbers are padded, so that an ordered store keeps neighbours together.
 
 export class Keys {

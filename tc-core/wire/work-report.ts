@@ -1,5 +1,15 @@
 // Which service a transaction has waited for in phase one, as our client has measured it. A called service reports to
 // its caller, and the launcher to the coordinator. A report has only durations, because clocks differ.
+//
+// A caller asks for a report by repeating the XID in the header `Seata-Work`, and removes the report from the answer.
+// Seata's server ignores reports.
+// - Of parallel calls, the one that ends last gets the time. A call ends when its status arrives, so reading a slowly
+//   streamed body counts as the caller's time.
+// - A wait for the coordinator counts as the service's own time if it is shorter than 10 ms, or ends in a lock
+//   conflict.
+// - Calls inside `requiresNew` or `notSupported` count as the caller's own time in the outer transaction.
+// - The times are lost if the leader changes between the decision and the entry in the history. With Java servers, only
+//   sampled transactions have them.
 import { inline } from '../base/texts.ts'
 import { REASON } from './own-client.ts'
 

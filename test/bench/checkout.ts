@@ -1,4 +1,4 @@
-// Compares the checkout without transactions, with XA and with AT. docs/reference/performance.md has the method.
+// Compares the checkout without transactions, with XA and with AT. test/bench/results/README.md has the method.
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ITEMS, startCheckout } from '../plugin/client/shop/checkout.ts'

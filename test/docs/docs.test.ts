@@ -24,11 +24,11 @@ const spansOf = (page: string) =>
       .matchAll(/`([^`]+)`/g)
   ].map(([, span]) => span!)
 
-test('generated pages, tables and types are fresh; npm run docs writes them', (t) => {
+test('generated tables and types are fresh; npm run docs writes them', (t) => {
   for (const [path, make] of Object.entries(GENERATED)) t.is(read(path), make(path), path)
   const [options, errors] = [read('docs/reference/configuration.md'), read('docs/reference/errors.md')]
   for (const { key, isObsolete } of OPTIONS) t.is(options.includes(`\`${key}\``), !isObsolete, key)
-  for (const code of Object.keys(ERRORS)) t.true(errors.includes(code), code)
+  for (const code of Object.keys(ERRORS)) t.true(errors.includes(`| \`${code}\``), code)
 })
 
 test('a translation says that a model made it, and has the code and the sections of its original', (t) => {
@@ -78,10 +78,9 @@ test('every command that a page names exists, and has its flags', async (t) => {
     }
   }
   const flags = new Set((await Promise.all(names.map(helpOf))).join().match(/--[\w-]+/g))
-  const ofBenchmarks: string[] = textOf('test/bench/*.ts').match(/--[\w-]+/g)!
   for (const page of forUsers.filter((page) => page.startsWith('docs/'))) {
     for (const flag of spansOf(page).flatMap((span) => /^--[a-z][a-z-]*(?= |$)/.exec(span) ?? []))
-      t.true(flags.has(flag) || (page.includes('performance') && ofBenchmarks.includes(flag)), `${page} names ${flag}`)
+      t.true(flags.has(flag), `${page} names ${flag}`)
   }
 })
 
@@ -131,18 +130,6 @@ test('every file and folder that the pages for contributors name exists', (t) =>
 test('every limit and error has a test that names it', (t) => {
   const tests = textOf('test/!(docs)/**/*.{test,process}.ts')
   for (const { key } of OPTIONS) if (/^max[A-Z]/.test(key)) t.true(tests.includes(key), `no test sets ${key}`)
-})
-
-test('every message that reference/processes.md tells to look for is one that the product logs', (t) => {
-  const [, section] = read('docs/reference/processes.md').split('## Logs to look for')
-  const cells = [...section!.matchAll(/^\| (`.+?`) \|/gm)].map(([, cell]) => cell!)
-  const messages = cells.flatMap((cell) => [...cell.matchAll(/`(.+?)`/g)].map(([, message]) => message!))
-  t.true(messages.length > 10)
-  for (const message of messages)
-    t.true(
-      [`'${message}'`, `\`${message}$`].some((text) => product.includes(text)),
-      message
-    )
 })
 
 test('every option of a store that reference/stores.md names is one that it takes, and none is left out', async (t) => {

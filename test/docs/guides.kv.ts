@@ -74,7 +74,7 @@ longTest(
     const { xid } = await before.begin('open', 600_000)
     await single.stop()
     await guide.run('fastify-seata backup seata.backup --kv sqlite:/var/lib/seata')
-    await guide.run(/fastify-seata restore [^`]+/.exec(read('docs/reference/stores.md'))![0])
+    await guide.run(/fastify-seata restore [^`]+/.exec(read('docs/guides/operate/backup.md'))![0])
 
     const commands = commandsOf('docs/guides/operate/cluster.md')
     // No node is ready before all have started.
@@ -127,7 +127,7 @@ longTest('the guides to production and backup lead to two secured peers, and res
     return output
   }
   const commands = commandsOf(production).filter((line) => !isElsewhere(line))
-  t.regex(await run(commands), /promises are kept.*"storeId":"/s)
+  t.regex(await run(commands), /promises are kept.*this needs a login or a token.*"storeId":"/s)
   const options = {
     applicationId: 'orders',
     servers: guide.servers.map(({ host, port }) => `${host}:${port}`),

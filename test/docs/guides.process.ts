@@ -31,7 +31,7 @@ async function commit(t: ExecutionContext, server: Server): Promise<string> {
   return xid
 }
 
-test('docs/guides/operate/on-call.md resolves stuck transactions, and sends an alert', async (t) => {
+test('docs/guides/operate/on-call.md resolves stuck transactions, and docs/reference/alerts.md sends an alert', async (t) => {
   const { app, client: connected } = await startApp(t, { routesAddress: '127.0.0.1:0' })
   const receiver = await startReceiver(t)
   const guide = new Guide(t, { 'https://alerts.example.com/seata': receiver.url })
@@ -61,6 +61,7 @@ test('docs/guides/operate/on-call.md resolves stuck transactions, and sends an a
     await eventually(async () => (await client.status(xid)).globalStatus === GlobalStatus.Finished, command)
     xid = await fail()
   }
+  await guide.follow('docs/reference/alerts.md')
   t.regex(receiver.bodies.join(), /default\/test/)
 })
 

@@ -28,14 +28,10 @@ function save(folder: string, part: string, commit: string): void {
   writeResult({ part, date: '', machine: { commit, cores: 2, seata: '2.6.0' } as Machine, sides, result }, folder)
 }
 
-test('the README shows finished AT transactions of one commit, and the manual also the answered ones', (t) => {
+test('the README shows the ratio of finished AT transactions of one commit, and the manual also the rates', (t) => {
   const folder = temporaryDirectory(t)
   save(folder, 'file', 'a')
-  t.deepEqual(gains('en', folder).split('\n').slice(2), [
-    '| file | one process | 50 | 200 | 4.0 × |',
-    '',
-    'We measured commit a and Seata 2.6.0 on 2 cores.'
-  ])
+  t.deepEqual(gains('en', folder).split('\n').slice(2), ['| file | one process | 4.0 × |'])
   t.is(
     comparison(folder).split('\n')[2],
     '| file | one process | AT | 100 → 200 | 50 → 200 | 4.0 × (4.0–8.0) | 3 → 3 | 1.00 → 1.00 | 7 → 7 |'

@@ -1,15 +1,15 @@
 // Makes the measured tables of the READMEs, docs/reference/performance.md and test/bench/results/README.md from the results there.
 import type { SaleResult } from '../bench/hot-row/hot-row.ts'
 import type { Machine } from '../bench/proc.ts'
-import { cell, formatted, ratioOf, spreadOf } from '../bench/report.ts'
-import { type Measured, type PartResult, RESULTS, readResult, type WorkloadResult } from '../bench/results.ts'
+import { formatted, ratioOf, spreadOf } from '../bench/report.ts'
+import { type Measured, type PartResult, RESULTS, readResult } from '../bench/results.ts'
 import type { Round } from '../bench/round.ts'
 import { tableOf } from './table.ts'
 
 /** Seconds for 1,000 transactions are milliseconds for one. */
 const CPU = 'server CPU s per 1,000 tx'
 const FINISHED = 'finished tx/s'
-const MODES = ['db', 'raft', 'sync', 'file', 'gateway']
+export const MODES = ['db', 'raft', 'sync', 'file', 'gateway']
 
 /** The rows of the tables. Those with Chinese labels are also in the READMEs. */
 const SETUPS: readonly { part: string; ours: string; en: string[]; zh?: string[] }[] = [
@@ -32,15 +32,9 @@ const SETUPS: readonly { part: string; ours: string; en: string[]; zh?: string[]
   { part: 'gateway', ours: 'gateway-file', en: ['file', 'a gateway in front of Seata'] }
 ]
 
-const TEXTS = {
-  en: {
-    head: ["Seata's mode", 'our setup', 'Seata', 'with fastify-seata', 'ratio'],
-    source: ({ commit, seata, cores }: Machine) => `We measured commit ${commit} and Seata ${seata} on ${cores} cores.`
-  },
-  zh: {
-    head: ['Seata 的模式', '我们的部署', 'Seata', '使用 fastify-seata', '比值'],
-    source: ({ commit, seata, cores }: Machine) => `测量的是提交 ${commit} 和 Seata ${seata}，机器有 ${cores} 个核。`
-  }
+const HEADS = {
+  en: (seata: string) => [`mode of Seata ${seata}`, 'our setup', "our rate, compared with Seata's"],
+  zh: (seata: string) => [`Seata ${seata} 的模式`, '我们的部署', '我们与 Seata 的速率之比']
 }
 
 const BRANCHES: Readonly<Record<string, string>> = {
@@ -55,10 +49,24 @@ function median(rounds: readonly Round[], server: string, figure: string, digits
   return spread === null ? '' : formatted(spread.median, digits)
 }
 
-function place({ machine, date }: Pick<PartResult, 'machine' | 'date'>): string {
-  const { commit, cores, cpu, memoryGb, kernel, node, fileSystem, java } = machine
+function described({ cores, cpu, memoryGb, kernel, node, fileSystem, java }: Machine): string {
   const jvm = java ? `, Java ${/\d[\d._]*/.exec(java)?.[0] ?? java}` : ''
-  return `Commit ${commit}, ${date.slice(0, 10)}, ${cores} cores (${cpu}), ${memoryGb} GB, Linux ${kernel}, ${fileSystem}, Node ${node}${jvm}.`
+  return `${cores} cores (${cpu}), ${memoryGb} GB, Linux ${kernel}, ${fileSystem}, Node ${node}${jvm}`
+}
+
+const WITHOUT_SEATA = ['snapshot', 'soak']
+
+/** What was measured, and where. Benchmarks that agree in this share a row. */
+export function runs(parts: readonly string[]): string {
+  const cellsOf = (part: string) => {
+    const { machine } = readResult(part)!
+    return [machine.commit, WITHOUT_SEATA.includes(part) ? '' : `${machine.seata}`, described(machine)]
+  }
+  const groups = [...Map.groupBy(parts, (part) => cellsOf(part).join()).values()]
+  return tableOf(
+    ['benchmarks', 'our commit', 'Seata', 'machine'],
+    groups.map((alike) => [alike.join(', '), ...cellsOf(alike[0]!)])
+  )
 }
 
 function comparisons(folder: string): PartResult[] {
@@ -84,19 +92,19 @@ function casesOf(parts: readonly PartResult[]) {
 }
 
 /** The READMEs' table of finished AT transactions. */
-export function gains(language: keyof typeof TEXTS, folder = RESULTS): string {
-  const { head, source } = TEXTS[language]
+export function gains(language: keyof typeof HEADS, folder = RESULTS): string {
   const parts = comparisons(folder)
   const rows = casesOf(parts)
     .filter(({ setup, workload }) => setup.zh && workload === 'at')
-    .map(({ setup, both, ratio }) => [...setup[language]!, ...both(FINISHED), ratio])
-  return `${tableOf(head, rows)}\n\n${source(parts[0]!.machine)}`
+    .map(({ setup, ratio }) => [...setup[language]!, ratio])
+  return tableOf(HEADS[language](parts[0]!.machine.seata!), rows)
 }
 
 export function comparison(folder = RESULTS): string {
   const parts = comparisons(folder)
   const head = [
-    ...TEXTS.en.head.slice(0, 2),
+    "Seata's mode",
+    'our setup',
     'branch',
     'answered per second',
     'finished per second',
@@ -119,15 +127,10 @@ export function comparison(folder = RESULTS): string {
       change('resident MB')
     ]
   })
-  return `${tableOf(head, rows)}\n\n${TEXTS.en.source(parts[0]!.machine)}`
+  return tableOf(head, rows)
 }
 
-const readSales = () => readResult<{ warmUps: WorkloadResult['warmUps']; sales: SaleResult[] }>('hot-row')!
-
 const CLIENTS = { java: 'Java', node: 'Node.js' }
-
-const saleText = (sale: SaleResult['without']) =>
-  sale ? `${formatted(sale.commitsPerSecond, 1)}/s, ${formatted(sale.gaveUpPercent, 1)} %` : ''
 
 /** The manual's wording for the names in the saved results. */
 const WRITES: Readonly<Record<string, string>> = {
@@ -137,8 +140,8 @@ const WRITES: Readonly<Record<string, string>> = {
     'between `BEGIN` and `COMMIT`, after a 100 ms pause in the global transaction'
 }
 
-export function hotRow(): string {
-  const { sides, result, machine } = readSales()
+function hotRow(): string {
+  const { sides, result } = readResult<{ sales: SaleResult[] }>('hot-row')!
   const rows = result.sales
     .filter(({ without }) => !without)
     .map(({ what, client, side, commitsPerSecond, gaveUpPercent }) => [
@@ -153,80 +156,38 @@ export function hotRow(): string {
     ['how callers write', 'client', 'coordinator', 'commits per second', 'transactions that fail'],
     grouped
   )
-  return `${table}\n\nEach row is one run of ${result.sales[0]!.seconds} s, counted from the first begin. ${TEXTS.en.source(machine)}`
+  return `${table}\n\nEach row is one run of ${result.sales[0]!.seconds} s, counted from the first begin.`
 }
 
-/** The table of a benchmark that has only one. */
-export function measured(part: string, hasSeata = true): string {
-  const { machine, result } = readResult<Record<string, Measured>>(part)!
-  const { table } = result[part]!
-  const source = hasSeata ? TEXTS.en.source(machine) : `We measured commit ${machine.commit} on ${machine.cores} cores.`
-  return `${tableOf(table.head, table.rows)}\n\n${table.what} ${source}`
+/** The tables that a benchmark has saved, each with its caption. */
+function measured(part: string): string {
+  const tables = Object.values(readResult<Record<string, Measured>>(part)!.result).map(({ table }) => table)
+  const captionOf = ({ title, what }: Measured['table']) => (part === 'soak' ? `${title}. ${what}` : what)
+  return tables.map((table) => `${tableOf(table.head, table.rows)}\n\n${captionOf(table)}`).join('\n\n')
 }
 
-const COLUMNS = [
-  ['finished', FINISHED, 0],
-  ['p50 ms', 'p50 ms', 1],
-  ['p99 ms', 'p99 ms', 1],
-  ['CPU ms per tx', CPU, 3],
-  ['memory MB', 'resident MB', 0],
-  ['other work, cores', 'other CPU, cores', 2]
-] as const
-
-function comparisonSection(found: PartResult): string[] {
-  const rows = Object.entries(found.result).flatMap(([workload, { rounds, warmUps }]) =>
-    found.sides.map(({ name }) => [
-      workload,
-      name,
-      String(warmUps.find((one) => one.name === name)!.seconds),
-      cell(spreadOf(rounds, name, 'tx/s'), 0),
-      ...COLUMNS.map(([, figure, digits]) => median(rounds, name, figure, digits))
-    ])
-  )
-  const { round, seconds } = Object.values(found.result)[0]!.rounds.at(-1)!
-  return [
-    `## Seata ${{ gateway: 'behind a gateway', sync: 'in file mode with flushes' }[found.part] ?? `in ${found.part} mode`}`,
-    `${place(found)} ${round} rounds of ${Math.round(seconds)} s.`,
-    found.sides.map(({ name, what }) => `- ${name}: ${what}`).join('\n'),
-    tableOf(['workload', 'server', 'warm-up s', 'tx/s', ...COLUMNS.map(([name]) => name)], rows)
-  ]
-}
-
-function salesSection(): string[] {
-  const found = readSales()
-  const { warmUps, sales } = found.result
-  const times = warmUps.map(({ name, seconds }) => `${name} ${seconds} s`).join(', ')
-  const head = ['server', 'client', 'sale', 'commits, give up', 'compared with', 'delayed begins']
-  const compared = (sale: SaleResult) => {
-    const seata = sales.find(
-      ({ side, client, what }) => side === 'seata' && client === sale.client && what === sale.what
+/** What the table of the comparison leaves out. */
+function servers(): string {
+  const rows = comparisons(RESULTS).flatMap(({ part, sides, result }) =>
+    Object.entries(result).flatMap(([workload, { rounds, warmUps }]) =>
+      sides.map(({ name, what }) => [
+        `${part}, ${workload}`,
+        what,
+        String(warmUps.find((one) => one.name === name)!.seconds),
+        `${rounds.at(-1)!.round} × ${Math.round(rounds.at(-1)!.seconds)} s`,
+        median(rounds, name, 'p50 ms', 1),
+        median(rounds, name, 'other CPU, cores', 2)
+      ])
     )
-    const other = sale.without ?? seata
-    if (!other || other === sale) return ''
-    const times = formatted(sale.commitsPerSecond / other.commitsPerSecond, 2)
-    return `${times} × ${sale.without ? `no load control (${saleText(other)})` : 'Seata'}`
-  }
-  const rows = sales.map((one) =>
-    [one.side, CLIENTS[one.client], one.what, saleText(one), compared(one), one.delayed].map(String)
   )
-  const sides = found.sides.map(({ name, what }) => `- ${name}: ${what}`).join('\n')
-  return [
-    '## One hot row',
-    `${place(found)} Seata ${found.machine.seata}. One run of ${sales[0]!.seconds} s each. Warm-up: ${times}.`,
-    sides,
-    tableOf(head, rows)
-  ]
+  return tableOf(['benchmark and workload', 'server', 'warm-up, s', 'rounds', 'p50, ms', 'other work, cores'], rows)
 }
 
-function soakSection(): string[] {
-  const found = readResult<Record<string, Measured>>('soak')!
-  const tables = Object.values(found.result).flatMap(({ table }) => [
-    `${table.title}. ${table.what}`,
-    tableOf(table.head, table.rows)
-  ])
-  return ['## Soak run', place(found), ...tables]
-}
+const WITH_TABLES = ['stock', 'long', 'snapshot', 'soak']
 
-export function fullTables(): string {
-  return [...comparisons(RESULTS).flatMap(comparisonSection), ...salesSection(), ...soakSection()].join('\n\n')
+export const BENCHMARK_TABLES = {
+  servers,
+  runs: () => runs(['hot-row', ...WITH_TABLES]),
+  sale: hotRow,
+  ...Object.fromEntries(WITH_TABLES.map((part) => [part, () => measured(part)]))
 }

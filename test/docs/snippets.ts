@@ -15,7 +15,6 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/guides/http-participants.md': [GUIDES, 'test/plugin/client/branches/page-cases.ts'],
   'docs/reference/stores.md': [WITH_STORES],
   'docs/guides/java/migration.md': ['test/java/migration.java.ts'],
-  'docs/reference/at.md': ['test/plugin/client/at/orms/orms.kv.ts'],
   'docs/guides/node/orms.md': ['test/plugin/client/at/orms/orms.ts'],
   'docs/guides/node/queues.md': ['test/plugin/client/xa/queue-cases.ts'],
   'docs/guides/node/xa.md': ['test/plugin/client/xa/setup-cases.ts'],
@@ -27,6 +26,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/guides/node/frameworks.md': ['test/plugin/client/libraries/frameworks.kv.ts'],
   'docs/guides/node/routes.md': ['test/docs/node-routes.process.ts'],
   'docs/guides/operate/on-call.md': [GUIDES, WITH_STORES],
+  'docs/reference/alerts.md': [GUIDES],
   'docs/reference/processes.md': [GUIDES],
   'docs/guides/node/plugin.md': ['test/docs/plugin-page.process.ts'],
   'docs/guides/operate/production.md': [WITH_STORES],
@@ -36,9 +36,9 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/guides/java/grpc.md': ['test/docs/grpc.kv.ts'],
   'docs/guides/operate/security.md': ['test/java/security.java.ts', 'test/interop/tunnel.ts'],
   'docs/guides/java/tracing.md': ['test/java/trace-hook.java.ts'],
-  'docs/guides/operate/tracing.md': [GUIDES, 'test/tracing/http.process.ts'],
+  'docs/guides/operate/tracing.md': [GUIDES],
   'docs/guides/operate/upgrading.md': [GUIDES],
-  'docs/CHANGELOG.md': ['test/upgrade/client.upgrade.ts'],
+  'docs/reference/migration-tools.md': ['test/upgrade/client.upgrade.ts'],
   'docs/tutorials/node.md': [FIRST_MINUTE]
 }
 

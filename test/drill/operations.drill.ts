@@ -1,5 +1,5 @@
 // The drill: real clients call side by side while two servers go through routine operations and faults. It prints the
-// table in docs/reference/performance.md. With SERVERS=seata it runs Seata's own servers in db mode, and only counts.
+// table in test/bench/results/README.md. With SERVERS=seata it runs Seata's own servers in db mode, and only counts.
 import test, { type ExecutionContext } from 'ava'
 import { jars } from '../bench/java-server/peer.ts'
 import { eventually, realSleep } from '../support/eventually.ts'

@@ -1,4 +1,23 @@
 // In each incident, status, the console, health, alerts, the rules of Prometheus and the dashboards tell the truth.
+//
+// This causes each incident of `table.ts` under a steady load: in one process, two peers, a cluster, and a gateway
+// before a Java server. It reads `status`, `tx show`, the probes, the alerts and the console's API, and gives the
+// metrics to `promtool`. It demands the following:
+//
+// 1. If callers keep failing, an alert is open, and the first problem names the cause, with advice that fits.
+// 2. If callers succeed, nothing says that they fail, and the processes that serve stay ready.
+// 3. What cannot be found out is shown as unknown.
+// 4. Alerts end within 40 s after the incident, or with the next orders of a quiet shop, and none begins after it.
+// 5. The figures of the dashboards agree with the callers' counts. They may lack what a process counts before the first
+//    scrape of a series or after the last, and may include outcomes that no caller has learned.
+//
+// Whole servers run on the simulator's clock and network, with real TLS. The store, the Java server, HTTP connections,
+// the tunnels of peers and the database of an XA service are stand-ins. A lower protocol number stands for an earlier
+// version, and the slips with Kubernetes are caused without it.
+//
+// `procedures.ts` has likely slips in the manual's procedures. Without `LONG_TESTS=1`, rare incidents and two planted
+// bugs are skipped, and the deployments take turns. To run one case, use `LONG_TESTS=1 npx ava
+// test/incidents/*.traces.ts --match 'peers: the store is slow'`.
 import { mock } from 'node:test'
 import test from 'ava'
 import { temporaryDirectory } from '../support/directory.ts'

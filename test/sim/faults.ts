@@ -1,4 +1,12 @@
 // The faults of a run, drawn from its seed. Each fault has a start and a duration.
+//
+// - Processes are killed, lose power or pause, also in the middle of a write, a takeover or a snapshot.
+// - Connections break, slow down, are refused or work in only one direction, and the network is partitioned.
+// - Stores go down, leave the outcome of a write unknown, apply writes late, return stale values or deleted keys, lose
+//   data, or are swapped for the wrong store.
+// - Clocks drift and jump.
+// - Scripted sequences cover what chance would rarely produce, such as a node that is absent while a fragment is added
+//   or a table moves.
 
 import type { Random } from '../tc-core/core/random.ts'
 import { blindSpot } from './blind-spot.ts'

@@ -1,32 +1,17 @@
-// The example app of docs/guides/operate/tracing.md, run as a program.
-import { symlinkSync, writeFileSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
+// The plugin inside an app that traces its HTTP requests with @fastify/otel.
 import { join } from 'node:path'
 import test from 'ava'
-import { temporaryDirectory } from '../support/directory.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { connect, NodeProgram } from '../support/processes.ts'
 import { Receiver } from './receiver.ts'
 
 const CALLER = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01'
 const [TRACE, SPAN] = [CALLER.slice(3, 35), CALLER.slice(36, 52)]
-const ROOT = join(import.meta.dirname, '../..')
 
-test('the app in docs/guides/operate/tracing.md works as described', async (t) => {
+test('a transaction becomes a child of the span that @fastify/otel has made for a request', async (t) => {
   const receiver = await Receiver.start(t)
-  const page = await readFile(join(ROOT, 'docs/guides/operate/tracing.md'), 'utf8')
-  const [, app] = /```ts\n([\s\S]*?)```/.exec(page)!
-  const folder = temporaryDirectory(t)
-  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
-  const here = app!.replace("'fastify-seata'", `'${join(ROOT, 'plugin/index.ts')}'`).replace(/port: \d+/g, 'port: 0')
-  const told = `console.log(app.seata.address.port, app.server.address().port)\n`
-  writeFileSync(join(folder, 'app.ts'), here + told)
-  const program = new NodeProgram(
-    t,
-    [join(folder, 'app.ts')],
-    { OTEL_EXPORTER_OTLP_ENDPOINT: receiver.endpoint },
-    folder
-  )
+  const app = join(import.meta.dirname, 'instrumented-app.ts')
+  const program = new NodeProgram(t, [app], { OTEL_EXPORTER_OTLP_ENDPOINT: receiver.endpoint })
   const [, port, httpPort] = await program.line(/^(\d+) (\d+)$/m)
   const response = await fetch(`http://127.0.0.1:${httpPort}/transfers`, {
     method: 'POST',

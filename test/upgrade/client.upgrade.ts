@@ -17,7 +17,7 @@ import { checkout } from './released.ts'
 const released = checkout('355affa')
 const theirs: typeof ours = await import(join(released, 'plugin/client/index.ts'))
 
-const MOVE_TABLES = blocksOf('docs/CHANGELOG.md', 'sql')[0]!.replace('FROM app', 'FROM PUBLIC')
+const MOVE_TABLES = blocksOf('docs/reference/migration-tools.md', 'sql')[0]!.replace('FROM app', 'FROM PUBLIC')
 
 async function connect(t: ExecutionContext, { createClient }: typeof ours, port: number) {
   const seata = await createClient({

@@ -32,9 +32,10 @@ export async function openapiRoute(scope: FastifyInstance, { routes, part }: Ope
 }
 
 /** The proxy to the nodes has one route for all methods. */
-function described({ method, url, schema }: RouteOptions): Route[] {
+function described({ method, url, schema, bodyLimit }: RouteOptions): Route[] {
   if (method === 'HEAD') return []
-  return [{ method: Array.isArray(method) ? 'GET' : method, url, schema: { ...schema, hide: false } }]
+  const limit = schema?.body ? { 'x-max-body-bytes': bodyLimit } : {}
+  return [{ method: Array.isArray(method) ? 'GET' : method, url, schema: { ...schema, ...limit, hide: false } }]
 }
 
 async function describe(routes: readonly Route[]): Promise<string> {

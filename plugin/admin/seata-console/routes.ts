@@ -1,4 +1,4 @@
-// The HTTP endpoints of Seata's own console, in its format, for its naming server, its MCP tools and seata-k8s. docs/reference/http-api.md describes them.
+// The HTTP endpoints of Seata's own console, in its format, for its naming server, its MCP tools and seata-k8s. docs/guides/java/registries.md describes them.
 
 import type { FastifyError, FastifyInstance, FastifyRequest } from 'fastify'
 import { NotAnswered } from '../../../gateway/operations/not-answered.ts'

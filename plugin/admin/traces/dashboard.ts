@@ -1,4 +1,8 @@
 // The page Traces for a period: exact figures, lists of transactions with their causes, and where the time went.
+//
+// The lists show open transactions, and ended ones from the history. "Slowest" knows the five slowest transactions of
+// every minute, name and outcome. "Latency breakdown" and "Service graph" use a sample of up to 100 transactions from
+// the whole period.
 import type { Cursor } from '../../../tc-core/link/operator.ts'
 import { compareNewest } from '../../../tc-core/link/operator-lists.ts'
 import { durationOf } from '../../../tc-core/telemetry/trace-head.ts'

@@ -1,4 +1,13 @@
 // Ranks the causes of the rollbacks of a period.
+//
+// The ranking examines all rollbacks of the period if there are at most 100, and otherwise a sample of 100 from the
+// whole period. A lock conflict is grouped by its table, even if the application gave a reason. A failed branch without
+// a reason is grouped by its resource.
+//
+// If a called service has refused, and its caller answers with the same status or code, the reason is that service's:
+// `CARD_DECLINED in payment`, or without a report `HTTP 402 in http://payment:8080`. Otherwise the reason names both,
+// as in `UNPAID, after CARD_DECLINED in payment`, because the caller may have tolerated the refusal. It also names both
+// if the call was in `mayFail`, or if another call followed it.
 import { mergeSamples, type Sample } from '../../../tc-core/history/sample.ts'
 import type { Timeline } from '../../../tc-core/link/operator.ts'
 import { causeKey, causeKeyOf } from '../../../tc-core/link/rollback-causes.ts'

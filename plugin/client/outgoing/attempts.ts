@@ -10,7 +10,10 @@ import { HAS_WORKED_HEADER, headerIn, removeReport, WORK_HEADER, XID_SPELLINGS }
 
 /** Names the call on its way through the dispatcher, and is removed before the request is sent. */
 export const CALL_HEADER = 'seata-call'
-/** The same for a request of `reply.from`. Because of the capitals, that function does not send it over HTTP/2. */
+/**
+ * The same for a request of `reply.from`. Because of the capitals, that function does not send it over HTTP/2. An
+ * upstream that gets this header can ignore it.
+ */
 export const FORWARD_HEADER = 'Seata-Forward'
 const ID_HEADERS: readonly string[] = [CALL_HEADER, FORWARD_HEADER.toLowerCase()]
 /** A service answers with these before it does any work. */

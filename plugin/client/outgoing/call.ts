@@ -1,4 +1,8 @@
 // What the failures and repetitions of one call mean for its transaction.
+//
+// The check for branches of other services may blame a refused attempt for another branch, and roll back. That happens
+// if the retry registers its branch before the coordinator has answered the check, as during a failover. It also
+// happens if the app has passed `transaction.xid` on without calling `headers()`.
 import querystring from 'node:querystring'
 import { inline } from '../../../tc-core/base/texts.ts'
 import { MAX_REASON } from '../../../tc-core/wire/own-client.ts'

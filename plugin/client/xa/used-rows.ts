@@ -1,4 +1,8 @@
 // The rows that some statements have used. A whole table counts, unless all of them have named their rows by key.
+//
+// The client tells rows apart only if a statement uses one table and names one primary key, as in `WHERE id = $1`. The
+// key must be a single column, and its value a positive integer, a UUID or a word. Every other statement, including an
+// `INSERT`, counts as using all rows of its tables. Dynamic SQL, also in a trigger, counts as writing all tables.
 import type { Effects } from '../databases/sql/effects.ts'
 import { mayBeSame } from '../databases/sql/row.ts'
 

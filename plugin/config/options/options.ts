@@ -361,14 +361,14 @@ const TABLE = [
     holds: 'secret-url',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',
-    doc: 'URL of the webhook, chat bot or Alertmanager that receives [alerts](guides/operate/on-call.md#send-alerts). Set it on all peers, nodes and gateways.'
+    doc: 'URL of the webhook, chat bot or Alertmanager that receives [alerts](reference/alerts.md#send-alerts). Set it on all peers, nodes and gateways.'
   }),
   {
     key: 'alertFormat',
     type: 'string',
     default: 'auto',
     values: ['auto', ...FORMAT_NAMES],
-    doc: "The [format in which alerts are sent](guides/operate/on-call.md#send-alerts). With the value `auto`, the process picks a chat bot's format if it recognizes the bot's URL in `alertUrl`, and uses `json` otherwise."
+    doc: "The [format in which alerts are sent](reference/alerts.md#send-alerts). With the value `auto`, the process picks a chat bot's format if it recognizes the bot's URL in `alertUrl`, and uses `json` otherwise."
   },
   text({
     key: 'alertSecret',
@@ -533,7 +533,7 @@ const TABLE = [
     default: DEFAULT_POLICY.loadControl,
     holds: 'transactions',
     form: 'transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none',
-    doc: "Limits how many transactions of a given name run at once, so that they do not compete for the same [hot row](guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers."
+    doc: "Limits how many transactions of a given name run at once, so that they do not compete for the same [hot row](guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. For a name without a number, the coordinator sets a limit by itself once it has seen conflicts, so expect some transactions to fail. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers."
   },
   integer(
     'lockWait',
@@ -541,7 +541,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Lets a branch wait at the coordinator for a row that another transaction has locked. The branch gives up if one transaction keeps the lock for this many ms. With the value `0`, the branch gets a lock conflict at once. See [waiting for a lock](guides/operate/hot-rows.md#a-queue-for-the-lock).',
+    'Lets a branch wait at the coordinator for a row that another transaction has locked. The branch gives up if one transaction keeps the lock for this many ms. With the value `0`, the branch gets a lock conflict at once. Branches that wait still fail when the holder rolls back, so prefer `loadControl`. Branches of seata-go and of Java clients before 2.3 never wait.',
     CORE,
     'ms'
   ),

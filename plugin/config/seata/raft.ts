@@ -128,7 +128,7 @@ export const RAFT_ROWS: readonly Row[] = [
     'server.raft.sharding.strategy',
     'shardingStrategy',
     (text) => (text.toLowerCase() === 'default' ? 'consistent-hash' : text),
-    'the value is validated but not used, because transactions are always spread evenly'
+    'the value is validated but not used, because the gateways choose the fragment of each transaction themselves'
   ),
   {
     keys: [`${GROUPS}.*.dataDir`],

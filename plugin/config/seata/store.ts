@@ -82,7 +82,7 @@ export const STORE_ROWS: readonly Row[] = [
   {
     keys: [...MODES, FOLDER, ...DATABASE_KEYS, ...TABLE_KEYS],
     options: ['kv'],
-    doc: "if `store.mode` is `file`, or `raft` with one server, fastify-seata keeps its data in SQLite, in the folder `store.file.dir`. If `store.mode` is `db`, the fastify-seata processes run as [peers that share your existing database](guides/java/migration.md#servers-in-db-mode). In either case, fastify-seata does not import the open transactions of Seata's Java server, so [let them finish before you switch](guides/java/migration.md)",
+    doc: "if `store.mode` is `file`, or `raft` with one server, fastify-seata keeps its data in SQLite, in the folder `store.file.dir`. If `store.mode` is `db`, the fastify-seata processes run as [peers that share your existing database](guides/java/migration.md#from-db-mode-with-a-short-downtime). In either case, fastify-seata does not import the open transactions of Seata's Java server, so [let them finish before you switch](guides/java/migration.md)",
     values,
     unused: STORE,
     warning

@@ -223,7 +223,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     keys: ['transport.heartbeat', 'transport.serverChannelMaxIdleTimeSeconds'],
-    doc: 'a connection without a heartbeat is closed after 15 seconds'
+    doc: 'a connection without a heartbeat is closed after 15 seconds, or after 45 seconds over gRPC'
   },
   {
     keys: ['transport.protocol'],

@@ -110,7 +110,17 @@ export class Peer {
         options.changed()
       },
       foreign: (reason) =>
-        logger.error({ peer: name, address, reason }, 'cannot link to the process at the address of a node')
+        logger.error(
+          {
+            peer: name,
+            address,
+            reason,
+            advice:
+              'Check the versions of both processes, and their options cluster, clusterKey and advertise. ' +
+              'If two peers in containers have got the same address and port, restart the one that is not ready.'
+          },
+          'cannot link to the process at the address of a node'
+        )
     }
     this.#link = new DialledLink(address, options.identity, options.runtime, handler, name)
   }

@@ -182,7 +182,11 @@ export class Reachability {
     const { heartbeats, logger } = this.#options
     this.#reason = reason
     heartbeats.isMuted = reason !== null
-    if (reason === UNREACHABLE) logger.error({ reason }, 'this node cannot link to the others, and steps aside')
+    if (reason === UNREACHABLE)
+      logger.error(
+        { reason, advice: 'Check the clusterKey and the certificate of this node, and the firewalls.' },
+        'this node cannot link to the others, and steps aside'
+      )
     else if (reason !== null) logger.error({ reason }, 'this node has other data than its cluster, and steps aside')
     else logger.info({}, 'this node can be reached again')
   }

@@ -1,5 +1,8 @@
 // Registrations that wait for a row, first come first served. Clients would otherwise poll, and some of them never get their turn. The queues are notes of
 // the leader, not state: a waiter has been promised nothing, and simply runs again when the row is free or its time is up.
+//
+// A request does not wait if it exceeds 4,096 characters, needs locks from several fragments, or comes from seata-go or
+// a Java client before 2.3.
 import type { Request } from '../model/inputs.ts'
 import type { Row } from '../model/lock-key.ts'
 import type { Due } from '../model/timers.ts'

@@ -1,4 +1,8 @@
 // What MySQL and MariaDB tell about their place among other servers, also to a user without global privileges.
+//
+// Without REPLICATION CLIENT or SLAVE MONITOR, we cannot see replication whose SQL thread is paused. On MySQL, we then
+// also miss replication with several channels, or from a log whose name is not in LOG_NAMES. A repair then relies on
+// the quiet time of node/store-repair/arrivals.ts.
 import type { QueryError } from 'mysql2/promise'
 import type { Replication } from '../common/port.ts'
 

@@ -1,4 +1,4 @@
-// `npm run bench -- scale`: how the throughput of a cluster grows with its nodes, in a simulation. See docs/reference/performance.md.
+// `npm run bench -- scale`: how the throughput of a cluster grows with its nodes, in a simulation. See test/bench/results/README.md.
 import { parseArgs } from 'node:util'
 import { WORKLOADS, type Workload } from './load.ts'
 import { checkPrices } from './prices.ts'

@@ -14,8 +14,8 @@ import { RUNS_SLOW_TESTS, slowTest } from '../../support/slow-test.ts'
 interface Accepted {
   /** The situation, as in the last table of docs/reference/compatibility.md. Null: only the capture differs, not the servers. */
   readonly row: string | null
-  /** No application notices it, so the manual leaves it out. */
-  readonly isUnnoticed?: true
+  /** No user has to act on it, so the manual leaves it out. */
+  readonly needsNoAction?: true
   /** Where the difference may occur; without it, everywhere. */
   readonly in?: RegExp
   holds(d: Difference): boolean
@@ -58,7 +58,7 @@ const ACCEPTED: readonly Accepted[] = [
       Object(d.java).type === GlobalRollbackResult.code &&
       Object(d.java).globalStatus === FINISHED
   },
-  { row: 'a transaction times out', ...pair('globalStatus', BEGIN, FINISHED) },
+  { row: 'a transaction times out', needsNoAction: true, ...pair('globalStatus', BEGIN, FINISHED) },
   {
     row: "a client asks for a transaction's status soon after its commit or timeout",
     ...pair('globalStatus', TIMEOUT_ROLLBACKING, TIMEOUT_ROLLBACKED, FINISHED)
@@ -69,65 +69,67 @@ const ACCEPTED: readonly Accepted[] = [
   },
   {
     row: 'a branch gets a lock conflict',
+    needsNoAction: true,
     holds: (d) => d.what === '12 msg' && conflict(d.java).startsWith(LOCKED) && conflict(d.java) === conflict(d.ours)
   },
   {
     row: 'a client compresses its requests with bzip2 or lz4',
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /compressor-lz4/,
     ...pair('compressor', 5, 0)
   },
   {
     row: 'a client compresses its requests with bzip2 or lz4',
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /compressor-bzip2/,
     ...pair('compressor', 4, 0)
   },
   {
     row: "the server's setting `transport.compressor` is set",
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /server-zstd/,
     ...pair('compressor', 7, 0)
   },
   {
     row: 'a Java client 1.5 to 1.8 asks for a row that is locked by a transaction that is rolling back',
+    needsNoAction: true,
     in: /java-1\.[68]\.\d\/failfast/,
     ...pair('transactionExceptionCode', 20, 19)
   },
   {
     row: "the server's setting `transport.enableTcServerBatchSendResponse` is on",
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /server-batch-response/,
     ...pair('form', 'BatchResult', 'MergeResult')
   },
   {
     row: 'a Java client 2.3 or later sends a batch of requests that includes a status request',
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /batch-tm-on|merged/,
     ...pair('form', 'alone', 'MergeResult')
   },
   {
     // The captured RM could not read these requests and did not answer. This test waits less, so it sends them more often.
     row: 'the coordinator sends requests to an RM that uses the protobuf serializer',
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /serialization-protobuf/,
     holds: (d) => (d.what === 'codec' && d.java === 1) || /^request .* was not expected$/.test(d.what)
   },
   {
     row: 'an RM reports the status of a branch, without resending the data that it stored with the branch',
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /at-report-success/,
     ...pair('applicationData', '', '{"autoCommit":false}')
   },
   {
     row: 'a client uses version 2 of the frame format',
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /register-v2|version-changes/,
     ...pair('version', 1, 2)
   },
   {
     row: 'a client sends an invalid XID',
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /status-bad-xid/,
     ...pair(
       'msg',
@@ -137,25 +139,25 @@ const ACCEPTED: readonly Accepted[] = [
   },
   {
     row: 'a message is unreadable, or has an unknown type, serializer or compressor',
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /empty-body|short-body|unknown-|merged-|unregister-rm|split-two|v0-ping-then-v1|stale-lengths-then-frames/,
     holds: (d) => d.java === undefined && d.ours !== undefined
   },
   {
     row: 'a client sends a batch of requests before it has identified itself as a TM or RM',
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /merged-unregistered/,
     holds: (d) => d.java === false && d.ours === true
   },
   {
     row: 'a client sends an invalid frame',
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /bad-magic|garbage|too-long|zero-lengths|stale-lengths/,
     holds: (d) => d.what === 'the connection is closed' && d.java === false
   },
   {
     row: 'a request reaches a server that is not the leader',
-    isUnnoticed: true,
+    needsNoAction: true,
     in: /raft-follower/,
     holds: (d) => NOT_LEADER.some(([field, java]) => d.what.endsWith(field) && d.java === java)
   },
@@ -208,10 +210,10 @@ test.after.always('every difference that is accepted is met', (t) => {
   )
 })
 
-test('docs/reference/compatibility.md explains every accepted difference that applications notice', (t) => {
+test('docs/reference/compatibility.md explains every accepted difference that users act on', (t) => {
   const lines = readFileSync(join(import.meta.dirname, '../../../docs/reference/compatibility.md'), 'utf8').split('\n')
-  for (const { row, isUnnoticed } of ACCEPTED) {
-    if (row === null || isUnnoticed) continue
+  for (const { row, needsNoAction } of ACCEPTED) {
+    if (row === null || needsNoAction) continue
     t.true(
       lines.some((line) => line.startsWith(`| ${row} |`)),
       row

@@ -1,4 +1,8 @@
 // The judge of traces: caller, gateway and three services are one trace, which names the service at fault.
+//
+// This sends orders through gateways with and without OpenTelemetry's SDK to three services, and plants one delay or
+// refusal at a known place. Each order must be one trace, and the console must name the service at fault. The variable
+// `SEED` chooses the modes of the services, and the way into the chain.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'

@@ -1,4 +1,14 @@
 // The row changes of a local transaction, their net effect, and the format in which `undo_log` keeps them.
+//
+// Each branch writes one row. Its column `rollback_info` holds the changes as JSON, such as {"changes": [{"table":
+// "public.stock", "statement": 1, "before": {"free": "10", "item": "tea"}, "after": {"free": "9", "item": "tea"}}]}. On
+// MySQL and MariaDB, timestamps are Unix seconds, and binary values are `\x` followed by hex digits.
+//
+// Two kinds of rows in `undo_log` are markers, and hold no changes:
+// - The request to roll back a branch can arrive before the branch's local transaction has committed. The client then
+//   writes a marker row with `log_status = 1`. If the local transaction tries to commit later, the marker makes that
+//   commit fail, so no change is left behind.
+// - One permanent row has the XID `fastify-seata`. It shows whether somebody has emptied or replaced `undo_log`.
 
 /** Each value as the database writes it, by column. No value ever becomes a JavaScript number or date. */
 export type Row = Readonly<Record<string, string | null>>

@@ -28,7 +28,7 @@ const EXPOSED = `SELECT FROM pg_class log, aclexplode(log.relacl) LEFT JOIN pg_r
 function exposureOf(undoLog: string): string {
   const remedy = undoLog.startsWith('seata.')
     ? 'revoke their privileges on it'
-    : 'move it to the schema seata, as docs/CHANGELOG.md shows'
+    : 'move it to the schema seata, as docs/reference/migration-tools.md shows'
   return `other roles can read rows in ${undoLog} that row-level security hides: ${remedy}`
 }
 

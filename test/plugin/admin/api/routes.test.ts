@@ -55,6 +55,7 @@ test('every route, parameter and field in OpenAPI has a description', async (t) 
   }
   look(document, '')
   t.deepEqual(missing, [])
+  t.is(document.paths['/api/v1/act'].post['x-max-body-bytes'], 1024 * 1024)
   const paths = Object.entries<any>(document.paths).flatMap(([path, routes]) =>
     Object.entries<any>(routes).map(([method, { summary }]) => `${method} ${path} ${summary ? '' : 'has no summary'}`)
   )

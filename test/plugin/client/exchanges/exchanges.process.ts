@@ -1,4 +1,14 @@
 // Generated exchanges pass a plain proxy and a transactional one. SEED and EXCHANGES choose others.
+//
+// This sends each random HTTP exchange through a plain `@fastify/http-proxy` and through a transactional gateway, to a
+// service that books its work. It varies methods, statuses, bodies, HTTP versions, upgrades, dispatchers and the way of
+// forwarding, and adds hang-ups, resets and timeouts. A success must be committed exactly once, and a 503 must leave
+// nothing. Otherwise both answers must be equal, except for the differences in docs/guides/node/routes.md. After a
+// broken connection, only the truth of the answer is judged. The service may work on GET, and before a 429 or 5xx,
+// without saying so.
+//
+// If a case is refused, the judge also runs it with the clients in ../released.ts, which it takes from the git history.
+// If one of them gets it right in every round, the test fails, unless docs/reference/support.md lists the exception.
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import test from 'ava'

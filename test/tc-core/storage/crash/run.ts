@@ -1,5 +1,8 @@
 // Simulates many power cuts on many recordings: `node test/tc-core/storage/crash/run.ts [--seed N] [--recordings N] [--cuts N] [--scheme sqlite|lmdb]`.
 // With `--save`, replaces the stored recording, which is used on machines without strace.
+//
+// This records the system calls of a process that writes to SQLite or LMDB. It replays them on a simulated disk, and
+// cuts the power at a random moment. Every record that the store had confirmed must survive.
 import { parseArgs } from 'node:util'
 import { cutPower } from './cut.ts'
 import { saveSteps } from './saved.ts'

@@ -1,24 +1,15 @@
-// Automatic rollback under real ORMs, and the walk-through of docs/reference/at.md. The first run installs the ORMs from the npm registry.
-
-import { exec } from 'node:child_process'
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { promisify } from 'node:util'
+// Automatic rollback under real ORMs. The first run installs the ORMs from the npm registry.
 import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import pg from 'pg'
 import client from '../../../../../plugin/client/index.ts'
-import { commandsOf } from '../../../../docs/markdown.ts'
-import { temporaryDirectory } from '../../../../support/directory.ts'
 import { eventually } from '../../../../support/eventually.ts'
-import { NodeProgram } from '../../../../support/processes.ts'
 import { IS_LONG } from '../../../../support/runs.ts'
 import { install } from '../../libraries/install.ts'
 import { type AtDatabase, atTest, longAtTest } from '../harness.ts'
 import { asDocumented, manualTransaction, ORMS, type Orm, requireIn } from './orms.ts'
 import { WALLETS } from './wallets.ts'
 
-const ROOT = join(import.meta.dirname, '../../../../..')
 const REQUESTS = 200
 const FATES = ['commit', 'rollback', 'none'] as const
 const BROKEN = new Error('broken')
@@ -181,44 +172,6 @@ async function prismaWithoutExtension(t: ExecutionContext, database: AtDatabase)
 }
 
 longAtTest('Prisma is refused without the extension', prismaWithoutExtension, 'postgres')
-
-async function walkThrough(t: ExecutionContext, database: AtDatabase): Promise<void> {
-  await database.sql("CREATE TABLE stock (item text PRIMARY KEY, free integer); INSERT INTO stock VALUES ('tea', 10)")
-  const cwd = temporaryDirectory(t)
-  mkdirSync(join(cwd, 'node_modules/.bin'), { recursive: true })
-  const link = (name: string, target: string) => symlinkSync(target, join(cwd, 'node_modules', name))
-  link('drizzle-orm', join(await install('drizzle-orm'), 'node_modules/drizzle-orm'))
-  for (const name of ['fastify', 'pg']) link(name, join(ROOT, 'node_modules', name))
-  const command = `#!/bin/sh\nexec "${process.execPath}" "${ROOT}/plugin/cli.ts" "$@"\n`
-  writeFileSync(join(cwd, 'node_modules/.bin/fastify-seata'), command, { mode: 0o755 })
-  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
-
-  const section = /^## From a Drizzle app.*?(?=^## )/ms.exec(
-    readFileSync(join(ROOT, 'docs/reference/at.md'), 'utf8')
-  )![0]
-  const commands = commandsOf('docs/reference/at.md')
-  const PATH = `${join(cwd, 'node_modules/.bin')}:${process.env.PATH}`
-  const env = { ...process.env, PATH, DATABASE_URL: database.url, PORT: '0' }
-  const shell = async (line: string) => (await promisify(exec)(line, { cwd, env })).stdout
-  const curl = commands.pop()!
-  for (const line of commands) await shell(line)
-  writeFileSync(join(cwd, 'app.js'), /```js\n(.*?)```/s.exec(section)![1]!)
-  const app = new NodeProgram(t, ['--import', join(ROOT, 'test/docs/from-source.ts'), 'app.js'], env, cwd)
-  const [, port] = await app.line(/http:\S+:(\d+)\n/)
-  const order = curl.replace('localhost:3000', `localhost:${port}`)
-
-  const stock = async () => (await database.sql('SELECT free, xmin::text AS version FROM stock'))[0]
-  const before = await stock()
-  t.regex(await shell(order), /the payment was refused/)
-  const after = await stock()
-  t.is(after.free, 10)
-  t.not(after.version, before.version)
-  t.is(await shell(order.replace('expired', 'valid')), '{"ordered":true}')
-  t.is((await stock()).free, 9)
-  await app.kill('SIGKILL')
-}
-
-longAtTest('the walk-through of the manual works as it is printed', walkThrough, 'postgres')
 
 atTest("Fastify's own plugin for the database takes part", async (t, database) => {
   const { dialect, url } = database
