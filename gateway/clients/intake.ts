@@ -29,21 +29,25 @@ import { MergedAnswers, mergeResult, type Part, type Parts, splitMerged } from '
 import type { GatewayMetrics } from './metrics.ts'
 import { asTimeout } from './misread-answers.ts'
 import { type Body, type Envelope, Pending, type PendingOwner } from './pending.ts'
-import { type ClientIdentity, LATER, type RmRegistry, takeRegistration, tooLarge } from './registration.ts'
+import { type ClientIdentity, LATER, takeRegistration, tooLarge } from './registration.ts'
 import type { RmCalls } from './rm-calls.ts'
+import type { RmRoster } from './rm-roster.ts'
 import { treatmentOf } from './treatment.ts'
 
-/** The gateway, as the intake sees it. */
-export interface IntakeTarget extends RmRegistry, PendingOwner, Omit<Admission, 'resourcesOf'> {
-  readonly phaseTwo: RmCalls
-  readonly metrics: Pick<GatewayMetrics, 'rejected' | 'registered'>
+/** Where the requests go. */
+export interface RequestTarget extends PendingOwner {
   /** Whether the traceparent of clients is used. */
   readonly traces: boolean
+  dispatch(pending: Pending): void
+}
+
+/** The gateway's client side, as the intake sees it. */
+export interface IntakeTarget extends Omit<Admission, 'resourcesOf'> {
+  readonly roster: RmRoster
+  readonly phaseTwo: RmCalls
+  readonly metrics: Pick<GatewayMetrics, 'rejected' | 'registered'>
   /** Maximum length of an application id or a transaction service group. */
   readonly maxNameBytes: number
-  /** Whether there are Java servers behind this gateway. */
-  readonly hasJavaServers: boolean
-  dispatch(pending: Pending): void
   /** Runs `then` after other connections had their turn. */
   defer(then: () => void): void
 }
@@ -72,11 +76,13 @@ interface Merged {
 
 export class Intake {
   readonly #target: IntakeTarget
+  readonly #requests: RequestTarget
   readonly #scratch = new Writer(1024)
   #lastRefused: RefusedBegin | null = null
 
-  constructor(target: IntakeTarget) {
+  constructor(target: IntakeTarget, requests: RequestTarget) {
     this.#target = target
+    this.#requests = requests
   }
 
   frame(session: ClientSession, frame: Frame): void {
@@ -194,7 +200,7 @@ export class Intake {
     const refused = tooLarge(session, message, limits)
     if (refused) return this.#error(session, header, dialect, message.type, 'SEATA_REGISTRATION_TOO_LARGE', ...refused)
     // Requests would go round in a circle if the address of a Java server has become that of a gateway.
-    if (this.#target.hasJavaServers && (message as ClientIdentity).applicationId === GATEWAY_APPLICATION)
+    if (this.#target.roster.hasJavaServers && (message as ClientIdentity).applicationId === GATEWAY_APPLICATION)
       return this.#error(session, header, dialect, message.type, 'SEATA_UPSTREAM_IS_GATEWAY')
     const again = () => session.handle(() => this.#register(session, header, dialect, message))
     const why = this.#target.refuseRegistration(session, message, again)
@@ -202,19 +208,19 @@ export class Intake {
     if (why !== null) return this.#error(session, header, dialect, message.type, 'SEATA_CLIENT_REFUSED', why)
     session.isOwnClient ||= (message as ClientIdentity).extraData.includes(HEARS_GOODBYE)
     this.#target.metrics.registered(message.type)
-    const result = takeRegistration(session, message, header, this.#target)
+    const result = takeRegistration(session, message, header, this.#target.roster)
     this.#scratch.pos = 0
     writeBody(this.#scratch, result, dialect)
     session.answer(header, this.#scratch.written)
   }
 
   #request(session: ClientSession, frame: Frame, dialect: Dialect, type: number, body: Body): void {
-    const target = this.#target
+    const requests = this.#requests
     session.addRequests(1)
     const { version, codec, compressor, id } = frame
-    const traceparent = target.traces ? traceparentOf(frame) : ''
+    const traceparent = requests.traces ? traceparentOf(frame) : ''
     const header = { version, codec, compressor, id, traceparent }
-    target.dispatch(new Pending(session, dialect, header, type, body, null, target))
+    requests.dispatch(new Pending(session, dialect, header, type, body, null, requests))
   }
 
   #merged(session: ClientSession, frame: Frame, dialect: Dialect, body: Body): void {
@@ -227,7 +233,7 @@ export class Intake {
       if (!isBadBody(error)) throw error
       return this.#error(session, frame, dialect, 0, 'SEATA_BODY_UNREADABLE', error.message)
     }
-    const traceparent = this.#target.traces ? traceparentOf(frame) : ''
+    const traceparent = this.#requests.traces ? traceparentOf(frame) : ''
     const header = { version, messageType: MessageType.Response, codec, compressor, id, traceparent }
     const { parts } = split
     if (parts.length === 0) return session.send(header, mergeResult([]))
@@ -243,6 +249,7 @@ export class Intake {
   #parts(merged: Merged, first: number, bytes: Buffer, offset: number): void {
     const { session, dialect, header, envelope, parts } = merged
     const target = this.#target
+    const requests = this.#requests
     let part = first
     for (let bytesTaken = 0; part < parts.length && bytesTaken < TURN_BYTES; part++) {
       const { type, start, end } = parts[part]!
@@ -254,7 +261,7 @@ export class Intake {
         continue
       }
       const inner = { bytes, start: start - offset, end: end - offset }
-      target.dispatch(new Pending(session, dialect, header, type, inner, { envelope, part }, target))
+      requests.dispatch(new Pending(session, dialect, header, type, inner, { envelope, part }, requests))
     }
     if (part === parts.length) return
     // Only the rest of the frame has to stay in memory.

@@ -52,7 +52,7 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
   const cluster = () => reportCluster(backend, key, logRefusal)
   const events = new Events({
     log: context.eventLog,
-    sessions: () => gateway.sessions,
+    sessions: () => gateway.clients.sessions,
     clock: systemRuntime,
     cluster,
     more: () => ({ protocol: backend.protocol(), groups: backend.movedGroups?.() ?? null }),
@@ -61,7 +61,7 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
   })
   shutdown.add('background', () => events.close())
   const note: NoteChange = (change, by) => events.note(change, by)
-  const ownClients = () => clientsOf(gateway.sessions, backend.name, systemRuntime)
+  const ownClients = () => clientsOf(gateway.clients.sessions, backend.name, systemRuntime)
   const options = { upstream: backend.upstream, runtime: systemRuntime, ownClients, others, logRefusal }
   const operations = new Operator(backend.operations?.(options) ?? new ClusterOperations(options), {
     audit,
@@ -71,7 +71,7 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
   })
 
   scope.register(apiRoutes, { operations, ownClients, backend, shutdown, key })
-  scope.register(ratesRoute, { families: gateway.families, others, nodes, logRefusal, shutdown })
+  scope.register(ratesRoute, { families: gateway.clients.families, others, nodes, logRefusal, shutdown })
   scope.register(eventsRoute, { events })
   // With only Java servers there is no cluster, but the workers of one command know each other.
   const workers = () => context.worker.others.flatMap(({ urls }) => urls.map((url) => ({ name: url, url, key })))

@@ -53,7 +53,7 @@ interface NodeContext extends AlertsContext {
 }
 
 interface GatewayContext extends AlertsContext {
-  readonly gateway: Pick<Gateway, 'metrics' | 'clientUsage' | 'serverCounts'>
+  readonly gateway: Pick<Gateway, 'metrics' | 'clients' | 'serverCounts'>
   readonly backend: Backend
   readonly worker: AlertsContext['worker'] & { readonly registries: readonly RegistrationHealth[] }
   readonly security: { readonly tls: Tls | null }
@@ -133,9 +133,9 @@ async function watchAtGateway(context: GatewayContext): Promise<Watcher[]> {
     // A missing store, leader or upstream has an alert of its own.
     return backend.troubles().length > 0 ? new Map() : requests
   }
-  const setting = gateway.clientUsage.limit < config.maxClients ? 'ulimit -n' : 'maxClients'
+  const setting = gateway.clients.usage.limit < config.maxClients ? 'ulimit -n' : 'maxClients'
   return [
-    new LimitWatch({ name, setting, what: 'client connections', usage: () => gateway.clientUsage }),
+    new LimitWatch({ name, setting, what: 'client connections', usage: () => gateway.clients.usage }),
     watchCallers(context, { take: takeUnexplained(gateway.metrics.attempts) }),
     watchCallers(context, { take: takeUnexplained(gateway.metrics.overLimits) }),
     security.tls && watchCallers(context, security.tls.attempts, { refusals: 'tls' }),

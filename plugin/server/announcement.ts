@@ -24,7 +24,7 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
   const registries = await registriesOf(context)
   context.families.push(registeredFamily(() => registries?.health ?? []))
   worker.setClientHealth(() => ({
-    connections: gateway.connections,
+    connections: gateway.clients.connections,
     parked: gateway.parked,
     registries: registries?.health ?? []
   }))
@@ -95,7 +95,9 @@ function hasSuccessor({ config, deployment, backend }: GatewayContext): boolean 
 
 /** Java's clients look for servers only every 10 s, and fail their calls to one that has left sooner. */
 function hasSlowClients({ gateway }: GatewayContext): boolean {
-  return [...gateway.sessions].some(({ client, isOwnClient, stream }) => client && !isOwnClient && !isInProcess(stream))
+  return [...gateway.clients.sessions].some(
+    ({ client, isOwnClient, stream }) => client && !isOwnClient && !isInProcess(stream)
+  )
 }
 
 async function linger(context: GatewayContext, most: number): Promise<void> {

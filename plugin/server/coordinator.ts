@@ -67,7 +67,7 @@ export async function mount(
   const context = await openGateway(app, common, deploymentOf(config, wiring), options.prefix ?? '', whyNoBegins)
   const { server, served, security, backend } = context
   const { start, withdraw, mustLinger } = await announcementOf(context)
-  const takesLong = () => mustLinger() || context.gateway.hasQueued
+  const takesLong = () => mustLinger() || context.gateway.clients.hasQueued
   decorate(app, { ...context, withdraw }, stopWithApp(app, context.shutdown, takesLong))
   if (!isCommand) {
     for (const text of weakTlsWarnings(config)) log.warn(text)

@@ -68,7 +68,7 @@ export async function openGateway(
   const routesAddress = new RoutesAddress(server, prefix, gateway.advertised, config)
 
   worker.setAdmission(security.admission)
-  common.families.push(...gateway.families, ...backend.families)
+  common.families.push(...gateway.clients.families, ...backend.families)
   common.families.push(...(tracing.names?.families(backend.local ? 'local' : 'java') ?? []))
   shutdown.add('drain', () => Promise.all([gateway.stop(DRAIN_TIMEOUT_MS), http?.close(logger)]))
   shutdown.addLimited('store', 'closing the store', DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS, () =>
@@ -96,7 +96,7 @@ export async function openGateway(
     served: config.discoveryGroups.split(',').filter(Boolean),
     logger,
     clock: systemRuntime,
-    transactionGroups: () => transactionGroupsOf(gateway.sessions)
+    transactionGroups: () => transactionGroupsOf(gateway.clients.sessions)
   })
   const consoleUrl = () => (served.has('console') ? routesAddress.urls.url && `${routesAddress.urls.url}/ui/` : '')
   const parts = { name: backend.name, gateway, backend, metadata, groups, led, others, state, health, connectLocally }

@@ -171,7 +171,7 @@ test('parked requests of a closed connection are not sent', async (t) => {
   c.send(begin, { id: 5 })
   await eventually(() => gateway.parked === 1)
   c.destroy()
-  await eventually(() => gateway.connections === 0)
+  await eventually(() => gateway.clients.connections === 0)
   upstream.serving = true
   const before = upstream.requests.length
   await clock.until(() => gateway.parked === 0)
@@ -208,7 +208,7 @@ test('limit: connections; one more is closed, and the existing ones stay open', 
   t.is((await a.request(begin, { id: 5 })).resultCode, 1)
   t.true(logger.lines.some((line) => line.text.includes('there are 2 connections and that is the limit')))
   a.destroy()
-  await eventually(() => gateway.connections === 1)
+  await eventually(() => gateway.clients.connections === 1)
   t.is((await (await client()).request(begin, { id: 5 })).resultCode, 1)
 })
 
@@ -250,7 +250,7 @@ slowTest('a client that sends requests and reads no answers is held back alone',
   const taken = upstream.requests.length
   for (let i = 0; i < 20; i++) t.is((await other.request(begin, { id: 1_000_000 + i })).resultCode, 1)
   t.is(upstream.requests.length, taken + 20)
-  t.is(gateway.connections, 2)
+  t.is(gateway.clients.connections, 2)
   greedy.socket.resume()
   await eventually(() => greedy.received.length > 1000)
 })
@@ -315,7 +315,7 @@ test('requests that are refused before their type or client is known are counted
       .replace(/^(.{32})..../, '$1ffff')
   )
   await c.answer(3)
-  const [, requests] = gateway.families
+  const [, requests] = gateway.clients.families
   t.deepEqual(
     requests!.samples().filter(({ value }) => value > 0),
     [

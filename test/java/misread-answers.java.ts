@@ -50,10 +50,10 @@ for (const version of ['1.4.2', '1.5.2', '1.6.0', '1.6.1', '1.7.0', '2.0.0', '2.
     ])
       t.is(await call(TOO_LATE, result), 'error', `late ${statusName(result.globalStatus)}`)
     t.is(await call('1500 1600', { globalStatus: Rollbacked }, 500), 'error', 'the begin was delayed on its way')
-    for (const session of gateway.sessions) session.unmistakable = (same) => same
+    for (const session of gateway.clients.sessions) session.unmistakable = (same) => same
     for (const [times, result] of cases) {
       const isMisread = (await call(times, result)) === 'success'
-      const isListed = [...gateway.sessions].some(({ workarounds }) => workarounds.misreading?.misreads(answer))
+      const isListed = [...gateway.clients.sessions].some(({ workarounds }) => workarounds.misreading?.misreads(answer))
       t.is(isListed, isMisread, `${times} ${statusName(result.globalStatus)}`)
     }
   })

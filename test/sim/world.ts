@@ -478,7 +478,7 @@ class World implements Stage {
       if (!process) left.push(`${name} is down`)
       else if (this.#isRecorded && !process.links.exists(0)) left.push(`${name} has reached no node`)
       else if (process.gateway.parked > 0) left.push(`${process.gateway.parked} parked at ${name}`)
-      else calls += process.gateway.phaseTwo.size
+      else calls += process.gateway.clients.phaseTwo.size
     }
     // An RM may still answer long after its call has timed out.
     const unanswered = [...this.apps, this.#probe, ...this.#atGateways].reduce((sum, app) => sum + app.unanswered, 0)

@@ -49,7 +49,9 @@ slowTest(
     t.true(pause >= 15_000 && pause <= 17_100, `${pause} ms`)
     // The second call has just been given up, and the third one has not left.
     await until(
-      () => steady.time.now > calls[1]!.at + 15_000 && steady.cluster.gateways[0]!.process!.gateway.phaseTwo.size === 0
+      () =>
+        steady.time.now > calls[1]!.at + 15_000 &&
+        steady.cluster.gateways[0]!.process!.gateway.clients.phaseTwo.size === 0
     )
     t.deepEqual([calls.length, await status()], [2, GlobalStatus.CommitRetrying])
     await confirm(calls[0]!)

@@ -30,7 +30,7 @@ async function outage(t: ExecutionContext, limits: Partial<Limits> = {}, version
   /** The client stays connected meanwhile. */
   const pass = async (ms: number) => {
     clock.skip(ms - 50)
-    for (const session of gateway.sessions) session.receivedAt = clock.steady()
+    for (const session of gateway.clients.sessions) session.receivedAt = clock.steady()
     await clock.advance(50)
   }
   const parked = (count: number) => eventually(() => gateway.parked === count)
@@ -70,14 +70,14 @@ for (const end of ['is told that they have failed', 'is gone'])
     await parked(2)
     if (end === 'is gone') {
       c.destroy()
-      await eventually(() => gateway.connections === 0)
+      await eventually(() => gateway.clients.connections === 0)
     } else {
       await pass(DECISION_MS + 100)
       for (const id of [0, 1]) t.regex((await c.answer(id)).message!.msg, /no leader/)
     }
     serve(true)
     t.deepEqual(executed, [rollback.type])
-    t.true([...gateway.sessions].every(({ inFlight }) => inFlight === 0))
+    t.true([...gateway.clients.sessions].every(({ inFlight }) => inFlight === 0))
   })
 
 test('rollbacks that nobody waits for take half of the room, for an hour', async (t) => {

@@ -17,5 +17,5 @@ test('damaged connections are freed', async (t) => {
     upstream.requests.length = 0
     return queryObjects(GrpcConnection, { format: 'count' }) === 0
   })
-  t.is(gateway.connections, 0)
+  t.is(gateway.clients.connections, 0)
 })

@@ -82,7 +82,7 @@ test('a begin above the rate gets the answer that Java knows, and other requests
   for (let id = 2; id < 4; id++) t.like(await two.request(begin, { id }), { resultCode: 1 })
   t.like(await two.request(begin, { id: 4 }), { resultCode: 0 })
   t.is(upstream.requests.length, 6)
-  const counted = gateway.families.find(({ name }) => name === 'seata_gateway_rate_limited_total')!
+  const counted = gateway.clients.families.find(({ name }) => name === 'seata_gateway_rate_limited_total')!
   t.deepEqual(counted.samples(), [{ labels: {}, value: 3 }])
   const limits = log.lines.map(({ fields }) => (fields as { limit?: string }).limit)
   t.deepEqual(limits, ['0.001 per second for each application'])
