@@ -1,11 +1,9 @@
 // Clients of the demonstration: they transfer money all the time, and count what goes wrong.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
-import { SeataClient } from '../../test/client/client.ts'
+import { type Client, createClient } from '../../plugin/client/index.ts'
 
 const CALLERS = 4
 const PAUSE_MS = 20
-const PATIENCE_MS = 30_000
 
 export class Load {
   done = 0
@@ -15,26 +13,29 @@ export class Load {
   /** The longest time that a transaction took since the last look (ms). */
   #longest = 0
   #running = true
-  readonly #callers: Promise<void>[] = []
-  readonly #clients: SeataClient[] = []
+  readonly #clients: Client[] = []
 
   /** Each gateway gets a client. */
   async start(ports: readonly number[]): Promise<void> {
-    for (const port of ports) this.#clients.push(await this.#connect(port))
-    for (let i = 0; i < CALLERS; i++) this.#callers.push(this.#transfer(this.#clients[i % ports.length]!))
+    const transfers = await Promise.all(ports.map((port) => this.#connect(port)))
+    for (let i = 0; i < CALLERS; i++) void this.#repeat(transfers[i % ports.length]!)
   }
 
-  async #connect(port: number): Promise<SeataClient> {
-    const client = await SeataClient.connect({ port, timeoutMs: PATIENCE_MS })
-    await client.registerTM()
-    await client.registerRM('accounts')
-    return client
+  /** Resolves with a function that makes one transfer. */
+  async #connect(port: number): Promise<() => Promise<void>> {
+    const client = await createClient({ applicationId: 'transfers', servers: [`127.0.0.1:${port}`] })
+    this.#clients.push(client)
+    const book = client.tcc('accounts', { fence: false, prepare() {}, commit() {}, rollback() {} })
+    return () => client.transaction({ name: 'transfer' }, () => book(undefined))
   }
 
-  async #transfer(client: SeataClient): Promise<void> {
+  async #repeat(transfer: () => Promise<void>): Promise<void> {
     while (this.#running) {
       const begun = performance.now()
-      const isDone = await this.#transaction(client).catch(() => false)
+      const isDone = await transfer().then(
+        () => true,
+        () => false
+      )
       if (!this.#running) return
       if (isDone) this.done++
       else this.failed++
@@ -44,19 +45,24 @@ export class Load {
     }
   }
 
-  async #transaction(client: SeataClient): Promise<boolean> {
-    const { xid, resultCode } = await client.begin('transfer')
-    if (resultCode !== 1) return false
-    const branch = await client.register(xid, 'accounts', BranchType.TCC)
-    const { globalStatus } = await client.commit(xid)
-    return branch.resultCode === 1 && globalStatus === GlobalStatus.Committed
-  }
-
   /** Begins transactions and leaves them open. The result commits them. */
   async hold(count: number): Promise<() => Promise<void>> {
     const client = this.#clients[0]!
-    const begun = await Promise.all(Array.from({ length: count }, () => client.begin('long')))
-    return async () => void (await Promise.all(begun.map(({ xid }) => client.commit(xid))))
+    const allBegun = Promise.withResolvers<void>()
+    const mayCommit = Promise.withResolvers<void>()
+    let begun = 0
+    const work = () => {
+      if (++begun === count) allBegun.resolve()
+      return mayCommit.promise
+    }
+    const committed = Promise.all(
+      Array.from({ length: count }, () => client.transaction({ name: 'long', timeout: 600_000 }, work))
+    )
+    await Promise.race([allBegun.promise, committed])
+    return async () => {
+      mayCommit.resolve()
+      await committed
+    }
   }
 
   /** The longest transaction since the last call (ms). */
@@ -66,15 +72,8 @@ export class Load {
     return longest
   }
 
-  /** Stops after the running transactions, so that none is left open. */
-  async finish(): Promise<void> {
-    this.#running = false
-    await Promise.all(this.#callers)
-    this.stop()
-  }
-
   stop(): void {
     this.#running = false
-    for (const client of this.#clients) client.close()
+    for (const client of this.#clients) void client.close()
   }
 }

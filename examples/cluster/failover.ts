@@ -1,6 +1,5 @@
 // Kills a node and then the store's leader while customers order, and shows the trace of an order that had to wait.
-import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
-import { SeataClient } from '../../test/client/client.ts'
+import { createClient } from '../../plugin/client/index.ts'
 import { Customers, order } from './customers.ts'
 import type { Program, Programs } from './programs.ts'
 import type { Store } from './stores.ts'
@@ -16,9 +15,7 @@ export async function showFailover(
   store: Store,
   { urls, port, http }: { urls: readonly string[]; port: number; http: string }
 ): Promise<void> {
-  const first = await connect(port)
-  const open = await begin(first)
-  first.close()
+  const { xid: open, commit } = await beginDeposit(port)
   console.log(`starting to order, and leaving the transaction ${open} open`)
   const load = new Customers(urls, (xid) => programs.until('a leader', () => leaderOf(xid, http)))
   const report = async () => {
@@ -41,9 +38,7 @@ export async function showFailover(
   else console.log('the store is yours, so its leader is not killed')
   const { xid, traceId } = await order(urls[0]!)
   await report()
-  const client = await connect(port)
-  await commit(client, open)
-  client.close()
+  await commit()
   const spread = [...load.doneByNode].sort().map(([node, count]) => `${count} on ${node}`)
   console.log(`the open transaction has survived, and is committed
 ${load.done} orders committed (${spread.join(', ')}), and ${load.failed} failed
@@ -54,22 +49,23 @@ see the trace of the first order after the last kill:
   console.log(`orders go on; watch them at http://${http}/ui/`)
 }
 
-async function connect(port: number): Promise<SeataClient> {
-  const client = await SeataClient.connect({ port, applicationId: 'example', timeoutMs: 60_000 })
-  await client.registerTM()
-  await client.registerRM('wallet')
-  return client
-}
-
-async function begin(client: SeataClient): Promise<string> {
-  const { xid } = await client.begin('deposit', 600_000)
-  await client.register(xid, 'wallet', BranchType.TCC)
-  return xid
-}
-
-async function commit(client: SeataClient, xid: string): Promise<void> {
-  const { globalStatus } = await client.commit(xid)
-  if (globalStatus !== GlobalStatus.Committed) throw new Error(`the commit of ${xid} has the status ${globalStatus}`)
+/** Begins a transaction with one branch, which stays open until `commit` is called. */
+async function beginDeposit(port: number): Promise<{ xid: string; commit(): Promise<void> }> {
+  const client = await createClient({ applicationId: 'example', servers: [`127.0.0.1:${port}`] })
+  const deposit = client.tcc('wallet', { fence: false, prepare() {}, commit() {}, rollback() {} })
+  const begun = Promise.withResolvers<string>()
+  const mayCommit = Promise.withResolvers<void>()
+  const committed = client.transaction({ name: 'deposit', timeout: 600_000 }, async ({ xid }) => {
+    await deposit(undefined)
+    begun.resolve(xid)
+    await mayCommit.promise
+  })
+  committed.catch(begun.reject)
+  const commit = () => {
+    mayCommit.resolve()
+    return committed.finally(() => client.close())
+  }
+  return { xid: await begun.promise, commit }
 }
 
 async function leaderOf(xid: string, http: string): Promise<string | null | undefined> {

@@ -3,15 +3,15 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { Command } from 'commander'
-import { freePort } from '../../test/support/ports.ts'
 import { endWithNpm } from '../demo/end-with-npm.ts'
 import { LOGIN_TOKEN } from './customers.ts'
 import { showFailover } from './failover.ts'
+import { freePort } from './free-port.ts'
 import { Programs } from './programs.ts'
 import { type Store, starterOf } from './stores.ts'
 
 const COMMAND = resolve(import.meta.dirname, '../../plugin/cli.ts')
-const IMPORTS = ['../../test/docs/from-source.ts', ...(process.env.OTEL_EXPORTER_OTLP_ENDPOINT ? ['./tracing.js'] : [])]
+const IMPORTS = ['../from-source.ts', ...(process.env.OTEL_EXPORTER_OTLP_ENDPOINT ? ['./tracing.js'] : [])]
 
 const cli = new Command('run.ts')
   .option('--kv <STORE>', 'etcd, raft (a Redis-compatible Raft store for trials), or the URL of your own store', 'etcd')

@@ -1,7 +1,8 @@
 // The stores on which the example can run.
 import { execFileSync, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import { join } from 'node:path'
-import { command } from '../../test/kv/raftkv-servers.ts'
 import type { Program, Programs } from './programs.ts'
 
 export interface Store {
@@ -64,7 +65,7 @@ async function startRaft(programs: Programs, members: readonly Member[]): Promis
   console.log('building raftkv, a Redis-compatible Raft store that is for trials only')
   const raftkv = join(programs.folder, process.platform === 'win32' ? 'raftkv.exe' : 'raftkv')
   try {
-    execFileSync('go', ['build', '-o', raftkv, '.'], { cwd: join(import.meta.dirname, '../../test/kv/raftkv') })
+    execFileSync('go', ['build', '-o', raftkv, '.'], { cwd: join(import.meta.dirname, '../raftkv') })
   } catch (error) {
     throw new Error(`The build has failed; --kv etcd needs none. ${(error as Error).message}`)
   }
@@ -74,9 +75,16 @@ async function startRaft(programs: Programs, members: readonly Member[]): Promis
     // The Redis protocol has no names for members, so the console shows their addresses.
     return programs.start(at(client), raftkv, flags)
   })
-  // Only the leader answers a read.
-  const leads = (address: string) => command(address, 'GET', 'anything').then(() => true)
-  return elected(programs, started, members, (hosts) => `redis://${hosts}?reads=linearizable`, leads)
+  return elected(programs, started, members, (hosts) => `redis://${hosts}?reads=linearizable`, answersReads)
+}
+
+/** Only the leader does. The others send an error, which begins with a minus sign. */
+async function answersReads(address: string): Promise<boolean> {
+  const [host, port] = address.split(':')
+  const socket = connect(Number(port), host)
+  socket.write('GET anything\r\n')
+  const [reply] = await once(socket, 'data', { signal: AbortSignal.timeout(10_000) }).finally(() => socket.destroy())
+  return !String(reply).startsWith('-')
 }
 
 /** Resolves when the members have a leader. */

@@ -1,9 +1,10 @@
-// A service in AT mode, which locks the rows that it changes. The demo has no database, so this sends what Seata's Java client would.
-
+// A service in AT mode, which locks the rows that it changes. Do not copy this file: a real service wraps its pool with
+// `app.seata.at`. The demo has no database, so it asks for the locks through the client's inner parts.
 import { setTimeout as sleep } from 'node:timers/promises'
 import Fastify from 'fastify'
-import { BranchType, ResultCode } from '../../tc-core/wire/messages/codes.ts'
-import { SeataClient } from '../../test/client/client.ts'
+import { SeataError } from '../../plugin/client/index.ts'
+import { openClient } from '../../plugin/client/instance/client.ts'
+import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 
 const DATABASE = 'jdbc:mysql://db/stock'
 const LOCK_ATTEMPTS = 7
@@ -11,19 +12,24 @@ const LOCK_RETRY_MS = 50
 
 /** Resolves with its origin. */
 export async function openStock(port: number): Promise<string> {
-  let client: SeataClient
-  const connect = async () => {
-    client = (await SeataClient.connect({ port, applicationId: 'stock' })).keepAlive()
-    // The coordinator closes a silent connection, for example after the computer has slept.
-    client.socket.once('close', connect)
-    await client.registerRM(DATABASE)
-  }
-  await connect()
+  const { resources, start } = openClient({ applicationId: 'stock', servers: [`127.0.0.1:${port}`] })
+  const done = async () => 'done' as const
+  resources.declare({ id: DATABASE, branchTypes: [BranchType.AT], commit: done, rollback: done })
+  await start()
   const app = Fastify().post('/:product', async ({ headers, url }, reply) => {
     const [xid, product] = [String(headers.tx_xid), url.slice(1)]
     for (let attempt = 0; attempt < LOCK_ATTEMPTS; attempt++) {
-      const { resultCode } = await client.register(xid, DATABASE, BranchType.AT, `product:${product}`)
-      if (resultCode === ResultCode.Success) return {}
+      try {
+        await resources.register({
+          xid,
+          resourceId: DATABASE,
+          branchType: BranchType.AT,
+          lockKeys: `product:${product}`
+        })
+        return {}
+      } catch (error) {
+        if (!(error instanceof SeataError && error.code === 'SEATA_LOCK_CONFLICT')) throw error
+      }
       await sleep(LOCK_RETRY_MS)
     }
     return reply.code(409).send()

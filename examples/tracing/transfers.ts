@@ -3,7 +3,7 @@
 import { execSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { SeataClient } from '../../test/client/client.ts'
+import { createClient } from '../../plugin/client/index.ts'
 
 const { values } = parseArgs({
   options: {
@@ -15,25 +15,25 @@ const { values } = parseArgs({
   }
 })
 
-const TCC = 1
 const FRAGMENT_BITS = 53n
 const BANKS = ['bank-a', 'bank-b']
 
-const [host = '', port = ''] = values.gateway.split(':')
-const client = await SeataClient.connect({ host, port: Number(port), applicationId: 'transfers' })
-await client.registerTM()
-await client.registerRM(...BANKS)
-// A bank takes a moment to confirm or to cancel.
-client.onBranch = async (_, kind) => {
-  await sleep(20)
-  return kind === 'commit' ? 5 : 8
+const client = await createClient({ applicationId: 'transfers', servers: [values.gateway] })
+// A bank takes a moment to confirm or to cancel. A real one would pass its database pool as the fence.
+const reservations = BANKS.map((bank) =>
+  client.tcc(bank, { fence: false, prepare() {}, commit: () => sleep(20), rollback: () => sleep(20) })
+)
+
+class Refused extends Error {
+  readonly xid = client.current()!.xid
 }
 
-/** Begins a transfer and lets both banks reserve the money. */
-async function reserve(name: string): Promise<string> {
-  const { xid } = await client.begin(name)
-  for (const bank of BANKS) await client.register(xid, bank, TCC)
-  return xid
+/** Lets both banks reserve the money, and commits unless `then` throws. */
+function transfer<T>(name: string, then: (xid: string) => Promise<T>): Promise<T> {
+  return client.transaction({ name }, async ({ xid }) => {
+    for (const reserve of reservations) await reserve(undefined)
+    return then(xid)
+  })
 }
 
 /** Returns the node that leads the transaction's fragment, whose number is in the XID. */
@@ -49,20 +49,19 @@ function seen(what: string, xid: string): void {
   console.log(`${what}: ${xid}\n  ${values.jaeger}/search?service=fastify-seata-gateway&tags=${tags}`)
 }
 
-const committed = await reserve('transfer that commits')
-await client.commit(committed)
-seen('committed', committed)
+seen('committed', await transfer('transfer that commits', async (xid) => xid))
 
-const back = await reserve('transfer that rolls back')
-await client.rollback(back)
-seen('rolled back', back)
+try {
+  await transfer('transfer that rolls back', () => Promise.reject(new Refused()))
+} catch (error) {
+  if (!(error instanceof Refused)) throw error
+  seen('rolled back', error.xid)
+}
 
-const survivor = await reserve('transfer that survives')
-const node = await leaderOf(survivor)
-execSync(`${values.kill} ${node}`, { stdio: 'inherit' })
-const { globalStatus } = await client.commit(survivor)
-seen(
-  globalStatus === 9 ? `committed, though ${node} was killed` : `status ${globalStatus} after ${node} was killed`,
-  survivor
-)
-client.close()
+const survivor = await transfer('transfer that survives', async (xid) => {
+  const node = await leaderOf(xid)
+  execSync(`${values.kill} ${node}`, { stdio: 'inherit' })
+  return { xid, node }
+})
+seen(`committed, though ${survivor.node} was killed`, survivor.xid)
+await client.close()

@@ -28,7 +28,7 @@ test('the program of the README prints a commit, a rollback and the address of i
   const folder = temporaryDirectory(t)
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
   writeFileSync(join(folder, 'app.mjs'), blocksOf('README.md', 'js')[0]!)
-  const program = new NodeProgram(t, ['--import', join(ROOT, 'test/docs/from-source.ts'), 'app.mjs'], {}, folder)
+  const program = new NodeProgram(t, ['--import', join(ROOT, 'examples/from-source.ts'), 'app.mjs'], {}, folder)
   const [output, url] = await program.line(/^.*console: (\S+)\n/s)
   t.is(output, blocksOf('README.md', 'text')[0]!.replace(/:\d+/, `:${new URL(url!).port}`))
   t.regex(await (await fetch(url!)).text(), /<!doctype html>/i)
@@ -50,7 +50,7 @@ test('the start prints what the tutorial shows, and SIGTERM to npm stops the ser
 test('the tutorial for Node.js commits, rolls back, and leaves a crashed order to the coordinator', async (t) => {
   const page = 'docs/tutorials/node.md'
   const guide = new Guide(t, {
-    'node order': `node --import ${ROOT}/test/docs/from-source.ts order`,
+    'node order': `node --import ${ROOT}/examples/from-source.ts order`,
     '10_000': '600_000'
   })
   const [start, , commit, rollback, crash, list] = commandsOf(page)
@@ -74,7 +74,7 @@ const commandWith = (word: string) => commandsOf('README.md').find((command) => 
 
 test('the example of a first route prints what its page shows', async (t) => {
   const [shown] = blocksOf('examples/first-route/README.md', 'text')
-  const guide = new Guide(t, { 'npx node': 'npx node --import ./test/docs/from-source.ts' })
+  const guide = new Guide(t, { 'npx node': 'npx node --import ./examples/from-source.ts' })
   t.deepEqual(linesOf(await guide.run('npx node examples/first-route/app.ts')), linesOf(shown!))
 })
 

@@ -34,7 +34,7 @@ test("an order survives the store's leader as one trace, and the gateways add no
   for (const port of commands.match(PORT)!) ports[port] ??= String(await freePort())
   const script = commands.replace(PORT, (port) => ports[port]!).replace('http://127.0.0.1:4318', receiver.endpoint)
   const PATH = [join(folder, 'bin'), dirname(process.execPath), process.env.PATH].join(delimiter)
-  const NODE_OPTIONS = `--import ${import.meta.resolve('./from-source.ts')}`
+  const NODE_OPTIONS = `--import ${import.meta.resolve('../../examples/from-source.ts')}`
   const env = { ...process.env, PATH, NODE_OPTIONS, GOFLAGS: '-buildvcs=false', OTEL_BSP_SCHEDULE_DELAY: '200' }
   const shell = spawn('bash', ['-ec', `trap 'echo ended with $?; wait' EXIT\n${script}`], {
     cwd: folder,

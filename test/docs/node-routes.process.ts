@@ -33,7 +33,7 @@ test('a route, a participant, a call that may fail, and a proxy', async (t) => {
     join(folder, 'app.mts'),
     code.replaceAll('seata:8091', `127.0.0.1:${port}`).replaceAll('http://payment:8080', payment.origin)
   )
-  const program = new NodeProgram(t, ['--import', './test/docs/from-source.ts', join(folder, 'app.mts')])
+  const program = new NodeProgram(t, ['--import', './examples/from-source.ts', join(folder, 'app.mts')])
   t.is((await program.exited).code, 0, program.stderr)
   t.is(program.stdout, '{"message":"thank you"}\n500\n{"code":0}\n204\n204\n{"joined":"127.0.0.1:1:1"}\n')
   t.is(new Set(payment.requests.flatMap(({ headers }) => headers.tx_xid ?? [])).size, 4)

@@ -1,6 +1,7 @@
 // A group of raftkv, the test server with a real Raft behind the Redis protocol. Go builds it at the first use, and caches that.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Connection } from '../../tc-core/storage/redis/connection.ts'
 import { REDIS_TUNING } from '../../tc-core/storage/redis/tuning.ts'
@@ -20,7 +21,9 @@ export async function command(node: string, ...args: (string | number)[]): Promi
 /** Returns the path of the program. */
 export function buildRaftkv(t: TestContext, checkout = join(import.meta.dirname, '../..')): string {
   const program = join(temporaryDirectory(t), 'raftkv')
-  execFileSync('go', ['build', '-o', program, '.'], { cwd: join(checkout, 'test/kv/raftkv') })
+  // The second place is that of releases up to 0.9.
+  const cwd = ['examples/raftkv', 'test/kv/raftkv'].map((path) => join(checkout, path)).find(existsSync)
+  execFileSync('go', ['build', '-o', program, '.'], { cwd })
   return program
 }
 

@@ -1,5 +1,5 @@
 // The structure of the code: which folder may import which and what every file has to say in its first line.
-import { readdirSync } from 'node:fs'
+import { globSync, readdirSync } from 'node:fs'
 import test from 'ava'
 import manifest from '../../package.json' with { type: 'json' }
 import { importedFiles, importedPackages, root, shipped, sources, textOf } from './sources.ts'
@@ -124,6 +124,15 @@ test('every import stays within what its folder may import', (t) => {
       t.true(allowed, `${file} imports ${target}`)
     }
   }
+})
+
+test('no example imports a file of test/, or runs one', (t) => {
+  const files = globSync('examples/**/*.{ts,js,mjs}', { cwd: root })
+  t.true(files.includes('examples/cluster/gateway.js'))
+  t.deepEqual(
+    files.filter((file) => /['"`/]test\//.test(textOf(file))),
+    []
+  )
 })
 
 test('the picture in ARCHITECTURE has every folder, above all that it imports', (t) => {

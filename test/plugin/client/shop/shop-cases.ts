@@ -96,7 +96,7 @@ export async function busyHour(
       .split(' ')
       .slice(0, -2)
     const env = { SERVICE_TOKEN: 'secret', ...Object.fromEntries(variables.map((word) => word.split('='))) }
-    const program = new NodeProgram(t, ['--import', join(ROOT, 'test/docs/from-source.ts'), `${service}.js`], env, cwd)
+    const program = new NodeProgram(t, ['--import', join(ROOT, 'examples/from-source.ts'), `${service}.js`], env, cwd)
     programs.push(program)
     const replica = { origin: (await program.line(/Server listening at (http:[^"]+)"/))[1]!, sent: 0 }
     const { replicas } = balancers[service]
