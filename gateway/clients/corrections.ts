@@ -24,7 +24,7 @@ type Owner = Pick<RmRegistry, 'rmServes'> & { readonly phaseTwo: RmCalls; readon
 export class Corrections {
   readonly #owner: Owner
   readonly #rollbacks = new Rollbacks(() => this.#owner.hasJavaServers)
-  readonly #goRollbacks = new GoRollbacks(() => this.#owner.hasJavaServers)
+  readonly #goRollbacks = new GoRollbacks()
   readonly #scratch = new Writer(256)
 
   constructor(owner: Owner) {

@@ -9,14 +9,12 @@ import { asTimeout, isLateRollback, statusIn, withStatus } from './misread-answe
 import type { Pending } from './pending.ts'
 import { fieldsIn, KEPT_XIDS, requestOf } from './rollbacks.ts'
 
+/** The request has failed, or the transaction is forgotten, so no leader has judged it. */
+const MAY_HIDE_TIMEOUT: readonly number[] = [GlobalStatus.UnKnown, GlobalStatus.Finished]
+
 export class GoRollbacks {
   /** By XID: until when a rollback cannot stand for a commit (steady ms). */
   readonly #deadlines = new RecentMap<string, number>(KEPT_XIDS)
-  readonly #hasJavaServers: () => boolean
-
-  constructor(hasJavaServers: () => boolean) {
-    this.#hasJavaServers = hasJavaServers
-  }
 
   /** Sees each answer, and returns the one for the client. */
   corrected(pending: Pending, answer: Buffer): Buffer {
@@ -37,17 +35,12 @@ export class GoRollbacks {
   #rollback(pending: Pending, answer: Buffer): Buffer {
     const { xid = '' } = requestOf(pending)
     const deadline = this.#deadlines.get(xid)
-    const isLate = deadline === undefined ? this.#mayHideTimeout(statusIn(answer)) : pending.arrivedAt >= deadline
+    const isLate = deadline === undefined ? MAY_HIDE_TIMEOUT.includes(statusIn(answer)) : pending.arrivedAt >= deadline
     if (isLate) return asTimeout(answer)
     if (deadline === undefined) return answer
     // The client repeats a rollback that takes long.
     this.#deadlines.set(xid, Infinity)
     // An operator's rollback has the status of a timeout too.
     return isLateRollback(answer) ? withStatus(answer, GlobalStatus.Rollbacking) : answer
-  }
-
-  /** No leader has judged a request that has failed, and Java servers forget a transaction soon after its timeout. */
-  #mayHideTimeout(status: number): boolean {
-    return status === GlobalStatus.UnKnown || (status === GlobalStatus.Finished && this.#hasJavaServers())
   }
 }

@@ -27,6 +27,7 @@ import { Calls } from './step/calls.ts'
 import { Conflicts } from './step/conflicts.ts'
 import type { Context } from './step/context.ts'
 import { isUnfinished } from './step/direction.ts'
+import { LateRollbacks } from './step/late-rollbacks.ts'
 import { awaitUpgrade, recall } from './step/logged-notes.ts'
 import type { Outputs } from './step/outputs.ts'
 import { OwnRollbacks } from './step/own-rollbacks.ts'
@@ -64,6 +65,7 @@ export class Fragment implements Context {
   readonly rounds = new Rounds()
   readonly unlocking = new Progress()
   readonly conflicts = new Conflicts()
+  readonly lateRollbacks = new LateRollbacks()
   readonly ownRollbacks = new OwnRollbacks()
   readonly attemptQuota = new AttemptQuota()
   readonly queues = new RowQueues(this)

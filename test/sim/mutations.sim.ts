@@ -9,6 +9,7 @@ const QUICK: readonly Mutation[] = [
   'same-index',
   'same-branch',
   'own-rollback',
+  'late-rollback',
   'told-outcome',
   'only-branches',
   'never-guess',

@@ -74,6 +74,7 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'same-branch': /the register .* was carried out twice/,
   'one-direction': /as if it were committed, and its engine goes back/,
   'own-rollback': /takes the rollback of .* for a commit/,
+  'late-rollback': /takes its late rollback for a commit/,
   'told-outcome': /was said to be/,
   'only-branches': /is committed with a branch that its commit did not list/,
   'sure-commit': /is told to commit branch \d+, which it said cannot be/,

@@ -1,7 +1,14 @@
 // The clients of a run. Each application is TM and RM, and retries like Java clients: commit, rollback and reports up to five times, and registrations
 // with a lock conflict up to thirty times, every 10 ms.
 
-import { BranchStatus, BranchType, isCommitDecided, TELL_OUTCOME } from '../../tc-core/wire/messages/codes.ts'
+import {
+  BranchStatus,
+  BranchType,
+  GlobalStatus,
+  isCommitDecided,
+  MAY_BE_LATE,
+  TELL_OUTCOME
+} from '../../tc-core/wire/messages/codes.ts'
 import { ONLY_BRANCHES } from '../../tc-core/wire/own-client.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import type { Random } from '../tc-core/core/random.ts'
@@ -211,6 +218,21 @@ export class App {
       const answer = await this.#ask({ type: 7, xid, extraData: '' })
       if (rollsBack === other && answer?.type === 8)
         throw new Breach(`${xid}: ${this.name} takes the rollback of ${other.name} for a commit`)
+    }
+    this.busy--
+  }
+
+  /** For seata-go 2, which sees its timeout up to a second early, and then repeats a rollback in place of the commit. */
+  async endLate(): Promise<void> {
+    this.busy++
+    while (!this.stopping) {
+      const xid = await this.begin(1_000)
+      await this.#machine.sleep(20)
+      for (let tries = 0; xid && tries < TRIES; tries++) {
+        const answer = await this.#ask({ type: 9, xid, extraData: MAY_BE_LATE })
+        if (answer?.globalStatus === GlobalStatus.Rollbacked)
+          throw new Breach(`${xid}: ${this.name} takes its late rollback for a commit`)
+      }
     }
     this.busy--
   }

@@ -108,6 +108,7 @@ class World implements Stage {
   readonly #shuffles: readonly Shuffle[]
   readonly #isRecorded: boolean
   readonly #hasOldClients: boolean
+  readonly #hasGoClient: boolean
   /** What the automation has done, by event. */
   readonly #changes = new Map<string, number>()
   #breach: string | null = null
@@ -122,6 +123,7 @@ class World implements Stage {
     // It costs time, and changes the course of a run: so other seeds still show what they were kept for.
     this.#isRecorded = aim === undefined && seed % 4 === 0
     this.#hasOldClients = aim === 'own-rollback'
+    this.#hasGoClient = aim === 'late-rollback'
     const chance = (purpose: number) => random(seed * 16 + purpose)
     const draw = chance(1)
     this.random = chance(2)
@@ -332,6 +334,7 @@ class World implements Stage {
     const loops = this.#situation.longTransactions ? 4 : 2
     for (const app of this.apps) for (let n = 0; n < loops; n++) app.loop().catch((error) => this.#fail(error))
     if (this.#situation.large) this.#crowd()
+    if (this.#hasGoClient) this.apps[0]!.endLate().catch((error) => this.#fail(error))
     if (this.#hasOldClients) this.apps[0]!.commitAfterRollbacks(this.apps[1]!).catch((error) => this.#fail(error))
     if (this.#situation.unstable) for (const app of this.apps) app.switchGateways()
     this.#repairs?.begin()

@@ -14,6 +14,7 @@ import type { State } from '../state/state.ts'
 import type { AttemptQuota } from './attempt-quota.ts'
 import type { Calls } from './calls.ts'
 import type { Conflicts } from './conflicts.ts'
+import type { LateRollbacks } from './late-rollbacks.ts'
 import type { OwnRollbacks } from './own-rollbacks.ts'
 import type { Progress } from './progress.ts'
 import type { Rounds } from './rounds.ts'
@@ -33,6 +34,7 @@ export interface Context {
   readonly conflicts: Conflicts
   readonly attemptQuota: AttemptQuota
   readonly queues: RowQueues
+  readonly lateRollbacks: LateRollbacks
   readonly ownRollbacks: OwnRollbacks
   /** The term in which this replica leads. */
   readonly term: number

@@ -44,6 +44,7 @@ export const PHASE_TWO_RULES = {
   'xa-first': 'XA branches are called before all others, which may need their rows, announce them, or keep failing',
   'xa-all-done': 'other branches commit only when every XA branch has succeeded, whichever of them answered last',
   'own-rollback': 'a commit after a rollback raises no error only for the client that has asked for that rollback',
+  'late-rollback': 'a rollback that may stand for a late commit gets the status of a timeout, also when repeated',
   'told-outcome': 'an RM that asks for the outcome of an ended transaction hears the one in the log',
   'only-branches': 'a commit that lists its branches commits no other',
   'sure-commit': 'a transaction is committed only when no branch says that it cannot be, or what nobody understands'

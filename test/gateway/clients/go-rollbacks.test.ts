@@ -42,10 +42,8 @@ for (const transport of ['TCP', 'gRPC'])
 test('after a begin at another gateway, the leader is asked whether the rollback is late', async (t) => {
   const { upstream, hears } = await startGo(t, 'TCP')
   const xid = 'other:8091:7'
-  for (const status of [Rollbacked, RollbackRetrying, Finished]) t.true(await hears(xid, status), statusName(status))
-  for (const status of [TimeoutRollbacking, TimeoutRollbacked, UnKnown])
+  for (const status of [Rollbacked, RollbackRetrying]) t.true(await hears(xid, status), statusName(status))
+  for (const status of [TimeoutRollbacking, TimeoutRollbacked, UnKnown, Finished])
     t.false(await hears(xid, status), statusName(status))
   t.true(Buffer.from(upstream.requests[0]!.body, 'hex').includes(MAY_BE_LATE))
-  Object.assign(upstream, { javaServers: { fragmentOf: () => 0 } })
-  t.false(await hears(xid, Finished), 'a Java server forgets a timeout')
 })

@@ -243,3 +243,41 @@ test('a rollback that may stand for a commit is a timeout from 1.5 s before the 
   }
   t.true(h.agrees)
 })
+
+const rollBackAsGo = (h: Harness, xid: string) =>
+  h.request({ type: GlobalRollback.code, xid, extraData: MAY_BE_LATE })?.globalStatus
+
+test("after an operator's rollback, one of seata-go is late only near the deadline", (t) => {
+  const h = new Harness()
+  const xids = [h.begin(5_000), h.begin(5_000)]
+  h.tcc(xids[0]!)
+  for (const xid of xids) h.act('rollback', xid)
+  h.pass(3_499)
+  for (const xid of xids) t.is(rollBackAsGo(h, xid), GlobalStatus.Rollbacking)
+  h.pass(1)
+  t.is(rollBackAsGo(h, xids[0]!), GlobalStatus.TimeoutRollbacking)
+  t.is(rollBackAsGo(h, xids[1]!), GlobalStatus.TimeoutRollbacked)
+})
+
+test('a pause does not hide a timeout from seata-go', (t) => {
+  const h = new Harness()
+  const [ended, paused] = [h.begin(5_000), h.begin(6_000)]
+  for (const xid of [ended, paused]) h.tcc(xid)
+  h.pass(5_001)
+  h.act('pause', ended)
+  h.answer(BranchStatus.PhaseTwo_Rollbacked)
+  t.is(h.outcome(ended), GlobalStatus.Rollbacked)
+  t.is(rollBackAsGo(h, ended), GlobalStatus.TimeoutRollbacking)
+  h.pass(1_000)
+  h.act('pause', paused)
+  h.restart()
+  t.is(rollBackAsGo(h, paused), GlobalStatus.TimeoutRollbacking)
+})
+
+test('a rollback of seata-go shortly before the deadline keeps its cause', (t) => {
+  const h = new Harness()
+  const xid = h.begin(1_000)
+  h.tcc(xid)
+  rollBackAsGo(h, xid)
+  t.like(h.state.live(xid), { status: GlobalStatus.TimeoutRollbacking, notes: { cause: { kind: 'requested' } } })
+})

@@ -1,0 +1,30 @@
+// Whether a rollback of seata-go may stand for a late commit, if the transaction is already rolled back. The status
+// alone does not tell: an operator's rollback has that of a timeout, and a timeout loses it when it is paused or given
+// up. A new leader has only the status, and the deadlines of transactions that have not ended.
+import { RecentMap } from '../../base/collections.ts'
+import type { Cause } from '../../link/operator.ts'
+import { GlobalStatus, GO_MARGIN_MS, isCommitDecided } from '../../wire/messages/codes.ts'
+import type { Session } from '../model/global-session.ts'
+
+const KEPT_XIDS = 2_000
+
+export const isNearTimeout = ({ deadline }: Session, now: number): boolean => now >= deadline - GO_MARGIN_MS
+
+export class LateRollbacks {
+  /** By XID (Unix ms). */
+  readonly #lateFrom = new RecentMap<string, number>(KEPT_XIDS)
+
+  /** The transaction gets the status of a timeout. */
+  add({ xid, deadline }: Session, { kind }: Cause): void {
+    this.#lateFrom.set(xid, kind === 'operator' ? deadline - GO_MARGIN_MS : 0)
+  }
+
+  /** What to answer in place of `status`. Gateways withhold a status of a timeout, see MAY_BE_LATE. */
+  statusFor(xid: string, session: Session | undefined, status: number, now: number): number {
+    const lateFrom = this.#lateFrom.get(xid)
+    if (lateFrom !== undefined && now < lateFrom) return GlobalStatus.Rollbacking
+    if (status === GlobalStatus.TimeoutRollbacked || isCommitDecided(status)) return status
+    const isLate = lateFrom !== undefined || (session !== undefined && isNearTimeout(session, now))
+    return isLate ? GlobalStatus.TimeoutRollbacking : status
+  }
+}
