@@ -168,6 +168,8 @@ export class Listener implements SessionOwner {
       this.#grpc.delete(connection)
       this.#unused.delete(connection)
     })
+    // It was accepted just before the stop.
+    if (!this.#isAccepting) connection.end()
   }
 
   frame(session: ClientSession, frame: Frame): void {

@@ -192,3 +192,13 @@ test('a client that is sent away loses its connection, but not one that has ende
   t.regex(await second.ending(), new RegExp(`^${status.UNAVAILABLE} `))
   await eventually(() => session.destroyed, 'the end of the connection')
 })
+
+test('a connection whose first bytes arrive during a stop gets GOAWAY too', async (t) => {
+  const { listener, port } = await start(t)
+  const socket = connectTcp(port, '127.0.0.1')
+  await eventually(() => listener.sessions.size === 1)
+  listener.stopAccepting()
+  const session = connect(`http://127.0.0.1:${port}`, { createConnection: () => socket }).on('error', () => {})
+  t.teardown(() => session.destroy())
+  t.is((await once(session, 'goaway'))[0], 0)
+})
