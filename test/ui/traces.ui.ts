@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import type { Page } from 'playwright-core'
+import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import { BranchType, ResultCode } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { Cluster } from '../e2e/cluster.ts'
@@ -106,9 +107,10 @@ longTest('a slow RM, store and application, a lock conflict and a killed leader 
     const isRegistered = async () =>
       (await shop.rm.register(xid, 'sendMail', BranchType.TCC)).resultCode === ResultCode.Success
     const registered = eventually(isRegistered, 'a new leader')
-    await realSleep(ms)
+    // A gateway that hears from no node for PARK_MS sends its clients away.
+    await realSleep(PARK_MS / 3)
     child.kill('SIGKILL')
-    await realSleep(ms)
+    await realSleep(PARK_MS / 3)
     for (const node of all) node.kill('SIGCONT')
     await registered
   }

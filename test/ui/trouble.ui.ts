@@ -142,8 +142,10 @@ longTest('of a transaction that is gone, nothing is said that was only true befo
   await page.route('**/stream*', (route) => route.abort())
   await page.goto(`${fake.url}${at(data.OPEN)}`)
   await page.getByText('Waiting for the application').waitFor()
+  await page.getByText('Still running.').waitFor()
   fake.details = []
   await page.getByText('Showing its last known state.').waitFor()
+  await page.getByText('Still running.').waitFor({ state: 'detached' })
   t.is(await page.getByText('Waiting for the application').count(), 0)
   t.is(await page.getByRole('button', { name: 'Roll back' }).count(), 0)
 })

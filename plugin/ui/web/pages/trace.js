@@ -7,14 +7,12 @@ import { Copy, Name, Notice, Time, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
 import { Timeline } from '../parts/timeline.js'
 import { useRequest } from '../parts/use-request.js'
+import { useTrace } from '../parts/use-trace.js'
 import { Waterfall } from '../parts/waterfall.js'
 import { get } from '../server/http.js'
-import { useData } from '../server/live.js'
 import { transactionLink } from '../state/route.js'
 import { count } from '../texts/format.js'
 import { t, visible } from '../texts/text.js'
-
-/** @import { TraceView } from '../../../admin/traces/views.ts' */
 
 const TONES = { committed: 'good', 'rolled-back': 'warn', refused: 'warn', stuck: 'bad', finished: '', open: 'open' }
 /** Spans stay folded if most of the time is of these kinds. */
@@ -22,11 +20,9 @@ const SERVICES = ['application', 'rm', 'locks']
 
 /** @param {{ xid: string }} props */
 export function TracePage({ xid }) {
-  const live = /** @type {import('../server/live.js').Live<TraceView>} */ (useData(tracePath(xid)))
+  const live = useTrace(xid)
   const saving = useRequest()
-  const { error } = live
-  // It has ended without a record, so what was read before no longer holds.
-  const data = error?.code === 404 && ['open', 'stuck'].includes(live.data?.state ?? '') ? null : live.data
+  const { data, error } = live
   const toTransaction = html`<a class="button" href=${transactionLink(data?.xid ?? xid)}>${t('trace.transaction')}</a>`
   const trouble = error?.code === 404 ? html`<${Notice}>${t('trace.unknown')}<//>` : html`<${Trouble} of=${live} />`
   if (data === null) {

@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import { dirtyBranches } from '../model/repair.js'
 import { causeOf, outcomeOf, outlook } from '../model/sentences.js'
-import { tracePath, waterfallLink } from '../model/traces.js'
+import { waterfallLink } from '../model/traces.js'
 import { ActionDialog } from '../parts/action-dialog.js'
 import { Age, Copy, Linked, Name, Notice, Status, Time, Trouble, Xid } from '../parts/basic.js'
 import { Blocking } from '../parts/blocking.js'
@@ -11,6 +11,7 @@ import { Events } from '../parts/events.js'
 import { html } from '../parts/html.js'
 import { RepairGuide } from '../parts/repair-guide.js'
 import { Timeline } from '../parts/timeline.js'
+import { useTrace } from '../parts/use-trace.js'
 import { transactionPath } from '../server/http.js'
 import { useData } from '../server/live.js'
 import { may } from '../server/login.js'
@@ -22,7 +23,6 @@ import { named, t, visible } from '../texts/text.js'
 
 /**
  * @import { ActionName, TransactionDetail } from '../../../../tc-core/link/operator.ts'
- * @import { TraceView } from '../../../admin/traces/views.ts'
  * @import { Wanted } from '../parts/action-dialog.js'
  */
 
@@ -118,8 +118,7 @@ function Head({ of, until }) {
 
 /** @param {{ of: TransactionDetail }} props */
 function LiveTimeline({ of: { xid, status } }) {
-  const live = /** @type {import('../server/live.js').Live<TraceView>} */ (useData(tracePath(xid)))
-  const { data, error, reload } = live
+  const { data, error, reload } = useTrace(xid)
   // The status arrives at once, and the trace would only follow with the next poll.
   useEffect(() => {
     if (data !== null) reload()
