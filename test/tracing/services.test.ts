@@ -99,10 +99,23 @@ test('a reported wait for the coordinator is charged to no service, even if the 
 })
 
 test('a timeout names the calls that were open, and otherwise no service', (t) => {
+  const open = 'Its call to http://pay was still open'
   const hint = (work: string) =>
-    view({ stock: ['AT', 50] }, [{ ...DECISION, work }], { status: 'TimeoutRollbacked' }).cause.text.split('. ')[1]
-  t.is(hint('orders=40&stock=20&http://pay=940u&open+http://pay=0'), 'Its call to http://pay was still open')
-  t.is(hint('orders=40&the+coordinator=960&open+the+coordinator=0'), 'It was waiting for the coordinator')
+    view({ stock: ['AT', 50] }, [{ ...DECISION, work }], {
+      status: 'TimeoutRollbacked',
+      timeout: 1_000
+    }).cause.text.split('. ')[1]
+  t.is(
+    hint('orders=40&stock=20&http://pay=940u&open+http://pay=0'),
+    `${open}, and may have been waiting for the coordinator`
+  )
+  t.is(hint('orders=40&stock=900&http://pay=60u&open+http://pay=0'), `${open}, but stock had already taken 900 ms`)
+  t.is(hint('orders=300&stock=300&the+coordinator=400&open+the+coordinator=0'), 'It was waiting for the coordinator')
+  t.is(
+    hint('orders=40&the+coordinator=900&http://pay=60u&open+http://pay=0'),
+    'It had waited 900 ms for the coordinator or its store'
+  )
+  t.regex(hint('orders=990&stock=8&the+coordinator=2&open+the+coordinator=0')!, /but orders had already taken 990/)
   for (const work of ['', 'orders=40&http://stock=960u'])
     t.is(hint(work), 'It may have waited for another service, or for the coordinator')
 })

@@ -4,25 +4,24 @@ import { firstLine, inline } from '../../../tc-core/base/texts.ts'
 import { SLOW_MS } from '../../../tc-core/telemetry/sampling.ts'
 import { Attribute, BEGIN, isRmCall, RM_CALL, SpanName } from '../../../tc-core/telemetry/span-names.ts'
 import { isFailure } from '../../../tc-core/telemetry/trace-head.ts'
-import { COORDINATOR, OPEN_CALL } from '../../../tc-core/wire/work-report.ts'
 import { isConflict, type Period, refusalsOf, resourceOf, sharesOf } from './critical-path.ts'
 import type { Trace } from './gather.ts'
-import { reportOf, serviceOf, servicesOf } from './phase-one.ts'
-import { type Code, msText, sentence } from './sentences.ts'
+import { serviceOf, servicesOf } from './phase-one.ts'
+import { type Code, listOf, msText, sentence } from './sentences.ts'
+import { timeoutOf } from './timeout.ts'
 import { errorOf, isJava, type SpanNode, textOf } from './tree.ts'
 import type { Cause } from './views.ts'
 
 /** Seata's protocol has the row and its holder only in the text of the refusal. */
 const REFUSAL = /Global lock on \[(.*)\] is holding by xid (\S+)/
 const MAX_ERROR = 160
-const MAX_NAMED = 6
 
 export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly Period[]): Cause {
   const root = nodes[0]!
   const { head } = trace
   const { application, status, reason } = head
   const { kind, service, resource, ms } = sharesOf(path)[0] ?? { kind: 'gateway', service: '', resource: '', ms: 0 }
-  const failure = failureOf(trace, nodes)
+  const failure = failureOf(trace, nodes, path)
   if (failure) return failure
   const first = status.includes('Rollback') && (reason ? 'reason' : whyRolledBack(nodes))
   if (first && ms < SLOW_MS) return sentence(first, { application, ...(reason && { reason }) })
@@ -92,9 +91,6 @@ export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly
   }
 }
 
-const listOf = (names: readonly string[]): string =>
-  (names.length > MAX_NAMED ? [...names.slice(0, MAX_NAMED), '…'] : names).join(', ')
-
 /** The service's own words, if it has sent any. */
 const whyFailed = (call: SpanNode): string => inline(firstLine(call.message), MAX_ERROR) || errorOf(call)
 
@@ -105,9 +101,9 @@ function whyRolledBack(nodes: readonly SpanNode[]): Code {
   return nodes.some(({ name }) => name.endsWith('/GlobalRollback')) ? 'requested' : 'rolledBack'
 }
 
-function failureOf(trace: Trace, nodes: readonly SpanNode[]): Cause | null {
+function failureOf(trace: Trace, nodes: readonly SpanNode[], path: readonly Period[]): Cause | null {
   const { head, record } = trace
-  const { application, status, ended } = head
+  const { status, ended } = head
   const root = nodes[0]!
   const begin = nodes.find(({ name }) => name === BEGIN)
   if (errorOf(begin) !== '') return sentence('refused', { error: begin!.message || errorOf(begin) })
@@ -132,12 +128,5 @@ function failureOf(trace: Trace, nodes: readonly SpanNode[]): Cause | null {
     return sentence('locked', { resource: textOf(last, Attribute.Resource) })
   // Operators and refused commits lead to the same status.
   if (!status.startsWith('Timeout') || !['', 'timeout'].includes(textOf(root, Attribute.Cause))) return null
-  const total = msText((calls[0]?.start ?? root.end) - root.start)
-  // Registrations tell nothing, because a service with a branch has often finished.
-  const open = reportOf(trace, nodes).flatMap(({ service, ms }) =>
-    ms === 0 && service.startsWith(OPEN_CALL) ? service.slice(OPEN_CALL.length) : []
-  )
-  const others = listOf(open.filter((name) => name !== COORDINATOR))
-  const hint = open.includes(COORDINATOR) ? 'stalled' : others ? 'awaited' : 'called'
-  return sentence('timeout', { application, total, last: hint, others })
+  return timeoutOf(trace, nodes, path, (calls[0]?.start ?? root.end) - root.start)
 }

@@ -32,6 +32,9 @@ export const SENTENCES = {
   locked: 'Rolled back because a row of {resource} was locked',
   timeout: 'Timed out: {application} did not decide within {total} ms',
   awaited: 'Its call to {others} was still open',
+  awaitedOrOurs: 'Its call to {others} was still open, and may have been waiting for the coordinator',
+  awaitedLate: 'Its call to {others} was still open, but {service} had already taken {part} ms',
+  mostlyOurs: 'It had waited {part} ms for the coordinator or its store',
   stalled: 'It was waiting for the coordinator',
   called: 'It may have waited for another service, or for the coordinator',
   requested: '{application} asked for the rollback',
@@ -46,6 +49,11 @@ export const SENTENCES = {
 /** With about three digits, or all before the point. */
 export const msText = (ms: number): string =>
   ms.toLocaleString('en', { maximumFractionDigits: ms < 1 ? 2 : ms < 100 ? 1 : 0 })
+
+const MAX_NAMED = 6
+
+export const listOf = (names: readonly string[]): string =>
+  (names.length > MAX_NAMED ? [...names.slice(0, MAX_NAMED), '…'] : names).join(', ')
 
 export type Code = keyof typeof SENTENCES
 

@@ -172,7 +172,12 @@ export abstract class Scope implements ManagedTransaction {
   }
 
   get foreignBranches(): ForeignBranches {
-    return (this.#foreignBranches ??= new ForeignBranches(this, this.shared.requests))
+    return (this.#foreignBranches ??= new ForeignBranches(this, {
+      findForeignBranch: (xid, list) => {
+        const endWait = this.callLog.awaitCoordinator()
+        return this.shared.requests.findForeignBranch(xid, list).finally(() => endWait(false))
+      }
+    }))
   }
 
   get outermost(): Scope {

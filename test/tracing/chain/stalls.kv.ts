@@ -8,7 +8,7 @@ import { freePort } from '../../support/ports.ts'
 import { NodeProgram, ServerProcess } from '../../support/processes.ts'
 import { SqlServer } from '../../support/sql-server.ts'
 import { tracesAt } from '../shop.ts'
-import { type Order, SERVICES, type Seen, type Setup } from './order.ts'
+import { type Order, SERVICES, type Seen, type Setup, SHORT_TIMEOUT_MS } from './order.ts'
 
 const MIN_STALL_MS = 400
 /** Longer stalls are outages, in which requests fail. */
@@ -72,5 +72,19 @@ for (const hasSpans of [true, false])
       t.regex(text, /^Timed out: orders/)
       t.notRegex(text, /payment/)
       if (hasSpans && (await seen()).isPaused) t.is(text.split('. ')[1], `Its call to ${origins.ledger} was still open`)
+
+      // The store stalls while `ledger` registers, until the order has timed out.
+      const start = performance.now()
+      const late = place('/hurried', 'tcc', 'before')
+      await eventually(async () => (await seen()).isPaused === true)
+      store.cut('all')
+      await post('/resume')
+      const isMostOfIt = performance.now() - start < SHORT_TIMEOUT_MS / 3
+      t.false((await late).ok)
+      store.mend()
+      await eventually(async () => (await trace()).state === 'rolled-back')
+      const stalled = (await trace()).cause.text
+      t.log(stalled)
+      if (isMostOfIt) t.regex(stalled, /coordinator|store|leader/)
     }
   )

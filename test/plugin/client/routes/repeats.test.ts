@@ -256,3 +256,15 @@ test("an upstream's demand for a rollback does not reach the outside caller", as
   const { statusCode, headers } = await app.inject().post('/')
   t.deepEqual([statusCode, headers['seata-rollback-only'], await back.fate(0)], [500, undefined, 'rolled back'])
 })
+
+test('the question for foreign branches counts as a wait for the coordinator', async (t) => {
+  const { app } = await createService(t, server())
+  await app.ready()
+  await app.seata.transaction({}, async (transaction) => {
+    const { foreignBranches, callLog } = transaction as ManagedTransaction
+    const finding = foreignBranches.find()
+    t.regex(callLog.work(0, true), /open\+the\+coordinator/)
+    await finding
+    t.notRegex(callLog.work(0, true), /open/)
+  })
+})

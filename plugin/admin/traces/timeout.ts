@@ -1,0 +1,40 @@
+// Says what a transaction was waiting for until its timeout. Registrations tell nothing, because a service with a
+// branch has often finished. And a call that was still open is innocent if something else has used up the time.
+import { BEGIN } from '../../../tc-core/telemetry/span-names.ts'
+import { COORDINATOR, OPEN_CALL, totalOf } from '../../../tc-core/wire/work-report.ts'
+import type { Period } from './critical-path.ts'
+import type { Trace } from './gather.ts'
+import { reportOf } from './phase-one.ts'
+import { type Code, listOf, msText, sentence } from './sentences.ts'
+import type { SpanNode } from './tree.ts'
+import type { Cause, Kind } from './views.ts'
+
+const OURS: readonly Kind[] = ['gateway', 'coordinator', 'store', 'leader']
+
+/** @param ms from the begin until the rollback */
+export function timeoutOf(trace: Trace, nodes: readonly SpanNode[], path: readonly Period[], ms: number): Cause {
+  const { application } = trace.head
+  const report = reportOf(trace, nodes)
+  const open = report.flatMap(({ service, ms }) =>
+    ms === 0 && service.startsWith(OPEN_CALL) ? service.slice(OPEN_CALL.length) : []
+  )
+  const say = (last: Code, values: Record<string, string> = {}) =>
+    sentence('timeout', { application, total: msText(ms), last, others: listOf(open), ...values })
+
+  const allowed = Math.min(ms, trace.record?.timeout || ms)
+  const ours = ourTime(path, nodes[0]!.start + allowed)
+  if (ours > allowed / 2) return say('mostlyOurs', { part: msText(ours) })
+  if (open.length === 0) return say('called')
+  for (const [service, parts] of Map.groupBy(report, (part) => part.service))
+    if (totalOf(parts) > allowed / 2 && !open.includes(service))
+      return say('awaitedLate', { service, part: msText(totalOf(parts)) })
+  if (open.every((name) => name === COORDINATOR)) return say('stalled')
+  // A service that has not answered has sent no report, so only spans tell whether it was waiting for us.
+  return say(nodes.some(({ name }) => name === BEGIN) ? 'awaited' : 'awaitedOrOurs')
+}
+
+function ourTime(path: readonly Period[], until: number): number {
+  return path
+    .filter(({ kind, from }) => OURS.includes(kind) && from < until)
+    .reduce((sum, { from, to }) => sum + Math.min(to, until) - from, 0)
+}
