@@ -226,6 +226,7 @@ export class App {
   async endLate(): Promise<void> {
     this.busy++
     while (!this.stopping) {
+      // With a longer timeout, the rule needs leaders whose clocks agree.
       const xid = await this.begin(1_000)
       await this.#machine.sleep(20)
       for (let tries = 0; xid && tries < TRIES; tries++) {

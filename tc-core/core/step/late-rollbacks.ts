@@ -8,7 +8,10 @@ import type { Session } from '../model/global-session.ts'
 
 const KEPT_XIDS = 2_000
 
-export const isNearTimeout = ({ deadline }: Session, now: number): boolean => now >= deadline - GO_MARGIN_MS
+export function isNearTimeout({ beginTime, deadline }: Session, now: number): boolean {
+  // The clock of a new leader may be behind that of the begin.
+  return Math.max(now, beginTime) >= deadline - GO_MARGIN_MS
+}
 
 export class LateRollbacks {
   /** By XID (Unix ms). */
