@@ -74,7 +74,7 @@ longTest(
     const { xid } = await before.begin('open', 600_000)
     await single.stop()
     await guide.run('fastify-seata backup seata.backup --kv sqlite:/var/lib/seata')
-    await guide.run(/fastify-seata restore [^`]+/.exec(read('docs/guides/operate/backup.md'))![0])
+    await guide.run(/fastify-seata restore \S+ --kv etcd:[^`]+/.exec(read('docs/guides/operate/backup.md'))![0])
 
     const commands = commandsOf('docs/guides/operate/cluster.md')
     // No node is ready before all have started.
