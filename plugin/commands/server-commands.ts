@@ -10,6 +10,7 @@ import {
   variableOf
 } from '../config/options/options.ts'
 import { SEATA_FLAGS } from '../config/seata/flags.ts'
+import { invalid } from '../system/invalid.ts'
 import { loadArguments } from './common/arguments.ts'
 import { awaitingNacos } from './common/await-nacos.ts'
 import type { Command, Context } from './common/command.ts'
@@ -31,6 +32,7 @@ const ABOUT: Readonly<Record<Server, readonly [description: string, ...examples:
 }
 
 const CHECK = '--check'
+const STRICT = '--strict'
 const SOURCES =
   "A flag overrides its variable, and a variable overrides the file of --config. The manual's page Configuration describes each option in full."
 
@@ -48,8 +50,9 @@ export function defineServer(command: Command, context: Context): void {
     )
     .option(
       CHECK,
-      'Prints the settings with their sources and warnings, and exits with 0, or with 2 if they are wrong. It opens no port and no store.'
+      'Prints the settings with their sources and warnings, and exits with 0, or with 2 if they are wrong. It opens no port and writes nothing.'
     )
+    .option(STRICT, 'Makes --check also fail for what only this machine or user lacks, such as an address or etcd.')
   for (const [option, heading] of grouped(optionsFor(name).filter(({ isObsolete }) => !isObsolete)))
     command.optionsGroup(`${heading}:`).option(flagOf(option) + placeholderOf(option), summaryOf(name, option))
   if (name === 'start') {
@@ -60,8 +63,11 @@ export function defineServer(command: Command, context: Context): void {
   command.optionsGroup('Other options:').option('--help', 'Shows this text, as does -h without a value.')
   // These commands accept more spellings than commander does, so flags.ts reads their flags.
   command.uncheckedAction(async () => {
-    if (args.includes(CHECK))
-      return (await import('./check/check.ts')).check(name, { ...context, args: args.filter((arg) => arg !== CHECK) })
+    if (args.includes(CHECK)) {
+      const settings = args.filter((arg) => arg !== CHECK && arg !== STRICT)
+      return (await import('./check/check.ts')).check(name, { ...context, args: settings }, args.includes(STRICT))
+    }
+    if (args.includes(STRICT)) throw invalid(`${STRICT} needs ${CHECK}`)
     const loaded = await loadArguments(name, args, env, undefined, awaitingNacos())
     const { serve } = await import('./serve.ts')
     await serve(name, args, loaded)

@@ -4,15 +4,13 @@ import type { Config } from '../config/config.ts'
 import { argumentsOf, warnOfIgnoredVariables } from './arguments.ts'
 import { logAccess, requiredName } from './certificate-name.ts'
 import { tlsOf } from './managed-etcd.ts'
-import { checkVersion } from './process.ts'
 import type { EtcdTopology } from './topology.ts'
 
-/** Rejects with SEATA_OPTION_INVALID, or with SEATA_STORE_OPEN_FAILED if no fitting etcd is installed. */
+/** Rejects with SEATA_OPTION_INVALID. */
 export async function checkEtcd(config: Config, topology: EtcdTopology, logger: Logger): Promise<void> {
   // Only warnings are certain, because the name that etcd requires depends on the other nodes.
   const node = { config, topology, logger: { ...logger, info() {} } }
   const certificateName = await requiredName(node, tlsOf(config), [])
   logAccess(node, certificateName)
   warnOfIgnoredVariables(argumentsOf(config, config.name, topology, '', certificateName), logger)
-  await checkVersion()
 }

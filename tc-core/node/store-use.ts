@@ -22,7 +22,7 @@ export class StoreUse {
   #beats = 0
   #question: number | undefined
 
-  private constructor(storage: Storage, cluster: string) {
+  constructor(storage: Storage, cluster: string) {
     this.#storage = storage
     this.#lane = storage.lane('meta')
     this.#cluster = cluster

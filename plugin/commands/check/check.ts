@@ -1,4 +1,4 @@
-// `--check`: prints the settings that a server would start with. It opens no port and no store, and writes no file.
+// `--check`: prints the settings that a server would start with. It opens no port, and writes no file.
 import { existsSync } from 'node:fs'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { refuseOnDeno } from '../../../tc-core/base/node-version.ts'
@@ -10,13 +10,14 @@ import { routeGroupsOf } from '../../config/options/routes.ts'
 import { isManagedEtcd, urlsOf } from '../../config/options/values.ts'
 import { workersOf } from '../../config/options/workers.ts'
 import { checkEtcd } from '../../managed-etcd/check.ts'
+import { checkVersion } from '../../managed-etcd/process.ts'
 import { findTopology, withListenAddress } from '../../managed-etcd/topology.ts'
 import { warnIfServicesOpen } from '../../participants/feature.ts'
 import { parseParticipants } from '../../participants/participants-file.ts'
 import { warnIfOpen } from '../../server/features.ts'
 import { openSecurity } from '../../server/security.ts'
 import { WorkerContext } from '../../server/worker-context.ts'
-import { refuseLoneNode, refuseUnfinishedFolder, unsharedFolder } from '../../shared-state/rule.ts'
+import { refuseLoneNode, refuseUnfinishedFolder } from '../../shared-state/rule.ts'
 import { invalid } from '../../system/invalid.ts'
 import { limitClients } from '../../system/open-files.ts'
 import { Shutdown } from '../../system/shutdown.ts'
@@ -27,16 +28,27 @@ import { type Arguments, peekArguments, shownOptions } from '../common/arguments
 import type { Context } from '../common/command.ts'
 import { notesOf } from '../common/notes.ts'
 import { plain } from '../common/terminal.ts'
-import { checkLocalStore } from './local-store.ts'
-import { checkFolder, checkListener, checkReadable } from './machine.ts'
+import { checkLocalStore, peekStore } from './local-store.ts'
+import { checkFolder, checkListener, checkReadable, NotHere, notInstalled } from './machine.ts'
 import { listenersOf, refuseImpossiblePorts, settingOf } from './ports.ts'
 
 const FILE_OPTIONS = ['access', 'participants', 'tlsCert', 'tlsKey', 'tlsCa'] as const
 const DERIVED = 'derived from other settings'
+const VALID = 'The settings are valid. No port was opened and nothing was written, so a start can still fail there.'
+const VALID_ELSEWHERE =
+  'The settings are valid only for another machine or user: a start would fail here. With --strict, this check fails too.'
 
-/** Rejects with SEATA_OPTION_INVALID. */
-export async function check(command: Command, { args, env, terminal: { print } }: Context): Promise<void> {
-  const loaded = await peekArguments(command, args, env)
+/**
+ * Rejects with SEATA_OPTION_INVALID.
+ * @param isStrict the server will run on this machine and as this user
+ */
+export async function check(
+  command: Command,
+  { args, env, terminal: { print } }: Context,
+  isStrict: boolean
+): Promise<void> {
+  // A store that cannot be read is reported below, with its reason.
+  const loaded = await peekArguments(command, args, env, (kv) => peekStore(kv).catch(() => null))
   const topology = isManagedEtcd(loaded.config.kv) ? await findTopology(loaded.config) : null
   const config = topology ? withListenAddress(topology, loaded.config) : loaded.config
   for (const line of settingLines(command, config)) print(line)
@@ -46,14 +58,17 @@ export async function check(command: Command, { args, env, terminal: { print } }
   for (const { level, text } of notesOf(loaded)) logger[level]({}, text)
   readSdkSettings(env, logger)
   try {
-    await checkStores(command, loaded, logger)
+    await checkStores(command, loaded)
     await checkServer(command, config, logger)
-    await checkMachine(command, config)
+    await refuseImpossiblePorts(listenersOf(command, config))
     if (topology) await checkEtcd(config, topology, logger)
+    const obstacles = await obstaclesHere(command, config, logger)
+    if (isStrict && obstacles.length > 0) throw invalid(obstacles.join('; '))
+    for (const text of obstacles) logger.warn({}, text)
+    print(obstacles.length > 0 ? VALID_ELSEWHERE : VALID)
   } catch (error) {
     throw invalid((error as Error).message)
   }
-  print('The settings are valid. No port and no store was opened, so a start can still fail there.')
 }
 
 /** The given options come last, where a terminal still shows them. */
@@ -71,7 +86,7 @@ function settingLines(command: Command, config: Config): string[] {
   })
 }
 
-async function checkStores(command: Command, { config, sharing }: Arguments, logger: Logger): Promise<void> {
+async function checkStores(command: Command, { config, sharing }: Arguments): Promise<void> {
   for (const url of [config.kv ?? '', ...urlsOf(config.stores ?? '')]) {
     try {
       checkStoreUrl(url)
@@ -81,21 +96,27 @@ async function checkStores(command: Command, { config, sharing }: Arguments, log
   }
   if (command === 'node') refuseLoneNode(config, sharing)
   if (command === 'start') await refuseUnfinishedFolder(config, sharing)
-  const folder = command === 'start' && unsharedFolder(config)
-  if (folder)
-    logger.warn({}, `a start uses the store in ${folder} only if it has held transactions, which was not checked`)
 }
 
-async function checkMachine(command: Command, config: Config): Promise<void> {
+/** What only this machine or user lacks. Rejects for all other mistakes. */
+async function obstaclesHere(command: Command, config: Config, logger: Logger): Promise<string[]> {
   refuseOnDeno('a server')
-  const listeners = listenersOf(command, config)
-  await refuseImpossiblePorts(listeners)
-  for (const listener of listeners) await checkListener(listener)
-  if (command === 'gateway') return
-  await checkLocalStore(config)
-  if (workersOf(config.workers) === 1) return
+  const checks = listenersOf(command, config).map((listener) => () => checkListener(listener))
+  if (command !== 'gateway') checks.push(() => checkLocalStore(command, config, logger))
+  if (command !== 'gateway' && workersOf(config.workers) > 1) checks.push(checkTemporaryFolder)
+  if (isManagedEtcd(config.kv)) checks.push(() => checkVersion().catch(notInstalled))
+  const obstacles = new Set<string>()
+  for (const one of checks)
+    await one().catch((error: unknown) => {
+      if (!(error instanceof NotHere)) throw error
+      obstacles.add(error.message)
+    })
+  return [...obstacles]
+}
+
+async function checkTemporaryFolder(): Promise<void> {
   const folder = temporaryFolder()
-  if (!existsSync(folder)) throw invalid(`workers need the folder ${folder}: create it, or change TMPDIR`)
+  if (!existsSync(folder)) throw new NotHere(`workers need the folder ${folder}: create it, or change TMPDIR`)
   checkFolder(folder, 'TMPDIR, which workers need')
 }
 

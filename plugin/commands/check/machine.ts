@@ -9,17 +9,27 @@ import { ipOf, type Listener } from './ports.ts'
 const NET_BIND_SERVICE = 1n << 10n
 const USER = process.getuid ? `user ${process.getuid()}` : 'this user'
 
-/** Rejects with SEATA_OPTION_INVALID. */
+/** A start would fail here, but the settings may be right for another machine or user, as in a pipeline. */
+export class NotHere extends Error {}
+
+/** For a program or package that is not installed. */
+export function notInstalled({ message }: Error): never {
+  throw new NotHere(message)
+}
+
+/** Rejects with NotHere. */
 export async function checkListener({ host, port, purpose, hostFrom, portFrom }: Listener): Promise<void> {
   const ip = await ipOf(host)
   if (!isIP(ip) || !canListenOn(ip))
-    throw invalid(
+    throw new NotHere(
       `${host} is not an address of this machine: change ${hostFrom} to one that is, or to 0.0.0.0. ` +
         'The address that others are told is --advertise'
     )
   const lowest = lowestPort()
   if (port !== 0 && port < lowest)
-    throw invalid(`${USER} may not open port ${port} for ${purpose}: change ${portFrom} to a port from ${lowest} on`)
+    throw new NotHere(
+      `${USER} may not open port ${port} for ${purpose}: change ${portFrom} to a port from ${lowest} on`
+    )
 }
 
 function canListenOn(ip: string): boolean {
@@ -48,13 +58,17 @@ function ofLinux(path: string): string {
   }
 }
 
-/** Throws SEATA_OPTION_INVALID unless this user can write in the folder, or create it. */
+/** Throws SEATA_OPTION_INVALID or NotHere unless this user can write in the folder, or create it. */
 export function checkFolder(folder: string, setting: string): void {
   let nearest = folder
   while (!hasEntry(nearest) && nearest !== dirname(nearest)) nearest = dirname(nearest)
-  if (!existsSync(nearest) || !statSync(nearest).isDirectory())
-    throw invalid(`${nearest} is not a folder: put one there, or change ${setting}`)
-  checkAccess(nearest, constants.W_OK | constants.X_OK, setting)
+  if (!existsSync(nearest))
+    throw new NotHere(`${USER} cannot follow the link ${nearest}: repair it, or change ${setting}`)
+  if (!statSync(nearest).isDirectory()) throw invalid(`${nearest} is not a folder: put one there, or change ${setting}`)
+  const mode = constants.W_OK | constants.X_OK
+  if (nearest === folder) return checkAccess(folder, mode, setting)
+  const why = whyUnwritable(nearest, mode, setting)
+  if (why) throw new NotHere(why)
 }
 
 /** Throws SEATA_OPTION_INVALID. */
@@ -79,13 +93,19 @@ function hasEntry(path: string): boolean {
   }
 }
 
-/** Throws SEATA_OPTION_INVALID. */
+/** Throws SEATA_OPTION_INVALID, or NotHere if the path was given to another user, who may be the server's. */
 export function checkAccess(path: string, mode: number, setting: string): void {
+  const why = whyUnwritable(path, mode, setting)
+  if (why) throw [0, process.getuid?.()].includes(statSync(path).uid) ? invalid(why) : new NotHere(why)
+}
+
+function whyUnwritable(path: string, mode: number, setting: string): string | null {
   try {
     accessSync(path, mode)
+    return null
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EROFS')
-      throw invalid(`${path} is on a read-only file system: mount a writable volume, or change ${setting}`)
-    throw invalid(`${USER} may not write to ${path}: change its owner or permissions, or change ${setting}`)
+    return (error as NodeJS.ErrnoException).code === 'EROFS'
+      ? `${path} is on a read-only file system: mount a writable volume, or change ${setting}`
+      : `${USER} may not write to ${path}: change its owner or permissions, or change ${setting}`
   }
 }

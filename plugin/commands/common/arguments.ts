@@ -3,6 +3,7 @@
 import { resolve } from 'node:path'
 import { parseRegistryUrl } from '../../../gateway/discovery/registry/url.ts'
 import { withoutLogin } from '../../../tc-core/base/secrets.ts'
+import type { Storage } from '../../../tc-core/storage/common/port.ts'
 import { type Config, configure } from '../../config/config.ts'
 import {
   type Command,
@@ -52,7 +53,7 @@ export async function loadArguments(
   for (let timeoutMs: number | undefined; ; timeoutMs = NACOS_RETRY_TIMEOUT_MS) {
     const sources = await withConfigCenter(localSources(command, flags, env, home), timeoutMs)
     try {
-      return await combineWithFolders(command, flags, env, sources)
+      return await combineWithFolders(command, flags, env, sources, openToWrite)
     } catch (error) {
       if (!awaitNacos || sources.outage === undefined || !(error as Error).message.includes(NACOS_FAILED)) throw error
       await awaitNacos(sources.outage)
@@ -60,11 +61,17 @@ export async function loadArguments(
   }
 }
 
+/** Resolves with null if it cannot look into this store, which then counts as used. */
+type OpenStore = (kv: string) => Promise<Storage | null>
+
+const openToWrite: OpenStore = async (kv) => (await import('../../../tc-core/storage/open.ts')).openStorage(kv)
+
 async function combineWithFolders(
   command: Command,
   flags: ReadonlyMap<string, string>,
   env: NodeJS.ProcessEnv,
-  sources: Sources
+  sources: Sources,
+  open: OpenStore
 ): Promise<Arguments> {
   // A folder that has never held a transaction does not override the settings.
   const unused = new Set<string>()
@@ -72,32 +79,35 @@ async function combineWithFolders(
   for (;;) {
     const loaded = combine(command, flags, env, sources, isUsed)
     const folder = loaded.config.needsSharedStore && loaded.sharing !== NO_SHARING ? folderOf(loaded.config.kv) : null
-    if (folder === null || !isUsed(folder) || (await hasHeldTransactions(folder, loaded.config))) return loaded
+    if (folder === null || !isUsed(folder) || (await hasHeldTransactions(folder, loaded.config, open))) return loaded
     unused.add(folder)
   }
 }
 
 /** A damaged store counts as used, so that the commands that repair it find it. */
-async function hasHeldTransactions(folder: string, { kv, cluster }: Config): Promise<boolean> {
+async function hasHeldTransactions(folder: string, { kv, cluster }: Config, open: OpenStore): Promise<boolean> {
   // It is a store of another kind.
   if (!holdsStore(folder, kv)) return true
   const { StoreUse } = await import('../../../tc-core/node/store-use.ts')
-  const store = await StoreUse.open(kv, cluster)
+  const storage = await open(kv)
+  if (!storage) return true
+  const store = new StoreUse(storage, cluster)
   return store
     .hasHeldTransactions()
     .catch(() => true)
     .finally(() => store.close())
 }
 
-/** As `loadArguments`, but without a look into stores: each counts as used. */
+/** As `loadArguments`, but the caller decides how it looks into stores. */
 export async function peekArguments(
   command: Command,
   args: readonly string[],
-  env: NodeJS.ProcessEnv
+  env: NodeJS.ProcessEnv,
+  open: OpenStore
 ): Promise<Arguments> {
   const flags = readFlags(args, command)
   const sources = await withConfigCenter(localSources(command, flags, env, SEATA_HOME))
-  return combine(command, flags, env, sources, (folder) => holdsStore(folder))
+  return combineWithFolders(command, flags, env, sources, open)
 }
 
 /** As `loadArguments`, but without the configuration center, and without a look into stores. */

@@ -23,15 +23,18 @@ export interface StoredLayout extends InitialLayout {
   readonly grown?: Grown
 }
 
-class UsedByCluster extends Error {
-  constructor(nodes: readonly string[]) {
-    super(
-      `it belongs to a cluster with the nodes ${nodes.join(', ')}: start a node instead, or a coordinator without workers`
-    )
-  }
-}
-
 export const SEVERAL_STORES = 'its cluster has several stores, which only nodes can use: start a node instead'
+
+/** Throws SEATA_STORE_REFUSED or SEATA_STORE_OPEN_FAILED if a coordinator on one machine cannot use this store. */
+export function refuseStoreOfCluster(state: ClusterState, url: string, withWorkers: boolean): void {
+  if (state.stores.count > 1) throw new SeataError('SEATA_STORE_REFUSED', [url, SEVERAL_STORES])
+  const nodes = othersIn(state)
+  if (withWorkers && nodes.length > 0)
+    throw new SeataError('SEATA_STORE_OPEN_FAILED', [
+      url,
+      `it belongs to a cluster with the nodes ${nodes.join(', ')}: start a node instead, or a coordinator without workers`
+    ])
+}
 
 /** How long to wait for a store that does not answer before giving up (ms). */
 const STORE_TIMEOUT_MS = 5_000
@@ -75,20 +78,17 @@ export async function bootstrap(
   try {
     await log.change((state) => {
       if (state.fragments === 0) return initialLayout(wanted, newest)
-      if (state.stores.count > 1) throw new SeataError('SEATA_STORE_REFUSED', [storage.url, SEVERAL_STORES])
-      const others = othersIn(state)
-      if (workers && others.length > 0) throw new UsedByCluster(others)
+      refuseStoreOfCluster(state, storage.url, workers !== null)
       // They may be running.
       if (!workers && hasWorkers(state)) lockFolder(storage.url)()
       // There are no other processes that an upgrade has to wait for, unless a cluster uses the same store.
-      const upgrade = others.length === 0 && state.protocol < newest && newest > UNMARKED_PROTOCOL
+      const upgrade = othersIn(state).length === 0 && state.protocol < newest && newest > UNMARKED_PROTOCOL
       return [
         ...(upgrade ? [{ type: ProtocolConfirmed.code, protocol: newest } as const] : []),
         ...adaptToWorkers(state, workers)
       ]
     })
   } catch (error) {
-    if (error instanceof UsedByCluster) throw new SeataError('SEATA_STORE_OPEN_FAILED', [storage.url, error.message])
     if (!(error instanceof Abandoned)) throw error
     throw new SeataError(
       'SEATA_STORE_OPEN_FAILED',

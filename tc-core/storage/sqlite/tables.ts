@@ -6,7 +6,7 @@ import { DatabaseSync } from 'node:sqlite'
 const LAYOUT = 2
 
 /** How long a write waits for another process that locks the database (ms). */
-const BUSY_MS = 5_000
+export const BUSY_MS = 5_000
 
 /** The key of a log record ends with this and the digits of its index. */
 const RECORD = ':e:'
@@ -37,14 +37,19 @@ function layoutOf(db: DatabaseSync): number {
   return (db.prepare('PRAGMA user_version').get() as { user_version: number }).user_version
 }
 
+/** Throws if it has a later one. */
+export function hasCurrentLayout(db: DatabaseSync): boolean {
+  const layout = layoutOf(db)
+  if (layout > LAYOUT)
+    throw new Error(`it was created by a later version: its layout is ${layout}, and this version supports ${LAYOUT}`)
+  return layout === LAYOUT
+}
+
 function makeTables(db: DatabaseSync): void {
   db.exec('BEGIN IMMEDIATE')
   try {
-    const layout = layoutOf(db)
-    if (layout > LAYOUT)
-      throw new Error(`it was created by a later version: its layout is ${layout}, and this version supports ${LAYOUT}`)
     // Another process may have created them in the meantime.
-    if (layout < LAYOUT) {
+    if (!hasCurrentLayout(db)) {
       // With a rowid, values of up to a page are stored in the leaves of the table. WITHOUT ROWID would give each value of a few KB its own page.
       db.exec(`
         CREATE TABLE logs (number INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE);

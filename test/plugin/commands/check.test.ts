@@ -1,5 +1,6 @@
 // `--check`, and the sources of options that it prints.
-import { readdirSync, writeFileSync } from 'node:fs'
+import { hash } from 'node:crypto'
+import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { readArguments } from '../../../plugin/commands/common/arguments.ts'
@@ -9,7 +10,10 @@ import { openStorage } from '../../../tc-core/storage/open.ts'
 import { startApp } from '../../support/app.ts'
 import { runCommand } from '../../support/command.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
+import { ServerProcess } from '../../support/processes.ts'
+import { slowTest } from '../../support/slow-test.ts'
 
+const OTHER_ID = '0123-4567-89ab-cdef'
 const check = async (words: string, env = {}) => (await runCommand([...words.split(' '), '--check'], env)).join('\n')
 
 test('it prints each setting with its source, and the warnings, without a port or a file', async (t) => {
@@ -64,16 +68,61 @@ test('it foresees mistakes in ports, addresses and folders, and names the settin
     ['node --link 127.0.0.1:7191', /7191 .*--link or --http-port/],
     ['node --link 127.0.0.1:65535 --workers 2', /would be 65536.*lower --link/],
     [`node --kv etcd:${folder} --etcd-port 9090`, /9091 .*etcd's members .*--etcd-port or --link/],
-    ['start --host 192.0.2.77', /not an address of this machine: change --host/],
     [`start --kv sqlite:${folder}/seata.db/data`, /seata.db is not a folder.*--kv/],
     [`start --kv sqlite:${folder}`, /seata.db is damaged.*--kv/],
     [`start --access ${folder}`, /is a folder.*--access/],
     [`start --tls-cert ${folder}/missing`, /does not exist.*--tls-cert/],
     [`start --kv rediss://127.0.0.1:1?cert=${folder}/seata.db&key=${folder}/seata.db`, /in PEM format.*Change --kv/],
-    [`node --kv etcd:${folder}/new --store-id 0123-4567-89ab-cdef`, /^--store-id names an existing store/],
-    [`start --kv sqlite:${folder}/new --store-id 0123-4567-89ab-cdef`, /^--store-id names an existing store/]
+    [`start --kv sqlite:${temporaryDirectory(t)} --store-id ${OTHER_ID}`, /^--store-id names an existing store/]
   ] as const)
     await t.throwsAsync(check(words), { code: 'SEATA_OPTION_INVALID', message })
+})
+
+test('settings for another machine pass with a warning, unless the check is strict', async (t) => {
+  const folder = temporaryDirectory(t)
+  for (const [words, message] of [
+    ['start --host 192.0.2.77', /not an address of this machine: change --host/],
+    [`node --kv etcd:${folder}/new --store-id ${OTHER_ID}`, /--store-id names an existing store/],
+    [`start --kv sqlite:${folder}/new --store-id ${OTHER_ID}`, /--store-id names an existing store/]
+  ] as const) {
+    t.regex(await check(words), new RegExp(`^warning: .*${message.source}[^]*a start would fail here`, 'm'))
+    await t.throwsAsync(check(`${words} --strict`), { code: 'SEATA_OPTION_INVALID', message })
+  }
+  await t.throwsAsync(check(`start --host 192.0.2.77 --kv memory: --store-id ${OTHER_ID}`), { message: /is empty/ })
+})
+
+slowTest('it finds data in SQLite that a start would refuse, and changes no file, also after a kill', async (t) => {
+  const folder = join(temporaryDirectory(t), 'my #data%')
+  const env = { SEATA_KV: `sqlite:${folder}` }
+  const refuses = (words: string, message: RegExp) =>
+    t.throwsAsync(check(words, env), { code: 'SEATA_OPTION_INVALID', message })
+  const files = () => readdirSync(folder).map((name) => [name, hash('sha256', readFileSync(join(folder, name)))])
+  async function assertReads(): Promise<void> {
+    const { message } = await refuses(`start --store-id ${OTHER_ID}`, /but it has the id/)
+    const [, id] = /it has the id ([^:]+)/.exec(message)!
+    t.regex(await check(`start --store-id ${id} --strict`, env), /settings are valid\./)
+    await refuses(`node --store-id ${id} --cluster other`, /but it is empty/)
+    await refuses('start --workers 2', /belongs to a cluster with the nodes one/)
+  }
+  async function assertOnlyReads(): Promise<void> {
+    const before = files()
+    await assertReads()
+    t.deepEqual(files(), before)
+  }
+
+  const node = new ServerProcess(t, ['node', '--name', 'one', '--http-port', '0', '--link', '127.0.0.1:0'], env)
+  await node.line(/links on/)
+  await assertReads()
+  await node.kill('SIGKILL')
+  await assertOnlyReads()
+  await (await openStorage(env.SEATA_KV)).close()
+  t.deepEqual(readdirSync(folder), ['seata.db'])
+  await assertOnlyReads()
+
+  await runCommand(['backup', join(folder, 'backup'), '--final'], env)
+  await refuses('start', /final backup/)
+  truncateSync(join(folder, 'seata.db'), 5_000)
+  await refuses('start', /malformed. Restore a backup/)
 })
 
 test('it accepts a used store, and ports that the system chooses', async (t) => {
@@ -123,9 +172,10 @@ test.serial('it warns of the settings of a managed etcd, and finds the host as a
     delete process.env.ETCD_DATA_DIR
   })
   const words = `node --kv etcd:${folder}/data --join 127.0.0.1 --cluster-key key`
-  await t.throwsAsync(check(words), { code: 'SEATA_OPTION_INVALID', message: /no etcd on the PATH/ })
+  t.regex(await check(words), /^warning: .*no etcd on the PATH/m)
+  await t.throwsAsync(check(`${words} --strict`), { code: 'SEATA_OPTION_INVALID', message: /no etcd on the PATH/ })
   writeFileSync(join(folder, 'etcd'), '#!/bin/sh\necho etcd Version: 3.5.0', { mode: 0o755 })
-  const text = await check(words)
+  const text = await check(`${words} --strict`)
   t.regex(text, /^warning: the cluster key does not protect etcd/m)
   t.regex(text, /^warning: these variables are ignored.*ETCD_DATA_DIR/m)
   t.regex(text, /^host +127.0.0.1 /m)
