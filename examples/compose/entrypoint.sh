@@ -8,17 +8,26 @@ case " $* " in
   *) exec fastify-seata "$@" ;;
 esac
 
+stop() {
+  interrupted=yes
+  [ "$!" ] || exit 0
+  # A child that is still a copy of this shell would swallow the signal. Only the name tells them apart under an
+  # emulator, as on Apple's processors, where all processes have the same executable.
+  read -r own < /proc/$$/comm
+  read -r child < /proc/$!/comm || return 0
+  [ "$child" != "$own" ] || exit 0
+  kill -s "$1" $!
+} 2> /dev/null
+# As if it were process 1, the server gets only the signals that it handles. Others would end it like a crash.
 forward() {
   interrupted=yes
-  kill -s "$1" $! 2> /dev/null
-}
-stop() {
-  # A child that is still a copy of this shell would swallow the signal.
-  if [ -z "$!" ] || [ /proc/$!/exe -ef /proc/$$/exe ]; then exit 0; fi
-  forward "$1"
-}
+  while read -r field mask; do
+    [ "$field" = SigCgt: ] && ((0x$mask >> ($1 - 1) & 1)) && kill -n "$1" $!
+  done < /proc/$!/status
+} 2> /dev/null
 for signal in TERM INT; do trap "stop $signal" $signal; done
-for signal in USR1 USR2; do trap "forward $signal" $signal; done
+# SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2, which Node.js can use for its debugger and its reports.
+for signal in 1 3 10 12; do trap "forward $signal" $signal; done
 
 # Without a session of its own, the server would get Ctrl-C twice. Without the redirection, it would lose its input.
 exec 3<&0

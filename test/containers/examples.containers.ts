@@ -44,6 +44,9 @@ for (const { file, servers, victims } of SETUPS)
       const container = await project.container(service)
       t.regex(await container.exec('fastify-seata', 'tx', 'list'), /order/, service)
       t.regex(await container.exec('fastify-seata', 'cluster'), /fragment/i, service)
+      const backup = container.exec('fastify-seata', 'backup', '/tmp/backup')
+      if (service.startsWith('gateway')) await t.throwsAsync(backup, { message: /run this in a node's container/ })
+      else t.regex(await backup, /^Wrote/m, service)
     }
     for (const service of victims) {
       await load.advances(100)

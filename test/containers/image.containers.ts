@@ -42,6 +42,9 @@ test.serial('after a kill, a new container on the volume finishes a transaction,
   const second = await Container.start(t, ['-v', `${volume}:/app/data`])
   const { tm, rm } = await clientOf(t, second)
   t.true((await second.exec('fastify-seata', 'locks')).includes(xid))
+  t.regex(await second.exec('fastify-seata', 'backup', '/tmp/backup'), /from sqlite:.\/data\n[\s\S]*Wrote/)
+  // None of them may end the server.
+  await second.exec('sh', '-c', 'kill -HUP 1; kill -QUIT 1; kill -USR2 1')
   const undone = new Set<unknown>()
   rm.onBranch = (request, kind) => {
     if (kind === 'commit') return BranchStatus.PhaseTwo_Committed
@@ -111,9 +114,56 @@ longTest('--check foresees what the container denies its user', async (t) => {
     [['--sysctl', 'net.ipv4.ip_unprivileged_port_start=1024'], ['-p', '91'], /may not open port 91 .*--port/]
   ]
   for (const [options, args, message] of cases) {
-    await t.throwsAsync(engine('run', '--rm', ...options, IMAGE, ...args, '--check'), { code: 2, message })
+    await t.throwsAsync(engine('run', '--rm', ...options, IMAGE, ...args, '--check', '--strict'), { code: 2, message })
     await t.throwsAsync(engine('run', '--rm', ...options, IMAGE, ...args), { code: 1 })
   }
+})
+
+longTest('a plain --check fails for a volume of root, and only warns of what may suit another user', async (t) => {
+  const check = (user: string, folder: string) =>
+    engine('run', '--rm', '--user', user, IMAGE, '--kv', `sqlite:${folder}`, '--check')
+  await t.throwsAsync(check('1000', '/etc'), { code: 2, message: /may not write to \/etc/ })
+  for (const folder of ['/etc/seata', '/home/node'])
+    t.regex(await check('1001', folder), /^warning: user 1001 may not write/m)
+})
+
+longTest('--check knows that a folder without transactions cannot stand in for a shared store', async (t) => {
+  const server = await Container.start(t, [])
+  await server.ready()
+  const check = () => server.exec('fastify-seata', '-m', 'redis', '--check')
+  await t.throwsAsync(check(), { code: 2, message: /would grant rows that others have locked/ })
+  await assertCommits(t, await server.published(8091))
+  t.regex(await check(), /settings are valid\./)
+})
+
+longTest("the operator's commands know the server's flags, unless they are told another store", async (t) => {
+  const flags = ['--http-port', '7300', '--kv', 'lmdb:data/own', '--cluster', 'shop']
+  const server = await Container.start(t, ['--init', '-e', 'SEATA_KV=sqlite:data/overridden'], flags)
+  await server.ready()
+  await t.notThrowsAsync(server.exec('fastify-seata', 'tx', 'list'))
+  t.regex(await server.exec('fastify-seata', 'backup', '/tmp/backup'), /cluster shop from lmdb:data\/own/)
+  const restore = ['fastify-seata', 'restore', '/tmp/backup']
+  await t.throwsAsync(server.exec(...restore), { code: 1 })
+  t.regex(await server.exec('env', 'SEATA_KV=sqlite:/tmp/one', ...restore), /Restored to sqlite:\/tmp\/one/)
+  t.regex(await server.exec(...restore, '--kv', 'sqlite:/tmp/two'), /Restored to sqlite:\/tmp\/two/)
+})
+
+longTest('the server gets a signal that it handles', async (t) => {
+  const report = '--report-on-signal --report-signal=SIGQUIT --report-dir=/tmp'
+  const server = await Container.start(t, ['-e', `NODE_OPTIONS=${report}`])
+  await server.ready()
+  await server.exec('sh', '-c', 'kill -QUIT 1')
+  await server.says(/report completed/)
+  t.is(await server.stop(), 0)
+})
+
+longTest("a server stops in order if it has the shell's executable, as under an emulator", async (t) => {
+  const script = '#!/bin/bash\ntrap "exit 7" TERM\necho serves\nsleep 3600 & wait'
+  const file = `${folderWith(t, { server: script })}/server`
+  chmodSync(file, 0o755)
+  const server = await Container.start(t, ['-v', `${file}:/app/dist/plugin/cli.js`])
+  await server.says(/serves/)
+  t.is(await server.stop(), 7)
 })
 
 longTest('a node runs the etcd of the image, also in a new container after a kill', async (t) => {
@@ -123,6 +173,7 @@ longTest('a node runs the etcd of the image, also in a new container after a kil
   const first = await Container.start(t, options, ['node', '--name', 'one'])
   await first.ready()
   await first.exec('fastify-seata', 'cluster', 'set', 'maxTransactions=4321')
+  t.regex(await first.exec('fastify-seata', 'backup', '/tmp/backup'), /^Wrote/m)
   await first.kill()
   const second = await Container.start(t, options, ['node', '--name', 'one'])
   await second.ready()

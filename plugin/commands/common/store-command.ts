@@ -3,6 +3,7 @@ import type { Defer } from '../../managed-etcd/folder-store.ts'
 import { invalid } from '../../system/invalid.ts'
 import { type Arguments, loadArguments, readArguments } from './arguments.ts'
 import type { Command } from './command.ts'
+import { type ContainerServer, serverOfContainer } from './container.ts'
 
 export type Flags = Readonly<Record<string, string | true>>
 
@@ -20,14 +21,28 @@ export function withStoreOptions(command: Command, description: string, cluster?
   return command
 }
 
-/** Finds the store as a server does, but has no default: a backup of the wrong store would go unnoticed. */
+/**
+ * Finds the store as a server does. A backup of the wrong store would go unnoticed, so the default counts only in a
+ * container whose server is known to use it.
+ */
 export async function findStore(flags: Flags, env: NodeJS.ProcessEnv): Promise<Arguments> {
   const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)
   const ofNode = readArguments('node', args, env)
+  const server = serverOfContainer()
+  if (server && server.command !== 'gateway' && !namesOtherStore(flags, env, server)) {
+    const own = await loadArguments(server.command, [...server.args, ...args], env)
+    return { ...own, given: { kv: own.config.kv, ...own.given }, config: { ...ofNode.config, ...own.config } }
+  }
   // Only `start` takes its store from the settings of Seata's server.
   const options = 'kv' in ofNode.given || flags.stores ? ofNode : await loadArguments('start', args, env)
-  if (!('kv' in options.given)) throw invalid('name the store with --kv or SEATA_KV')
-  return { ...options, config: { ...ofNode.config, ...options.config } }
+  if ('kv' in options.given) return { ...options, config: { ...ofNode.config, ...options.config } }
+  const orNode = server?.command === 'gateway' ? ", or run this in a node's container: a gateway has no store" : ''
+  throw invalid(`name the store with --kv or SEATA_KV${orNode}`)
+}
+
+function namesOtherStore(flags: Flags, env: NodeJS.ProcessEnv, { variables }: ContainerServer): boolean {
+  const isChanged = (name: string) => name in env && !variables.includes(`${name}=${env[name]}`)
+  return ['kv', 'stores', 'config', 'cluster'].some((key) => key in flags || isChanged(`SEATA_${key.toUpperCase()}`))
 }
 
 /** The same for commands that work on stored data. */

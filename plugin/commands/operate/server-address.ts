@@ -2,6 +2,7 @@
 import { requestPeer } from '../../../gateway/http/peer-fetch.ts'
 import { formatAddress, parseAddress } from '../../../tc-core/base/address.ts'
 import { fieldsOf, reasonOf } from '../../../tc-core/base/http-client.ts'
+import { serverOfContainer } from '../common/container.ts'
 import { type Credentials, headersOf } from './credentials.ts'
 import { send, urlAt } from './requests.ts'
 
@@ -43,12 +44,14 @@ export function serverOf(
   return () => (found ??= find())
 }
 
-/** Where a server with these variables and their files listens. In a container, commands share both with the server. */
+/** Where the server of this container listens, or else a server with these variables and their files. */
 async function configuredAddresses(env: NodeJS.ProcessEnv, usual: readonly string[]): Promise<string[]> {
   const { readArguments } = await import('../common/arguments.ts')
   try {
+    const { command = 'start', args = [] } = serverOfContainer() ?? {}
     // The store does not matter here, and that of a node may not suit `start`.
-    const { host, httpPort, sources } = readArguments('start', ['--kv=memory:', '--peers=false'], env).config
+    const anyStore = command === 'start' ? ['--kv=memory:', '--peers=false'] : []
+    const { host, httpPort, sources } = readArguments(command, [...args, ...anyStore], env).config
     const ports = 'httpPort' in sources ? [httpPort] : usual.map((address) => parseAddress(address)!.port)
     return ports.filter(Boolean).map((port) => formatAddress({ host: LOOPBACK_OF.get(host) ?? host, port }))
   } catch {
