@@ -23,8 +23,8 @@ interface Absence {
   readonly rows: number
   /** It was spread, and had at least about its first rate. */
   hasKeptUp: boolean
-  /** It is spread and in demand, but has been worse off all the time. */
-  isInVain: boolean
+  /** It is spread and in demand, but has been worse off all the time. Null until this node has judged that. */
+  isInVain: boolean | null
   /** Since when one node could carry it. */
   fitsSince: number | null
   endedAt: number | null
@@ -45,6 +45,7 @@ export class Homecoming {
       if (known) ended.delete(known)
       const absence = known?.endedAt === null ? known : this.#begin(table, now, known !== undefined)
       if (absence.table !== table) Object.assign(absence, { table, placedAt: now, fitsSince: null })
+      if (table.move?.to.length && !absence.hasKeptUp) absence.isInVain = null
       if (samples.length > 0 && !table.move) judge(absence, now, samples, state)
       return absence
     })
@@ -55,7 +56,7 @@ export class Homecoming {
 
   #begin(table: PlacedTable, placedAt: number, isRepeated: boolean): Absence {
     const rows = rowsOf(table, this.#lastLoads.values()) / rateOf(table, this.#lastLoads.values())
-    return { table, placedAt, isRepeated, rows, hasKeptUp: false, isInVain: false, fitsSince: null, endedAt: null }
+    return { table, placedAt, isRepeated, rows, hasKeptUp: false, isInVain: null, fitsSince: null, endedAt: null }
   }
 
   #find(table: TableName): Absence | undefined {
@@ -69,7 +70,9 @@ export class Homecoming {
 
   /** Whether spreading has lately slowed the table down, as it does if the nodes share their cores. */
   wasSpreadInVain(table: TableName): boolean {
-    return this.#find(table)?.isInVain === true
+    const absence = this.#find(table)
+    // Another node may have sent it home before this one had enough samples.
+    return absence !== undefined && (absence.isInVain ?? absence.endedAt !== null)
   }
 
   /** Why the table should go home now, for people; null if it stays. */
@@ -102,9 +105,9 @@ function judge(absence: Absence, now: number, samples: readonly Sample['loads'][
   const isLight = samples.every((loads) => costOf(table, loads) < settingsOf(state.settings).spreadAbove)
   const fits = isQuiet || (isSpreadForNodes(table, state) && (isSlower || isLight))
   absence.fitsSince = fits ? (absence.fitsSince ?? now) : null
-  if (table.homes.length < 2) return
-  absence.hasKeptUp ||= !isSlower
-  absence.isInVain = !absence.hasKeptUp && !isQuiet
+  const isSpread = table.homes.length > 1
+  absence.hasKeptUp ||= isSpread && !isSlower
+  absence.isInVain = isSpread && !absence.hasKeptUp && !isQuiet
 }
 
 /** What all nodes together spend on a table (percent of one node). */
