@@ -137,7 +137,7 @@ export class ClientSession {
       owner.waiting -= this.#inFlight
       this.#inFlight = 0
       this.#setHeld(0)
-      this.#postponed.clear()
+      this.#postponed.clear(owner.now())
       owner.closed(this)
     })
   }
@@ -158,7 +158,7 @@ export class ClientSession {
 
   /** Input may be waiting that has not been looked at. */
   get isBehind(): boolean {
-    return this.paused || this.#postponed.bytes !== null
+    return this.paused || this.#postponed.isWaiting
   }
 
   /** Adds requests that wait for an answer. */
@@ -223,8 +223,8 @@ export class ClientSession {
   #onData(chunk: Buffer): void {
     if (this.closed) return
     this.#owner.traffic.bytesIn += chunk.length
-    if (!this.#postponed.bytes) return this.#read(chunk)
-    if (!this.#ignoresInput) this.#postponed.append(chunk)
+    if (!this.#postponed.isWaiting) return this.#read(chunk)
+    if (!this.#ignoresInput) this.#postponed.add(chunk)
     this.#adjustReading()
   }
 
@@ -235,17 +235,17 @@ export class ClientSession {
     this.receivedAt = this.#owner.now()
     this.receivedAtExact = exactNow()
     const turn = this.#turnBytes
-    const isMuch = chunk.length > turn
+    const isMuch = !this.#postponed.isWaiting && chunk.length > turn
+    if (isMuch) this.#postponed.add(chunk.subarray(turn))
     this.#work = 0
     const { traffic } = this.#owner
     const framesBefore = traffic.framesIn
     this.#push(isMuch ? chunk.subarray(0, turn) : chunk)
-    if (this.closed || !(isMuch || this.#reader.paused)) this.#postponed.clear()
+    if (this.closed || (this.#postponed.bytes === 0 && !this.#reader.paused)) this.#postponed.clear(this.receivedAt)
     else {
-      this.#postponed.set(
-        isMuch ? chunk.subarray(turn) : NO_BYTES,
+      this.#postponed.wait(
         this.receivedAt,
-        (traffic.framesIn - framesBefore) / turn
+        (traffic.framesIn - framesBefore) / (isMuch ? turn : Math.max(turn, chunk.length))
       )
       this.#owner.defer(this.#readPostponed)
     }
@@ -265,7 +265,7 @@ export class ClientSession {
   }
 
   readonly #readPostponed = () => {
-    if (this.#postponed.bytes) this.#read(this.#postponed.bytes)
+    if (this.#postponed.isWaiting) this.#read(this.#postponed.take(this.#turnBytes))
   }
 
   /** Handles input of a former turn of the event loop, unless the connection is closed. A fault of ours closes it, and affects no other client. */

@@ -1,8 +1,8 @@
 // The input of a connection that waits until others have had their turn.
 //
 // A process that is gateway and node is overloaded before many requests are in progress: the excess stays in the
-// sockets, where commits wait behind ever more begins. So the gateway takes in some input ahead of its turn, and counts
-// it among the waiting requests.
+// sockets, where commits wait behind ever more begins. So if a connection stays behind, the gateway takes in some of its
+// input early, and counts that among the waiting requests.
 
 /** Of all connections together. */
 export interface ReadAhead {
@@ -10,19 +10,24 @@ export interface ReadAhead {
   requests: number
 }
 
-export const MAX_READ_AHEAD_BYTES = 2 * 1024 * 1024
-/** A queue counts when it has not been empty for this long (ms). A shorter one is a batch, and no overload. */
-export const STANDING_MS = 1_000
-/** Such a queue is worked off in so many turns, so that the requests of all connections wait equally long. */
+const MAX_READ_AHEAD_BYTES = 2 * 1024 * 1024
+/** A queue stands when it has lasted this long without such a break (ms). A shorter one is a batch, and no overload. */
+const STANDING = { ms: 1_000, breakMs: 250 }
+/** A standing queue is worked off in so many turns, so that the requests of all connections wait equally long. */
 const TURNS = 8
 const MAX_TURN_BYTES = 32 * 1024
 
 export class PostponedInput {
-  bytes: Buffer | null = null
-  /** About how many requests it has; 0 until it counts. */
+  /** The connection waits for another turn. */
+  isWaiting = false
+  /** About how many requests it has; 0 unless the queue stands. */
   requests = 0
+  bytes = 0
   readonly #all: ReadAhead
+  readonly #chunks: Buffer[] = []
+  #isStanding = false
   #since = 0
+  #emptiedAt = Number.NEGATIVE_INFINITY
 
   constructor(all: ReadAhead) {
     this.#all = all
@@ -30,30 +35,48 @@ export class PostponedInput {
 
   /** Further input has to stay in the socket. */
   get isFull(): boolean {
-    return this.bytes !== null && this.#all.bytes >= MAX_READ_AHEAD_BYTES
+    return this.isWaiting && (!this.#isStanding || this.#all.bytes >= MAX_READ_AHEAD_BYTES)
   }
 
   /** The least that the next turn should read. */
   get turnBytes(): number {
-    return this.requests === 0 ? 0 : Math.min(MAX_TURN_BYTES, Math.floor(this.bytes!.length / TURNS))
+    return this.#isStanding ? Math.min(MAX_TURN_BYTES, Math.floor(this.bytes / TURNS)) : 0
+  }
+
+  add(chunk: Buffer): void {
+    this.#chunks.push(chunk)
+    this.#count(this.bytes + chunk.length, this.requests)
+  }
+
+  /** Removes and returns the first bytes. */
+  take(most: number): Buffer {
+    const length = Math.min(most, this.bytes)
+    let [count, bytes] = [0, 0]
+    while (bytes < length) bytes += this.#chunks[count++]!.length
+    const taken = this.#chunks.splice(0, count)
+    if (bytes > length) this.#chunks.unshift(taken.at(-1)!.subarray(length - bytes))
+    this.#count(this.bytes - length, this.requests)
+    return count === 1 ? taken[0]!.subarray(0, length) : Buffer.concat(taken, length)
   }
 
   /** @param framesPerByte in the input that was read last */
-  set(rest: Buffer, now: number, framesPerByte: number): void {
-    if (!this.bytes) this.#since = now
-    this.#replace(rest, now - this.#since < STANDING_MS ? 0 : Math.floor(rest.length * framesPerByte))
+  wait(now: number, framesPerByte: number): void {
+    if (!this.isWaiting && now - this.#emptiedAt >= STANDING.breakMs) this.#since = now
+    this.isWaiting = true
+    this.#isStanding = now - this.#since >= STANDING.ms
+    this.#count(this.bytes, this.#isStanding ? Math.floor(this.bytes * framesPerByte) : 0)
   }
 
-  append(chunk: Buffer): void {
-    this.#replace(Buffer.concat([this.bytes!, chunk]), this.requests)
+  clear(now: number): void {
+    if (!this.isWaiting && this.bytes === 0) return
+    this.isWaiting = false
+    this.#emptiedAt = now
+    this.#chunks.length = 0
+    this.#count(0, 0)
   }
 
-  clear(): void {
-    if (this.bytes) this.#replace(null, 0)
-  }
-
-  #replace(bytes: Buffer | null, requests: number): void {
-    this.#all.bytes += (bytes?.length ?? 0) - (this.bytes?.length ?? 0)
+  #count(bytes: number, requests: number): void {
+    this.#all.bytes += bytes - this.bytes
     this.#all.requests += requests - this.requests
     this.bytes = bytes
     this.requests = requests

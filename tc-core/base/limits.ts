@@ -56,7 +56,7 @@ export const BRANCH_ID_GAP = 2 ** 24
  * Further calls are queued.
  */
 export const MAX_CALLS_PER_RESOURCE = 512
-/** Length of such a queue at which that application gets no new branches for that resource. */
+/** With so many calls in such a queue, or being retried, that application gets no new branches for that resource. */
 export const MAX_CALLS_IN_LINE = 10_000
 /** Requests of a fragment that wait for the homes of their rows. Further requests are refused. */
 export const MAX_WAITING_FOR_HOMES = 20_000

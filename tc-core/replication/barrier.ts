@@ -25,6 +25,8 @@ import { saveTerms } from './terms.ts'
 /** Records that are deleted at once. Appends wait meanwhile. Over a network, a call costs more than its keys. */
 const TRIM_BATCH = { embedded: 32, remote: 128 }
 const TRIM_PAUSE_MS = 2
+/** The progress is saved after so many deletions, so that the next leader does not begin again. */
+const HINT_EVERY = 32
 /** The share of a trim that its records stand for. The rest is for the chunks. */
 const RECORDS_SHARE = 0.8
 /** Records that are looked at in one go when a new leader searches for lead records. */
@@ -132,14 +134,19 @@ async function learnManifests(log: LogContext): Promise<void> {
  * interrupted trim is harmless.
  */
 export async function trim(log: LogContext, pace: Pace = AT_ONCE): Promise<void> {
-  const { position, keys } = log
+  const { position } = log
   // A replica does not know the lead records after its own index.
   await deleteRecords(log, Math.min(position.snapshot, position.index), pace)
   if (log.abandoned()) return
   position.leads = position.leads.filter((index) => index > position.trimmed)
   await sweep(log, pace)
+  await pace(() => saveHint(log))
+}
+
+function saveHint(log: LogContext): Promise<void> {
+  const { position, keys } = log
   const hint = encodeHint({ k: position.manifest, trimmed: position.trimmed })
-  await pace(() => retryBelowSnapshot(log, () => log.lane.set(keys.hint, hint)))
+  return retryBelowSnapshot(log, () => log.lane.set(keys.hint, hint))
 }
 
 async function deleteRecords(log: LogContext, upTo: number, pace: Pace = AT_ONCE): Promise<void> {
@@ -155,6 +162,7 @@ async function deleteRecords(log: LogContext, upTo: number, pace: Pace = AT_ONCE
     const done = (RECORDS_SHARE * (position.trimmed - from)) / (upTo - from)
     await pace(() => retryBelowSnapshot(log, (cover) => lane.delete(gone, cover)), done)
     position.trimmed = last
+    if ((last - from) % (HINT_EVERY * batch) === 0) await saveHint(log)
     await log.sleep(TRIM_PAUSE_MS)
     if (log.abandoned()) return
   }

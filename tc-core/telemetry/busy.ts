@@ -27,12 +27,12 @@ function cpuTimes(): CpuTimes {
  * Returns a function that says how much of its core, or of its CPU limit, the process has used since the last call
  * (percent). Unlike the time at work, this leaves out the waiting for a core that other programs use.
  */
-export function measureCpu(cores: number = cpuLimit(), read: () => CpuTimes = cpuTimes): () => number {
+export function measureCpu(cores: () => number = cpuLimit, read: () => CpuTimes = cpuTimes): () => number {
   let last = read()
   return () => {
     const before = last
     last = read()
-    const used = Math.max(last.main - before.main, (last.all - before.all) / cores)
+    const used = Math.max(last.main - before.main, (last.all - before.all) / cores())
     return Math.round((100 * used) / Math.max(1, last.at - before.at))
   }
 }

@@ -14,8 +14,8 @@ function readOrEmpty(path: string): string {
 export function cpuLimit(read: (path: string) => string = readOrEmpty): number {
   const [, own = '/'] = /^0::(\/.*)$/m.exec(read('/proc/self/cgroup')) ?? []
   const version1 = ['quota', 'period'].map((name) => read(`/sys/fs/cgroup/cpu/cpu.cfs_${name}_us`)).join(' ')
-  const limits = [version1, read('/sys/fs/cgroup/cpu.max'), read(posix.join('/sys/fs/cgroup', own, 'cpu.max'))]
-  return Math.min(...limits.map(coresIn))
+  const groups = own.split('/').map((_, depth, names) => posix.join('/sys/fs/cgroup', ...names.slice(0, depth + 1)))
+  return Math.min(...[version1, ...groups.map((group) => read(`${group}/cpu.max`))].map(coresIn))
 }
 
 function coresIn(limit: string): number {

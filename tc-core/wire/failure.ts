@@ -35,7 +35,7 @@ export function failureIn(result: Buffer, dialect: Dialect, version: number): Fa
   const message = msg.read(r, dialect)
   const exception = exceptionName(r.left > 0 ? r.u8() : 0, version)
   if (message.startsWith(STORE_UNAVAILABLE)) return { exception, message, code: 'SEATA_STORE_UNAVAILABLE' }
-  if (message.startsWith(RM_BEHIND)) return { exception, message, code: 'SEATA_RM_BEHIND' }
+  if (isBacklog(message)) return { exception, message, code: 'SEATA_RM_BEHIND' }
   const [, home, isDown] = ABSENT_HOME.exec(message) ?? []
   if (home)
     return {
@@ -46,6 +46,10 @@ export function failureIn(result: Buffer, dialect: Dialect, version: number): Fa
     }
   const isFull = message.replace(/\d+/, '') === TOO_MANY_TRANSACTIONS
   return { exception, message, code: isFull ? 'SEATA_TOO_MANY_TRANSACTIONS' : undefined }
+}
+
+export function isBacklog(message: string): boolean {
+  return message.startsWith(RM_BEHIND)
 }
 
 export function isLockConflict(exception: ExceptionName | undefined): boolean {

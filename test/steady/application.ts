@@ -22,7 +22,7 @@ export class Application {
   tables = 1
   /** So many transactions begin in each second, however many are waiting. */
   rate = 0
-  serve = (answer: () => void) => answer()
+  serve = (answer: (failure?: number) => void) => answer()
   readonly #name: string
   readonly #machine: Machine
   readonly #addresses: readonly Address[]
@@ -44,10 +44,10 @@ export class Application {
   }
 
   #connect(type: number, applicationId: string): Client[] {
-    const serve = (answer: () => void) =>
-      this.serve(() => {
-        this.owed--
-        answer()
+    const serve: typeof this.serve = (answer) =>
+      this.serve((failure) => {
+        if (!failure) this.owed--
+        answer(failure)
       })
     return this.#addresses.map((address) => {
       const client = connect(this.#machine, address, serve)

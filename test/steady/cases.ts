@@ -23,6 +23,8 @@ type Row = [trouble: troubles.Trouble, slowness: number, ...sites: (keyof typeof
 
 const ROWS: Record<string, Row> = {
   'a service is slow': [troubles.slowService, 1, 'peers', 'cluster'],
+  'a service fails': [troubles.failingService, 1, 'cluster', 'peers'],
+  'a service is slow while its callers wait': [troubles.waitingCallers, 1, 'one peer', 'peers'],
   'a service hangs': [troubles.hangingService('AT'), 1, 'cluster', 'peers'],
   'a service hangs while its callers wait': [troubles.hangingService('TCC'), 1, 'peers', 'cluster'],
   'a service returns to rollbacks': [troubles.backlog(GlobalRollback.code, true), 1, 'cluster', 'peers'],
@@ -42,6 +44,7 @@ const ROWS: Record<string, Row> = {
   'the only fragment is saturated': [troubles.saturation('TCC', 1.1), 50, 'peers'],
   'a fivefold burst': [troubles.burst(), 15, 'peers', 'one peer', 'cluster', 'six nodes'],
   'a fivefold burst on shared cores': [troubles.burst(() => new SharedCores(2, 3)), 10, 'cluster', 'peers'],
+  'a fivefold burst of TCC': [troubles.burst(undefined, 'TCC'), 15, 'peers', 'cluster'],
   'snapshots are due': [troubles.dueSnapshots, 1, 'cluster', 'peers', 'one fragment', '64 fragments'],
   'the quota is small': [troubles.smallQuota, 1, 'cluster', 'one fragment', '64 fragments']
 }

@@ -3,6 +3,7 @@ import { mock } from 'node:test'
 import test from 'ava'
 import { PostponedInput } from '../../gateway/clients/postponed-input.ts'
 import { Homecoming } from '../../tc-core/cluster/automation/homecoming.ts'
+import { Retried } from '../../tc-core/core/model/retried.ts'
 import { Calls } from '../../tc-core/core/step/calls.ts'
 import { Progress } from '../../tc-core/core/step/progress.ts'
 import { TurnLimit } from '../../tc-core/link/turn-limit.ts'
@@ -40,6 +41,11 @@ const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: s
     'cluster: a service hangs',
     'the backlog is bounded'
   ],
+  'retried branches are no backlog': [
+    () => mock.method(Retried.prototype, 'add', () => {}),
+    'cluster: a service fails',
+    'the backlog is bounded'
+  ],
   'a table stays spread': [
     () => mock.method(Homecoming.prototype, 'reasonFor', () => null),
     'six nodes: the nodes share three cores',
@@ -57,9 +63,9 @@ const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: s
   ],
   'input waits in the sockets': [
     () => {
-      const { set } = PostponedInput.prototype
-      mock.method(PostponedInput.prototype, 'set', function (this: PostponedInput, rest: Buffer, now: number) {
-        set.call(this, rest, now, 0)
+      const { wait } = PostponedInput.prototype
+      mock.method(PostponedInput.prototype, 'wait', function (this: PostponedInput, now: number) {
+        wait.call(this, now, 0)
       })
     },
     'one peer: a fivefold burst',

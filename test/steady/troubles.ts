@@ -1,6 +1,7 @@
 // Plants one trouble in a site, and demands that it stays as small as it is.
 import { DEFAULT_SNAPSHOTS } from '../../tc-core/base/defaults.ts'
-import { MAX_CALLS_IN_LINE } from '../../tc-core/base/limits.ts'
+import { DEFAULT_LIMITS, MAX_CALLS_IN_LINE } from '../../tc-core/base/limits.ts'
+import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
 import { type Cores, OWN_CORE } from '../bench/scale/cores.ts'
 import { type Setup, Site } from './site.ts'
 import type { Verdict } from './verdict.ts'
@@ -55,6 +56,20 @@ export const slowService = ofService(async (site) => {
   site.shop.rate = 2_000
   await site.pass(12)
 }, BOUND)
+
+export const failingService = ofService(async (site) => {
+  site.shop.serve = (answer) => answer(BranchStatus.PhaseTwo_CommitFailed_Retryable)
+  site.shop.rate = 4_000
+  await site.pass(5)
+}, BOUND)
+
+/** Their commits must not fill `maxWaiting`, which would also stop the shop's transactions that do not need the service. */
+export const waitingCallers = ofService(async (site) => {
+  site.shop.slowDown(100)
+  Object.assign(site.shop, { mode: 'TCC', rate: 400 })
+  await site.pass(40)
+  site.shop.mode = 'AT'
+}, DEFAULT_LIMITS.maxWaiting)
 
 export const hangingService = (mode: 'AT' | 'TCC'): Trouble =>
   ofService(async (site) => {
@@ -145,10 +160,11 @@ export const saturation = (mode: 'AT' | 'TCC', gain: number): Trouble =>
   )
 
 export const burst =
-  (cores?: () => Cores): Trouble =>
+  (cores?: () => Cores, mode: 'AT' | 'TCC' = 'AT'): Trouble =>
   (setup, verdict) =>
     Site.run(setup, async (site) => {
       const { shop, bystander, terms } = site
+      shop.mode = mode
       const shared = cores?.() ?? OWN_CORE
       for (const machine of site.machines) machine.cores = shared
       const capacity = await usualRate(site, 2 * CALLERS)

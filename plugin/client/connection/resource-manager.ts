@@ -1,6 +1,7 @@
 // The RM of a client: its resources, and its requests to the coordinator.
 import type { ExceptionName } from '../../../tc-core/base/errors.ts'
 import type { MessageOf } from '../../../tc-core/base/schema.ts'
+import { isBacklog } from '../../../tc-core/wire/failure.ts'
 import {
   BranchRegister,
   type BranchRegisterResult,
@@ -139,7 +140,8 @@ export class ResourceManager implements Resources {
     }
     const { exception, msg } = answer
     if (exception === undefined) return answer
-    const code = (!STORE_FAILED.test(msg) && CERTAIN_FAILURES[exception]) || 'SEATA_NO_ANSWER'
+    const certain = isBacklog(msg) ? 'SEATA_UNAVAILABLE' : CERTAIN_FAILURES[exception]
+    const code = (!STORE_FAILED.test(msg) && certain) || 'SEATA_NO_ANSWER'
     const cause = Object.assign(new Error(msg), { code: exception })
     const hint = exception === 'GlobalTransactionNotExist' ? OTHER_COORDINATOR : ''
     throw new SeataError(code, `the coordinator answered ${exception}: ${msg}${hint}`, { xid: request.xid, cause })

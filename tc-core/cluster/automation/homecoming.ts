@@ -11,6 +11,8 @@ import { rateOf, rowsOf } from './work.ts'
 /** Shares of the rate that one node carried when the table left it: a quiet table, and one that is worse off. */
 const QUIET = 0.25
 const SLOWER = 0.9
+/** Homes that are so busy (percent) have all the demand that they can take, and must reach more than that rate. */
+const SATURATED = { busy: 90, gain: 1.05 }
 
 /** The time that a table spends away from its first home. Times are in ms. */
 interface Absence {
@@ -21,13 +23,15 @@ interface Absence {
   readonly isRepeated: boolean
   /** The rows of a branch before the move, after which each home counts the branch. NaN if this node has not seen it. */
   readonly rows: number
-  /** It was spread, and had at least about its first rate. */
+  /** Spreading has paid, or this node has not seen its beginning. */
   hasKeptUp: boolean
-  /** It is spread and in demand, but has been worse off all the time. Null until this node has judged that. */
+  /** It is spread and in demand, but that has never paid. Null until this node has judged that. */
   isInVain: boolean | null
   /** Since when one node could carry it. */
   fitsSince: number | null
   endedAt: number | null
+  /** Its rate was compared again after it had come home. */
+  isReviewed?: boolean
 }
 
 export class Homecoming {
@@ -49,6 +53,7 @@ export class Homecoming {
       if (samples.length > 0 && !table.move) judge(absence, now, samples, state)
       return absence
     })
+    for (const absence of ended) if (samples.length > 0 && !absence.isReviewed) review(absence, samples)
     this.#now = now
     if (state.layout.tables.every(({ move }) => !move)) this.#lastLoads = loads
     this.#absences = [...current, ...[...ended].filter((one) => now - (one.endedAt ??= now) < closeAfter * 1_000)]
@@ -56,7 +61,7 @@ export class Homecoming {
 
   #begin(table: PlacedTable, placedAt: number, isRepeated: boolean): Absence {
     const rows = rowsOf(table, this.#lastLoads.values()) / rateOf(table, this.#lastLoads.values())
-    return { table, placedAt, isRepeated, rows, hasKeptUp: false, isInVain: null, fitsSince: null, endedAt: null }
+    return { table, placedAt, isRepeated, rows, hasKeptUp: !table.move, isInVain: null, fitsSince: null, endedAt: null }
   }
 
   #find(table: TableName): Absence | undefined {
@@ -79,7 +84,7 @@ export class Homecoming {
   reasonFor(table: PlacedTable, state: ClusterState): string | null {
     const { closeAfter } = settingsOf(state.settings)
     const { fitsSince = null, isInVain, isRepeated } = this.#find(table) ?? {}
-    if (isInVain) return `its rate has fallen below the ${table.rate} branches/s that it had before`
+    if (isInVain) return `spreading has not raised its rate of ${table.rate} branches/s`
     const isCostly = isSpreadForNodes(table, state)
     // A node that has been replaced may be back soon.
     const nodes = state.named('member').length + state.named('replaced').length
@@ -106,8 +111,18 @@ function judge(absence: Absence, now: number, samples: readonly Sample['loads'][
   const fits = isQuiet || (isSpreadForNodes(table, state) && (isSlower || isLight))
   absence.fitsSince = fits ? (absence.fitsSince ?? now) : null
   const isSpread = table.homes.length > 1
-  absence.hasKeptUp ||= isSpread && !isSlower
+  const isSaturated = samples.every((loads) =>
+    table.homes.every((home) => (loads.get(home)?.busy ?? 0) >= SATURATED.busy)
+  )
+  absence.hasKeptUp ||= isSpread && (isSaturated ? rate >= SATURATED.gain * table.rate : !isSlower)
   absence.isInVain = isSpread && !absence.hasKeptUp && !isQuiet
+}
+
+/** If the rate stays low at home too, the demand has fallen, and spreading was not at fault. */
+function review(absence: Absence, samples: readonly Sample['loads'][]): void {
+  const { table } = absence
+  absence.isReviewed = true
+  if (samples.every((loads) => rateOf(table, loads.values()) < SLOWER * table.rate)) absence.isInVain = false
 }
 
 /** What all nodes together spend on a table (percent of one node). */

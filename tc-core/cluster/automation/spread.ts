@@ -49,7 +49,11 @@ export class Spread implements AutomationRule {
     if (settingsOf(state.settings).spreadAbove === 0) return sendBack(state, () => 'spreadAbove is 0')
     // Another node may have acted on the same observations.
     if (state.layout.version !== this.#version || this.#current.length === 0) return null
-    return sendBack(state, (table) => this.#homecoming.reasonFor(table, state)) ?? this.#relieve(state)
+    // A node before version 0.10 would spread the tables again at once. It sends quiet ones back itself.
+    const isMixed = [...this.#current[0]!.values()].some(({ cpu }) => cpu === undefined)
+    return (
+      sendBack(state, (table) => (isMixed ? null : this.#homecoming.reasonFor(table, state))) ?? this.#relieve(state)
+    )
   }
 
   #relieve(state: ClusterState): Proposal | null {

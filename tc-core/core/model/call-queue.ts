@@ -18,7 +18,7 @@ export interface CallQueue<Call> {
 const INTERVAL_MS = 1_000
 /**
  * In an overload, answers wait behind all requests, which takes a slow coordinator some seconds. If the window did not
- * cover that, a healthy service would get a backlog.
+ * cover that, a healthy service would get a backlog of the calls for which no caller waits.
  */
 const OVERLOAD = { seconds: 4, calls: 4_096 }
 
@@ -42,11 +42,12 @@ export function dequeue<Call>(queue: CallQueue<Call>): Call {
   return next
 }
 
-export function recordAnswer(queue: CallQueue<unknown>, now: number): void {
+/** Only for successes: an RM that has too much to do refuses calls at once. */
+export function recordAnswer(queue: CallQueue<unknown>, now: number, isAsync: boolean): void {
   queue.answers++
   if (now - queue.intervalStart < INTERVAL_MS) return
   const rate = Math.round((queue.answers * INTERVAL_MS) / (now - queue.intervalStart))
-  queue.window = Math.max(MAX_CALLS_PER_RESOURCE, rate, Math.min(OVERLOAD.seconds * rate, OVERLOAD.calls))
+  queue.window = Math.max(MAX_CALLS_PER_RESOURCE, rate, isAsync ? Math.min(OVERLOAD.seconds * rate, OVERLOAD.calls) : 0)
   queue.answers = 0
   queue.intervalStart = now
 }

@@ -1,13 +1,14 @@
 // Phase-two calls to RMs: how many are in flight, how long each may take, and which transactions wait for an RM to register.
 // phase-two.ts decides what is called, call-results.ts what an answer leads to.
 import { SlotMap } from '../../base/collections.ts'
-import { MAX_CALLS_IN_LINE } from '../../base/limits.ts'
+import { MAX_CALLS_IN_LINE, MAX_CALLS_PER_RESOURCE } from '../../base/limits.ts'
 import type { BranchCall, CallFailure } from '../../link/contract.ts'
 import { parseClientId } from '../../wire/client-id.ts'
 import { type CallQueue, dequeue, newCallQueue, recordAnswer, waitingCalls } from '../model/call-queue.ts'
 import { type Branch, Call, type Direction, type Pass, type Session } from '../model/global-session.ts'
 import type { MemoryBudget } from '../model/memory-budget.ts'
 import type { Release } from '../model/release.ts'
+import { Retried } from '../model/retried.ts'
 import type { Timers } from '../model/timers.ts'
 import type { Outputs } from './outputs.ts'
 import type { Settings } from './settings.ts'
@@ -16,6 +17,8 @@ import type { Settings } from './settings.ts'
 const RETRY_FACTOR = 4
 /** That delay doubles with each retry, at most this many times. */
 const MAX_DOUBLINGS = 3
+/** A queue is too long if a caller has waited in it for this time (ms), because such callers use up `maxWaiting`. */
+const MAX_QUEUED_MS = 5_000
 
 /** What calls need of the fragment. */
 interface Caller {
@@ -38,6 +41,7 @@ export class Calls {
   readonly #queues = new SlotMap<string, CallQueue<Call>>()
   /** Sessions whose last pass found no connected RM, by resource. */
   readonly #blocked = new Map<string, Set<Session>>()
+  readonly #retried = new Retried()
   #lastId = 0
   /** Calls that wait in a queue or are in flight. */
   size = 0
@@ -48,8 +52,23 @@ export class Calls {
 
   /** Backpressure: whether so many calls wait for these RMs that they should get no new work. */
   hasBacklog(resourceId: string, applicationId: string): boolean {
-    const queue = this.size >= MAX_CALLS_IN_LINE && this.#queues.get(keyOf(resourceId, applicationId))
-    return !!queue && waitingCalls(queue) >= MAX_CALLS_IN_LINE
+    if (this.size + this.#retried.size <= MAX_CALLS_PER_RESOURCE) return false
+    const key = keyOf(resourceId, applicationId)
+    const queue = this.#queues.get(key)
+    if (Math.max(this.#retried.countOf(key), queue ? waitingCalls(queue) : 0) >= MAX_CALLS_IN_LINE) return true
+    const next = queue?.waiting[queue.head]
+    return !!next?.pass?.waiting.length && this.#f.now - next.sentAt >= MAX_QUEUED_MS
+  }
+
+  /** The call has failed. Its branch counts towards the backlog until it is done. */
+  willRetry({ branch, session, queue, pass }: Call): void {
+    if (queue && pass && session.pass === pass && !this.#f.memory.isShort)
+      this.#retried.add(branch ?? session, queue.key)
+  }
+
+  /** Only an operator can end the transaction, so it is no work that its services could catch up on. */
+  stopRetries(session: Session): void {
+    for (const called of [session, ...session.branches]) this.#retried.delete(called)
   }
 
   /** Until when a branch must not be called, because an RM may still be at work on it (Unix ms); 0: it may be called now. */
@@ -105,6 +124,7 @@ export class Calls {
     this.size++
     if (queue.inFlight < queue.window) return this.#send(call, queue)
     call.isWaiting = true
+    if (call.sent === 0) call.sentAt = this.#f.now
     queue.waiting.push(call)
   }
 
@@ -131,9 +151,9 @@ export class Calls {
   }
 
   /** The RM has answered: the call is over, however late that is. Returns whether a pass waits for the answer. */
-  finish(call: Call): boolean {
+  finish(call: Call, isDone: boolean): boolean {
     this.#remove(call)
-    return this.#leave(call, true)
+    return this.#leave(call, isDone)
   }
 
   /** The call could not be delivered, or its connection broke. Returns whether a pass waits for the answer. */
@@ -160,7 +180,7 @@ export class Calls {
   }
 
   /** Makes room for the next call of the queue. Returns whether a pass waits for this one. */
-  #leave(call: Call, isAnswered: boolean): boolean {
+  #leave(call: Call, isDone: boolean): boolean {
     const { queue, pass } = call
     call.pass = null
     // A waiting call stays in the queue, and #sendNext skips it.
@@ -169,7 +189,7 @@ export class Calls {
       call.queue = null
       this.size--
       queue.inFlight--
-      if (isAnswered) recordAnswer(queue, this.#f.now)
+      if (isDone) recordAnswer(queue, this.#f.now, pass?.parallel === true)
       this.#sendNext(queue)
       if (queue.inFlight === 0) this.#queues.delete(queue.key)
     }
@@ -212,6 +232,7 @@ export class Calls {
 
   /** The branch is done: a later answer to its call is ignored. */
   drop(called: Called): void {
+    this.#retried.delete(called)
     const { call } = called
     if (!call) return
     this.#remove(call)

@@ -26,12 +26,13 @@ const tookOf = (f: Context, { sentAt }: Call) => Math.max(0, (f.now - sentAt) | 
 
 function finish(f: Context, call: Call, branchStatus: number, text: string): void {
   const { session, branch, request } = call
-  if (branchStatus !== DONE[request.kind]) noteFailure(f, call, 'answer', branchStatus, text)
+  const isDone = branchStatus === DONE[request.kind]
+  if (!isDone) noteFailure(f, call, 'answer', branchStatus, text)
   else if (branch) {
     branch.until = f.now - session.beginTime
     branch.took = tookOf(f, call)
   }
-  const isAwaited = f.calls.finish(call)
+  const isAwaited = f.calls.finish(call, isDone)
   if (branch) {
     if (isAwaited) answered(f, session, branch, branchStatus)
     else answeredLate(f, session, branch, request.kind, branchStatus)
@@ -58,6 +59,7 @@ export function callTimedOut(f: Context, call: Call): void {
 
 function noteFailure(f: Context, call: Call, kind: 'answer' | 'no-answer', status: number, text: string): void {
   const { session, branch } = call
+  f.calls.willRetry(call)
   note(f, session, kind, { branchId: branch?.branchId ?? 0n, status, text, took: tookOf(f, call) })
   // Most rollbacks end with the first attempt, before anybody asks for the reason.
   if (session.notes!.attempts++ === 0) logCause(f, session)

@@ -65,6 +65,7 @@ export function giveUp(f: Context, session: Session, status: number): void {
   const { pass } = session
   session.pass = null
   f.timers.remove(session)
+  f.calls.stopRetries(session)
   // The engine of a saga may report it again and again.
   if (session.status !== status) logFailure(f, session, status)
   changeStatus(f, session, status)

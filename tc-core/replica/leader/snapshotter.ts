@@ -56,6 +56,8 @@ export class Snapshotter {
   readonly #budget: StoreBudget
   #busy = false
   #tidied = false
+  /** The progress at which this leader took over the trim of another. Its schedule has only the rest of the way. */
+  #inheritedAt = 0
   /** An earlier leader did not finish its snapshot, so the log is longer than its growth says. */
   #wasInterrupted = false
   /** When the last snapshot was taken, or this node became the leader (ms). */
@@ -108,8 +110,9 @@ export class Snapshotter {
     const { log, policy } = this.#options
     const [from, to] = SCHEDULE[job]
     const factor = () => scale * ((policy.room?.() ?? AMPLE_ROOM_BYTES) < AMPLE_ROOM_BYTES ? SMALL_STORE : 1)
-    return (step, done = 1) =>
-      this.#budget.spend(log, () => this.#progress >= factor() * (from + done * (to - from)), step)
+    const lateAt = (done: number) =>
+      this.#inheritedAt + (1 - this.#inheritedAt) * factor() * (from + done * (to - from))
+    return (step, done = 1) => this.#budget.spend(log, () => this.#progress >= lateAt(done), step)
   }
 
   /**
@@ -127,6 +130,7 @@ export class Snapshotter {
     const { log, clock, logger, recorder, policy, protocol, onFailure } = this.#options
     this.#busy = true
     this.#wasInterrupted = false
+    this.#inheritedAt = 0
     this.#at = clock.steady()
     // Keep the current term: a transfer record may raise it before the snapshot is saved.
     const { term } = log.position
@@ -207,6 +211,7 @@ export class Snapshotter {
 
   async #trimAlone(): Promise<void> {
     this.#busy = true
+    this.#inheritedAt = Math.min(1, this.#progress)
     try {
       await this.#trim()
       this.#wasInterrupted = this.#unsaved > 0

@@ -19,8 +19,12 @@ export interface Client {
   close(): void
 }
 
-/** @param serve does the work of phase two, and then calls `answer` */
-export function connect(runtime: Runtime, address: Address, serve = (answer: () => void) => answer()): Client {
+/** @param serve does the work of phase two, and then calls `answer`, with a status if it has failed */
+export function connect(
+  runtime: Runtime,
+  address: Address,
+  serve = (answer: (status?: number) => void) => answer()
+): Client {
   const stream = runtime.connect(address)
   const waiting = new Map<number, (answer: Message) => void>()
   const body = new Writer(512)
@@ -41,7 +45,9 @@ export function connect(runtime: Runtime, address: Address, serve = (answer: () 
     const { type, xid, branchId } = message
     const branchStatus = DONE[type]
     if (branchStatus)
-      return serve(() => send(MessageType.Response, id, { type: type + 1, resultCode: 1, xid, branchId, branchStatus }))
+      return serve((status = branchStatus) =>
+        send(MessageType.Response, id, { type: type + 1, resultCode: 1, xid, branchId, branchStatus: status })
+      )
     if (type === m.UndoLogDelete.code) return
     waiting.get(id)?.(message)
     waiting.delete(id)

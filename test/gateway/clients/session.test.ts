@@ -150,11 +150,11 @@ test('the requests of a client that is gone no longer count as waiting', (t) => 
 test('limit: unread requests count as waiting once they have stood for a second, and only 2 MiB are taken in', (t) => {
   const { session, owner, turn, asks, closes } = start(() => owner.traffic.framesIn++)
   asks(5_000)
-  t.deepEqual([session.waiting, session.paused], [0, false])
+  t.deepEqual([session.waiting, session.paused], [0, true])
   owner.now = () => 1_000
   turn()
   t.true(Math.abs(session.waiting - (5_000 - owner.traffic.framesIn)) < 10)
-  t.is(owner.readAhead.requests, session.waiting)
+  t.deepEqual([owner.readAhead.requests, session.paused], [session.waiting, false])
   asks(Math.ceil(2 ** 21 / request.length))
   t.true(session.paused)
   closes()

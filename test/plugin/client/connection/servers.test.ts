@@ -1,6 +1,7 @@
 // Connections: the start, the choice of a server, heartbeats, reconnects, limits, and what a server may send.
 import test from 'ava'
 import { MAX_UNSENT_BYTES } from '../../../../plugin/client/connection/connection.ts'
+import { errorMessage } from '../../../../tc-core/base/errors.ts'
 import { Compressor } from '../../../../tc-core/wire/compression/compress.ts'
 import { MAX_FRAME_BYTES } from '../../../../tc-core/wire/frame.ts'
 import { GlobalStatus, MessageType } from '../../../../tc-core/wire/messages/codes.ts'
@@ -119,6 +120,7 @@ test('a registration of a branch is never sent twice, and its error says whether
       failed('FailedToAddBranch', { msg: `TransactionException[Failed to store branch xid = ${XID} branchId = 8]` }),
       'SEATA_NO_ANSWER'
     ],
+    [failed('FailedToAddBranch', { msg: errorMessage('SEATA_RM_BEHIND', 'shop', 'stock') }), 'SEATA_UNAVAILABLE'],
     [failed('FailedToAddBranch'), 'SEATA_REFUSED']
   ] as const
   for (const [answer, code] of cases) {

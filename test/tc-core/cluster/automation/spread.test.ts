@@ -24,7 +24,7 @@ class Script {
   /** The share of its time at work in which a node has a core. */
   coreShare = 1
   /** The rate of a spread table, as a share of its rate in `rates`. */
-  gain = 1
+  gain = 1.1
   /** Requests per second at fragment 0 that lock nothing. */
   other = 0
   /** What old homes report; default: that the current moves are drained. */
@@ -114,10 +114,19 @@ test('a table that spreading has slowed down goes back at once, and is left alon
   const s = Object.assign(new Script(6), { rates: { stock: 5_000 }, gain: 0.6 })
   const events = s.samples(15)
   t.deepEqual(kinds(events), ['spread', 'moved', 'join', 'moved'])
-  t.regex(events[2]!.text, /its rate has fallen below the 5000 branches/)
+  t.regex(events[2]!.text, /has not raised its rate of 5000 branches/)
   t.deepEqual(s.samples(55), [])
   s.gain = 1.2
   t.deepEqual(kinds(s.samples(200)), ['spread', 'moved'])
+})
+
+test('a table whose demand fell just after it was spread is spread again for the next peak', (t) => {
+  const s = Object.assign(new Script(6), { rates: { stock: 5_000 } })
+  t.deepEqual(kinds(s.samples(6)), ['spread', 'moved'])
+  s.rates = { stock: 2_000 }
+  t.deepEqual(kinds(s.samples(15)), ['join', 'moved'])
+  s.rates = { stock: 5_000 }
+  t.deepEqual(kinds(s.samples(15)), ['spread', 'moved'])
 })
 
 test('a table goes back at the same rate if its nodes have got more CPU time, and at once with spreadAbove=0', (t) => {

@@ -302,6 +302,38 @@ for (const [decision, done] of [
     t.true(h.agrees)
   })
 
+slowTest('limit: branches that are retried are a backlog too, until they are done or need an operator', (t) => {
+  const h = new Harness()
+  const isRefused = () => h.register(h.begin(), BranchType.TCC).resultCode === 0
+  const owe = () => {
+    const xid = h.begin()
+    h.tcc(xid)
+    h.commit(xid)
+    h.answer(BranchStatus.PhaseTwo_CommitFailed_Retryable)
+  }
+  for (let n = 1; n < MAX_CALLS_IN_LINE; n++) owe()
+  t.false(isRefused())
+  owe()
+  t.true(isRefused())
+  h.pass(1_000)
+  t.true(isRefused())
+  h.answer(BranchStatus.PhaseTwo_CommitFailed_Unretryable)
+  t.false(isRefused())
+})
+
+test('limit: a service gets no new branch while a caller has waited in its queue for five seconds', (t) => {
+  const h = new Harness({ packed: false })
+  for (let n = 0; n <= MAX_CALLS_PER_RESOURCE; n++) {
+    const xid = h.begin()
+    h.tcc(xid)
+    h.commit(xid)
+  }
+  const after = (ms: number) => h.pass(ms) && h.register(h.begin(), BranchType.TCC).resultCode
+  t.deepEqual([after(4_999), after(1)], [1, 0])
+  h.answer(PhaseTwo_Committed)
+  t.is(after(0), 1)
+})
+
 slowTest('limit: an engine that owes too many calls gets no new saga, but its running ones go on', (t) => {
   const h = new Harness()
   const begin = { type: 1, timeout: 60_000, transactionName: '$Saga_order' }
