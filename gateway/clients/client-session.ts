@@ -70,6 +70,8 @@ export class ClientSession {
   /** The socket is not read at the moment. */
   paused = false
   closed = false
+  /** The stream has closed. The session follows when its input is read. */
+  #isGone = false
   /** When the last bytes arrived or reading was resumed (ms). */
   receivedAt: number
   /** When the last bytes arrived, with fractions (ms); 0 before the first ones. */
@@ -131,15 +133,21 @@ export class ClientSession {
     stream.on('data', (chunk: Buffer) => this.#onData(chunk))
     stream.on('drain', () => this.#adjustReading())
     stream.on('error', () => {})
-    stream.on('close', () => {
-      this.closed = true
-      // The client is gone, so its requests no longer wait.
-      owner.waiting -= this.#inFlight
-      this.#inFlight = 0
-      this.#setHeld(0)
-      this.#postponed.clear(owner.now())
-      owner.closed(this)
-    })
+    stream.on('close', () => this.#onClose())
+  }
+
+  #onClose(): void {
+    const owner = this.#owner
+    this.#isGone = true
+    // Its last rollbacks and answers may be among the input that was read ahead.
+    if (this.#postponed.isWaiting && !this.closed && !this.#ignoresInput) return owner.defer(() => this.#onClose())
+    this.closed = true
+    // The client is gone, so its requests no longer wait.
+    owner.waiting -= this.#inFlight
+    this.#inFlight = 0
+    this.#setHeld(0)
+    this.#postponed.clear(owner.now())
+    owner.closed(this)
   }
 
   get address(): string {
@@ -217,7 +225,7 @@ export class ClientSession {
 
   /** The client can be asked to commit or roll back a branch. */
   get usable(): boolean {
-    return !this.closed && !this.stuck
+    return !this.closed && !this.#isGone && !this.stuck
   }
 
   #onData(chunk: Buffer): void {
@@ -321,7 +329,7 @@ export class ClientSession {
    * nothing else gets its answer at once, and can send its next request while others are still being answered.
    */
   send(header: Header, body: Buffer): void {
-    if (this.closed) return
+    if (this.closed || this.#isGone) return
     writeFrame(this.#out.writer, header, fromSeata(header.codec, body, this.protobuf))
     const isAnswer = header.messageType === MessageType.Response
     if (isAnswer && this.#holdsAnswers) return
@@ -334,7 +342,7 @@ export class ClientSession {
   flush(): void {
     this.#flushing = false
     const bytes = this.#out.writer.pos
-    if (this.closed || bytes === 0) return
+    if (this.closed || this.#isGone || bytes === 0) return
     this.#owner.traffic.bytesOut += bytes
     this.#silentSince = null
     this.#out.flush()
@@ -374,7 +382,8 @@ export class ClientSession {
 
   destroy(resets = this.workarounds.needsReset): void {
     this.closed = true
-    if (resets && this.stream.resetAndDestroy && !('encrypted' in this.stream)) this.stream.resetAndDestroy()
+    if (resets && !this.#isGone && this.stream.resetAndDestroy && !('encrypted' in this.stream))
+      this.stream.resetAndDestroy()
     else this.stream.destroy()
   }
 

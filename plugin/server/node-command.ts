@@ -16,6 +16,7 @@ import { fragmentSettingsOf } from '../../tc-core/node/settings.ts'
 import { warmUp } from '../../tc-core/node/warm-up.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import { measureBusy, measureCpu } from '../../tc-core/telemetry/busy.ts'
+import { cpuLimit } from '../../tc-core/telemetry/cpu-limit.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { EventLog } from '../admin/events/event-log.ts'
 import { nodeApi } from '../admin/node-api.ts'
@@ -106,6 +107,7 @@ export async function openNode(
     metrics,
     busy: measureBusy(),
     cpu: measureCpu(),
+    cores: cpuLimit,
     host,
     port,
     key: wiring?.links.key ?? config.clusterKey,

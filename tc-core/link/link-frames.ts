@@ -251,6 +251,8 @@ export interface FragmentLoad {
   readonly busy: number
   /** The same without the time in which it waited for a core. Nodes before version 0.10 do not send it. */
   readonly cpu?: number
+  /** The share of a core that its CPU limit allows, at most 1. */
+  readonly cores?: number
   /** The highest number of another fragment whose transactions own rows here; -1 if there is none. */
   readonly lastGuest: number
   /** The decision that has closed the fragment, if it has no transactions and no history any more. 0: it is in use. */

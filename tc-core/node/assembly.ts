@@ -49,6 +49,8 @@ export interface ClusterNodeOptions extends NodeOptions, Pick<ReplicaOptions, 'h
   readonly busy?: () => number
   /** The same without the time in which it waited for a core. Default: it never waits. */
   readonly cpu?: () => number
+  /** Its CPU limit, to which `cpu` refers if it is below one core. Default: none. */
+  readonly cores?: () => number
   /** Default: that of this process. */
   readonly crowding?: () => Crowding
   /** Only for tests: the newest protocol that this node supports. */

@@ -80,6 +80,7 @@ export class Site {
   #startNode(machine: Machine, name: string): void {
     const { nodes, fragments = nodes ? 8 : 1, withoutAutomation } = this.#setup
     const cpu = machine.meter('cpu')
+    const cores = () => (machine.cores instanceof LimitedCore ? machine.cores.share : 1)
     const node = new ClusterNode({
       cluster: 'sim',
       name: nodes ? name : transientName(name),
@@ -90,7 +91,8 @@ export class Site {
       logger: silentLog,
       runtime: machine,
       busy: machine.meter(),
-      cpu: () => cpu() / (machine.cores instanceof LimitedCore ? machine.cores.share : 1),
+      cpu: () => cpu() / cores(),
+      cores,
       ...(withoutAutomation && { automationRules: [] })
     })
     this.nodes.push(node)

@@ -35,6 +35,8 @@ export interface AutomationOptions extends NodeParts {
   busy(): number
   /** The same without the time in which it waited for a core. */
   readonly cpu?: (() => number) | undefined
+  /** Its CPU limit. */
+  readonly cores?: (() => number) | undefined
   /** The fragments of the cluster that have too few replicas. */
   missing(): readonly MissingReplicas[]
   changesMembers(): boolean
@@ -122,6 +124,7 @@ export class Automation {
     const missing = new Map(this.#options.missing().map((one) => [one.fragment, one]))
     const busy = (this.busy = this.#options.busy())
     const cpu = Math.min(busy, this.#options.cpu?.() ?? busy)
+    const cores = Math.min(1, this.#options.cores?.() ?? 1)
     const rate = (count = 0) => Math.max(0, Math.round((count * 1000) / ms))
     this.#loads = led.map((load) => {
       const count = load.requests - (before.get(load.fragment) ?? load.requests)
@@ -132,7 +135,7 @@ export class Automation {
         rows: rate(one.rows)
       }))
       const rates = { requests: rate(count), begins: rate(load.begins), lockMessages: rate(load.lockMessages) }
-      return { ...load, ...rates, tables, busy, cpu, missing: missing.get(load.fragment) }
+      return { ...load, ...rates, tables, busy, cpu, cores, missing: missing.get(load.fragment) }
     })
     this.#options.announce({ type: Loads.code, json: JSON.stringify(this.#loads) })
   }

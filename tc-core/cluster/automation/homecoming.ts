@@ -23,6 +23,8 @@ interface Absence {
   readonly isRepeated: boolean
   /** The rows of a branch before the move, after which each home counts the branch. NaN if this node has not seen it. */
   readonly rows: number
+  /** The CPU limit of the nodes then. With a higher one, a node carries more. */
+  readonly cores: number
   /** Spreading has paid, or this node has not seen its beginning. */
   hasKeptUp: boolean
   /** It is spread and in demand, but that has never paid. Null until this node has judged that. */
@@ -61,7 +63,17 @@ export class Homecoming {
 
   #begin(table: PlacedTable, placedAt: number, isRepeated: boolean): Absence {
     const rows = rowsOf(table, this.#lastLoads.values()) / rateOf(table, this.#lastLoads.values())
-    return { table, placedAt, isRepeated, rows, hasKeptUp: !table.move, isInVain: null, fitsSince: null, endedAt: null }
+    return {
+      table,
+      placedAt,
+      isRepeated,
+      rows,
+      cores: coresIn(this.#lastLoads),
+      hasKeptUp: !table.move,
+      isInVain: null,
+      fitsSince: null,
+      endedAt: null
+    }
   }
 
   #find(table: TableName): Absence | undefined {
@@ -84,7 +96,7 @@ export class Homecoming {
   reasonFor(table: PlacedTable, state: ClusterState): string | null {
     const { closeAfter } = settingsOf(state.settings)
     const { fitsSince = null, isInVain, isRepeated } = this.#find(table) ?? {}
-    if (isInVain) return `spreading has not raised its rate of ${table.rate} branches/s`
+    if (isInVain) return 'spreading has not raised its rate'
     const isCostly = isSpreadForNodes(table, state)
     // A node that has been replaced may be back soon.
     const nodes = state.named('member').length + state.named('replaced').length
@@ -99,13 +111,18 @@ function isSpreadForNodes({ homes }: PlacedTable, { stores }: ClusterState): boo
   return homes.length > 1 && stores.count === 1
 }
 
+function coresIn(loads: Sample['loads']): number {
+  return Math.min(1, ...[...loads.values()].map(({ cores = 1 }) => cores))
+}
+
 function judge(absence: Absence, now: number, samples: readonly Sample['loads'][], state: ClusterState): void {
   const { table, rows } = absence
   const rateIn = (loads: Sample['loads']) =>
     rows > 0 ? rowsOf(table, loads.values()) / rows : rateOf(table, loads.values())
   const rate = Math.max(...samples.map(rateIn))
   const isQuiet = rate <= QUIET * table.rate
-  const isSlower = rate < SLOWER * table.rate
+  const ofOneNode = table.rate * Math.max(1, coresIn(samples[0]!) / absence.cores)
+  const isSlower = rate < SLOWER * ofOneNode
   // The first rate says too little if the node had less CPU time then than it has now.
   const isLight = samples.every((loads) => costOf(table, loads) < settingsOf(state.settings).spreadAbove)
   const fits = isQuiet || (isSpreadForNodes(table, state) && (isSlower || isLight))
@@ -114,7 +131,7 @@ function judge(absence: Absence, now: number, samples: readonly Sample['loads'][
   const isSaturated = samples.every((loads) =>
     table.homes.every((home) => (loads.get(home)?.busy ?? 0) >= SATURATED.busy)
   )
-  absence.hasKeptUp ||= isSpread && (isSaturated ? rate >= SATURATED.gain * table.rate : !isSlower)
+  absence.hasKeptUp ||= isSpread && (isSaturated ? rate >= SATURATED.gain * ofOneNode : !isSlower)
   absence.isInVain = isSpread && !absence.hasKeptUp && !isQuiet
 }
 

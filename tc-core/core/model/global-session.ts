@@ -52,7 +52,7 @@ export class Call implements Timed {
   open = 0
   /** While an answer is possible, it is not sent again before this time (Unix ms). */
   restsUntil = 0
-  /** For people: when it last left for the RM (Unix ms). */
+  /** When it last left for the RM, or before that, when it was queued (Unix ms). */
   sentAt = 0
   at = 0
   heapIndex = -1

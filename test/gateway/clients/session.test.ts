@@ -158,5 +158,7 @@ test('limit: unread requests count as waiting once they have stood for a second,
   asks(Math.ceil(2 ** 21 / request.length))
   t.true(session.paused)
   closes()
+  while (!session.closed) turn()
+  t.is(owner.traffic.framesIn, 5_000 + Math.ceil(2 ** 21 / request.length), 'all is read before the session ends')
   t.deepEqual(owner.readAhead, { bytes: 0, requests: 0 })
 })

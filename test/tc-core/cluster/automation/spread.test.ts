@@ -114,7 +114,7 @@ test('a table that spreading has slowed down goes back at once, and is left alon
   const s = Object.assign(new Script(6), { rates: { stock: 5_000 }, gain: 0.6 })
   const events = s.samples(15)
   t.deepEqual(kinds(events), ['spread', 'moved', 'join', 'moved'])
-  t.regex(events[2]!.text, /has not raised its rate of 5000 branches/)
+  t.regex(events[2]!.text, /has not raised its rate/)
   t.deepEqual(s.samples(55), [])
   s.gain = 1.2
   t.deepEqual(kinds(s.samples(200)), ['spread', 'moved'])
