@@ -14,8 +14,11 @@ const OBSOLETE = OPTIONS.filter(({ isObsolete }) => isObsolete).flatMap((option)
   variableOf(option)
 ])
 
-/** Only chance produces these: garbage collections, the kinds of open handles, and what made a trace slow. */
-const BY_CHANCE = /^nodejs_(gc_duration_seconds_|active_\w+ type )|\.cause\.values\./
+/**
+ * Only chance produces these: garbage collections, the kinds of open handles, what made a trace slow, and the latency of
+ * a store, which is unknown until it was called in four different seconds.
+ */
+const BY_CHANCE = /^nodejs_(gc_duration_seconds_|active_\w+ type )|\.cause\.values\.|\.stores\[\]\.latencyMs: /
 /** These lists may still be empty: samples come after 10 s, and events when the automation acts. */
 const FILLED_LATER = /(\/api\/v1\/rates|\/cluster\/events)$/
 const isItemField = (word: string) => word.startsWith('.items[].')
