@@ -31,6 +31,16 @@ slowTest('a flood of requests leaves other clients their turn', async (t) => {
   await eventually(() => upstream.requests.length === 20_020)
 })
 
+test('input that waits for its turn is still served when its client closes the connection', async (t) => {
+  const { upstream, client, gateway } = await start(t)
+  const c = await client()
+  upstream.on = () => {}
+  const rollback = { type: 9, xid: '10.1.1.1:8091:1', extraData: '' }
+  c.socket.end(Buffer.concat(Array.from({ length: 1_500 }, (_, i) => frameOf(rollback, { id: i + 1 }))))
+  await eventually(() => gateway.clients.sessions.size === 0)
+  t.is(upstream.requests.length, 1_500)
+})
+
 test('under overload, begins are refused to those who caused it, by connection and by application', async (t) => {
   const { upstream, client, clock } = await start(t, { maxWaiting: 100 })
   const held: LinkRequest[] = []

@@ -321,7 +321,7 @@ slowTest('limit: branches that are retried are a backlog too, until they are don
   t.false(isRefused())
 })
 
-test('limit: a service gets no new branch while a caller has waited in its queue for five seconds', (t) => {
+test('safety rule 5: a service gets no new branch while a caller has waited in its queue for five seconds', (t) => {
   const h = new Harness({ packed: false })
   for (let n = 0; n <= MAX_CALLS_PER_RESOURCE; n++) {
     const xid = h.begin()
