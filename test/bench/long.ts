@@ -21,11 +21,18 @@ export interface LongRun {
   readonly p99s: readonly (number | null)[]
 }
 
+function slowestRate(rates: readonly number[], seconds: number): number {
+  const span = Math.min(seconds, rates.length)
+  const sums = rates.slice(span - 1).map((_, from) => rates.slice(from, from + span).reduce((sum, rate) => sum + rate))
+  return Math.min(...sums) / span
+}
+
 export async function measureLong(args: string[]): Promise<void> {
   const { seconds, maxWarmup, save } = tablePart('long', args, SECONDS)
   const runs: LongRun[] = []
   const warmUps = []
-  for (const [name, side] of Object.entries(SERVERS)) {
+  // Ours runs first, so that a fault of ours shows early.
+  for (const [name, side] of Object.entries(SERVERS).reverse()) {
     const server = await side().start()
     warmUps.push(await warmServer(server, LOAD.workload, maxWarmup))
     const [rates, p99s]: [number[], (number | null)[]] = [[], []]
@@ -37,8 +44,8 @@ export async function measureLong(args: string[]): Promise<void> {
     giveTurn(server)
     const round = await runRound(server, { ...LOAD, seconds, slices: { seconds: 1, add } })
     if (round.seconds === 0) throw new Error(`${name}: ${JSON.stringify(round.errorTexts)}`)
-    runs.push({ name, round, rates, p99s })
-    console.log(`  ${name}: ${JSON.stringify(round)}`)
+    runs.unshift({ name, round, rates, p99s })
+    console.log(`  ${name}: ${JSON.stringify({ round, rates })}`)
     // Seata's group is no longer needed, so it may lose its leader.
     for (const pid of server.pids) pausable.add(pid)
     await server.stop()
@@ -47,12 +54,22 @@ export async function measureLong(args: string[]): Promise<void> {
     name,
     formatted(round.txPerSecond, 0),
     `${formatted(100 * variation(rates), 0)} %`,
-    formatted(Math.min(...rates), 0),
+    formatted(slowestRate(rates, 1), 0),
+    formatted(slowestRate(rates, 10), 0),
     formatted(round.latencyMs.p50, 1),
     formatted(round.latencyMs.p99, 1),
     String(round.errors)
   ])
-  const head = ['coordinator', 'transactions per second', 'variation', 'slowest second', 'p50, ms', 'p99, ms', 'errors']
+  const head = [
+    'coordinator',
+    'transactions per second',
+    'variation',
+    'slowest second',
+    'slowest 10 s',
+    'p50, ms',
+    'p99, ms',
+    'errors'
+  ]
   const what = `Each server ran once, for ${seconds} s. The variation is the standard deviation of the rates of all seconds, as a share of their mean.`
   save({ title: 'A long run', what, head, rows }, runs, warmUps)
 }
