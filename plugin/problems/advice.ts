@@ -17,7 +17,7 @@ export const SENTENCES = {
   locked:
     'End the session that holds the lock, or wait for it. It may be a dump, a migration, a script, or a commit that waits for a replica.',
   replies:
-    'The store or a proxy before it probably answers out of order. A lost write can then look like a won one, and decisions can be lost. Run `fastify-seata kv-check`, and remove the proxy or move to a safe store.',
+    'The store or a proxy before it probably answers out of order. A write that the store has refused can then look successful, and decisions can be lost. Run `fastify-seata kv-check`, and remove the proxy or move to a safe store.',
   'store-log': "Look this error up in the store's log and in its manual.",
   writes:
     'The store answers reads, but confirms no writes. Check its disk and its synchronous replicas, and whether a dump locks it.',

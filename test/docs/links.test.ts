@@ -58,6 +58,11 @@ test('every page that code and examples name exists', (t) => {
   for (const [file, page] of named) t.true(exists(`docs/${page}`), `${file} names ${page}`)
 })
 
+test('the headings that the types of released versions name still exist', (t) => {
+  for (const heading of ['on-call.md#send-alerts', 'hot-rows.md#a-queue-for-the-lock'])
+    t.true(exists(`docs/guides/operate/${heading}`), heading)
+})
+
 test('the index lists every page, and every picture is used', (t) => {
   const listed = ['docs/README.md', ...linksOf('docs/README.md')]
   const unlisted = PAGES.filter((page) => page.startsWith('docs/') && !listed.includes(page))

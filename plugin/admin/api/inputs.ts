@@ -65,7 +65,7 @@ const planned = {
 }
 const action = oneOf(
   ACTIONS,
-  'retry: call the RMs now, also if the transaction was given up. pause, resume: stop and continue phase two. rollback: roll back an open transaction. mark: the data were repaired by hand. give-up: nobody will repair them, and the transaction is forgotten. release: free one row'
+  'retry: call the RMs now, also if the transaction was given up. pause, resume: stop and continue phase two. rollback: roll back an undecided transaction. mark: the data were repaired by hand. give-up: nobody will repair them, and the transaction is forgotten. release: free one row'
 )
 
 export const PLAN_BODY = object({ action }, 'An action', planned)

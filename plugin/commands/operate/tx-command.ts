@@ -31,7 +31,7 @@ const SUBCOMMANDS: Readonly<Record<string, string>> = {
   retry: 'Asks the services again to commit or roll back, even if the coordinator has stopped trying.',
   pause: 'Stops asking the services to commit or roll back.',
   resume: 'Continues a paused transaction.',
-  rollback: 'Rolls back an open transaction.',
+  rollback: 'Rolls back an undecided transaction.',
   mark: 'Records that you have repaired the data by hand. It needs --outcome.',
   'give-up': 'Ends a transaction and unlocks its rows, without finishing its branches.',
   release: 'Unlocks one row of a transaction. It needs --table and --key.'
