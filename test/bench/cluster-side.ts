@@ -12,6 +12,7 @@ const NODE = ['plugin/cli.ts', 'node', '--link', '127.0.0.1:0', '--http-port', '
 const ETCD_FLAGS = [
   '--auto-compaction-mode=periodic',
   '--auto-compaction-retention=5m',
+  '--experimental-compaction-batch-limit=250',
   '--quota-backend-bytes=8589934592',
   '--snapshot-count=2000'
 ]
