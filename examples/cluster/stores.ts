@@ -46,6 +46,7 @@ async function startEtcd(programs: Programs, members: readonly Member[]): Promis
       'auto-compaction-mode': 'periodic',
       'auto-compaction-retention': '5m',
       'quota-backend-bytes': 8 * 1024 ** 3,
+      'experimental-compaction-batch-limit': 250,
       logger: 'zap',
       'log-level': 'warn'
     }

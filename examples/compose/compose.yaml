@@ -21,6 +21,8 @@ x-etcd-environment: &etcd-environment
   ETCD_AUTO_COMPACTION_MODE: periodic
   ETCD_AUTO_COMPACTION_RETENTION: 5m
   ETCD_QUOTA_BACKEND_BYTES: "8589934592"
+  # Writes wait for each batch of a compaction.
+  ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT: "250"
 
 # Without `image`, each service gets a tag of its own for the same layers. Builds that write one tag at the same time fail.
 x-seata: &seata

@@ -21,6 +21,15 @@ const TUNING = {
   'log-level': 'warn'
 }
 
+/**
+ * Writes wait for each batch of a compaction. With still smaller batches, it could fall behind a busy cluster.
+ * This is a variable because etcd 3.6 has renamed the setting: an unknown flag would stop a later etcd, and so would
+ * both names together.
+ */
+function compactionBatch(): NodeJS.ProcessEnv {
+  return process.env.ETCD_COMPACTION_BATCH_LIMIT ? {} : { ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT: '250' }
+}
+
 export function peerUrlOf(config: Config, { own }: EtcdTopology): string {
   return `${schemeOf(config)}://${own.peer}`
 }
@@ -76,7 +85,9 @@ export function environmentFor(args: readonly string[]): NodeJS.ProcessEnv {
   const flags = [...args.map((arg) => arg.slice(2).split('=')[0]!), ...OWN, ...NEVER]
   const taken = new Set(flags.map(variableOf))
   return Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => !taken.has(name) && !name.startsWith('SEATA_'))
+    Object.entries({ ...compactionBatch(), ...process.env }).filter(
+      ([name]) => !taken.has(name) && !name.startsWith('SEATA_')
+    )
   )
 }
 
