@@ -45,6 +45,7 @@ const ROWS: Record<string, Row> = {
   'a fivefold burst': [troubles.burst(), 15, 'peers', 'one peer', 'cluster', 'six nodes'],
   'a fivefold burst on shared cores': [troubles.burst(() => new SharedCores(2, 3)), 10, 'cluster', 'peers'],
   'a fivefold burst of TCC': [troubles.burst(undefined, 'TCC'), 15, 'peers', 'cluster'],
+  'a fivefold burst for a minute': [troubles.burst(undefined, 'AT', 60), 15, 'peers', 'cluster'],
   'snapshots are due': [troubles.dueSnapshots, 1, 'cluster', 'peers', 'one fragment', '64 fragments'],
   'the quota is small': [troubles.smallQuota, 1, 'cluster', 'one fragment', '64 fragments']
 }

@@ -73,7 +73,7 @@ const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: s
   ],
   'a peer prefers its own clients': [
     () => mock.getter(ClusterNode.prototype, 'isBehind', () => false),
-    'peers: a fivefold burst',
+    'peers: a fivefold burst for a minute',
     'only begins are refused'
   ],
   'housekeeping never pauses': [spendAs(true), 'cluster: snapshots are due', 'housekeeping is hardly felt'],

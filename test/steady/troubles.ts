@@ -160,7 +160,7 @@ export const saturation = (mode: 'AT' | 'TCC', gain: number): Trouble =>
   )
 
 export const burst =
-  (cores?: () => Cores, mode: 'AT' | 'TCC' = 'AT'): Trouble =>
+  (cores?: () => Cores, mode: 'AT' | 'TCC' = 'AT', duration = 20): Trouble =>
   (setup, verdict) =>
     Site.run(setup, async (site) => {
       const { shop, bystander, terms } = site
@@ -170,7 +170,7 @@ export const burst =
       const capacity = await usualRate(site, 2 * CALLERS)
       shop.setCallers(0)
       shop.rate = 5 * capacity
-      verdict.atLeast('overload does not lower the useful work', (await site.rate(20)) / capacity, 0.8)
+      verdict.atLeast('overload does not lower the useful work', (await site.rate(duration)) / capacity, 0.8)
       shop.rate = 0
       for (let seconds = 0; seconds < 30 && shop.owed > 0; seconds++) await site.pass(1)
       verdict.atMost('the backlog ends', shop.owed, 0)
