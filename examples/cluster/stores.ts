@@ -46,14 +46,15 @@ async function startEtcd(programs: Programs, members: readonly Member[]): Promis
       'auto-compaction-mode': 'periodic',
       'auto-compaction-retention': '5m',
       'quota-backend-bytes': 8 * 1024 ** 3,
-      'experimental-compaction-batch-limit': 250,
       logger: 'zap',
       'log-level': 'warn'
     }
     return programs.start(
       name,
       'etcd',
-      Object.entries(flags).map(([key, value]) => `--${key}=${value}`)
+      Object.entries(flags).map(([key, value]) => `--${key}=${value}`),
+      // Writes wait for each batch. As a flag, this would stop an etcd that no longer knows the name.
+      { ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT: '250' }
     )
   })
   const leads = async (address: string) =>
