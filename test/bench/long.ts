@@ -31,8 +31,7 @@ export async function measureLong(args: string[]): Promise<void> {
   const { seconds, maxWarmup, save } = tablePart('long', args, SECONDS)
   const runs: LongRun[] = []
   const warmUps = []
-  // Ours runs first, so that a fault of ours shows early.
-  for (const [name, side] of Object.entries(SERVERS).reverse()) {
+  for (const [name, side] of Object.entries(SERVERS)) {
     const server = await side().start()
     warmUps.push(await warmServer(server, LOAD.workload, maxWarmup))
     const [rates, p99s]: [number[], (number | null)[]] = [[], []]
@@ -44,8 +43,8 @@ export async function measureLong(args: string[]): Promise<void> {
     giveTurn(server)
     const round = await runRound(server, { ...LOAD, seconds, slices: { seconds: 1, add } })
     if (round.seconds === 0) throw new Error(`${name}: ${JSON.stringify(round.errorTexts)}`)
-    runs.unshift({ name, round, rates, p99s })
-    console.log(`  ${name}: ${JSON.stringify({ round, rates })}`)
+    runs.push({ name, round, rates, p99s })
+    console.log(`  ${name}: ${JSON.stringify(round)}`)
     // Seata's group is no longer needed, so it may lose its leader.
     for (const pid of server.pids) pausable.add(pid)
     await server.stop()
