@@ -32,6 +32,18 @@ export function succeeded(body: Buffer): boolean {
   return body[2] === ResultCode.Success
 }
 
+const ENDS: ReadonlySet<number | undefined> = new Set([
+  GlobalStatus.Committed,
+  GlobalStatus.Rollbacked,
+  GlobalStatus.TimeoutRollbacked,
+  GlobalStatus.Finished
+])
+
+/** Whether a successful result says that its transaction has ended. */
+export function tellsEnd({ globalStatus }: AnyResult): boolean {
+  return ENDS.has(globalStatus)
+}
+
 /** Whether a server refused a request because another one leads. */
 export function isNotLeader(result: AnyResult, serverVersion: number): boolean {
   return (

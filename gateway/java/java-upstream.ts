@@ -27,7 +27,7 @@ import {
 import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import { prefixOf } from '../../tc-core/wire/xid.ts'
 import { endsTransaction } from '../clients/treatment.ts'
-import { type AnyResult, answerFor, isNotLeader, statusAfterTimeout, succeeded } from './java-answer.ts'
+import { type AnyResult, answerFor, isNotLeader, statusAfterTimeout, succeeded, tellsEnd } from './java-answer.ts'
 import type { JavaCall, JavaConnection } from './java-connection.ts'
 import { JavaServer } from './java-server.ts'
 import { type JavaUrl, nameOf } from './java-url.ts'
@@ -82,6 +82,8 @@ export class JavaUpstream {
   #isServed = false
   /** When a server was reached last that had been out of reach (steady ms). Its Raft group may need some seconds to find a leader. */
   reachedAt = 0
+  /** Called before a client learns that its transaction has ended. */
+  onEnded: (xid: string) => void = () => {}
 
   constructor(options: JavaUpstreamOptions) {
     const { url, runtime } = options
@@ -250,6 +252,7 @@ export class JavaUpstream {
         return void this.#checkTimeout(request, Buffer.from(body))
       if (type === GlobalBegin.code) this.#remember(xid, server)
       if (type === BranchRegister.code) this.#clientIds.set(branchId!, request.client.clientId)
+      if (tellsEnd(result)) this.onEnded(xidOf(request))
       if (endsTransaction(type)) body = this.#outcomes.complete(type, xidOf(request), body)
     }
     request.answer(answerFor(request, result, body, server.version))

@@ -14,6 +14,8 @@ const FRESH_MS = 2_000
 const WAIT_MS = 1_000
 /** Characters of a branch's application data. */
 const MAX_DATA = 1_000
+/** Ends that are remembered during one reading. Further ones stay listed until the next reading. */
+export const MAX_ENDED = 20_000
 
 /** Servers that share their sessions. */
 interface JavaSource {
@@ -33,6 +35,9 @@ export class JavaTransactions {
   readonly #source: JavaSource
   readonly #clock: Clock
   #last: JavaList
+  /** By XID: the last list, without the transactions that have ended since it was asked for. */
+  #live = new Map<string, TransactionDetail>()
+  readonly #endedWhileReading = new Set<string>()
   #isCut = false
   #isSlow = false
   #readAt = Number.NEGATIVE_INFINITY
@@ -48,14 +53,24 @@ export class JavaTransactions {
     return { items: [], reasons: [`${this.#source.name}: ${reason}`] }
   }
 
-  /** Servers that were too slow are not waited for until they have answered. */
+  /** Only a later reading can list the transaction again, as it does while the servers clean up after a commit. */
+  ended(xid: string): void {
+    this.#live.delete(xid)
+    if (this.#reading && this.#endedWhileReading.size < MAX_ENDED) this.#endedWhileReading.add(xid)
+  }
+
   async get(): Promise<JavaList> {
+    await this.#refresh()
+    return { items: [...this.#live.values()], reasons: this.#last.reasons }
+  }
+
+  /** Servers that were too slow are not waited for until they have answered. */
+  async #refresh(): Promise<void> {
     const clock = this.#clock
-    if (clock.steady() - this.#readAt < FRESH_MS) return this.#last
+    if (clock.steady() - this.#readAt < FRESH_MS) return
     this.#reading ??= this.#read()
     const isSlow = this.#reading.then(() => false)
     if (!this.#isSlow) this.#isSlow = await withDeadline(clock, WAIT_MS, isSlow, () => true)
-    return this.#last
   }
 
   /** Why there is no list. */
@@ -98,14 +113,17 @@ export class JavaTransactions {
       this.#last = this.#without((error as Error).message)
       this.#isCut = false
     }
+    const live = this.#last.items.filter(({ xid }) => !this.#endedWhileReading.has(xid))
+    this.#live = new Map(live.map((one) => [one.xid, one]))
+    this.#endedWhileReading.clear()
     this.#readAt = this.#clock.steady()
     this.#reading = null
   }
 
   /** Null if the servers do not have it, or do not answer. */
   async find(xid: string): Promise<TransactionDetail | null> {
-    const { items } = await this.get()
-    const listed = items.find((one) => one.xid === xid)
+    await this.#refresh()
+    const listed = this.#live.get(xid)
     if (listed || !this.#isCut) return listed ?? null
     const asked = this.#source.sessions(xid).then(
       ({ sessions }) => this.#details(sessions).find((one) => one.xid === xid) ?? null,

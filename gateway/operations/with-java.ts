@@ -28,7 +28,9 @@ export function javaTransactionsOf(upstreams: Upstreams, clock: Clock): JavaTran
     const console = new JavaConsole(servers)
     const sessions = async (xid?: string) =>
       upstreams.assignments.isRetired(servers.name) ? { sessions: [], total: 0 } : console.sessions(xid)
-    return new JavaTransactions({ name: servers.name, sessions }, clock)
+    const list = new JavaTransactions({ name: servers.name, sessions }, clock)
+    servers.onEnded = (xid) => list.ended(xid)
+    return list
   })
 }
 

@@ -2,6 +2,7 @@
 
 import test from 'ava'
 import { createService, TRANSACTIONAL } from '../plugin/client/routes/service.ts'
+import { eventually } from '../support/eventually.ts'
 import { IS_LONG } from '../support/runs.ts'
 import { openShop, tracesAt } from '../tracing/shop.ts'
 import { closeBrowser, open } from '../ui/browser.ts'
@@ -34,10 +35,17 @@ test('a slow RM and a lock conflict are found, and the server ignores the report
   )
   const origin = await payment.listen()
   const { app } = await createService(t, `127.0.0.1:${port}`, { propagateTo: [origin] })
-  app.get('/:status', TRANSACTIONAL, ({ url }) => fetch(origin + url))
+  const { trace } = tracesAt(port)
+  app.get('/:status', TRANSACTIONAL, async ({ url }) => {
+    // The gateway's copy of the server's list must not keep the transaction open after its end.
+    const { xid } = app.seata.current()!
+    await eventually(async () => (await trace(xid)).recorded, 'the list of the server')
+    return fetch(origin + url)
+  })
   for (const url of ['/200', '/402']) await app.inject(url)
   t.deepEqual([await payment.fate(0), await payment.fate(1)], ['committed', 'rolled back'])
-  const [paid, declined] = await Promise.all(payment.xids.map(tracesAt(port).ended))
+  const [paid, declined] = await Promise.all(payment.xids.map(trace))
+  t.deepEqual([paid!.state, declined!.state], ['committed', 'rolled-back'])
   t.regex(paid!.spans.map(({ attributes }) => Reflect.get(attributes, 'seata.work')).join(), /&payment=\d/)
   t.regex(declined!.cause.text, /rolled back: HTTP 402 in payment/)
 })
