@@ -35,11 +35,10 @@ export function succeeded(body: Buffer): boolean {
 const ENDS: ReadonlySet<number | undefined> = new Set([
   GlobalStatus.Committed,
   GlobalStatus.Rollbacked,
-  GlobalStatus.TimeoutRollbacked,
-  GlobalStatus.Finished
+  GlobalStatus.TimeoutRollbacked
 ])
 
-/** Whether a successful result says that its transaction has ended. */
+/** Whether a successful result says how its transaction has ended. Finished only says that it was not found. */
 export function tellsEnd({ globalStatus }: AnyResult): boolean {
   return ENDS.has(globalStatus)
 }

@@ -48,11 +48,11 @@ test('a reading remembers a limited number of ends', async (t) => {
 
 for (const [request, result, status, isEnd] of [
   [GlobalCommit, 'Success', 'Committed', true],
-  [GlobalCommit, 'Success', 'Finished', true],
   [GlobalRollback, 'Success', 'Rollbacked', true],
   [GlobalRollback, 'Success', 'TimeoutRollbacked', true],
   [GlobalReport, 'Success', 'Committed', true],
-  [GlobalCommit, 'Failed', 'Finished', false],
+  [GlobalCommit, 'Failed', 'Committed', false],
+  [GlobalCommit, 'Success', 'Finished', false],
   [GlobalCommit, 'Success', 'CommitRetrying', false],
   [GlobalRollback, 'Success', 'RollbackFailed', false]
 ] as const) {
