@@ -32,17 +32,6 @@ export function succeeded(body: Buffer): boolean {
   return body[2] === ResultCode.Success
 }
 
-const ENDS: ReadonlySet<number | undefined> = new Set([
-  GlobalStatus.Committed,
-  GlobalStatus.Rollbacked,
-  GlobalStatus.TimeoutRollbacked
-])
-
-/** Whether a successful result says how its transaction has ended. Finished only says that it was not found. */
-export function tellsEnd({ globalStatus }: AnyResult): boolean {
-  return ENDS.has(globalStatus)
-}
-
 /** Whether a server refused a request because another one leads. */
 export function isNotLeader(result: AnyResult, serverVersion: number): boolean {
   return (

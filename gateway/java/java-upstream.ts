@@ -4,6 +4,7 @@ import { RecentMap } from '../../tc-core/base/collections.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import type { Runtime } from '../../tc-core/base/runtime.ts'
 import { ListedNames } from '../../tc-core/base/transaction-names.ts'
+import { outcomeOf } from '../../tc-core/counts/tally.ts'
 import type { CallOutcome, Client, Downstream, LinkRequest } from '../../tc-core/link/contract.ts'
 import { ask } from '../../tc-core/link/own-requests.ts'
 import { isConflict, LoadControl } from '../../tc-core/load-control/load-control.ts'
@@ -27,7 +28,7 @@ import {
 import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import { prefixOf } from '../../tc-core/wire/xid.ts'
 import { endsTransaction } from '../clients/treatment.ts'
-import { type AnyResult, answerFor, isNotLeader, statusAfterTimeout, succeeded, tellsEnd } from './java-answer.ts'
+import { type AnyResult, answerFor, isNotLeader, statusAfterTimeout, succeeded } from './java-answer.ts'
 import type { JavaCall, JavaConnection } from './java-connection.ts'
 import { JavaServer } from './java-server.ts'
 import { type JavaUrl, nameOf } from './java-url.ts'
@@ -252,10 +253,17 @@ export class JavaUpstream {
         return void this.#checkTimeout(request, Buffer.from(body))
       if (type === GlobalBegin.code) this.#remember(xid, server)
       if (type === BranchRegister.code) this.#clientIds.set(branchId!, request.client.clientId)
-      if (tellsEnd(result)) this.onEnded(xidOf(request))
-      if (endsTransaction(type)) body = this.#outcomes.complete(type, xidOf(request), body)
+      if (result.globalStatus !== undefined) body = this.#withOutcome(type, xidOf(request), body)
     }
     request.answer(answerFor(request, result, body, server.version))
+  }
+
+  /** Completes a result that has a status, and calls `onEnded` if it then names an outcome. */
+  #withOutcome(type: number, xid: string, body: Buffer): Buffer {
+    const completed = endsTransaction(type) ? this.#outcomes.complete(type, xid, body) : body
+    const outcome = outcomeOf(completed.at(-1)!)
+    if (outcome === 'committed' || outcome === 'rolled-back') this.onEnded(xid)
+    return completed
   }
 
   /**
@@ -268,7 +276,7 @@ export class JavaUpstream {
     const result = await ask<AnyResult>(this, { type, xid, extraData: '' }, {})
     if (typeof result === 'string') return commit.refuse('lost')
     body[body.length - 1] = statusFor(statusAfterTimeout(result), commit.client.version)
-    commit.answer(this.#outcomes.complete(GlobalCommit.code, xid, body))
+    commit.answer(this.#withOutcome(GlobalCommit.code, xid, body))
   }
 
   /** Phase two. If no client can carry it out, the server is told at once, and tries again later. */

@@ -40,7 +40,10 @@ for (const [what, call, statuses, type, expected] of CASES) {
       await world.settle(java.end(java.branches[0]!, call))
     }
     java.on.set(type, (_, id, from) => from.answer(id, { type: type + 1, resultCode: 1, globalStatus: Finished }))
+    const ended: string[] = []
+    gateway.upstreams.java[0]!.onEnded = (xid) => ended.push(xid)
     t.is((await client.ask({ type, xid, extraData: '' })).globalStatus, expected)
+    t.deepEqual(ended, expected === Finished ? [] : [xid], 'the console learns what the client is told')
   })
 }
 
