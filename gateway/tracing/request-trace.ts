@@ -8,10 +8,10 @@ import type { Parent, Span } from '../../tc-core/telemetry/span.ts'
 import { Attribute, EventName, SpanKind, SpanName } from '../../tc-core/telemetry/span-names.ts'
 import { NOT_COMMITTED, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
 import { statusName } from '../../tc-core/wire/messages/codes.ts'
-import { GlobalLockQuery, GlobalReport, messages } from '../../tc-core/wire/messages/index.ts'
+import { GlobalLockQuery, messages } from '../../tc-core/wire/messages/index.ts'
 import { shownMessage } from '../../tc-core/wire/shown-resource.ts'
 import type { RequestSteps } from '../clients/pending.ts'
-import { endsTransaction } from '../clients/treatment.ts'
+import { isDecision } from '../clients/treatment.ts'
 import { SUBJECTS } from './request-body.ts'
 
 /** What a trace needs to know of its request. */
@@ -169,7 +169,7 @@ export class RequestTrace implements RequestSteps {
     this.#close(now, failure?.type)
     if (answer) this.#server.setAttribute('rpc.status_code', failure?.type ?? 'Success')
     if (failure) this.#server.fail(failure.type, shownMessage(failure.message))
-    else if (answer && hasOutcome(this.#type)) this.#addOutcome(answer)
+    else if (answer && isDecision(this.#type)) this.#addOutcome(answer)
     else if (this.#type === GlobalLockQuery.code && answer?.at(-1) === 0) this.#server.fail('LockKeyConflict')
     this.#server.end(now)
     for (const { span, end } of this.#inner) span.end(end)
@@ -184,6 +184,3 @@ export class RequestTrace implements RequestSteps {
     if (reason && this.#isJava) this.#server.fail(reason)
   }
 }
-
-/** Whether the result of such a request has the outcome of its transaction. */
-export const hasOutcome = (type: number): boolean => endsTransaction(type) || type === GlobalReport.code

@@ -13,9 +13,10 @@ import { type Failure, isLockConflict } from '../../tc-core/wire/failure.ts'
 import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import type { Pending } from '../clients/pending.ts'
+import { isDecision } from '../clients/treatment.ts'
 import { BeginTrace } from './begin-trace.ts'
 import { branchTypeOf, subjectOf, timeoutOf, workOf } from './request-body.ts'
-import { hasOutcome, RequestTrace } from './request-trace.ts'
+import { RequestTrace } from './request-trace.ts'
 import { type Begun, ServerCounts } from './server-counts.ts'
 import { Unsampled } from './unsampled.ts'
 
@@ -76,8 +77,8 @@ export class ServerTracing {
 
   /** Counts what an answer says. Returns whether a request without spans gets one after all. */
   answered({ xid, type, client, spans }: Pending, ms: number, failure: Failure | null, answer: Buffer): boolean {
-    const begun = type === BranchRegister.code || hasOutcome(type) ? this.counts.find(xid) : undefined
-    if (!hasOutcome(type)) {
+    const begun = type === BranchRegister.code || isDecision(type) ? this.counts.find(xid) : undefined
+    if (!isDecision(type)) {
       if (begun) begun.hasConflict = isLockConflict(failure?.exception)
       if (begun) addService(begun, shortened(client.applicationId, MAX_NAME))
       return !spans && this.outline(xid, ms, failure !== null)
