@@ -1,6 +1,6 @@
 // Seata's discovery over HTTP, for clients with `registry.type: raft`.
 
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import type { FastifyInstance, FastifyReply, FastifyRequest, FastifySchema } from 'fastify'
 import { DEFAULT_GROUP, type DiscoveryGroups } from '../../gateway/discovery/groups.ts'
 import type { Metadata } from '../../gateway/discovery/metadata.ts'
 import { list, object, oneOf, text, whole } from '../../tc-core/base/json-schema.ts'
@@ -69,7 +69,7 @@ const CLUSTER_SCHEMA = {
   querystring: { type: 'object', properties: { group: text('Transaction group') } },
   response: { 200: DISCOVERY, 503: ERROR }
 }
-const WATCH_SCHEMA = {
+const WATCH_SCHEMA: FastifySchema = {
   summary: 'Waits until that changes. The body is a form with the group and the last known term',
   tags: ['clients'],
   consumes: [FORM_TYPE],
