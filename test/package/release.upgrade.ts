@@ -7,7 +7,7 @@ import manifest from '../../package.json' with { type: 'json' }
 import { blocksOf, read } from '../docs/markdown.ts'
 import { startApp } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { RELEASED } from '../upgrade/released.ts'
+import { RELEASES } from '../upgrade/released.ts'
 import { gitUrl, ROOT, run } from './project.ts'
 
 const { version } = manifest
@@ -16,9 +16,9 @@ const repository = fileURLToPath((await gitUrl()).replace('git+', ''))
 const release = (...args: string[]) => run(repository, 'npm', 'run', 'release', '--', ...args)
 
 test('the changelog dates each release by its commit', async (t) => {
-  for (const [i, commit] of RELEASED.entries()) {
+  for (const [released, commit] of Object.entries(RELEASES)) {
     const date = new Date((await run(ROOT, 'git', 'log', '-1', '--format=%cI', commit)).stdout.trim())
-    t.true(read('docs/CHANGELOG.md').includes(`\n## 0.${i + 1}.0 (${date.toISOString().slice(0, 10)})\n`), commit)
+    t.true(read('docs/CHANGELOG.md').includes(`\n## ${released} (${date.toISOString().slice(0, 10)})\n`), commit)
   }
 })
 

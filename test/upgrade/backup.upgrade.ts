@@ -7,13 +7,17 @@ import type { CoordinatorHealth } from '../../plugin/index.ts'
 import { startApp } from '../support/app.ts'
 import { runCommand } from '../support/command.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { longTest } from '../support/long-test.ts'
 import { setTime } from '../support/time-of-day.ts'
 import { StandIn as Redis } from '../tc-core/storage/redis/stand-in.ts'
 import { countsOf, expectAll } from './contents.ts'
+import { RELEASED } from './released.ts'
+import { databaseWith } from './sql-dump.ts'
 import { BACKUPS, DATA_SETS, type DataSet, load, putFiles } from './stored.ts'
 
 /** The data sets of etcd and of Redis are keys with values, the others are files. */
 async function storeWith(t: ExecutionContext, scheme: string, values: DataSet['values']): Promise<string> {
+  if (scheme === 'mariadb' || scheme === 'postgres') return databaseWith(t, scheme, values)
   if (scheme === 'sqlite' || scheme === 'lmdb') {
     const directory = join(temporaryDirectory(t), 'data')
     putFiles(directory, values)
@@ -28,7 +32,10 @@ async function storeWith(t: ExecutionContext, scheme: string, values: DataSet['v
 const sets = [...DATA_SETS, ...BACKUPS].map((name) => ({ name, ...load(name) }))
 
 for (const { name, contents, values } of sets.sort((a, b) => a.contents.writtenAt - b.contents.writtenAt)) {
-  test.serial(`${name} is restored completely`, async (t) => {
+  // data-sets.upgrade.ts opens the stores of the releases in between, but no backup files.
+  const isOldestOrNewest = [RELEASED[0]!, RELEASED.at(-1)!].some((commit) => name.startsWith(commit))
+  const declare = isOldestOrNewest || BACKUPS.includes(name) ? test.serial : longTest
+  declare(`${name} is restored completely`, async (t) => {
     setTime(contents.writtenAt)
     const folder = temporaryDirectory(t)
     const [file, kv] = [join(folder, 'backup'), `sqlite:${folder}/data`]

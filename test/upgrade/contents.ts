@@ -36,10 +36,14 @@ export function countsOf(fragments: readonly Counts[]): Counts {
   return { transactions: sum('transactions'), locks: sum('locks') }
 }
 
-/** As the health of a coordinator or a node says it. */
+/** From the answer of `/health/detail`. A peer has the counts in `replicas`, and its routes in `fragments`. */
+export function countsIn(detail: unknown): Counts {
+  const { replicas, fragments } = detail as { replicas?: Counts[]; fragments: Counts[] }
+  return countsOf(replicas ?? fragments)
+}
+
 export async function countsAt(httpPort: number): Promise<Counts> {
-  const detail = await (await fetch(`http://127.0.0.1:${httpPort}/health/detail`)).json()
-  return countsOf((detail as { fragments: Counts[] }).fragments)
+  return countsIn(await (await fetch(`http://127.0.0.1:${httpPort}/health/detail`)).json())
 }
 
 /** As who wrote it told it itself, just before it was killed. */

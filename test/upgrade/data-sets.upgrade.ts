@@ -4,7 +4,6 @@ import '../support/time-of-day.ts'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { configure } from '../../plugin/config/config.ts'
-import type { CoordinatorHealth } from '../../plugin/index.ts'
 import { createApp } from '../../plugin/server/http.ts'
 import { startNode } from '../../plugin/server/node-command.ts'
 import { startApp } from '../support/app.ts'
@@ -13,7 +12,9 @@ import { eventually } from '../support/eventually.ts'
 import { setTime } from '../support/time-of-day.ts'
 import { StandIn as Etcd, StandInData } from '../tc-core/storage/etcd/server.ts'
 import { StandIn as Redis } from '../tc-core/storage/redis/stand-in.ts'
-import { type Counts, countsOf, expectAll } from './contents.ts'
+import { type Counts, countsIn, expectAll } from './contents.ts'
+import { RELEASED } from './released.ts'
+import { databaseWith } from './sql-dump.ts'
 import { DATA_SETS, type DataSet, load, putFiles } from './stored.ts'
 
 type Values = DataSet['values']
@@ -25,7 +26,7 @@ interface Opened {
 
 async function byOne(t: ExecutionContext, kv: string): Promise<Opened> {
   const { app, port } = await startApp(t, { kv })
-  return { port, counts: async () => countsOf((app.seata.health() as CoordinatorHealth).fragments) }
+  return { port, counts: async () => countsIn((await app.inject('/health/detail')).json()) }
 }
 
 function embedded(scheme: string) {
@@ -40,6 +41,8 @@ function embedded(scheme: string) {
 const OPEN: Readonly<Record<string, (t: ExecutionContext, values: Values) => Promise<Opened>>> = {
   sqlite: embedded('sqlite'),
   lmdb: embedded('lmdb'),
+  mariadb: async (t, dump) => byOne(t, await databaseWith(t, 'mariadb', dump)),
+  postgres: async (t, dump) => byOne(t, await databaseWith(t, 'postgres', dump)),
   redis: async (t, values) => {
     const redis = await Redis.start({ nodes: 1 })
     t.teardown(() => redis.stop())
@@ -56,8 +59,7 @@ const OPEN: Readonly<Record<string, (t: ExecutionContext, values: Values) => Pro
     const { app: gateway, port } = await startApp(t, { nodes: link })
     // The node first waits for the stored cluster's other members, and requests only wait 5 s for a leader.
     await eventually(async () => (await gateway.inject('/health')).statusCode === 200, 'a leader for each fragment')
-    const detail = async () => (await app.inject('/health/detail')).json() as { fragments: Counts[] }
-    return { port, counts: async () => countsOf((await detail()).fragments) }
+    return { port, counts: async () => countsIn((await app.inject('/health/detail')).json()) }
   }
 }
 
@@ -65,9 +67,8 @@ const sets = DATA_SETS.map((name) => ({ name, ...load(name) })).sort(
   (a, b) => a.contents.writtenAt - b.contents.writtenAt
 )
 
-test('there is one of every store', (t) => {
-  const stores = new Set(sets.map(({ name }) => name.split('-')[1]!))
-  t.deepEqual([...stores].sort(), Object.keys(OPEN).sort())
+test('the last release has a data set of every store', (t) => {
+  for (const store of Object.keys(OPEN)) t.true(DATA_SETS.includes(`${RELEASED.at(-1)}-${store}`), store)
 })
 
 for (const { name, contents, values } of sets) {

@@ -12,24 +12,26 @@ import {
   rmSync,
   symlinkSync
 } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { buildOnce } from '../support/build-once.ts'
 import { runs } from '../support/runs.ts'
 
 const root = join(import.meta.dirname, '../..')
 
-/** Every commit that users run: what it stored has to open, and its processes have to work beside ours. */
-export const RELEASED = [
-  'b8c4942',
-  '73d68de',
-  '355affa',
-  '7acf17e',
-  '0b6f014',
-  '643f1b9',
-  '6fe744f',
-  '1959ea5',
-  'e925023'
-] as const
+/** The commit of each release, oldest first. What it stored must open, and its processes must work beside ours. */
+export const RELEASES = {
+  '0.1.0': 'b8c4942',
+  '0.2.0': '73d68de',
+  '0.3.0': '355affa',
+  '0.4.0': '7acf17e',
+  '0.5.0': '0b6f014',
+  '0.6.0': '643f1b9',
+  '0.7.0': '6fe744f',
+  '0.8.0': '1959ea5',
+  '0.9.0': 'e925023',
+  '0.10.0': '15b2637'
+} as const
+export const RELEASED = Object.values(RELEASES)
 /** The releases that the tests run: the last one, and all of them with LONG_TESTS=1. */
 export const TESTED = RELEASED.slice(-runs(1, RELEASED.length))
 /** Those of them that have peers and SQL stores. */
@@ -53,7 +55,8 @@ const MODULES = {
   '643f1b9': LAYERED,
   '6fe744f': LAYERED,
   '1959ea5': LAYERED,
-  e925023: LAYERED
+  e925023: LAYERED,
+  '15b2637': LAYERED
 }
 
 /** All exports of one part of a release. @param folder its checkout */
@@ -61,16 +64,13 @@ export async function internalsOf(commit: (typeof RELEASED)[number], folder: str
   return Object.assign({}, ...(await Promise.all(MODULES[commit][part].map((path) => import(join(folder, path))))))
 }
 
-/** A folder with the sources of `commit` and its dependencies, removed when the process ends. */
+/** A folder with the sources of `commit` and its dependencies. */
 export function checkout(commit: string): string {
-  const parent = mkdtempSync(join(tmpdir(), 'seata-released-'))
-  process.once('exit', () => rmSync(parent, { recursive: true, force: true }))
-  const folder = join(parent, commit)
-  mkdirSync(folder, { recursive: true })
-  const archive = execFileSync('git', ['-C', root, 'archive', commit], { maxBuffer: 2 ** 30 })
-  execFileSync('tar', ['-x', '-C', folder], { input: archive })
-  symlinkSync(dependenciesOf(folder), join(folder, 'node_modules'))
-  return folder
+  return buildOnce(commit, (folder) => {
+    const archive = execFileSync('git', ['-C', root, 'archive', commit], { maxBuffer: 2 ** 30 })
+    execFileSync('tar', ['-x', '-C', folder], { input: archive })
+    symlinkSync(dependenciesOf(folder), join(folder, 'node_modules'))
+  })
 }
 
 /** Installing takes half a minute. So our own packages serve if they have the same versions, and otherwise all test files share one installation. */

@@ -8,6 +8,7 @@ import { StandIn as Etcd, StandInData } from '../tc-core/storage/etcd/server.ts'
 import { StandIn as Redis } from '../tc-core/storage/redis/stand-in.ts'
 import { countsAt, fill } from './contents.ts'
 import { checkout } from './released.ts'
+import { dumpOf, emptyDatabase, SQL_STORES, type SqlStore } from './sql-dump.ts'
 import { filesOf, save } from './stored.ts'
 
 const [commit = ''] = process.argv.slice(2)
@@ -53,6 +54,10 @@ try {
   t.teardown(() => redis.stop())
   await byOne('redis', `redis://${redis.hosts}`, () => redis.values)
   await byCluster('etcd')
+  for (const store of Object.keys(SQL_STORES) as SqlStore[]) {
+    const url = await emptyDatabase(t, store)
+    await byOne(store, url, () => dumpOf(store, url))
+  }
   const kv = `sqlite:${temporaryDirectory(t)}`
   await byOne('backup', kv, () => backupOf(kv), '--fragments', '3')
 } finally {

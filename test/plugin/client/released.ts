@@ -1,23 +1,22 @@
 // The clients of earlier releases. The judges ask them whether a case that is refused now used to work.
 import { join } from 'node:path'
 import type { addClient } from '../../../plugin/client/routes/plugin.ts'
+import { firstOrAll } from '../../support/runs.ts'
 import { checkout } from '../../upgrade/released.ts'
 
 export type AddClient = typeof addClient
 
-const COMMITS = { '0.6': '643f1b9', '0.7': '6fe744f', '0.8': '1959ea5', '0.9': 'e925023' }
+const COMMITS = { '0.6': '643f1b9', '0.7': '6fe744f', '0.8': '1959ea5', '0.9': 'e925023', '0.10': '15b2637' }
 export type Version = keyof typeof COMMITS
-export const VERSIONS = Object.keys(COMMITS) as Version[]
+/** The last release, and all of them with LONG_TESTS=1. */
+export const VERSIONS = firstOrAll(Object.keys(COMMITS).toReversed() as Version[])
 /** Where timing decides, any version is right now and then. So only a difference that shows in every round counts. */
 const ROUNDS = 8
 /** A release hangs in some cases. Giving up too early on it can hide a break, but never fails a test. */
 export const RELEASE_PATIENCE_MS = 3_000
 
-const folders: Partial<Record<Version, string>> = {}
-
 export async function clientOf(version: Version): Promise<AddClient> {
-  const folder = (folders[version] ??= checkout(COMMITS[version]))
-  return (await import(join(folder, 'plugin/client/routes/plugin.ts'))).addClient
+  return (await import(join(checkout(COMMITS[version]), 'plugin/client/routes/plugin.ts'))).addClient
 }
 
 /** Whether a release gets a case right that the working tree refuses. */

@@ -22,7 +22,8 @@ const LISTED: Record<Version, readonly RegExp[]> = {
   ],
   '0.7': [],
   '0.8': [],
-  '0.9': []
+  '0.9': [],
+  '0.10': []
 }
 
 /** Returns a function that finds the releases in which a refused program worked. */
