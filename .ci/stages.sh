@@ -6,8 +6,11 @@ work=$(mktemp -d)
 lanes=() # The process groups that `background` has started.
 trap 'kill -- "${lanes[@]/#/-}" 2> /dev/null; rm -rf "$work"' EXIT
 touch "$work/times" "$work/counts" "$work/failures" "$work/all.log"
-export FORCE_COLOR=0 PATH=$PATH:$work/consul/bin:$work/kubernetes/bin:$work/compose/bin
+export FORCE_COLOR=0 SHARED_BUILDS=$work/builds
+export PATH=$PATH:$work/consul/bin:$work/helm/bin:$work/kubernetes/bin:$work/compose/bin:$work/actionlint/bin
 STAGE_SECONDS=3600
+# A test that test/support/skip.ts has skipped for this reason counts as failed.
+MISSING='skipped: missing program'
 
 checkout() {
   git clone --quiet "$root" "$work/checkout" && cd "$work/checkout" || exit 1
@@ -18,7 +21,7 @@ checkout() {
 install_tools() {
   local tool missing=""
   for tool in java javac mvn mariadbd etcd etcdctl redis-server go prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl ip psql /usr/sbin/pgbouncer /usr/sbin/nginx /usr/sbin/nft /usr/sbin/haproxy pip3 /usr/share/zookeeper/bin/zkServer.sh \
-    podman crun /usr/lib/podman/{netavark,aardvark-dns} /usr/sbin/iptables catatonit busybox wget nc.openbsd; do
+    podman crun /usr/lib/podman/{netavark,aardvark-dns} /usr/sbin/iptables catatonit busybox wget nc.openbsd systemd-analyze; do
     command -v "$tool" > /dev/null || missing+=" $tool"
   done
   [ -n "$missing" ] || return 0
@@ -30,28 +33,31 @@ install_tools() {
   $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
     openjdk-17-jdk-headless maven mariadb-server etcd-server etcd-client redis-server zookeeper golang-go prometheus prometheus-alertmanager strace chromium stunnel4 curl openssl \
     postgresql pgbouncer nginx-light python3-pip iproute2 nftables haproxy galera-4 rsync \
-    podman crun netavark aardvark-dns iptables catatonit busybox wget netcat-openbsd \
+    podman crun netavark aardvark-dns iptables catatonit busybox wget netcat-openbsd systemd \
     > "$work/apt.log" 2>&1 || { tail -20 "$work/apt.log"; return 1; }
 }
 
-# Debian has no Consul. Without micromamba its tests are skipped.
-install_consul() {
-  command -v consul > /dev/null || ! command -v micromamba > /dev/null || micromamba create -qy -p "$work/consul" -c conda-forge consul
+# Installs what Debian lacks, or has only in an old version.
+from_conda() { # folder packages
+  command -v micromamba > /dev/null || { echo "missing: ${*:2}. Install that, or micromamba to let this script do it."; return 1; }
+  micromamba create -qy -p "$work/$1" -c conda-forge "${@:2}"
 }
+install_consul() { command -v consul || from_conda consul consul; }
+install_helm() { command -v helm || from_conda helm kubernetes-helm; }
+install_kubernetes() { command -v kube-apiserver || from_conda kubernetes kubernetes-server; }
+install_compose() { docker compose version 2> /dev/null || from_conda compose docker-compose; }
+install_actionlint() { command -v actionlint || from_conda actionlint actionlint shellcheck; }
+# MySQL stays off the PATH, where tests look for MariaDB's programs.
+install_mysql() { [ -x "$MYSQLD" ] || from_conda mysql mysql-server=8.4; }
 
-# Nor Helm and Kubernetes.
-install_kubernetes() {
-  ! command -v micromamba > /dev/null || micromamba create -qy -p "$work/kubernetes" -c conda-forge kubernetes-helm kubernetes-server
-}
-
-# Nor a current Compose.
-install_compose() {
-  docker compose version 2> /dev/null || micromamba create -qy -p "$work/compose" -c conda-forge docker-compose
-}
-
-# Nor MySQL. It stays off the PATH, where tests look for MariaDB's programs.
-install_mysql() {
-  [ -x "$MYSQLD" ] || micromamba create -qy -p "$work/mysql" -c conda-forge mysql-server=8.4
+# Checks that tools and compilers can resolve each entry of both packages, which are ES modules only.
+lint_packages() {
+  local file
+  mkdir -p "$work/packages" && npm pack --pack-destination "$work/packages" && npm run pack:client "$work/packages" || return 1
+  for file in "$work"/packages/*.tgz; do
+    npx --yes publint@0.3.25 run --strict "$file" || return 1
+    npx --yes @arethetypeswrong/cli@0.18.5 "$file" --ignore-rules cjs-resolves-to-esm || return 1
+  done
 }
 
 # The oldest Node.js of `engines`. It runs TypeScript only with a flag.
@@ -69,7 +75,7 @@ build_etcd() ( # version
 
 # Stages run in a shell of their own.
 export work
-export -f install_tools install_consul install_kubernetes install_compose install_mysql on_oldest_node build_etcd
+export -f from_conda install_{tools,consul,helm,kubernetes,compose,actionlint,mysql} lint_packages on_oldest_node build_etcd
 
 # The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".
 counted() { # result log
@@ -88,14 +94,14 @@ stage() { # command
   code=$?
   [ "$code" != 124 ] || echo "The stage did not end within $STAGE_SECONDS s." >> "$log"
   cat "$log"
-  bad=$(counted failed "$log")
+  bad=$(($(counted failed "$log") + $(grep -c "$MISSING" "$log")))
   [ "$code" = 0 ] || [ "$bad" -gt 0 ] || bad=1
   echo "$(counted passed "$log") $bad $(counted skipped "$log")" >> "$work/counts"
   echo "$(awk 'END { printf "%6d s %6d s", $1, $2 + $3 }' "$log.time")  $*" >> "$work/times"
   cat "$log" >> "$work/all.log"
   if [ "$bad" -gt 0 ]; then
     # Ava's closing lines are left out, so that only the summary has totals.
-    { echo "--- $*"; grep -E '✘|^not ok' "$log" | head -30; tail -40 "$log" | grep -vE '[0-9]+ (tests? )?(passed|failed)'; } >> "$work/failures"
+    { echo "--- $*"; grep -E "✘|^not ok|^FAILED|$MISSING" "$log" | head -30; tail -40 "$log" | grep -vE '[0-9]+ (tests? )?(passed|failed)'; } >> "$work/failures"
   fi
   [ "$bad" = 0 ]
 }
@@ -119,6 +125,10 @@ slowest_files() {
     | sort -rn | head -10 | sed 's# › #/#g'
 }
 
+skips_by_reason() {
+  sed -nE 's/.*\(skipped: (.*)\)$/\1/p; t; s/^ *- \[skip\] .*/no reason given/p' "$work/all.log" | sort | uniq -c | sort -rn
+}
+
 # Prints times and failures, and ends the script. The last line is "N passed, N failed", with ", N skipped" if there are any.
 summary() {
   wait
@@ -128,7 +138,9 @@ summary() {
   read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$work/counts")
   echo "=== Stages (elapsed time, CPU time)"
   cat "$work/times"
-  printf '%6d s  in all\n' "$SECONDS"
+  awk -v elapsed="$SECONDS" '{ cpu += $3 } END { printf "%6d s %6d s  in all\n", elapsed, cpu }' "$work/times"
+  echo "=== Skipped tests, by reason"
+  skips_by_reason
   echo "=== Slowest files (sum of their tests)"
   slowest_files
   [ "$failed" = 0 ] || { echo "=== Failures"; cat "$work/failures"; }

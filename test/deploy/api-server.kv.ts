@@ -2,7 +2,7 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { Agent, fetch } from 'undici'
 import { EtcdServers } from '../kv/etcd.ts'
 import { RULES } from '../plugin/security/access-files.ts'
@@ -11,7 +11,8 @@ import { temporaryDirectory } from '../support/directory.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
-import { CHART, helm, isInstalled, render } from './chart.ts'
+import { withPrograms } from '../support/skip.ts'
+import { CHART, helm, render } from './chart.ts'
 
 const TOKEN = 'test-token'
 
@@ -82,7 +83,7 @@ const RELEASES: Record<string, [values: object, pods: number, volumes: number]> 
 }
 
 const TITLE = 'each mode is installed and upgraded under the restricted policy for pods, and keeps its key'
-const declare = ['helm', 'kube-apiserver', 'kube-controller-manager'].every(isInstalled) ? longTest : test.skip
+const declare = withPrograms(['helm', 'kube-apiserver', 'kube-controller-manager'], longTest)
 
 declare(TITLE, async (t: ExecutionContext) => {
   const { api, kubeconfig } = await startKubernetes(t)

@@ -8,8 +8,6 @@ export const CHART = join(import.meta.dirname, '../../examples/helm')
 /** Without a cluster, the chart makes no key of its own. */
 export const KEY = { clusterKey: { value: '0123456789abcdef0123456789abcdef' } }
 
-export const isInstalled = (program: string) => spawnSync('sh', ['-c', `command -v ${program}`]).status === 0
-
 /** Returns the output, and throws with helm's message if it fails. */
 export function helm(args: readonly string[], values: object = {}): { stdout: string; stderr: string } {
   const input = JSON.stringify({ image: { repository: 'example.com/fastify-seata' }, ...values })

@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import ava, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { parse } from 'yaml'
 import { VERSION } from '../../plugin/system/version.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
@@ -10,16 +10,17 @@ import { EtcdServers } from '../kv/etcd.ts'
 import { RULES } from '../plugin/security/access-files.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
-import { IS_LONG } from '../support/runs.ts'
+import { withPrograms } from '../support/skip.ts'
 import { SqlServer } from '../support/sql-server.ts'
-import { CHART, helm, isInstalled, KEY, render } from './chart.ts'
+import { CHART, helm, KEY, render } from './chart.ts'
 import { POD_ADDRESSES, type Pod, Pods } from './pods.ts'
 import { assertCommits } from './transaction.ts'
 
-const test = isInstalled('helm') ? ava.serial : ava.serial.skip
-const longTest = IS_LONG ? test : ava.serial.skip
+const test = withPrograms(['helm'])
+const longHelmTest = withPrograms(['helm'], longTest)
 
 async function freePorts(): Promise<object> {
   return { seata: await freePort(), http: await freePort(), link: await freePort(), etcd: await freePort() }
@@ -53,7 +54,7 @@ test('one process keeps its data on the volume, takes options, and asks for a lo
   t.is(await statusOf(pod, '/health/detail'), 401)
 })
 
-test('nodes use an external etcd, and a gateway stays in its Service while they are away', async (t) => {
+longHelmTest('nodes use an external etcd, and a gateway stays in its Service while they are away', async (t) => {
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
   const values = {
@@ -90,7 +91,7 @@ test('two peers share a database, with users and encryption, and one serves alon
   await commits(t, pods.named('seata-peer-1'))
 })
 
-test('a gateway stands in front of a server that speaks the protocol of Seata', async (t) => {
+longHelmTest('a gateway stands in front of a server that speaks the protocol of Seata', async (t) => {
   const { port } = await new ServerProcess(t, ['start', '--kv', 'memory:', '--port', '0', '--http-port', '0']).ready()
   const values = { mode: 'java', upstream: { url: `java:file://127.0.0.1:${port}` }, gateways: { replicas: 1 } }
   const pods = await install(t, values)
@@ -98,7 +99,7 @@ test('a gateway stands in front of a server that speaks the protocol of Seata', 
   t.regex(await commits(t, pods.all[0]!), new RegExp(`:${port}:`))
 })
 
-longTest('three nodes run etcd, with users and encryption, and are replaced one by one', async (t) => {
+longHelmTest('three nodes run etcd, with users and encryption, and are replaced one by one', async (t) => {
   const authority = createCertificate({ name: 'authority' })
   const { cert, key } = createCertificate({ by: authority, names: ['seata.shop.svc', '127.0.0.1', ...POD_ADDRESSES] })
   const values = { mode: 'cluster', tls: { existingSecret: 'tls' }, access: { existingSecret: 'users' } }
@@ -117,42 +118,49 @@ longTest('three nodes run etcd, with users and encryption, and are replaced one 
   }
 })
 
-longTest('the jobs move an open transaction from one process to a cluster, and keep the newest files', async (t) => {
-  const values = { ports: await freePorts(), backup: { existingClaim: 'backups', keep: 2 }, gateways: { replicas: 1 } }
-  const single = await install(t, values)
-  const upgrade = (more: object) => new Pods(t, render({ ...values, ...more }), single.folder)
-  const lock = async (pod: Pod) => {
-    const client = await connect(t, { host: pod.ip, port: pod.port('seata') })
-    await client.registerTM()
-    await client.registerRM('db')
-    const { xid } = await client.begin('held', 3_600_000)
-    return { client, xid, isGranted: (await client.register(xid, 'db', BranchType.AT, 'held:1')).resultCode === 1 }
+longHelmTest(
+  'the jobs move an open transaction from one process to a cluster, and keep the newest files',
+  async (t) => {
+    const values = {
+      ports: await freePorts(),
+      backup: { existingClaim: 'backups', keep: 2 },
+      gateways: { replicas: 1 }
+    }
+    const single = await install(t, values)
+    const upgrade = (more: object) => new Pods(t, render({ ...values, ...more }), single.folder)
+    const lock = async (pod: Pod) => {
+      const client = await connect(t, { host: pod.ip, port: pod.port('seata') })
+      await client.registerTM()
+      await client.registerRM('db')
+      const { xid } = await client.begin('held', 3_600_000)
+      return { client, xid, isGranted: (await client.register(xid, 'db', BranchType.AT, 'held:1')).resultCode === 1 }
+    }
+    const backUp = async (pods: Pods) => {
+      const second = () => Math.floor(Date.now() / 1_000)
+      const before = second()
+      await eventually(() => second() > before, 'another name for the file')
+      return /Wrote (\S+),/.exec(await pods.runJob())![1]!
+    }
+    await backUp(single)
+    const held = await lock(single.named('seata-0'))
+    await single.named('seata-0').process.kill('SIGKILL')
+    const restore = await backUp(upgrade({ stop: 'clients' }))
+    await t.throwsAsync(backUp(single), { message: /has moved/ })
+    const restoring = upgrade({ mode: 'cluster', restore })
+    t.deepEqual(restoring.all, [])
+    await restoring.runJob()
+    await t.throwsAsync(restoring.runJob(), { message: /is not empty/ })
+    const cluster = upgrade({ mode: 'cluster' })
+    await cluster.startAll()
+    const gateway = cluster.named('seata-gateway-0')
+    await eventually(async () => (await statusOf(gateway, '/health')) === 200, 'all leaders')
+    const rival = await lock(gateway)
+    t.deepEqual([held.isGranted, rival.isGranted], [true, false])
+    t.like(await rival.client.commit(held.xid), { globalStatus: GlobalStatus.Committed })
+    const newest = await backUp(cluster)
+    t.deepEqual(readdirSync(join(single.folder, 'backups')).sort(), [restore, newest])
   }
-  const backUp = async (pods: Pods) => {
-    const second = () => Math.floor(Date.now() / 1_000)
-    const before = second()
-    await eventually(() => second() > before, 'another name for the file')
-    return /Wrote (\S+),/.exec(await pods.runJob())![1]!
-  }
-  await backUp(single)
-  const held = await lock(single.named('seata-0'))
-  await single.named('seata-0').process.kill('SIGKILL')
-  const restore = await backUp(upgrade({ stop: 'clients' }))
-  await t.throwsAsync(backUp(single), { message: /has moved/ })
-  const restoring = upgrade({ mode: 'cluster', restore })
-  t.deepEqual(restoring.all, [])
-  await restoring.runJob()
-  await t.throwsAsync(restoring.runJob(), { message: /is not empty/ })
-  const cluster = upgrade({ mode: 'cluster' })
-  await cluster.startAll()
-  const gateway = cluster.named('seata-gateway-0')
-  await eventually(async () => (await statusOf(gateway, '/health')) === 200, 'all leaders')
-  const rival = await lock(gateway)
-  t.deepEqual([held.isGranted, rival.isGranted], [true, false])
-  t.like(await rival.client.commit(held.xid), { globalStatus: GlobalStatus.Committed })
-  const newest = await backUp(cluster)
-  t.deepEqual(readdirSync(join(single.folder, 'backups')).sort(), [restore, newest])
-})
+)
 
 test('only nodes and backups may reach etcd, also after an upgrade that lacks the new values', (t) => {
   const objects = render({ mode: 'cluster', networkPolicy: null, stop: null, backup: { existingClaim: 'b' } })

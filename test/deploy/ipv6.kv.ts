@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import test, { type ExecutionContext } from 'ava'
 import { reachable } from '../../tc-core/base/address.ts'
 import { longTest } from '../support/long-test.ts'
-import { isInstalled } from './chart.ts'
+import { skipUnless, withPrograms } from '../support/skip.ts'
 
 const NETWORK = [
   'link add name v0 type veth peer name v1',
@@ -25,8 +25,8 @@ test('others are told an IPv6 address only if it is listened on, and IPv4 leads 
   t.is(on('::', 'fe80::1'), '127.0.0.1')
 })
 
-const declare =
-  isInstalled('helm') && spawnSync('unshare', ['-rn', 'sh', '-c', NETWORK]).status === 0 ? longTest : test.skip
+const hasNamespaces = spawnSync('unshare', ['-rn', 'sh', '-c', NETWORK]).status === 0
+const declare = skipUnless(hasNamespaces, 'needs network namespaces', withPrograms(['helm'], longTest))
 
 declare("the chart's cluster works in a private network without IPv4", async (t: ExecutionContext) => {
   const program = [process.execPath, join(import.meta.dirname, 'ipv6-cluster.ts')]

@@ -6,12 +6,12 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import test from 'ava'
 import { temporaryDirectory } from '../support/directory.ts'
-import { isInstalled } from './chart.ts'
+import { withPrograms } from '../support/skip.ts'
 import { assertCommits } from './transaction.ts'
 
 const root = join(import.meta.dirname, '../..')
 const UNIT = join(root, 'examples/systemd/fastify-seata@.service')
-const withSystemd = isInstalled('systemd-analyze') ? test : test.skip
+const withSystemd = withPrograms(['systemd-analyze'])
 
 withSystemd('systemd finds no mistake in the unit', (t) => {
   const { status, stderr } = spawnSync('systemd-analyze', ['verify', UNIT], { encoding: 'utf8' })

@@ -1,13 +1,12 @@
-// The short case of the drill: peers need only what Seata's servers need, and our client does not notice their restart.
-import test from 'ava'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
+import { skipUnless } from '../support/skip.ts'
 import { Caller, hasFailed, isCarriedOut } from './caller.ts'
-import { WHY_SKIPPED } from './hosts.ts'
+import { CAN_ISOLATE } from './hosts.ts'
 import { PEER, poll, Site } from './site.ts'
 
-const declare = WHY_SKIPPED ? test.serial.skip : test.serial
+const declare = skipUnless(CAN_ISOLATE, 'needs root, network namespaces and nftables')
 
-declare(`two peers in containers are restarted and cut off${WHY_SKIPPED}`, async (t) => {
+declare('two peers in containers are restarted and cut off', async (t) => {
   const site = new Site(t, PEER)
   await site.start()
   const [first, second] = site.servers

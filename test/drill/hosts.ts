@@ -10,11 +10,9 @@ import { temporaryDirectory } from '../support/directory.ts'
 const NFT = '/usr/sbin/nft'
 const TRIAL = `mount -t tmpfs none /run && ip netns add trial && ip link add switch type bridge && ${NFT} add table ip t`
 
-/** For the title of a skipped test; empty if hosts can be made. */
-export const WHY_SKIPPED =
+/** Whether this machine lets us make hosts. */
+export const CAN_ISOLATE =
   process.getuid?.() === 0 && existsSync(NFT) && spawnSync('unshare', ['-nm', 'sh', '-c', TRIAL]).status === 0
-    ? ''
-    : ' (skipped: it needs root, network namespaces and nftables)'
 
 export class Program {
   readonly child: ChildProcessWithoutNullStreams

@@ -1,10 +1,11 @@
 // The drill: real clients call side by side while two servers go through routine operations and faults. It prints the
 // table in test/bench/results/README.md. With SERVERS=seata it runs Seata's own servers in db mode, and only counts.
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { jars } from '../bench/java-server/peer.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
+import { skipUnless } from '../support/skip.ts'
 import { type Call, Caller, hasFailed, isCarriedOut, RECOVERY_MS } from './caller.ts'
-import { Network, WHY_SKIPPED } from './hosts.ts'
+import { CAN_ISOLATE, Network } from './hosts.ts'
 import { buildProgram, READY_BALANCER, SMALL_JVM } from './java-programs.ts'
 import { BALANCER, PEER, poll, REGISTRY, Server, Site } from './site.ts'
 
@@ -171,9 +172,9 @@ class Drill {
   }
 }
 
-const declare = WHY_SKIPPED ? test.serial.skip : test.serial
+const declare = skipUnless(CAN_ISOLATE, 'needs root, network namespaces and nftables')
 
-declare(`callers are told the truth, and do not notice routine operations${WHY_SKIPPED}`, async (t) => {
+declare('callers are told the truth, and do not notice routine operations', async (t) => {
   const command = ARE_PEERS ? PEER : seataServer()
   const site = new Site(t, command)
   await site.start()

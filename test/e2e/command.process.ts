@@ -9,6 +9,7 @@ import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
+import { skipUnless } from '../support/skip.ts'
 import { commitUnderWay } from './under-way.ts'
 
 const free = ['--port', '0', '--http-port', '0']
@@ -18,7 +19,7 @@ test('start prints one line with both addresses, the store and the version', asy
   const { port, httpPort } = await server.ready()
   t.regex(
     server.stdout,
-    /^fastify-seata \d+\.\d+\.\d+: Seata on 127\.0\.0\.1:\d+, HTTP on 127\.0\.0\.1:\d+, store sqlite:\S+\/data\n$/
+    /^fastify-seata \d+\.\d+\.\d+(-rc\.\d+)?: Seata on 127\.0\.0\.1:\d+, HTTP on 127\.0\.0\.1:\d+, store sqlite:\S+\/data\n$/
   )
   const health = await fetch(`http://127.0.0.1:${httpPort}/health`)
   t.is(health.status, 200)
@@ -167,7 +168,7 @@ function canMount(): boolean {
   return isMounted
 }
 
-const withDisk = canMount() ? test : test.skip
+const withDisk = skipUnless(canMount(), 'needs the right to mount')
 
 withDisk('on a full disk all requests fail and /health reports the reason, until there is space again', async (t) => {
   const directory = temporaryDirectory(t)

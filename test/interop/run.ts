@@ -85,7 +85,7 @@ function readOptions(): Options {
 /** Whether a slow part runs. If not, it counts as skipped, like a `longTest`. */
 function runsLong(part: string, { all, skip }: Options, tally: Tally): boolean {
   const isWanted = (all || IS_LONG) && !skip.includes(part)
-  if (!isWanted) tally.skip(part)
+  if (!isWanted) tally.skip(part, skip.includes(part) ? '--skip' : 'needs LONG_TESTS=1')
   return isWanted
 }
 
@@ -168,9 +168,11 @@ async function run(stage: Stage, cluster: ClusterUnderTest, options: Options): P
   const address = options.server ?? coordinator!.address
   console.log(`coordinator ${address}\nexamples/first-transaction`)
   await timed('example', () => runExample(stage, address).catch((error) => tally.fail('example', error)))
-  const go = runsLong('go', options, tally) ? await runGo(stage, address) : null
-  if (go && coordinator) await timed('go failures', () => go.runFailures().catch((error) => tally.fail('go', error)))
-  if (go && coordinator) await timed('go restart', () => go.runRestart().catch((error) => tally.fail('go', error)))
+  const go = skip.includes('go') ? null : await runGo(stage, address)
+  if (go && coordinator && runsLong('go failures', options, tally)) {
+    await timed('go failures', () => go.runFailures().catch((error) => tally.fail('go', error)))
+    await timed('go restart', () => go.runRestart().catch((error) => tally.fail('go', error)))
+  }
   const built: JavaClient[] = []
   for (const [i, version] of versions.entries()) {
     console.log(`seata-all ${version}`)

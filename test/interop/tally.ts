@@ -16,9 +16,9 @@ export class Tally {
     console.log(text)
   }
 
-  skip(what: string): void {
+  skip(what: string, reason: string): void {
     this.skipped++
-    console.log(`skipped ${what}`)
+    console.log(`${what} (skipped: ${reason})`)
   }
 
   check(holds: boolean, what: string): void {

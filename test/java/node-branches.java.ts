@@ -1,5 +1,5 @@
 // TCC actions, saga steps and HTTP participants on real Java servers.
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import pg from 'pg'
 import { FenceStatus } from '../../plugin/client/branches/fence/table.ts'
 import { NeedsOperator, tablesSql } from '../../plugin/client/index.ts'
@@ -15,7 +15,7 @@ import { type JavaServers, type Mode, startJavaServers } from './java-servers.ts
 
 const { Committed, RolledBack, Suspended } = FenceStatus
 
-test.serial('file: actions, steps and HTTP participants', (t) => checkAll(t, 'file'))
+longTest('file: actions, steps and HTTP participants', (t) => checkAll(t, 'file'))
 longTest('db: actions, steps and HTTP participants', (t) => checkAll(t, 'db'))
 
 async function checkAll(t: ExecutionContext, mode: Mode): Promise<void> {

@@ -1,11 +1,10 @@
-// Transactional routes and proxies of the client for Node, with a real Java server.
-import test from 'ava'
 import { DECISION_CASES } from '../plugin/client/routes/decision-cases.ts'
 import { LATE_CASES } from '../plugin/client/routes/late-cases.ts'
 import { PROXY_CASES } from '../plugin/client/routes/proxy-cases.ts'
+import { longTest } from '../support/long-test.ts'
 import { startJavaServers } from './java-servers.ts'
 
-test('file: routes and proxies decide as they do with our coordinator', async (t) => {
+longTest('file: routes and proxies decide as they do with our coordinator', async (t) => {
   const { host, members } = await startJavaServers(t, 'file')
   for (const [title, run] of Object.entries({ ...DECISION_CASES, ...LATE_CASES, ...PROXY_CASES })) {
     const attempt = await t.try(title, (inner) => {

@@ -1,5 +1,3 @@
-// Applications get the same values, exceptions, hooks and data from two peers as from Seata's servers in db mode.
-import test from 'ava'
 import { buildProgram } from '../drill/java-programs.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
@@ -57,7 +55,7 @@ const AT_GATEWAY: typeof DIFFERENCES = {
 const ONE_COMMIT = ['-Dclient.tm.commitRetryCount=1']
 
 for (const [version, differences] of Object.entries(DIFFERENCES))
-  (version === '1.4.2' ? test.serial : longTest)(`Java ${version} behaves as with Seata's server`, async (t) => {
+  longTest(`Java ${version} behaves as with Seata's server`, async (t) => {
     t.timeout(900_000)
     const [program, seata] = await Promise.all([buildProgram(t, version, 'Shop'), startJavaServers(t, 'db', [], 1)])
     const kv = `mysql://seata:seata@127.0.0.1:${seata.storePort}/seata`

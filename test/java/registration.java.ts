@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process'
 import { globSync, writeFileSync } from 'node:fs'
 import { basename, delimiter, join } from 'node:path'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { jars } from '../bench/java-server/peer.ts'
 import { JAR as ZOOKEEPER_JAR } from '../kv/zookeeper-server.ts'
 import { temporaryDirectory } from '../support/directory.ts'
@@ -108,8 +108,8 @@ async function entriesOf(t: ExecutionContext, start: Start, given: Case, count: 
   return entries.sort()
 }
 
-for (const [i, given] of CASES.entries())
-  (i === 0 ? test.serial : longTest)(`${given.type}: ${given.settings ?? 'variables'}`, async (t) => {
+for (const given of CASES)
+  longTest(`${given.type}: ${given.settings ?? 'variables'}`, async (t) => {
     const expected = await entriesOf(t, startJava, given, 1)
     if (given.lacksGroup) expected.push(expected[0]!.replaceAll('DEFAULT_GROUP', 'SEATA_GROUP'))
     t.deepEqual(await entriesOf(t, startOurs, given, expected.length), expected)

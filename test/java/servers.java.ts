@@ -1,5 +1,5 @@
 // A gateway in front of real Java servers in each mode. Servers are killed under load.
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { longTest } from '../support/long-test.ts'
 import { IS_MEASURING } from '../support/measuring.ts'
 import { type JavaServers, startGateway, startJavaServers } from './java-servers.ts'
@@ -9,7 +9,7 @@ const TRANSACTIONS = 300
 /** How long nothing may succeed while a Raft group elects a leader (ms). It takes 1.5 to 3 s, and more on a busy machine. */
 const ELECTION_MS = 10_000
 
-test('file: the judge finds nothing through the gateway that it does not find at the server', async (t) => {
+longTest('file: the judge finds nothing through the gateway that it does not find at the server', async (t) => {
   const java = await startJavaServers(t, 'file')
   await compare(t, java.port, await startGateway(t, java.url), TRANSACTIONS)
 })

@@ -2,16 +2,16 @@
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import ava from 'ava'
 import { awaitReady, Processes } from '../interop/processes.ts'
 import { startApp } from '../support/app.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { ServerProcess } from '../support/processes.ts'
+import { skipUnless } from '../support/skip.ts'
 
 const command = ['prometheus-alertmanager', 'alertmanager'].find((name) => !spawnSync(name, ['--version']).error)
-const test = command ? ava.serial : ava.serial.skip
+const test = skipUnless(command, 'missing program alertmanager')
 
 async function startAlertmanager(t: TestContext) {
   const folder = temporaryDirectory(t)

@@ -1,5 +1,3 @@
-// The gateway in a real Consul, a real Eureka, and the hash of a real Redis: it calls itself registered only while clients can find it.
-import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,11 +14,12 @@ import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { silentServer } from '../support/ports.ts'
 import { ServerProcess } from '../support/processes.ts'
+import { withPrograms } from '../support/skip.ts'
 import { ConsulServer } from './consul-server.ts'
 import { EUREKA_LOGIN, EurekaServer } from './eureka-server.ts'
 import { RedisServer } from './redis-server.ts'
 
-const ifInstalled = (program: string) => (spawnSync(program, ['--version']).error ? test.serial.skip : longTest)
+const ifInstalled = (program: string) => withPrograms([program], longTest)
 const [withConsul, withEureka, withRedis] = [ifInstalled('consul'), ifInstalled('mvn'), ifInstalled('redis-server')]
 
 const folder = mkdtempSync(join(tmpdir(), 'seata-discovery-'))

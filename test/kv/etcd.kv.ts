@@ -5,7 +5,7 @@ import type { Lane, Storage, StorageError, StoreMember } from '../../tc-core/sto
 import { CHECKS, type Check } from '../../tc-core/storage/conformance.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { eventually } from '../support/eventually.ts'
-import { longTest } from '../support/long-test.ts'
+import { longTest, longUnless } from '../support/long-test.ts'
 import { IS_MEASURING } from '../support/measuring.ts'
 import { EtcdServers } from './etcd.ts'
 
@@ -143,7 +143,7 @@ const harm: Record<string, { do(leader: number): unknown; undo(leader: number): 
 
 for (const [what, { do: harmIt, undo }] of Object.entries(harm)) {
   for (const side of ['its own', 'a follower’s'] as const) {
-    test.serial(
+    longUnless(what === 'is killed' && side === 'its own')(
       `the leader ${what} during writes over ${side} connection, and nothing acknowledged is lost`,
       async (t) => {
         const leader = await servers.leader(3)

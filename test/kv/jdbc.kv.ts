@@ -1,16 +1,16 @@
 // Every command takes a database as Seata's users have it: as a JDBC URL, or in the settings of Seata's server.
 import { join } from 'node:path'
-import test from 'ava'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { runCommand } from '../support/command.ts'
 import { runSql } from '../support/databases.ts'
+import { longUnless } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { SqlServer } from '../support/sql-server.ts'
 
 const run = async (...words: string[]) => (await runCommand(words)).join('\n')
 
 for (const product of ['MariaDB', 'PostgreSQL'] as const) {
-  test(`${product}: kv-check, backup, restore and migrate`, async (t) => {
+  longUnless(product === 'MariaDB')(`${product}: kv-check, backup, restore and migrate`, async (t) => {
     const server = await SqlServer.start(t, product)
     const isPostgres = product === 'PostgreSQL'
     const jdbc = (name: string) =>

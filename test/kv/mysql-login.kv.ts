@@ -1,10 +1,9 @@
-// Without TLS, MySQL 8 needs a key for the first login with a password. MYSQLD is the path of its server.
-import test from 'ava'
 import { withPool } from '../../plugin/commands/common/app-database.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
+import { skipUnless } from '../support/skip.ts'
 import { SqlServer } from '../support/sql-server.ts'
 
-const mysqlTest = process.env.MYSQLD ? test : test.skip
+const mysqlTest = skipUnless(process.env.MYSQLD, 'needs MYSQLD')
 
 mysqlTest('MySQL: a first login without TLS works through a socket, or if the URL allows it', async (t) => {
   const server = await SqlServer.start(t, 'MySQL')

@@ -9,7 +9,7 @@ import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { runCommand } from '../support/command.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
-import { longTest } from '../support/long-test.ts'
+import { longTest, longUnless } from '../support/long-test.ts'
 import { silentServer } from '../support/ports.ts'
 import { connect } from '../support/processes.ts'
 import { RedisServer } from './redis-server.ts'
@@ -29,20 +29,24 @@ async function peerInApp(t: ExecutionContext, options: SeataOptions, pluginTimeo
 }
 
 for (const options of [{ clusterKey: 'key' }, { tls: 'verified' }, { tls: 'required', clusterKey: 'key' }] as const)
-  test.serial(`links and HTTP between peers work with ${JSON.stringify(options)}, whatever advertise is`, async (t) => {
-    const { cert, key } = createCertificate()
-    const file = join(temporaryDirectory(t), 'pem')
-    writeFileSync(file, `${cert}\n${key}`)
-    const common = { kv: await redis(t), advertise: await silentServer(t), maxClients: 1 }
-    const start = () => peerInApp(t, { ...common, ...options, ...('tls' in options && { tlsCert: file, tlsCa: file }) })
-    for (const app of [await start(), await start()]) {
-      const answering = async () => {
-        const members: { up: boolean; version?: string }[] = (await app.inject('/api/v1/cluster')).json().members
-        return members.filter(({ up, version }) => up && version).length
+  longUnless(options.tls === 'required')(
+    `links and HTTP between peers work with ${JSON.stringify(options)}, whatever advertise is`,
+    async (t) => {
+      const { cert, key } = createCertificate()
+      const file = join(temporaryDirectory(t), 'pem')
+      writeFileSync(file, `${cert}\n${key}`)
+      const common = { kv: await redis(t), advertise: await silentServer(t), maxClients: 1 }
+      const start = () =>
+        peerInApp(t, { ...common, ...options, ...('tls' in options && { tlsCert: file, tlsCa: file }) })
+      for (const app of [await start(), await start()]) {
+        const answering = async () => {
+          const members: { up: boolean; version?: string }[] = (await app.inject('/api/v1/cluster')).json().members
+          return members.filter(({ up, version }) => up && version).length
+        }
+        await t.notThrowsAsync(eventually(async () => (await answering()) === 2, 'the answers of both nodes'))
       }
-      await t.notThrowsAsync(eventually(async () => (await answering()) === 2, 'the answers of both nodes'))
     }
-  })
+  )
 
 test.serial(
   'after SIGTERM a peer leaves the registry, and serves while clients stay; Ctrl-C does not wait',

@@ -14,7 +14,7 @@ import { runSql } from '../support/databases.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
-import { longTest } from '../support/long-test.ts'
+import { longTest, longUnless } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
 import { type Product, SqlServer } from '../support/sql-server.ts'
@@ -58,7 +58,7 @@ async function holdRow(t: ExecutionContext, first: { port: number }) {
 
 for (const [name, start] of Object.entries(STORES))
   for (const count of [2, 5])
-    (count === 2 && name !== 'raftkv' ? test.serial : longTest)(
+    longUnless(count === 2 && name === 'MariaDB')(
       `${count} peers on ${name}: nothing is lost while they and the store are killed`,
       async (t) => {
         const store = await start(t)
@@ -84,7 +84,7 @@ for (const [name, start] of Object.entries(STORES))
       }
     )
 
-test.serial('scaling and replacing lose nothing, and those that are gone are forgotten', async (t) => {
+longTest('scaling and replacing lose nothing, and those that are gone are forgotten', async (t) => {
   const { url } = await database(t)
   const peers = new Peers(t, url)
   await peers.start()
@@ -145,7 +145,7 @@ longTest(
   }
 )
 
-test.serial(
+longTest(
   'a peer that was forgotten during a pause joins again, and a new one can have the address of a killed one',
   async (t) => {
     const peers = new Peers(t, (await database(t)).url)
@@ -165,7 +165,7 @@ test.serial(
   }
 )
 
-test.serial(
+longTest(
   'a store goes from one process to the next, to peers, and to nodes; a deposed process sends its clients away',
   async (t) => {
     const { url } = await database(t)
@@ -254,7 +254,7 @@ longTest('two peers need few statements: under load at both, and when they are i
   t.true(each <= 0.5)
 })
 
-test.serial('on etcd, a peer that cannot link sends its clients away, and the other goes on', async (t) => {
+longTest('on etcd, a peer that cannot link sends its clients away, and the other goes on', async (t) => {
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
   const peers = new Peers(t, etcd.url, '--peers')

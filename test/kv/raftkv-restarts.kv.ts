@@ -3,6 +3,7 @@ import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import test from 'ava'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { checkout } from '../upgrade/released.ts'
 import { buildRaftkv, command, RaftkvServers } from './raftkv-servers.ts'
 
@@ -13,7 +14,7 @@ const LOG_FILE_BYTES = 8 * 2 ** 20
 const ask = async (store: RaftkvServers, ...args: string[]) =>
   String(await command(store.nodes[await store.leader()]!, ...args))
 
-test.serial('a folder of 0.7.0 opens with its data', async (t) => {
+longTest('a folder of 0.7.0 opens with its data', async (t) => {
   const store = await RaftkvServers.start(t, buildRaftkv(t, checkout(WITH_BOLT)), 1)
   for (const key of ['a', 'b', 'c']) await ask(store, 'SET', key, `old ${key}`)
   await ask(store, 'DEL', 'b')

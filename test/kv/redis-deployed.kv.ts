@@ -12,6 +12,7 @@ import { REDIS_TUNING } from '../../tc-core/storage/redis/tuning.ts'
 import { parseRedisUrl } from '../../tc-core/storage/redis/url.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
 import { RedisServer } from './redis-server.ts'
 
@@ -95,7 +96,7 @@ test('kv-check fails for settings that lose data', async (t) => {
   t.true(await kvCheck(`${url}?durable=yes`, () => {}, undefined, 1))
 })
 
-test('a start waits until the cluster is formed, and finds the shards however they are announced', async (t) => {
+longTest('a start waits until the cluster is formed, and finds the shards however they are announced', async (t) => {
   const [a, b] = [await startNode(t), await startNode(t)]
   const error = await t.throwsAsync(openRedis(a.url, TUNING), { message: /not formed yet/ })
   t.true(error.cause instanceof StoreUnavailable)
@@ -115,7 +116,7 @@ test('a start waits until the cluster is formed, and finds the shards however th
   t.is(await a.send('GET a'), 'moved')
 })
 
-test('with TLS, a node that announces its IP address needs a name of the URL, or its hostname', async (t) => {
+longTest('with TLS, a node that announces its IP address needs a name of the URL, or its hostname', async (t) => {
   const [a, b] = [await startNode(t, 'localhost'), await startNode(t, 'b.test')]
   await form(a, b)
   const [first, second] = (await (await open(t, a.url)).members!()!).flat()

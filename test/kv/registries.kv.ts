@@ -7,6 +7,7 @@ import { NO_SESSION, ZooKeeperConnection } from '../../gateway/discovery/registr
 import { objectionsOf } from '../../gateway/migration/shared-names.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { EtcdServers } from './etcd.ts'
 import { RedisServer } from './redis-server.ts'
@@ -103,7 +104,7 @@ test.serial('a gateway registers in each registry, and leaves them at the beginn
   t.notRegex(gateway.stderr, /p@ss|p%40ss/)
 })
 
-test.serial('the entries of a killed gateway expire, those of another one stay', async (t) => {
+longTest('the entries of a killed gateway expire, those of another one stay', async (t) => {
   const [[killed, place], [, other]] = await Promise.all([startGateway(t), startGateway(t)])
   await Promise.all([awaitEntries(place, true), awaitEntries(other, true)])
   const written = await FIND.etcd(other)
@@ -113,7 +114,7 @@ test.serial('the entries of a killed gateway expire, those of another one stay',
   t.is(await FIND.etcd(other), written, 'an entry that is only renewed is no news for clients')
 })
 
-test.serial('a gateway registers again in registries that were restarted without their data', async (t) => {
+longTest('a gateway registers again in registries that were restarted without their data', async (t) => {
   const [, place] = await startGateway(t)
   await awaitEntries(place, true)
   const { redis, zookeeper } = servers

@@ -12,7 +12,7 @@ import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { FakeNacos } from '../gateway/discovery/registry/fake-nacos.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
-import { longTest } from '../support/long-test.ts'
+import { longTest, longUnless } from '../support/long-test.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
 import { type Product, runSql, SqlServer } from '../support/sql-server.ts'
 
@@ -39,29 +39,32 @@ async function site(t: ExecutionContext, product: Product) {
 }
 
 for (const product of ['MariaDB', 'PostgreSQL', ...(process.env.MYSQLD ? ['MySQL'] : [])] as Product[])
-  test.serial(`${product}: Seata's servers stop a start, and their leftovers only the first one`, async (t) => {
-    const { jdbc, login, sql, start, refuses } = await site(t, product)
-    await (await openStorage(jdbc)).close()
-    const leave = () => sql("INSERT INTO branches VALUES ('java:8091:7')")
-    await leave()
-    await refuses(/unfinished transactions in branches, such as java:8091:7.*--upstream/)
-    await sql('DELETE FROM branches')
+  longUnless(product === 'MariaDB')(
+    `${product}: Seata's servers stop a start, and their leftovers only the first one`,
+    async (t) => {
+      const { jdbc, login, sql, start, refuses } = await site(t, product)
+      await (await openStorage(jdbc)).close()
+      const leave = () => sql("INSERT INTO branches VALUES ('java:8091:7')")
+      await leave()
+      await refuses(/unfinished transactions in branches, such as java:8091:7.*--upstream/)
+      await sql('DELETE FROM branches')
 
-    const pair = [start(), start()]
-    await Promise.all(pair.map((one) => one.ready()))
-    await Promise.all(pair.map((one) => one.kill('SIGKILL')))
-    await withPool(login, async (pool) => {
-      let isOver = false
-      const refused = refuses(/a server of Seata still uses this database/).finally(() => (isOver = true))
-      for (; !isOver; await realSleep(50)) await pool.query('select status from global_table where status in (1)')
-      await refused
-    })
+      const pair = [start(), start()]
+      await Promise.all(pair.map((one) => one.ready()))
+      await Promise.all(pair.map((one) => one.kill('SIGKILL')))
+      await withPool(login, async (pool) => {
+        let isOver = false
+        const refused = refuses(/a server of Seata still uses this database/).finally(() => (isOver = true))
+        for (; !isOver; await realSleep(50)) await pool.query('select status from global_table where status in (1)')
+        await refused
+      })
 
-    await leave()
-    const later = start()
-    await later.ready()
-    await eventually(() => later.stderr.includes('java:8091:7. This server does not finish them'))
-  })
+      await leave()
+      const later = start()
+      await later.ready()
+      await eventually(() => later.stderr.includes('java:8091:7. This server does not finish them'))
+    }
+  )
 
 for (const [declare, product, more] of [
   [test.serial, 'MariaDB', []],
@@ -85,7 +88,7 @@ for (const [declare, product, more] of [
     await eventually(async () => Boolean((await client.begin()).xid))
   })
 
-test.serial('an idle server of Seata is found without the privilege to lock tables', async (t) => {
+longTest('an idle server of Seata is found without the privilege to lock tables', async (t) => {
   const { server, sql } = await site(t, 'MariaDB')
   await sql(`CREATE TABLE locks (lock_key INT PRIMARY KEY, expire INT); INSERT INTO locks VALUES (1, 0);
     CREATE USER tc@'127.0.0.1'; GRANT SELECT, INSERT, UPDATE, DELETE ON seata.* TO tc@'127.0.0.1'`)
@@ -137,7 +140,7 @@ longTest('an entry that stays in Nacos stops the first start while its port is o
   await start().ready()
 })
 
-test.serial('a folder counts only if it has held a transaction, and only while its server is alone', async (t) => {
+longTest('a folder counts only if it has held a transaction, and only while its server is alone', async (t) => {
   const { jdbc, nacos, start, refuses } = await site(t, 'MariaDB')
   nacos.mayRead = false
   const cwd = temporaryDirectory(t)

@@ -4,6 +4,7 @@ import { type AddressInfo, connect, createServer } from 'node:net'
 import test, { type ExecutionContext } from 'ava'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { SqlServer } from '../support/sql-server.ts'
 import { EtcdServers } from './etcd.ts'
 import { movingAddress } from './failing-over.ts'
@@ -32,13 +33,13 @@ async function recovers(t: ExecutionContext, url: string, ms: number): Promise<v
   await t.notThrowsAsync(eventually(async () => (await append()) === false, 'the repeated write'))
 }
 
-test('etcd is reconnected although its answers take 600 ms', async (t) => {
+longTest('etcd is reconnected although its answers take 600 ms', async (t) => {
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
   await recovers(t, etcd.url, 600)
 })
 
-test('Redis is reconnected although its answers take 600 ms', async (t) => {
+longTest('Redis is reconnected although its answers take 600 ms', async (t) => {
   const redis = await RedisServer.start(['--requirepass', 'secret'])
   t.teardown(() => redis.end())
   await recovers(t, `redis://:secret@127.0.0.1:${redis.port}`, 600)

@@ -12,6 +12,7 @@ import { runCommand } from '../support/command.ts'
 import { runSql } from '../support/databases.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
+import { skipUnless } from '../support/skip.ts'
 import { SqlServer } from '../support/sql-server.ts'
 import { certificateDays } from '../tc-core/storage/told.ts'
 
@@ -38,7 +39,7 @@ async function conforms(t: ExecutionContext, url: string): Promise<void> {
 for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
   let started: Promise<SqlServer> | undefined
   const it = (title: string, run: (t: ExecutionContext, server: SqlServer) => Promise<void>) =>
-    (product === 'MySQL' && !process.env.MYSQLD ? test.serial.skip : test.serial)(`${product}: ${title}`, async (t) =>
+    skipUnless(product !== 'MySQL' || process.env.MYSQLD, 'needs MYSQLD')(`${product}: ${title}`, async (t) =>
       run(t, await (started ??= SqlServer.start({ teardown: (end) => void teardowns.push(end) }, product)))
     )
   const isPostgres = product === 'PostgreSQL'

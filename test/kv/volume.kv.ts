@@ -10,6 +10,7 @@ import { MAX_WAITING_BYTES } from '../../tc-core/storage/shared/connection.ts'
 import { serveStorage } from '../../tc-core/storage/shared/server.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { NodeHarness } from '../support/coordinator.ts'
+import { longTest } from '../support/long-test.ts'
 
 test('a leader writes more than may wait for its log at once', async (t) => {
   const h = new NodeHarness({ storage: openMemory() })
@@ -21,7 +22,7 @@ test('a leader writes more than may wait for its log at once', async (t) => {
     t.like(await h.request({ ...register, xid: await h.begin(600_000) }), { resultCode: 1 })
 })
 
-test('a worker writes more than may wait for a shared store at once', async (t) => {
+longTest('a worker writes more than may wait for a shared store at once', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'seata-shared-'))
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))
   const path = join(folder, 'socket')

@@ -7,6 +7,7 @@ import manifest from '../../package.json' with { type: 'json' }
 import { blocksOf, read } from '../docs/markdown.ts'
 import { startApp } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { longTest } from '../support/long-test.ts'
 import { RELEASES } from '../upgrade/released.ts'
 import { gitUrl, ROOT, run } from './project.ts'
 
@@ -41,7 +42,7 @@ test.serial('a release is refused if versions or the changelog disagree', async 
   t.false(existsSync(join(repository, '.release')))
 })
 
-test.serial('the files of a release are complete, and their examples run', async (t) => {
+longTest('the files of a release are complete, and their examples run', async (t) => {
   const out = temporaryDirectory(t)
   const json = (path: string) => JSON.parse(readFileSync(join(out, path), 'utf8'))
   await release('--out', out, '--image', 'example.com/tc', '--repository', 'https://example.com/tc.git')

@@ -9,6 +9,7 @@ import { read } from '../docs/markdown.ts'
 import { COMPILE_CACHE } from '../support/compile-cache.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { connect } from '../support/processes.ts'
 import { ROOT, run } from './project.ts'
 
@@ -60,12 +61,12 @@ await Fastify({ pluginTimeout: 0 }).register(import('./plugin.mjs')).listen({ po
   await edit(t, folder, ['--watch', 'app.mjs'])
 })
 
-test('node --watch, with workers', async (t) => {
+longTest('node --watch, with workers', async (t) => {
   const args = ['start', '--port', '0', '--http-port', '0', '--workers', '2', '--log-level', 'error']
   await t.notThrowsAsync(watch(t, temporaryDirectory(t), ['--watch', join(ROOT, 'plugin/cli.ts'), ...args])(/Seata on/))
 })
 
-test('fastify start -w', async (t) => {
+longTest('fastify start -w', async (t) => {
   const folder = temporaryDirectory(t)
   await run(folder, 'npm', 'install', '--prefix', folder, '--prefer-offline', '--no-audit', 'fastify-cli@8')
   const flags = [IGNORE_STORE, '--verbose-watch', '-T', '0', '-s', 'node_modules/app.sock']

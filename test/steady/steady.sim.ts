@@ -9,11 +9,9 @@ import { Progress } from '../../tc-core/core/step/progress.ts'
 import { TurnLimit } from '../../tc-core/link/turn-limit.ts'
 import { ClusterNode } from '../../tc-core/node/cluster-node.ts'
 import { StoreBudget } from '../../tc-core/replica/leader/store-budget.ts'
-import { IS_LONG } from '../support/runs.ts'
+import { longTest } from '../support/long-test.ts'
 import { CASES } from './cases.ts'
 import { Verdict } from './verdict.ts'
-
-const longTest = IS_LONG ? test.serial : test.serial.skip
 
 async function judge(title: string): Promise<Verdict> {
   const { trouble, setup } = CASES.find((one) => one.title === title)!

@@ -48,9 +48,10 @@ export async function declareBatch(batch: number): Promise<void> {
   hooks.deregister()
   flushCompileCache()
   exitAfterFailure()
-  if (batch === 0) console.log(LEFT_OUT)
+  const listsSkips = process.env.QUIET_TESTS !== '1'
+  if (batch === 0 && !listsSkips) console.log(LEFT_OUT)
   for (const { file, modifiers, args } of loaded) {
-    if (modifiers.includes('skip')) continue
+    if (modifiers.includes('skip') && !listsSkips) continue
     if (modifiers.some((name) => name.endsWith('Each')))
       throw new Error(
         `${file}: a hook for each test would apply to the whole batch; use t.teardown, or name the file *.isolated.test.ts`

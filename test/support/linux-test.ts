@@ -1,5 +1,4 @@
-// Tests that read /proc, or use loopback addresses other than 127.0.0.1.
-import test from 'ava'
+import { skipUnless } from './skip.ts'
 
 /** Declares a test that is skipped on other systems. */
-export const linuxTest = process.platform === 'linux' ? test.serial : test.serial.skip
+export const linuxTest = skipUnless(process.platform === 'linux', 'needs Linux')

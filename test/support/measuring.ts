@@ -1,11 +1,12 @@
 // Limits on real time and on memory. They depend on the machine and on the garbage collector, so only `npm run bench:limits` checks them: it runs
 // the test files that import this one, one test at a time.
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
+import { skipUnless } from './skip.ts'
 
 export const IS_MEASURING = process.env.MEASURE === '1'
 
 /** Declares a test that only measures. It is skipped without MEASURE=1. */
-export const measurement = IS_MEASURING ? test.serial : test.serial.skip
+export const measurement = skipUnless(IS_MEASURING, 'needs MEASURE=1')
 
 /** Starts a stopwatch. The returned function checks that less than `limit` ms have passed since. */
 export function stopwatch(t: ExecutionContext): (limit: number) => void {

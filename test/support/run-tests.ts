@@ -1,4 +1,4 @@
-// Runs ava for `npm test`. It leaves out the slow tests without `--slow`, and lists passed tests only with `--verbose`.
+// Runs ava for `npm test`. It leaves out the slow tests without `--slow`, and lists single tests only with `--verbose`.
 // Everything else is ava's own: the other arguments, the failures, the totals and the exit code.
 import { stripVTControlCharacters } from 'node:util'
 
@@ -19,5 +19,6 @@ function countPassedTests(): void {
 
 process.env.ONLY_QUICK_TESTS = process.argv.includes('--slow') ? '' : '1'
 process.argv = process.argv.filter((argument) => argument !== '--slow')
-if (!process.argv.includes('--verbose')) countPassedTests()
+process.env.QUIET_TESTS = process.argv.includes('--verbose') ? '' : '1'
+if (process.env.QUIET_TESTS) countPassedTests()
 await import(new URL('cli.js', import.meta.resolve('ava')).href)

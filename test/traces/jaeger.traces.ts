@@ -3,12 +3,12 @@ import { spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import test from 'ava'
 import { DASHBOARDS } from '../../examples/tracing/grafana/dashboards.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
+import { skipUnless } from '../support/skip.ts'
 import { runQueries, troubleMaker } from './dashboards.ts'
 import { hasJaeger, Jaeger } from './jaeger.ts'
 import { Prometheus } from './prometheus.ts'
@@ -16,7 +16,7 @@ import { Prometheus } from './prometheus.ts'
 const TRANSFERS = join(import.meta.dirname, '../../examples/tracing/transfers.ts')
 
 /** Skips the test if there is neither Jaeger nor a recent Go to build it. */
-const withJaeger = hasJaeger() ? longTest : test.skip
+const withJaeger = skipUnless(hasJaeger(), 'needs JAEGER', longTest)
 
 withJaeger('Jaeger finds the transfers of the example by their XIDs, each as one trace', async (t) => {
   t.timeout(2_000_000)

@@ -27,7 +27,7 @@ async function findsAll(t: ExecutionContext, port: number, rmPort: number): Prom
   t.like(names, [{ name: 'buy' }])
 }
 
-test('workers', async (t) => {
+longTest('workers', async (t) => {
   const args = ['start', '--workers', '2', '--kv', `sqlite:${temporaryDirectory(t)}`, '--port', '0', '--http-port', '0']
   const { port } = await new ServerProcess(t, args).ready()
   await findsAll(t, port, port)

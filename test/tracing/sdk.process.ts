@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import test from 'ava'
-import { longTest } from '../support/long-test.ts'
+import { longTest, longUnless } from '../support/long-test.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
 import { Receiver } from './receiver.ts'
 
@@ -20,18 +20,21 @@ async function run(t: Parameters<typeof connect>[0], env: NodeJS.ProcessEnv, tra
 }
 
 for (const protocol of ['grpc', 'http/protobuf', 'http/json'] as const) {
-  test(`spans are sent over ${protocol}, the last ones when the process stops`, async (t) => {
-    const receiver = await Receiver.start(t)
-    const { httpPort, grpcPort } = receiver
-    await run(t, {
-      OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${protocol === 'grpc' ? grpcPort : httpPort}`,
-      OTEL_EXPORTER_OTLP_PROTOCOL: protocol,
-      OTEL_SERVICE_NAME: 'coordinator',
-      OTEL_RESOURCE_ATTRIBUTES: 'service.instance.id=one'
-    })
-    t.deepEqual(Object.keys(receiver.requests), [protocol])
-    t.is(receiver.spans.filter(({ name, from }) => name === 'seata.transaction' && from === 'one').length, 1)
-  })
+  longUnless(protocol !== 'http/json')(
+    `spans are sent over ${protocol}, the last ones when the process stops`,
+    async (t) => {
+      const receiver = await Receiver.start(t)
+      const { httpPort, grpcPort } = receiver
+      await run(t, {
+        OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${protocol === 'grpc' ? grpcPort : httpPort}`,
+        OTEL_EXPORTER_OTLP_PROTOCOL: protocol,
+        OTEL_SERVICE_NAME: 'coordinator',
+        OTEL_RESOURCE_ATTRIBUTES: 'service.instance.id=one'
+      })
+      t.deepEqual(Object.keys(receiver.requests), [protocol])
+      t.is(receiver.spans.filter(({ name, from }) => name === 'seata.transaction' && from === 'one').length, 1)
+    }
+  )
 }
 
 test('the variables decide: no traces, or a share of them', async (t) => {

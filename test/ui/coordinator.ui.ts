@@ -47,6 +47,7 @@ test.serial('a page follows its transaction without being reloaded', async (t) =
   await page.getByText('No branches.').waitFor()
   await client.register(xid, RESOURCE, BranchType.AT, 'storage_tbl:1')
   await page.getByRole('cell', { name: 'storage_tbl:1' }).waitFor()
+  await client.rollback(xid)
   await t.notThrowsAsync(page.locator('.service [data-phase="rollback"]').first().waitFor())
 })
 

@@ -1,20 +1,18 @@
-// Replicas of a release and of this version serve one database that 0.4.0 has prepared, and meet in single branches.
-import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import type { Branch, Resource } from '../../plugin/client/connection/resource.ts'
-import { migrate } from '../../plugin/client/index.ts'
+import * as entry from '../../plugin/client/index.ts'
 import * as ours from '../../plugin/client/instance/client.ts'
-import { type AtDatabase, atTest } from '../plugin/client/at/harness.ts'
+import { type AtDatabase, longAtTest } from '../plugin/client/at/harness.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { silentLog } from '../support/log.ts'
-import { checkout } from './released.ts'
+import { moduleOf } from './released.ts'
 
-const released = join(checkout('7acf17e'), 'plugin/client')
-const theirs: typeof ours = await import(join(released, 'instance/client.ts'))
-const { atSql, tablesSql } = await import(join(released, 'index.ts'))
+const V0_4 = '7acf17e'
 
 /** The test itself chooses which replica gets phase two. */
-async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = async () => {}, release = theirs) {
+async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = async () => {}, commit = V0_4) {
+  const release = await moduleOf<typeof ours>(commit, 'plugin/client/instance/client.ts')
+  const { atSql, tablesSql } = await moduleOf<typeof entry>(V0_4, 'plugin/client/index.ts')
   const plain = database.pool()
   await database.sql(
     'CREATE TABLE wallet (id INT PRIMARY KEY, balance INT, version INT); INSERT INTO wallet VALUES (1, 100, 1)'
@@ -67,44 +65,50 @@ async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = as
   return { old: await start(release), current: await start(ours), events, branches }
 }
 
-atTest('each version ends the steps, messages and keys of the other, before and after migrate', async (t, database) => {
-  const { old, current, events, branches } = await startReplicas(t, database)
-  let count = 0
-  for (const [first, second] of [
-    [old, current],
-    [current, old],
-    [old, current]
-  ] as const) {
-    for (const decision of ['commit', 'rollback'] as const) {
-      const id = String(++count)
-      await first.open(async () => {
-        await first.keys.claim({ id, fingerprint: 'f', retention: 3_600_000 })
-        await first.pool.query(`INSERT INTO wallet VALUES (-${id}, 0, 1)`)
-        await first.charge()
-        await first.announce()
-      })
-      if (count === 4) await migrate(database.pool())
-      while (branches.length > 0) await second.finishLast(decision)
-      await eventually(() => events.length === 2, 'the mail')
-      const seen = [
-        events.splice(0)[1],
-        (await first.keys.find(id))?.isCommitted,
-        (await database.sql(`SELECT id FROM wallet WHERE id = -${id}`)).length
-      ]
-      t.deepEqual(seen, decision === 'commit' ? ['mail', true, 1] : ['refund receipt', undefined, 0])
+longAtTest(
+  'each version ends the steps, messages and keys of the other, before and after migrate',
+  async (t, database) => {
+    const { old, current, events, branches } = await startReplicas(t, database)
+    let count = 0
+    for (const [first, second] of [
+      [old, current],
+      [current, old],
+      [old, current]
+    ] as const) {
+      for (const decision of ['commit', 'rollback'] as const) {
+        const id = String(++count)
+        await first.open(async () => {
+          await first.keys.claim({ id, fingerprint: 'f', retention: 3_600_000 })
+          await first.pool.query(`INSERT INTO wallet VALUES (-${id}, 0, 1)`)
+          await first.charge()
+          await first.announce()
+        })
+        if (count === 4) await entry.migrate(database.pool())
+        while (branches.length > 0) await second.finishLast(decision)
+        await eventually(() => events.length === 2, 'the mail')
+        const seen = [
+          events.splice(0)[1],
+          (await first.keys.find(id))?.isCommitted,
+          (await database.sql(`SELECT id FROM wallet WHERE id = -${id}`)).length
+        ]
+        t.deepEqual(seen, decision === 'commit' ? ['mail', true, 1] : ['refund receipt', undefined, 0])
+      }
     }
   }
-})
+)
 
-atTest('0.4.0 undoes an earlier branch after this version has raised the version of its row', async (t, database) => {
-  const { old, current } = await startReplicas(t, database)
-  const add = () => old.pool.query('UPDATE wallet SET balance = balance + 5, version = version + 1')
-  await old.open(() => add().then(add))
-  for (const replica of [current, old]) await replica.finishLast('rollback')
-  t.deepEqual(await database.sql('SELECT balance FROM wallet'), [{ balance: 100 }])
-})
+longAtTest(
+  '0.4.0 undoes an earlier branch after this version has raised the version of its row',
+  async (t, database) => {
+    const { old, current } = await startReplicas(t, database)
+    const add = () => old.pool.query('UPDATE wallet SET balance = balance + 5, version = version + 1')
+    await old.open(() => add().then(add))
+    for (const replica of [current, old]) await replica.finishLast('rollback')
+    t.deepEqual(await database.sql('SELECT balance FROM wallet'), [{ balance: 100 }])
+  }
+)
 
-atTest('a payment is refunded although 0.4.0 has ignored its lease', async (t, database) => {
+longAtTest('a payment is refunded although 0.4.0 has ignored its lease', async (t, database) => {
   const { old, current, events } = await startReplicas(t, database, (): Promise<void> => old.finishLast('rollback'))
   await t.throwsAsync(
     current.open(() => current.charge()),
@@ -113,10 +117,9 @@ atTest('a payment is refunded although 0.4.0 has ignored its lease', async (t, d
   t.deepEqual(events, ['refund undefined', 'charge', 'refund receipt'])
 })
 
-atTest('0.5.0 and this version respect the leases of each other', async (t, database) => {
-  const release = await import(join(checkout('0b6f014'), 'plugin/client/instance/client.ts'))
+longAtTest('0.5.0 and this version respect the leases of each other', async (t, database) => {
   const pay = async (): Promise<void> => void t.is(await other.tryRollback(), 'again')
-  const { old, current, events } = await startReplicas(t, database, pay, release)
+  const { old, current, events } = await startReplicas(t, database, pay, '0b6f014')
   let other = old
   for (const payer of [current, old]) {
     await payer.open(() => payer.charge())

@@ -1,13 +1,12 @@
-// What a peer of 0.5.0 keeps beside its transactions: a checkpoint of the cluster log, fixed limits, and counts.
-import test from 'ava'
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { startClient } from '../support/node-client.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { runSql, SqlServer } from '../support/sql-server.ts'
 import { checkout } from './released.ts'
 
-test('the checkpoint, fixed limits and counts of 0.5.0 survive an upgrade, and the way back', async (t) => {
+longTest('the checkpoint, fixed limits and counts of 0.5.0 survive an upgrade, and the way back', async (t) => {
   const [released, kv] = [checkout('0b6f014'), await (await SqlServer.start(t, 'PostgreSQL')).createDatabase()]
   const stored = async (key: string) =>
     (await runSql(kv, `SELECT k FROM fastify_seata.fastify_seata_log WHERE k LIKE '%${key}%'`)).length > 0

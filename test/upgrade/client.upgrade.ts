@@ -1,10 +1,8 @@
-// The client for Node of 0.3.0 and this one share databases, and finish each other's branches.
-import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import * as ours from '../../plugin/client/index.ts'
 import { blocksOf } from '../docs/markdown.ts'
-import { atTest } from '../plugin/client/at/harness.ts'
+import { longAtTest } from '../plugin/client/at/harness.ts'
 import { openBank } from '../plugin/client/programs/bank.ts'
 import { generate } from '../plugin/client/programs/program.ts'
 import { runCommand } from '../support/command.ts'
@@ -12,10 +10,11 @@ import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { silentLog } from '../support/log.ts'
 import { longTest } from '../support/long-test.ts'
 import { startClient } from '../support/node-client.ts'
-import { checkout } from './released.ts'
+import { checkout, moduleOf } from './released.ts'
 
-const released = checkout('355affa')
-const theirs: typeof ours = await import(join(released, 'plugin/client/index.ts'))
+const V0_3 = '355affa'
+const released = () => moduleOf<typeof ours>(V0_3, 'plugin/client/index.ts')
+const current = async () => ours
 
 const MOVE_TABLES = blocksOf('docs/reference/migration-tools.md', 'sql')[0]!.replace('FROM app', 'FROM PUBLIC')
 
@@ -30,15 +29,16 @@ async function connect(t: ExecutionContext, { createClient }: typeof ours, port:
   return seata
 }
 
-for (const [title, installer, migrator, move] of [
-  ['a database of 0.3.0', theirs, theirs],
-  ['a database of 0.3.0 that gets the new SQL', theirs, ours],
-  ['a database of 0.3.0 whose tables move as the manual says', theirs, ours, MOVE_TABLES],
-  ['a new database', ours, ours]
+for (const [title, loadInstaller, loadMigrator, move] of [
+  ['a database of 0.3.0', released, released],
+  ['a database of 0.3.0 that gets the new SQL', released, current],
+  ['a database of 0.3.0 whose tables move as the manual says', released, current, MOVE_TABLES],
+  ['a new database', current, current]
 ] as const) {
-  atTest(
+  longAtTest(
     `${title}: each version ends the open transactions of the other`,
     async (t, database) => {
+      const [theirs, installer, migrator] = await Promise.all([released(), loadInstaller(), loadMigrator()])
       const plain = database.pool()
       async function migrate({ atSql, fenceSql }: typeof ours) {
         for (const sql of [fenceSql(database.dialect), ...(await atSql(plain))]) await plain.query(sql)
@@ -88,13 +88,13 @@ for (const [title, installer, migrator, move] of [
   )
 }
 
-atTest('0.3.0 still starts and writes when the new SQL covers join tables and cascades', async (t, database) => {
+longAtTest('0.3.0 still starts and writes when the new SQL covers join tables and cascades', async (t, database) => {
   await database.migrate(`CREATE TABLE tag (id INT PRIMARY KEY);
     CREATE TABLE link (tag INT NOT NULL UNIQUE, FOREIGN KEY (tag) REFERENCES tag (id) ON DELETE CASCADE)`)
   const plain = database.pool()
   const app = Fastify({ pluginTimeout: 0 })
   t.teardown(() => app.close())
-  await app.register(theirs.default, {
+  await app.register((await released()).default, {
     applicationId: 'shop',
     servers: [`127.0.0.1:${database.port}`],
     connectTimeout: PATIENCE_MS
@@ -106,9 +106,10 @@ atTest('0.3.0 still starts and writes when the new SQL covers join tables and ca
   t.deepEqual([(await app.inject('/')).statusCode, await database.sql('SELECT id FROM tag')], [402, []])
 })
 
-atTest(
+longAtTest(
   'on MySQL the triggers of 0.3.0 are reported and replaced, and then leave plain writes alone',
   async (t, database) => {
+    const theirs = await released()
     const WRITE = 'UPDATE stock SET amount = amount + 1'
     const plain = database.pool(1)
     await database.sql('CREATE TABLE stock (id INT PRIMARY KEY, amount INT); INSERT INTO stock VALUES (1, 0)')
@@ -133,7 +134,7 @@ atTest(
 )
 
 longTest('the generated programs find the faults of 0.3.0', async (t) => {
-  const run = await openBank(t, released)
+  const run = await openBank(t, checkout(V0_3))
   for (const [cause, seed, fault] of [
     ['a statement after the end of its handler', 359, 'money stays reserved'],
     ['a dispatcher that retries', 130, 'at happened 2 times, not 1'],

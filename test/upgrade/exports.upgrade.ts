@@ -5,32 +5,11 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import { optionsFor } from '../../plugin/config/options/options.ts'
-import { compile, packageOf } from './packages.ts'
+import { checkTypes, manifestOf, packageOf, typesIn } from './packages.ts'
 import { checkout, internalsOf, TESTED } from './released.ts'
 
 const root = join(import.meta.dirname, '../..')
 const PROGRAM = join(import.meta.dirname, 'program.ts')
-const COMPILER = ['--module', 'nodenext', '--target', 'es2024', '--strict', '--skipLibCheck', '--types', 'node']
-
-interface Manifest {
-  readonly bin: Record<string, string>
-  readonly exports: Record<string, unknown>
-  readonly engines: { readonly node: string }
-}
-
-const manifestOf = (made: string) => JSON.parse(readFileSync(join(made, 'package.json'), 'utf8')) as Manifest
-
-/** The names of the types that a module exports. */
-function typesOf(made: string): string[] {
-  const text = readFileSync(join(made, 'dist/plugin/index.d.ts'), 'utf8')
-  const lists = [...text.matchAll(/export (type )?\{([^}]*)\}/g)].flatMap(([, type, list]) =>
-    list!
-      .split(',')
-      .flatMap((item) => (type || item.trim().startsWith('type ') ? item.trim().replace(/^type /, '') : []))
-  )
-  const declared = [...text.matchAll(/export (?:declare )?(?:type|interface) (\w+)/g)].map(([, name]) => name!)
-  return [...lists.map((item) => item.split(' as ').at(-1)!), ...declared].filter((name) => name !== '')
-}
 
 function run(made: string, options: object): unknown {
   const args = [join(made, 'user/program.ts'), JSON.stringify(options)]
@@ -59,7 +38,9 @@ for (const commit of TESTED) {
 
   test(`its types fit programs written against ${commit}`, (t) => {
     // Options are what a program gives; see below.
-    const names = typesOf(theirs).filter((name) => name !== 'SeataOptions')
+    const names = typesIn(readFileSync(join(theirs, 'dist/plugin/index.d.ts'), 'utf8')).filter(
+      (name) => name !== 'SeataOptions'
+    )
     t.true(names.length > 3, names.join())
     const lines = names.map((name) => `export const of${name} = (ours: now.${name}): before.${name} => ours`)
     const [before, now] = [theirs, ours].map((made) => JSON.stringify(join(made, 'dist/plugin/index.js')))
@@ -79,7 +60,7 @@ export const options = (theirs: Omit<OptionsOf<typeof before.default>, Narrowed>
 `
     const file = join(ours, 'user/types.ts')
     writeFileSync(file, text)
-    t.notThrows(() => compile(root, file, '--noEmit', '--ignoreConfig', ...COMPILER))
+    t.notThrows(() => checkTypes(root, file))
   })
 
   test(`a program that takes everything does with this version what it does with ${commit}`, async (t) => {
@@ -97,7 +78,7 @@ export const options = (theirs: Omit<OptionsOf<typeof before.default>, Narrowed>
       const typed = `import type { SeataOptions } from 'fastify-seata'\nexport const all: SeataOptions = ${JSON.stringify(options)}\n`
       writeFileSync(join(made, 'user/options.ts'), typed)
       const files = ['program.ts', 'options.ts'].map((name) => join(made, 'user', name))
-      t.notThrows(() => compile(made, ...files, '--noEmit', '--ignoreConfig', ...COMPILER))
+      t.notThrows(() => checkTypes(made, ...files))
     }
     t.deepEqual(run(ours, options), run(theirs, options))
   })

@@ -1,14 +1,14 @@
 // A failover that loses writes in the middle of a rolling update. Version 0.5 cannot vouch for what it has written.
 import { join } from 'node:path'
-import test from 'ava'
 import { Peers } from '../e2e/peers.ts'
 import { FailingOver } from '../kv/failing-over.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { connect, NodeProgram } from '../support/processes.ts'
 import { checkout } from './released.ts'
 
-test.serial('beside a peer of version 0.5, a repair cannot end, and its transactions are named', async (t) => {
+longTest('beside a peer of version 0.5, a repair cannot end, and its transactions are named', async (t) => {
   const database = await FailingOver.start(t, 'PostgreSQL')
   const peers = new Peers(t, database.url)
   const current = await peers.start()

@@ -1,13 +1,13 @@
 // A fallback commits only if the node can rule out the work of the failed request, whatever the gateway's version.
 import from from '@fastify/reply-from'
-import test from 'ava'
 import { createService, startCallee, TRANSACTIONAL } from '../plugin/client/routes/service.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { longTest } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { checkout } from './released.ts'
 
 for (const old of ['gateway', 'node'])
-  test.serial(`a fallback behind a ${old} of 0.7`, async (t) => {
+  longTest(`a fallback behind a ${old} of 0.7`, async (t) => {
     const start = (role: string, ...args: string[]) =>
       new ServerProcess(
         t,

@@ -6,12 +6,11 @@ import { longTest } from '../support/long-test.ts'
 import { checkout } from './released.ts'
 
 const HEAP_MIB = 144
-const released = checkout('73d68de')
 
 for (const kind of ['one row', 'a table per row', 'data with one Chinese character'] as const) {
   longTest(`${kind}: what 0.2.0 admitted until it was full is rolled back`, async (t) => {
     const kv = `sqlite:${temporaryDirectory(t)}`
-    const old = await startCapped(t, kv, HEAP_MIB, 0, released)
+    const old = await startCapped(t, kv, HEAP_MIB, 0, checkout('73d68de'))
     const client = await application(t, old.port)
     const { length } = await fillUp(client, kind)
     client.close()

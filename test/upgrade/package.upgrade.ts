@@ -121,7 +121,7 @@ test('npm pack gives a package that works in an empty project: import, types and
   const line = await new Promise<string>((resolve) =>
     command.stdout.once('data', (chunk: Buffer) => resolve(chunk.toString()))
   )
-  t.regex(line, /^fastify-seata \d+\.\d+\.\d+: Seata on 127\.0\.0\.1:\d+, .* store sqlite:\.\/data\n$/)
+  t.regex(line, /^fastify-seata \d+\.\d+\.\d+(-rc\.\d+)?: Seata on 127\.0\.0\.1:\d+, .* store sqlite:\.\/data\n$/)
   command.kill('SIGTERM')
   t.is(await new Promise((resolve) => command.on('exit', resolve)), 0)
 })

@@ -1,20 +1,38 @@
 // A version as npm would hand it out: compiled, with its types, in a folder where a program of a user can lie beside it.
 import { execFileSync } from 'node:child_process'
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { copyFileSync, existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { buildOnce } from '../support/build-once.ts'
 
-/** The package made of the sources in `folder`; a program in it imports it by its name. Removed when the process ends. */
+interface Manifest {
+  readonly bin?: Record<string, string>
+  readonly exports: Record<string, string | { readonly types: string; readonly default: string }>
+  readonly engines: { readonly node: string }
+}
+
+const COMPILER = ['--module', 'nodenext', '--target', 'es2024', '--strict', '--skipLibCheck', '--types', 'node']
+
+export const manifestOf = (made: string): Manifest => JSON.parse(readFileSync(join(made, 'package.json'), 'utf8'))
+
+/** The package made of the sources in `folder`. A program in its folder `user` imports it by its name. */
 export function packageOf(folder: string): string {
-  const made = mkdtempSync(join(tmpdir(), 'seata-package-'))
-  process.once('exit', () => rmSync(made, { recursive: true, force: true }))
-  copyFileSync(join(folder, 'package.json'), join(made, 'package.json'))
-  symlinkSync(join(folder, 'node_modules'), join(made, 'node_modules'))
-  mkdirSync(join(made, 'user'))
-  const [dist, isBundled] = [join(made, 'dist'), existsSync(join(folder, '.ci/bundle.js'))]
-  compile(folder, '-p', '.tsconfig.build.json', '--outDir', dist, '--emitDeclarationOnly', String(isBundled))
-  if (isBundled) bundleInto(folder, dist)
-  return made
+  return buildOnce(`seata-package-${basename(folder)}`, (made) => {
+    copyFileSync(join(folder, 'package.json'), join(made, 'package.json'))
+    symlinkSync(join(folder, 'node_modules'), join(made, 'node_modules'))
+    mkdirSync(join(made, 'user'))
+    const [dist, isBundled] = [join(made, 'dist'), existsSync(join(folder, '.ci/bundle.js'))]
+    compile(folder, '-p', '.tsconfig.build.json', '--outDir', dist, '--emitDeclarationOnly', String(isBundled))
+    if (isBundled) bundleInto(folder, dist)
+  })
+}
+
+/** The package fastify-seata-client, as the sources in `folder` build it. */
+export function clientPackageOf(folder: string): string {
+  return buildOnce(`seata-client-${basename(folder)}`, (made) => {
+    const program = "import('./test/package/client-package.ts').then((one) => one.buildClientPackage(process.argv[1]))"
+    execFileSync(process.execPath, ['--eval', program, made], { cwd: folder })
+    symlinkSync(join(folder, 'node_modules'), join(made, 'node_modules'))
+  })
 }
 
 export function bundleInto(folder: string, dist: string): void {
@@ -29,4 +47,19 @@ export function compile(folder: string, ...args: string[]): void {
   } catch (error) {
     throw new Error((error as { stdout?: string }).stdout || (error as Error).message, { cause: error })
   }
+}
+
+export function checkTypes(folder: string, ...files: string[]): void {
+  compile(folder, ...files, '--noEmit', '--ignoreConfig', ...COMPILER)
+}
+
+/** The names of the types that a declaration file exports. */
+export function typesIn(text: string): string[] {
+  const lists = [...text.matchAll(/export (type )?\{([^}]*)\}/g)].flatMap(([, type, list]) =>
+    list!
+      .split(',')
+      .flatMap((item) => (type || item.trim().startsWith('type ') ? item.trim().replace(/^type /, '') : []))
+  )
+  const declared = [...text.matchAll(/export (?:declare )?(?:type|interface) (\w+)/g)].map(([, name]) => name!)
+  return [...lists.map((item) => item.split(' as ').at(-1)!), ...declared].filter((name) => name !== '')
 }

@@ -1,13 +1,12 @@
-// The reasons of rollbacks survive a kill, and 0.7 accepts both the client that sends them and the log that has them.
-import test from 'ava'
 import type { TransactionDetail } from '../../tc-core/link/operator.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { declareResource, startClient } from '../support/node-client.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { checkout } from './released.ts'
 
-test('ended and stuck rollbacks keep their reasons, and 0.7 finishes them', async (t) => {
+longTest('ended and stuck rollbacks keep their reasons, and 0.7 finishes them', async (t) => {
   const args = ['start', '--port', '0', '--http-port', '0', '--kv', `sqlite:${temporaryDirectory(t)}`]
   let isBroken = true
   const start = async (folder?: string) => {

@@ -64,6 +64,11 @@ export async function internalsOf(commit: (typeof RELEASED)[number], folder: str
   return Object.assign({}, ...(await Promise.all(MODULES[commit][part].map((path) => import(join(folder, path))))))
 }
 
+/** A module of a release. Call it inside a test, so that a skipped test installs nothing. */
+export function moduleOf<T>(commit: string, path: string): Promise<T> {
+  return import(join(checkout(commit), path))
+}
+
 /** A folder with the sources of `commit` and its dependencies. */
 export function checkout(commit: string): string {
   return buildOnce(commit, (folder) => {

@@ -1,16 +1,17 @@
 // Peers of version 0.6 and of this version repair one store together, after a failover that has lost writes.
 import { join } from 'node:path'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { type Peer, Peers } from '../e2e/peers.ts'
 import { FailingOver } from '../kv/failing-over.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
+import { longTest } from '../support/long-test.ts'
 import { connect, NodeProgram, ServerProcess } from '../support/processes.ts'
 import { checkout } from './released.ts'
 
-const RELEASED_CLI = join(checkout('643f1b9'), 'plugin/cli.ts')
+const releasedCli = () => join(checkout('643f1b9'), 'plugin/cli.ts')
 const PORTS = ['--port', '0', '--http-port', '0']
 const WAITS = /may be missing/
 const pause = ({ process }: Peer) => freeze(process.child.pid!)
@@ -26,7 +27,7 @@ async function lockRow(t: ExecutionContext, peer: Peer) {
 async function openRollCall(t: ExecutionContext, other: 'released' | 'current') {
   const database = await FailingOver.start(t, 'PostgreSQL')
   const peers = new Peers(t, database.url)
-  const startReleased = () => peers.add(new NodeProgram(t, [RELEASED_CLI, 'start', '--kv', database.url, ...PORTS]))
+  const startReleased = () => peers.add(new NodeProgram(t, [releasedCli(), 'start', '--kv', database.url, ...PORTS]))
   const author = await startReleased()
   const absent = await (other === 'released' ? startReleased() : peers.start())
   await peers.settled()
@@ -44,27 +45,24 @@ async function startWaiting(t: ExecutionContext, url: string): Promise<NodeProgr
   return program
 }
 
-test.serial(
-  'this version answers a roll call of 0.6, and a peer that starts meanwhile waits for its end',
-  async (t) => {
-    const { url, peers, author, absent, xid } = await openRollCall(t, 'current')
-    const waiting = await startWaiting(t, url)
-    absent.process.child.kill('SIGCONT')
-    const added = await peers.add(waiting)
-    author.process.child.kill('SIGCONT')
-    await peers.settled()
-    for (const peer of peers.all)
-      await eventually(
-        async () => (await peers.get('/health/detail', peer)).stores[0].repaired?.xids.includes(xid),
-        'the report'
-      )
-    await peers.end('SIGTERM', author, absent)
-    await peers.settled()
-    t.true((await lockRow(t, added)).refusal.includes(xid))
-  }
-)
+longTest('this version answers a roll call of 0.6, and a peer that starts meanwhile waits for its end', async (t) => {
+  const { url, peers, author, absent, xid } = await openRollCall(t, 'current')
+  const waiting = await startWaiting(t, url)
+  absent.process.child.kill('SIGCONT')
+  const added = await peers.add(waiting)
+  author.process.child.kill('SIGCONT')
+  await peers.settled()
+  for (const peer of peers.all)
+    await eventually(
+      async () => (await peers.get('/health/detail', peer)).stores[0].repaired?.xids.includes(xid),
+      'the report'
+    )
+  await peers.end('SIGTERM', author, absent)
+  await peers.settled()
+  t.true((await lockRow(t, added)).refusal.includes(xid))
+})
 
-test.serial('a roll call that 0.6 has left open binds this version until accept-loss', async (t) => {
+longTest('a roll call that 0.6 has left open binds this version until accept-loss', async (t) => {
   const { url, peers, xid } = await openRollCall(t, 'released')
   await peers.end('SIGKILL', ...peers.all)
   await (await startWaiting(t, url)).kill('SIGKILL')

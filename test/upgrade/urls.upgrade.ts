@@ -1,5 +1,4 @@
-// Version 0.6 had a parser for each kind of URL. Whatever one of them read rightly must keep its meaning.
-import test from 'ava'
+import { longTest } from '../support/long-test.ts'
 import { runs } from '../support/runs.ts'
 import { passwordOf, urlReadersOf } from '../support/url-readers.ts'
 import { random } from '../tc-core/core/random.ts'
@@ -12,7 +11,7 @@ const HOSTS = ['h', 'h:1', 'a:1,b:2', 'a:1, b:2', '[::1]:2', '::1:8091', 'fe80::
 const NEW_DEFAULTS: Record<string, unknown> = { fallbackPath: '', allowPublicKeyRetrieval: false }
 const withoutNewDefaults = (key: string, value: unknown) => (value === NEW_DEFAULTS[key] ? undefined : value)
 
-test('generated URLs that 0.6 has read with the intended password give the same result', async (t) => {
+longTest('generated URLs that 0.6 has read with the intended password give the same result', async (t) => {
   const [released, ours] = [await urlReadersOf(checkout('643f1b9')), await urlReadersOf()]
   const { pick, below } = random(1)
   const attempt = (read: (url: string) => object, url: string) => {

@@ -1,24 +1,24 @@
-// A client prepares XA branches and is replaced by another version, which must find them by their ids and fence rows.
-import { join } from 'node:path'
+import type * as entry from '../../plugin/client/index.ts'
 import * as ours from '../../plugin/client/instance/client.ts'
-import { atTest } from '../plugin/client/at/harness.ts'
+import { longAtTest } from '../plugin/client/at/harness.ts'
 import { add, PREPARED } from '../plugin/client/xa/harness.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { silentLog } from '../support/log.ts'
-import { checkout } from './released.ts'
+import { moduleOf } from './released.ts'
 
-const released = join(checkout('643f1b9'), 'plugin/client')
-const theirs: typeof ours = await import(join(released, 'instance/client.ts'))
-const { migrate } = await import(join(released, 'index.ts'))
+const V0_6 = '643f1b9'
 
 for (const product of ['postgres', 'MySQL'] as const)
-  for (const [title, first, second] of [
-    ['this version ends the branches that 0.6 has prepared', theirs, ours],
-    ['0.6 ends the branches that this version has prepared', ours, theirs]
+  for (const [title, isUpgrade] of [
+    ['this version ends the branches that 0.6 has prepared', true],
+    ['0.6 ends the branches that this version has prepared', false]
   ] as const)
-    atTest(
+    longAtTest(
       title,
       async (t, { sql, pool, port, dialect }) => {
+        const theirs = await moduleOf<typeof ours>(V0_6, 'plugin/client/instance/client.ts')
+        const { migrate } = await moduleOf<typeof entry>(V0_6, 'plugin/client/index.ts')
+        const [first, second] = isUpgrade ? [theirs, ours] : [ours, theirs]
         async function start({ openClient }: typeof ours) {
           const servers = [`127.0.0.1:${port}`]
           const client = openClient({ applicationId: 'shop', servers, logger: silentLog, connectTimeout: PATIENCE_MS })

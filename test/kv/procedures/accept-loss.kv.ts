@@ -2,16 +2,16 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import test from 'ava'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { Peers } from '../../e2e/peers.ts'
 import { runCommand } from '../../support/command.ts'
 import { eventually } from '../../support/eventually.ts'
 import { freeze } from '../../support/freeze.ts'
-import { longTest } from '../../support/long-test.ts'
 import { connect } from '../../support/processes.ts'
 import { FailingOver } from '../failing-over.ts'
 
-longTest('a lost commit is named, and ended while the services are kept out', async (t) => {
+test('a lost commit is named, and ended while the services are kept out', async (t) => {
   const database = await FailingOver.start(t, 'PostgreSQL')
   const peers = new Peers(t, database.url)
   const service = async (peer = peers.all[0]!) => {

@@ -135,7 +135,7 @@ test('flags without a command are those of start, except for help and the versio
   t.regex(await check('-h 127.0.0.9 -p 8095'), /^advertise +127.0.0.9:8095 /m)
   for (const words of [[], ['-h'], ['--help'], ['-h', 'tx'], ['--help', 'tx']])
     t.is((await runCommand(words))[0], 'Run a coordinator:')
-  t.regex((await runCommand(['--version'])).join(), /^[\d.]+$/)
+  t.regex((await runCommand(['--version'])).join(), /^[\d.]+(-rc\.\d+)?$/)
 })
 
 test('in db mode, only the other settings of store.db have no effect', async (t) => {

@@ -25,7 +25,7 @@ test('compiled code is cached under XDG_CACHE_HOME or ~/.cache, and used at the 
     ['HOME', '.cache']
   ] as const) {
     const home = temporaryDirectory(t)
-    t.regex(version({ [variable]: home }).stdout, /^\d+\.\d+\.\d+\n$/)
+    t.regex(version({ [variable]: home }).stdout, /^\d+\.\d+\.\d+(-rc\.\d+)?\n$/)
     const kept = files(join(home, below, 'fastify-seata'))
     t.true(kept.length > 10, `${kept.length} modules`)
     t.is(version({ [variable]: home }).status, 0)
@@ -54,7 +54,7 @@ test('the process starts if the cache cannot be written', (t) => {
   writeFileSync(file, '')
   const { status, stdout, stderr } = version({ XDG_CACHE_HOME: file })
   t.is(status, 0, stderr)
-  t.regex(stdout, /^\d+\.\d+\.\d+\n$/)
+  t.regex(stdout, /^\d+\.\d+\.\d+(-rc\.\d+)?\n$/)
 })
 
 test('a cache that other users may write to is not used', (t) => {

@@ -12,6 +12,7 @@ import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
 import { stopwatch } from '../../support/measuring.ts'
 import { connect, ServerProcess } from '../../support/processes.ts'
+import { skipUnless } from '../../support/skip.ts'
 
 const START = ['start', '--port', '0', '--http-port', '0', '--kv', 'memory:']
 
@@ -82,7 +83,11 @@ test('the reader of the log may end before the coordinator', async (t) => {
   t.is((await server.kill('SIGTERM')).code, 0)
 })
 
-const withTerminal = spawnSync('script', ['--version']).status === 0 ? test : test.skip
+const withTerminal = skipUnless(
+  spawnSync('script', ['--version']).status === 0,
+  'missing program script of util-linux',
+  test
+)
 
 withTerminal('a stopped terminal, as by Ctrl-S, does not stop the coordinator', async (t) => {
   const said = join(temporaryDirectory(t), 'stdout')

@@ -3,16 +3,16 @@ import { mkdirSync, readFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { dirname, join } from 'node:path'
 import { json } from 'node:stream/consumers'
-import test from 'ava'
 import type { AuditHealth } from '../../../plugin/security/audit/audit-log.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
+import { longTest } from '../../support/long-test.ts'
 import { connect } from '../../support/processes.ts'
 import { WorkersProcess } from './servers.ts'
 
 const WORKERS = 2
 
-test('every worker says that the audit log of one cannot be written, until it can', async (t) => {
+longTest('every worker says that the audit log of one cannot be written, until it can', async (t) => {
   const auditLog = join(temporaryDirectory(t), 'missing', 'audit.log')
   const server = new WorkersProcess(t, WORKERS, 'memory:', ['--audit-log', auditLog, '--separate-applications'])
   const { port, httpPort } = await server.ready()

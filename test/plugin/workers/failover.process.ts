@@ -5,6 +5,7 @@ import { Judge } from '../../e2e/judge.ts'
 import { Load } from '../../e2e/load.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
+import { longTest } from '../../support/long-test.ts'
 import { connect } from '../../support/processes.ts'
 import { runs } from '../../support/runs.ts'
 import { connectToAll, ended, lives, WorkersProcess } from './servers.ts'
@@ -73,7 +74,7 @@ test('a worker that is killed is replaced, the others take over, and nothing is 
   await load.close()
 })
 
-test('when the primary is killed, the workers end too, and the next start has everything', async (t) => {
+longTest('when the primary is killed, the workers end too, and the next start has everything', async (t) => {
   const kv = `sqlite:${temporaryDirectory(t)}`
   const server = new WorkersProcess(t, WORKERS, kv)
   const tm = await connect(t, await server.ready())

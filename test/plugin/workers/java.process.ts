@@ -1,13 +1,12 @@
-// Java servers behind workers: a transaction group moves at all of them, or at none.
-import test from 'ava'
 import { eventually } from '../../support/eventually.ts'
+import { longTest } from '../../support/long-test.ts'
 import { connect } from '../../support/processes.ts'
 import { startJava } from '../backend/java-server.ts'
 import { WorkersProcess } from './servers.ts'
 
 const WORKERS = 3
 
-test('when a group moves, its transactions begin at the new place, whichever worker a client has', async (t) => {
+longTest('when a group moves, its transactions begin at the new place, whichever worker a client has', async (t) => {
   const upstream = await startJava(t)
   const options = ['--upstream', upstream, '--advertise', '127.0.0.9:8091']
   const server = new WorkersProcess(t, WORKERS, 'memory:', options)

@@ -1,14 +1,13 @@
-// Service registries get the address that all workers share once, whatever happens to single workers.
-import test from 'ava'
 import { HttpRegistry } from '../../gateway/discovery/registry/http-registry.ts'
 import { eventually } from '../../support/eventually.ts'
+import { longTest } from '../../support/long-test.ts'
 import { WorkersProcess } from './servers.ts'
 
 interface Detail {
   readonly registries: readonly { readonly registered: boolean }[]
 }
 
-test('one worker registers the shared address, and the one that replaces it goes on', async (t) => {
+longTest('one worker registers the shared address, and the one that replaces it goes on', async (t) => {
   const registry = await HttpRegistry.start(t, () => ({ json: { code: 0, data: 'ok' } }))
   const server = new WorkersProcess(t, 3, 'memory:', ['--registry', `nacos://127.0.0.1:${registry.port}`])
   const { port } = await server.ready()

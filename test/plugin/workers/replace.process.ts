@@ -1,9 +1,9 @@
 // A dead worker is replaced, also if the machine makes that difficult.
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import test from 'ava'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
+import { longTest } from '../../support/long-test.ts'
 import { WorkersProcess } from './servers.ts'
 
 /** Kills the first worker, and waits until its successor has joined. */
@@ -14,7 +14,7 @@ async function replace(server: WorkersProcess): Promise<void> {
   await eventually(() => joined.test(server.stderr), 'a new worker joining')
 }
 
-test.serial('a process that cannot be created is tried again', async (t) => {
+longTest('a process that cannot be created is tried again', async (t) => {
   const env = {
     TMPDIR: temporaryDirectory(t),
     NODE_OPTIONS: `--import ${join(import.meta.dirname, 'failing-fork.ts')}`
@@ -26,7 +26,7 @@ test.serial('a process that cannot be created is tried again', async (t) => {
   t.is((await server.kill('SIGTERM')).code, 0)
 })
 
-test.serial('a new worker reaches the store after the temporary files were removed', async (t) => {
+longTest('a new worker reaches the store after the temporary files were removed', async (t) => {
   const folder = temporaryDirectory(t)
   const ours = () => readdirSync(folder).filter((name) => name.startsWith('fastify-seata-'))
   const server = new WorkersProcess(t, 2, 'memory:', [], { TMPDIR: folder })

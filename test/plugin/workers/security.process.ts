@@ -11,6 +11,7 @@ import { SeataClient } from '../../client/client.ts'
 import { RawClient } from '../../client/raw.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
+import { longTest } from '../../support/long-test.ts'
 import { accessFile, bearer, PASSWORD, TOKENS } from '../security/access-files.ts'
 import { rm, signed, tm } from '../security/clients/clients.ts'
 import { createCertificate } from '../security/tls/certificates.ts'
@@ -68,7 +69,7 @@ test('a login at one worker is valid at all, and a certificate of any kind does 
   t.is((await server.kill('SIGTERM')).code, 0)
 })
 
-test('an RM is admitted with the access key of its TM, whichever worker has its connection', async (t) => {
+longTest('an RM is admitted with the access key of its TM, whichever worker has its connection', async (t) => {
   const access = accessFile(t, 'clients: { allow: [{ keys: [shop] }], keys: { shop: { secret: secret } } }')
   const server = new WorkersProcess(t, 2, 'memory:', ['--access', access])
   const { port } = await server.ready()

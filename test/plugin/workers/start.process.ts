@@ -1,8 +1,8 @@
-// `start --workers`: to clients and operators, several processes are one.
-import { spawnSync } from 'node:child_process'
 import test from 'ava'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
+import { longTest } from '../../support/long-test.ts'
+import { withPrograms } from '../../support/skip.ts'
 import { promtool } from '../../traces/prometheus.ts'
 import { connectToAll, ended, WorkersProcess } from './servers.ts'
 
@@ -65,7 +65,7 @@ test.serial('all workers serve one address, and tell people of everything', asyn
   t.deepEqual(warnings, [])
 })
 
-test.serial('each page of metrics has those of all workers, in both formats', async (t) => {
+longTest('each page of metrics has those of all workers, in both formats', async (t) => {
   const server = new WorkersProcess(t, WORKERS, 'memory:')
   await server.ready()
   const scrape = async (accept: string) => {
@@ -92,7 +92,7 @@ test.serial('each page of metrics has those of all workers, in both formats', as
   }
 })
 
-const withPromtool = spawnSync('promtool', ['--version']).status === 0 ? test.serial : test.serial.skip
+const withPromtool = withPrograms(['promtool'])
 
 withPromtool('Prometheus finds no error in the metrics of all workers', async (t) => {
   const server = new WorkersProcess(t, 2, 'memory:')
@@ -103,7 +103,7 @@ withPromtool('Prometheus finds no error in the metrics of all workers', async (t
   )
 })
 
-test.serial('workers start however long their code takes to load', async (t) => {
+longTest('workers start however long their code takes to load', async (t) => {
   // Node.js reads messages meanwhile. Tools that people load in this way, for traces for example, have the same effect.
   const pause = 'data:text/javascript,await(new%20Promise((r)=>setTimeout(r,500)))'
   const server = new WorkersProcess(t, 2, 'memory:', [], { NODE_OPTIONS: `--import=${pause}` })

@@ -3,6 +3,7 @@ import test from 'ava'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { commitUnderWay } from '../../e2e/under-way.ts'
 import { eventually } from '../../support/eventually.ts'
+import { longTest } from '../../support/long-test.ts'
 import { ended, WorkersProcess } from './servers.ts'
 
 test('requests in flight are completed, also if TM, RM and leader are at different workers', async (t) => {
@@ -19,7 +20,7 @@ test('requests in flight are completed, also if TM, RM and leader are at differe
   t.deepEqual(await server.exited, { code: 0, signal: null })
 })
 
-test('a stop does not wait for workers that are still starting', async (t) => {
+longTest('a stop does not wait for workers that are still starting', async (t) => {
   // Their code never finishes loading.
   const load = "console.error('loading',process.pid);setInterval(()=>{},1e3);await(new%20Promise(()=>{}))"
   const env = { NODE_OPTIONS: `--import=data:text/javascript,if(process.send){${load}}` }

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
+import { skipUnless } from '../../support/skip.ts'
 import { TOLD } from './told.ts'
 
 const disk = mkdtempSync(join(tmpdir(), 'seata-full-'))
@@ -17,7 +18,7 @@ function onDisk(...command: string[]) {
   })
 }
 
-const mounted = onDisk('true').status === 0 ? test.serial : test.serial.skip
+const mounted = skipUnless(onDisk('true').status === 0, 'needs the right to mount')
 const FULL = { sqlite: 'database or disk is full', lmdb: 'the disk is full: LMDB needs 16 MiB of free space' }
 
 for (const [scheme, words] of Object.entries(FULL)) {

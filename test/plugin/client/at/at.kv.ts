@@ -17,7 +17,6 @@ import './split-locks-cases.ts'
 import './crashes/cases.ts'
 import './refused-commit-cases.ts'
 import { BUSY_HOUR, busyHour } from '../shop/shop-cases.ts'
-import { atTest, longAtTest } from './harness.ts'
+import { longAtTest } from './harness.ts'
 
-atTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'at'), 'postgres')
-longAtTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'at'), 'mysql')
+longAtTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'at'))

@@ -4,7 +4,7 @@ import { atRemovalSql } from '../../../../plugin/client/at/migration.ts'
 import { fenceSql } from '../../../../plugin/client/branches/fence/table.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
-import { type AtDatabase, atTest, type Service } from './harness.ts'
+import { type AtDatabase, atTest, fullAtTest, type Service } from './harness.ts'
 
 const STOCK = `CREATE TABLE stock (id INT PRIMARY KEY, amount INT NOT NULL, note VARCHAR(2000));
   INSERT INTO stock (id, amount) VALUES (1, 100), (2, 100), (3, 100)`
@@ -337,7 +337,7 @@ atTest('old undo logs are deleted, unless their transactions are still open', as
   )
 })
 
-atTest('a fence on the same pool is no branch of automatic rollback', async (t, database) => {
+fullAtTest('a fence on the same pool is no branch of automatic rollback', async (t, database) => {
   await database.migrate(`${STOCK}; ${fenceSql(database.dialect)}`)
   const service = await database.service()
   const run = (_: unknown, { client }: any) => client.query(TAKE)

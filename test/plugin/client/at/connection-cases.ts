@@ -12,7 +12,7 @@ import { BREAKS, brokenLogin, REFUSALS } from '../../../support/broken-login.ts'
 import { eventually, turns } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { countRoundTrips } from '../round-trips.ts'
-import { type AtDatabase, atTest } from './harness.ts'
+import { type AtDatabase, fullAtTest } from './harness.ts'
 
 const EXTERNAL = { effects: 'external', nested: 'outside' } as const
 const END_LEASES = "UPDATE tcc_fence_log SET gmt_modified = gmt_modified - INTERVAL '1' HOUR"
@@ -31,7 +31,7 @@ function barrier(count: number): () => Promise<void> {
   }
 }
 
-atTest(
+fullAtTest(
   '30 payments and refunds run at once, steps may query, and a pool of 10 needs 15 connections',
   async (t, database) => {
     await prepare(database)
@@ -74,7 +74,7 @@ atTest(
   }
 )
 
-atTest(
+fullAtTest(
   'a handler gets none of the settings of a rollback that had its connection',
   async (t, database) => {
     await prepare(database)
@@ -97,61 +97,70 @@ atTest(
   'mysql'
 )
 
-atTest('a lease keeps other processes from a running handler, until it is no longer renewed', async (t, database) => {
-  await prepare(database)
-  const databases = new Databases()
-  t.teardown(() => databases.close())
-  const [fence, other] = [1, 2].map(() => new Fence(databases.of(database.pool()), databases.holders)) as [Fence, Fence]
-  const branch = { xid: 'a:1:1', branchId: 1n, resourceId: 'charge' }
-  const never = () => t.fail()
-  const answers = async () => [
-    await other.finishExternal(branch, 'rollback', never),
-    await other.rollback(branch, never),
-    await other.commit(branch, never),
-    await other.cancel(branch, never, true)
-  ]
-  const isLeased = async () => (await other.commit(branch, never)) === 'again'
-  const timers = mock.method(globalThis, 'setInterval')
-  const prepared = fence.prepareExternal(branch, async (client: any) => {
-    timers.mock.restore()
-    const {
-      arguments: [renew],
-      result
-    } = timers.mock.calls.at(-1)! as any
-    t.deepEqual(await answers(), [false, 'again', 'again', 'again'])
-    clearInterval(result)
-    await database.sql(END_LEASES)
-    t.false(await isLeased())
-    renew()
-    await eventually(isLeased, 'the renewal')
-    await database.sql(END_LEASES)
-    t.true(
-      await other.finishExternal(branch, 'rollback', async () =>
-        t.deepEqual(await answers(), [false, 'again', 'again', 'again'])
+fullAtTest(
+  'a lease keeps other processes from a running handler, until it is no longer renewed',
+  async (t, database) => {
+    await prepare(database)
+    const databases = new Databases()
+    t.teardown(() => databases.close())
+    const [fence, other] = [1, 2].map(() => new Fence(databases.of(database.pool()), databases.holders)) as [
+      Fence,
+      Fence
+    ]
+    const branch = { xid: 'a:1:1', branchId: 1n, resourceId: 'charge' }
+    const never = () => t.fail()
+    const answers = async () => [
+      await other.finishExternal(branch, 'rollback', never),
+      await other.rollback(branch, never),
+      await other.commit(branch, never),
+      await other.cancel(branch, never, true)
+    ]
+    const isLeased = async () => (await other.commit(branch, never)) === 'again'
+    const timers = mock.method(globalThis, 'setInterval')
+    const prepared = fence.prepareExternal(branch, async (client: any) => {
+      timers.mock.restore()
+      const {
+        arguments: [renew],
+        result
+      } = timers.mock.calls.at(-1)! as any
+      t.deepEqual(await answers(), [false, 'again', 'again', 'again'])
+      clearInterval(result)
+      await database.sql(END_LEASES)
+      t.false(await isLeased())
+      renew()
+      await eventually(isLeased, 'the renewal')
+      await database.sql(END_LEASES)
+      t.true(
+        await other.finishExternal(branch, 'rollback', async () =>
+          t.deepEqual(await answers(), [false, 'again', 'again', 'again'])
+        )
       )
-    )
-    await client.query('INSERT INTO entry VALUES (1)')
-  })
-  await t.throwsAsync(prepared, { code: 'SEATA_TRANSACTION_ENDED' })
-  t.deepEqual(await database.sql('SELECT * FROM entry'), [])
-})
+      await client.query('INSERT INTO entry VALUES (1)')
+    })
+    await t.throwsAsync(prepared, { code: 'SEATA_TRANSACTION_ENDED' })
+    t.deepEqual(await database.sql('SELECT * FROM entry'), [])
+  }
+)
 
-atTest('a refund that has overtaken its payment is repeated, without its work on the client', async (t, database) => {
-  await prepare(database)
-  const { api, pool, commit } = await database.service()
-  let refunds = 0
-  const charge = api.step('charge', {
-    ...EXTERNAL,
-    fence: pool,
-    // A process of 0.4.0 knows no leases.
-    run: () => database.sql('UPDATE tcc_fence_log SET status = 3, gmt_modified = gmt_create'),
-    compensate: (_, { client }) => client.query(`INSERT INTO entry VALUES (${++refunds})`)
-  })
-  await t.throwsAsync(commit(charge), { code: 'SEATA_TRANSACTION_ENDED' })
-  t.deepEqual([refunds, await database.sql('SELECT * FROM entry')], [1, []])
-})
+fullAtTest(
+  'a refund that has overtaken its payment is repeated, without its work on the client',
+  async (t, database) => {
+    await prepare(database)
+    const { api, pool, commit } = await database.service()
+    let refunds = 0
+    const charge = api.step('charge', {
+      ...EXTERNAL,
+      fence: pool,
+      // A process of 0.4.0 knows no leases.
+      run: () => database.sql('UPDATE tcc_fence_log SET status = 3, gmt_modified = gmt_create'),
+      compensate: (_, { client }) => client.query(`INSERT INTO entry VALUES (${++refunds})`)
+    })
+    await t.throwsAsync(commit(charge), { code: 'SEATA_TRANSACTION_ENDED' })
+    t.deepEqual([refunds, await database.sql('SELECT * FROM entry')], [1, []])
+  }
+)
 
-atTest('a statement that a failing step has not awaited is rolled back with it', async (t, database) => {
+fullAtTest('a statement that a failing step has not awaited is rolled back with it', async (t, database) => {
   await prepare(database)
   const { api, pool, commit } = await database.service({ size: 1 })
   const step = api.step('step', {
@@ -171,7 +180,7 @@ atTest('a statement that a failing step has not awaited is rolled back with it',
   t.deepEqual(await database.sql('SELECT * FROM entry'), [])
 })
 
-atTest('a step stays in its local transaction if the app has replaced query to log it', async (t, database) => {
+fullAtTest('a step stays in its local transaction if the app has replaced query to log it', async (t, database) => {
   await prepare(database)
   const pool = database.pool().on(database.dialect === 'mysql' ? 'connection' : 'connect', (client: any) => {
     const query = client.query.bind(client)
@@ -193,38 +202,41 @@ atTest('a step stays in its local transaction if the app has replaced query to l
   t.deepEqual(await database.sql('SELECT * FROM entry'), [])
 })
 
-atTest("the client's own pools report a login that breaks at any step, and recover", async (t, { url, dialect }) => {
-  async function attempt(step: number, how: (typeof BREAKS)[number]): Promise<void> {
-    const address = new URL(url)
-    const way = await brokenLogin(t, Number(address.port), REFUSALS[dialect])
-    address.port = String(way.port)
-    const pool =
-      dialect === 'mysql'
-        ? mysql.createPool({ uri: address.href, connectTimeout: 500 })
-        : new pg.Pool({ connectionString: address.href, connectionTimeoutMillis: 500 })
-    const databases = new Databases()
-    const ask = () =>
-      databases
-        .of(pool)
-        .reserve.query('SELECT 1')
-        .then(
-          () => true,
-          () => false
-        )
-    way.fault = { step, how }
-    // The second caller waits for the connection of the first.
-    while (way.broken === 0) t.deepEqual(await Promise.all([ask(), ask()]), [false, false], `${how} at step ${step}`)
-    way.fault = null
-    await eventually(ask, `a login after ${how} at step ${step}`)
-    way.cut()
-    await databases.close()
+fullAtTest(
+  "the client's own pools report a login that breaks at any step, and recover",
+  async (t, { url, dialect }) => {
+    async function attempt(step: number, how: (typeof BREAKS)[number]): Promise<void> {
+      const address = new URL(url)
+      const way = await brokenLogin(t, Number(address.port), REFUSALS[dialect])
+      address.port = String(way.port)
+      const pool =
+        dialect === 'mysql'
+          ? mysql.createPool({ uri: address.href, connectTimeout: 500 })
+          : new pg.Pool({ connectionString: address.href, connectionTimeoutMillis: 500 })
+      const databases = new Databases()
+      const ask = () =>
+        databases
+          .of(pool)
+          .reserve.query('SELECT 1')
+          .then(
+            () => true,
+            () => false
+          )
+      way.fault = { step, how }
+      // The second caller waits for the connection of the first.
+      while (way.broken === 0) t.deepEqual(await Promise.all([ask(), ask()]), [false, false], `${how} at step ${step}`)
+      way.fault = null
+      await eventually(ask, `a login after ${how} at step ${step}`)
+      way.cut()
+      await databases.close()
+    }
+    await Promise.all(
+      (dialect === 'mysql' ? [0, 1, 2] : [0, 1]).flatMap((step) => BREAKS.map((how) => attempt(step, how)))
+    )
   }
-  await Promise.all(
-    (dialect === 'mysql' ? [0, 1, 2] : [0, 1]).flatMap((step) => BREAKS.map((how) => attempt(step, how)))
-  )
-})
+)
 
-atTest('no periodic work starts again while its last round waits for the database', async (t, database) => {
+fullAtTest('no periodic work starts again while its last round waits for the database', async (t, database) => {
   await prepare(database)
   const { api } = await startClient(t, database.port, { pool: database.pool() })
   const timers = mock.method(globalThis, 'setInterval', () => ({ unref: () => ({}) }))
@@ -248,12 +260,12 @@ atTest('no periodic work starts again while its last round waits for the databas
   await api.transaction({}, () => step())
 })
 
-atTest('the round trips of a checkout', async (t, { url, dialect }) => {
+fullAtTest('the round trips of a checkout', async (t, { url, dialect }) => {
   const [step, message, key] = [5, 2, dialect === 'mysql' ? 12 : 7]
   t.like(await countRoundTrips(t, url), { select: 3, step, message, key, plainSelect: 1 })
 })
 
-atTest('a connection whose clean-up came too late is not used again', async (t, { service, migrate, dialect }) => {
+fullAtTest('a connection whose clean-up came too late is not used again', async (t, { service, migrate, dialect }) => {
   await migrate('CREATE TABLE note (id INT PRIMARY KEY)')
   const { pool, transactions } = await service({ size: 1 })
   const [name, value] =
@@ -276,27 +288,30 @@ atTest('a connection whose clean-up came too late is not used again', async (t, 
   }
 })
 
-atTest("after a called route's answer, a clean-up runs at once, and a write after the commit", async (t, database) => {
-  await database.migrate('CREATE TABLE note (id INT PRIMARY KEY)')
-  const [plain, app] = [database.pool(), Fastify({ pluginTimeout: 0 })]
-  t.teardown(() => app.close())
-  await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`], trust: () => true })
-  const pool = app.seata.at(plain)
-  let isClean = false
-  app.get('/', { config: { transaction: true } }, async (_, reply) => {
-    const one = await (pool.connect?.() ?? pool.getConnection())
-    await one.query('INSERT INTO note VALUES (1)')
-    await reply.send()
-    await one.query(database.dialect === 'mysql' ? 'SET @tenant = NULL' : 'RESET ALL').finally(() => one.release())
-    isClean = true
-    await pool.query('INSERT INTO note VALUES (2)')
-  })
-  await app.ready()
-  await app.seata.transaction({ timeout: 600_000 }, async () => {
-    await app.inject({ url: '/', headers: app.seata.headers() })
-    await eventually(() => isClean, 'the clean-up')
-    t.deepEqual(await database.sql('SELECT id FROM note'), [{ id: 1 }])
-  })
-  await app.close()
-  t.deepEqual(await database.sql('SELECT id FROM note ORDER BY id'), [{ id: 1 }, { id: 2 }])
-})
+fullAtTest(
+  "after a called route's answer, a clean-up runs at once, and a write after the commit",
+  async (t, database) => {
+    await database.migrate('CREATE TABLE note (id INT PRIMARY KEY)')
+    const [plain, app] = [database.pool(), Fastify({ pluginTimeout: 0 })]
+    t.teardown(() => app.close())
+    await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`], trust: () => true })
+    const pool = app.seata.at(plain)
+    let isClean = false
+    app.get('/', { config: { transaction: true } }, async (_, reply) => {
+      const one = await (pool.connect?.() ?? pool.getConnection())
+      await one.query('INSERT INTO note VALUES (1)')
+      await reply.send()
+      await one.query(database.dialect === 'mysql' ? 'SET @tenant = NULL' : 'RESET ALL').finally(() => one.release())
+      isClean = true
+      await pool.query('INSERT INTO note VALUES (2)')
+    })
+    await app.ready()
+    await app.seata.transaction({ timeout: 600_000 }, async () => {
+      await app.inject({ url: '/', headers: app.seata.headers() })
+      await eventually(() => isClean, 'the clean-up')
+      t.deepEqual(await database.sql('SELECT id FROM note'), [{ id: 1 }])
+    })
+    await app.close()
+    t.deepEqual(await database.sql('SELECT id FROM note ORDER BY id'), [{ id: 1 }, { id: 2 }])
+  }
+)

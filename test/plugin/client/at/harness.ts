@@ -8,7 +8,7 @@ import type { Dialect } from '../../../../plugin/client/databases/database.ts'
 import { type App, startApp } from '../../../support/app.ts'
 import { type DatabaseServer, runSql, startMariaDb, startMySql, startPostgres } from '../../../support/databases.ts'
 import { eventually } from '../../../support/eventually.ts'
-import { longTest } from '../../../support/long-test.ts'
+import { longTest, longUnless } from '../../../support/long-test.ts'
 import { startClient, type TestClient } from '../../../support/node-client.ts'
 
 interface Driver {
@@ -109,15 +109,19 @@ test.after.always(async () => {
   await Promise.allSettled([...servers.values()].map(async (server) => (await server).stop()))
 })
 
-/** Declares the test once for each database, for those of one dialect, or for one product. Each gets an empty database. */
+/**
+ * Declares the test once for each database, for those of one dialect, or for one product. Each gets an empty database.
+ * By default, a test for all databases is a long one on MariaDB.
+ */
 export function atTest(
   title: string,
   run: (t: ExecutionContext, database: AtDatabase) => Promise<void>,
   only?: Dialect | 'MariaDB' | 'MySQL',
-  declare: typeof longTest = test.serial
+  declare?: typeof longTest
 ) {
   for (const driver of DRIVERS.filter(({ dialect, name }) => [undefined, dialect, name].includes(only))) {
-    declare(`${driver.name}: ${title}`, async (t) => {
+    const declareOne = declare ?? longUnless(only !== undefined || driver.name !== 'MariaDB')
+    declareOne(`${driver.name}: ${title}`, async (t) => {
       if (!servers.has(driver.name)) servers.set(driver.name, driver.start())
       const url = await (await servers.get(driver.name)!).createDatabase()
       await run(t, databaseOf(t, driver, url, await startApp(t, { retryPeriod: 100 })))
@@ -127,6 +131,9 @@ export function atTest(
 
 /** The same for a test that is skipped without LONG_TESTS=1. */
 export const longAtTest: typeof atTest = (title, run, only) => atTest(title, run, only, longTest)
+
+/** The same for a test that every change must pass on MariaDB too, as those of the fence must. */
+export const fullAtTest: typeof atTest = (title, run, only) => atTest(title, run, only, test.serial)
 
 function databaseOf(t: ExecutionContext, driver: Driver, url: string, { app, port }: App): AtDatabase {
   const sql = (text: string) => runSql(url, text)

@@ -23,7 +23,7 @@ import { createMemory } from './memory.ts'
 import { run } from './run.ts'
 
 const FIRST = Number(process.env.SEED ?? 0)
-const END = FIRST + Number(process.env.EXCHANGES ?? runs(750, 5_000))
+const END = FIRST + Number(process.env.EXCHANGES ?? runs(250, 5_000))
 const BATCH = 250
 
 /** Stands for a coordinator that is down, and keeps other programs from taking its port. */

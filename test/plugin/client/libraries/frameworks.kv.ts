@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import test from 'ava'
 import { blocksOf, ROOT, read } from '../../../docs/markdown.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
-import { longTest } from '../../../support/long-test.ts'
+import { longTest, longUnless } from '../../../support/long-test.ts'
 import { bundleInto, packageOf } from '../../../upgrade/packages.ts'
 import { createService, type Service, sharedCoordinator, startCallee, TRANSACTIONAL } from '../routes/service.ts'
 import { install } from './install.ts'
@@ -30,7 +30,7 @@ async function order({ work, xids }: Service): Promise<number> {
   return 1
 }
 
-test.serial('mercurius', async (t) => {
+longTest('mercurius', async (t) => {
   const require = await loader('mercurius', 'graphql')
   const service = await createService(t, server())
   const { app } = service
@@ -49,7 +49,7 @@ test.serial('mercurius', async (t) => {
   t.deepEqual(await fatesOf(service), BOTH)
 })
 
-test.serial('tRPC, with a batch', async (t) => {
+longTest('tRPC, with a batch', async (t) => {
   const require = await loader('@trpc/server')
   const service = await createService(t, server())
   const { app } = service
@@ -117,38 +117,41 @@ test.serial('Express', async (t) => {
 })
 
 for (const name of ['@fastify/secure-session', '@fastify/session'] as const) {
-  test.serial(`${name}: after a failed commit, session and cookies are as before the handler`, async (t) => {
-    const require = await loader('@fastify/cookie', name)
-    const service = await createService(t, server())
-    const app: any = service.app
-    await app.register(require('@fastify/cookie'))
-    await app.register(require(name), {
-      ...(name === '@fastify/session' ? { secret: 'x'.repeat(32) } : { key: Buffer.alloc(32) }),
-      cookie: { secure: false }
-    })
-    app.setErrorHandler((_error: Error, _request: unknown, reply: any) => reply.setCookie('flash', 'sorry').send())
-    app.get('/', async ({ session }: any) => session.get('state'))
-    const preHandler = async (_: unknown, reply: any) => void reply.setCookie('login', 'renewed')
-    app.get(
-      '/:state',
-      { ...TRANSACTIONAL, preHandler },
-      async ({ session, params: { state }, transaction }: any, reply: any) => {
-        session.set('state', state)
-        reply.setCookie('receipt', state)
-        if (state === 'timeout') await new Promise(service.expire)
-        if (state !== 'unpaid') transaction.setRollbackOnly()
-        if (state === 'early') await transaction.commit()
-        return {}
+  longUnless(name === '@fastify/session')(
+    `${name}: after a failed commit, session and cookies are as before the handler`,
+    async (t) => {
+      const require = await loader('@fastify/cookie', name)
+      const service = await createService(t, server())
+      const app: any = service.app
+      await app.register(require('@fastify/cookie'))
+      await app.register(require(name), {
+        ...(name === '@fastify/session' ? { secret: 'x'.repeat(32) } : { key: Buffer.alloc(32) }),
+        cookie: { secure: false }
+      })
+      app.setErrorHandler((_error: Error, _request: unknown, reply: any) => reply.setCookie('flash', 'sorry').send())
+      app.get('/', async ({ session }: any) => session.get('state'))
+      const preHandler = async (_: unknown, reply: any) => void reply.setCookie('login', 'renewed')
+      app.get(
+        '/:state',
+        { ...TRANSACTIONAL, preHandler },
+        async ({ session, params: { state }, transaction }: any, reply: any) => {
+          session.set('state', state)
+          reply.setCookie('receipt', state)
+          if (state === 'timeout') await new Promise(service.expire)
+          if (state !== 'unpaid') transaction.setRollbackOnly()
+          if (state === 'early') await transaction.commit()
+          return {}
+        }
+      )
+      const cookiesOf = ({ cookies }: any) => Object.fromEntries(cookies.map(({ name, value }: any) => [name, value]))
+      const cookies = cookiesOf(await app.inject('/unpaid'))
+      for (const url of ['/paid', '/early', '/timeout']) {
+        const answer = await app.inject({ url, cookies })
+        t.deepEqual([answer.statusCode, cookiesOf(answer)], [503, { login: 'renewed', flash: 'sorry' }], url)
+        t.is((await app.inject({ url: '/', cookies })).body, 'unpaid', url)
       }
-    )
-    const cookiesOf = ({ cookies }: any) => Object.fromEntries(cookies.map(({ name, value }: any) => [name, value]))
-    const cookies = cookiesOf(await app.inject('/unpaid'))
-    for (const url of ['/paid', '/early', '/timeout']) {
-      const answer = await app.inject({ url, cookies })
-      t.deepEqual([answer.statusCode, cookiesOf(answer)], [503, { login: 'renewed', flash: 'sorry' }], url)
-      t.is((await app.inject({ url: '/', cookies })).body, 'unpaid', url)
     }
-  })
+  )
 }
 
 test.serial('a proxy that is too old to pass the XID on stops the start', async (t) => {
@@ -158,7 +161,7 @@ test.serial('a proxy that is too old to pass the XID on stops the start', async 
   await t.throwsAsync(async () => void (await app.ready()), { code: 'SEATA_OPTION_INVALID', message: /11\.2 or later/ })
 })
 
-test.serial('an app can bundle the client with webpack', async (t) => {
+longTest('an app can bundle the client with webpack', async (t) => {
   const webpack = promisify((await loader('webpack'))('webpack'))
   const folder = temporaryDirectory(t)
   const [entry, path] = [join(folder, 'app.mjs'), join(folder, 'out')]

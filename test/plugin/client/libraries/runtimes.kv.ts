@@ -2,8 +2,9 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { temporaryDirectory } from '../../../support/directory.ts'
+import { skipUnless } from '../../../support/skip.ts'
 import { createService, sharedCoordinator, TRANSACTIONAL } from '../routes/service.ts'
 import { install } from './install.ts'
 
@@ -12,7 +13,7 @@ const RUNTIMES = {
   Deno: ['@deno/linux-x64-glibc', 'deno', 'run', '-A', '--node-modules-dir=manual']
 } as const
 const CALLER = join(import.meta.dirname, 'runtime-caller.ts')
-const onLinux = process.platform === 'linux' && process.arch === 'x64' ? test.serial : test.serial.skip
+const onLinux = skipUnless(process.platform === 'linux' && process.arch === 'x64', 'needs Linux on x64')
 const server = sharedCoordinator()
 
 async function run(

@@ -1,10 +1,10 @@
 // Pins what one order asks of its databases and of the coordinator, in both phases.
 import { mock } from 'node:test'
-import test from 'ava'
 import pg from 'pg'
 import { Servers } from '../../../../plugin/client/connection/servers.ts'
 import { startApp } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { longUnless } from '../../../support/long-test.ts'
 import { SqlServer } from '../../../support/sql-server.ts'
 import { startCheckout } from './checkout.ts'
 
@@ -15,7 +15,7 @@ const COSTS = {
 }
 
 for (const mode of ['at', 'xa'] as const)
-  test.serial(`the cost of an order with ${mode}`, async (t) => {
+  longUnless(mode === 'xa')(`the cost of an order with ${mode}`, async (t) => {
     const server = await SqlServer.launch('PostgreSQL', {
       settings: ['-F', '--autovacuum=off', '--max-prepared-transactions=10']
     })

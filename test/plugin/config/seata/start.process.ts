@@ -3,28 +3,32 @@ import test from 'ava'
 import { objectionsOf } from '../../../../gateway/migration/shared-names.ts'
 import { FakeNacos } from '../../../gateway/discovery/registry/fake-nacos.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { longUnless } from '../../../support/long-test.ts'
 import { ServerProcess } from '../../../support/processes.ts'
 
 for (const workers of ['1', '2']) {
-  test(`${workers} workers: reads Nacos, registers SEATA_IP there, and leads from / to the console`, async (t) => {
-    const nacos = await FakeNacos.start(t)
-    nacos.configs.set('/SEATA_GROUP/seata.properties', 'server.undo.logSaveDays=9')
-    const env = {
-      ...{ SEATA_IP: '10.0.0.7', SEATA_CONFIG_TYPE: 'nacos', SEATA_CONFIG_NACOS_SERVERADDR: nacos.hosts },
-      ...{ 'seata.registry.type': 'nacos', 'seata.registry.nacos.server-addr': nacos.hosts }
+  longUnless(workers === '1')(
+    `${workers} workers: reads Nacos, registers SEATA_IP there, and leads from / to the console`,
+    async (t) => {
+      const nacos = await FakeNacos.start(t)
+      nacos.configs.set('/SEATA_GROUP/seata.properties', 'server.undo.logSaveDays=9')
+      const env = {
+        ...{ SEATA_IP: '10.0.0.7', SEATA_CONFIG_TYPE: 'nacos', SEATA_CONFIG_NACOS_SERVERADDR: nacos.hosts },
+        ...{ 'seata.registry.type': 'nacos', 'seata.registry.nacos.server-addr': nacos.hosts }
+      }
+      const args = ['start', '--port', '0', '--http-port', '0', '--kv', 'memory:', '--workers', workers]
+      const server = new ServerProcess(t, args, env)
+      const { port, httpPort } = await server.ready()
+      await eventually(
+        () => nacos.instances[0]!.size > 0 && server.stderr.includes('"undoLogSaveDays":9'),
+        'the registration'
+      )
+      t.like([...nacos.instances[0]!.values()][0], { ip: '10.0.0.7', port })
+      const page = await fetch(`http://127.0.0.1:${httpPort}/`)
+      t.deepEqual([page.status, page.url], [200, `http://127.0.0.1:${httpPort}/ui/`])
+      t.is((await server.kill('SIGTERM')).code, 0)
     }
-    const args = ['start', '--port', '0', '--http-port', '0', '--kv', 'memory:', '--workers', workers]
-    const server = new ServerProcess(t, args, env)
-    const { port, httpPort } = await server.ready()
-    await eventually(
-      () => nacos.instances[0]!.size > 0 && server.stderr.includes('"undoLogSaveDays":9'),
-      'the registration'
-    )
-    t.like([...nacos.instances[0]!.values()][0], { ip: '10.0.0.7', port })
-    const page = await fetch(`http://127.0.0.1:${httpPort}/`)
-    t.deepEqual([page.status, page.url], [200, `http://127.0.0.1:${httpPort}/ui/`])
-    t.is((await server.kill('SIGTERM')).code, 0)
-  })
+  )
 }
 
 test('a name in SEATA_IP is registered as its IP address, and one in advertise as it is', async (t) => {

@@ -1,5 +1,6 @@
 // Power cuts: whatever fails, and whenever the power is cut, embedded stores keep all acknowledged writes.
 import test from 'ava'
+import { skipUnless } from '../../../support/skip.ts'
 import { cutPower } from './cut.ts'
 import { savedSteps } from './saved.ts'
 import { canTrace, failureOf, record, type Step } from './trace.ts'
@@ -26,7 +27,7 @@ for (const scheme of ['sqlite', 'lmdb']) {
   })
 
   for (const seed of SEEDS) {
-    const recorded = canTrace() ? test.serial : test.serial.skip
+    const recorded = skipUnless(canTrace(), 'needs the right to run strace')
     recorded(`${scheme}: as it writes now, ${failureOf(scheme, seed) ?? 'and nothing fails'}`, async (t) => {
       t.deepEqual(await lossesIn(scheme, record(scheme, 100, seed, failureOf(scheme, seed))), [])
     })

@@ -97,7 +97,7 @@ for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
   )
 }
 
-for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle', 'Knex']) {
+for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
   atTest(
     `${name}: a locked row is answered with 503`,
     async (t, database) => {
