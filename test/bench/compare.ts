@@ -14,7 +14,7 @@ import { WORKLOADS } from './workloads.ts'
 
 /** Each round has a new load program, which needs this time for itself (s). */
 const LEAD_SECONDS = 0.7
-/** Whole seconds, because Seata's server does phase two of AT once a second. */
+/** Whole seconds, because Seata's server does phase two of AT once a second by default. */
 const PERIOD_SECONDS = 2
 /** A JVM's cost falls in steps, and looks level between them. So its first warm-up takes at least this long for each JVM. */
 const NEW_JVM_SECONDS = 120

@@ -14,7 +14,7 @@ interface Store {
   end(): Promise<void>
 }
 
-export const STORES: { readonly [Mode in PeerOptions['mode']]?: (dir: string) => Promise<Store> } = {
+export const STORES: { readonly [Kind in PeerOptions['mode']]?: (dir: string) => Promise<Store> } = {
   async db(dir) {
     const processes = new Processes(dir)
     const killAll = () => processes.killAll()
@@ -42,12 +42,31 @@ const MODES = {
 export type WayToStore = (port: number) => Promise<number>
 export const DIRECTLY: WayToStore = async (port) => port
 
-/**
- * On two cores, Java's common pool starts a thread for each part of a merged request if they run in parallel. That only
- * pays if the parts wait for other processes.
- */
-const isParallel = (mode: keyof typeof MODES): boolean =>
-  process.env.PARALLEL ? process.env.PARALLEL === '1' : mode === 'db' || mode === 'raft'
+export type Mode = keyof typeof MODES
+
+/** The settings on which the speed of Seata's server depends most. */
+export interface Tuning {
+  /** Whether it handles the parts of a merged request in parallel. */
+  readonly isParallel: boolean
+  /** Phase two of AT blocks a thread of Java's common pool for each call, so on two cores it starves by default. */
+  readonly hasLargePool: boolean
+}
+
+/** The fastest that we know for each mode. */
+export const BEST: Readonly<Record<Mode, Tuning>> = {
+  file: { isParallel: false, hasLargePool: true },
+  sync: { isParallel: false, hasLargePool: true },
+  db: { isParallel: true, hasLargePool: true },
+  raft: { isParallel: true, hasLargePool: true }
+}
+
+function flagsOf(mode: Mode, { isParallel, hasLargePool }: Tuning): string[] {
+  const phaseTwo = [
+    '-Djava.util.concurrent.ForkJoinPool.common.parallelism=32',
+    `-Dserver.recovery.asyncCommittingRetryPeriod=${mode === 'db' ? 250 : 100}`
+  ]
+  return [`-Dseata.server.enable-parallel-request-handle=${isParallel}`, ...(hasLargePool ? phaseTwo : [])]
+}
 
 let installed: Installed | undefined
 
@@ -74,14 +93,16 @@ export function behindGateway(java: Side, mode: 'file' | 'db', cwd?: string): Si
   }
 }
 
-export function seata(root: string, kind: keyof typeof MODES, way = DIRECTLY): Side {
+export function seata(root: string, kind: Mode, way = DIRECTLY, tuning = BEST[kind]): Side {
   const name = `seata-${kind}`
   const [mode, flush] = kind === 'sync' ? (['file', 'sync'] as const) : ([kind, 'async'] as const)
-  const jvm = [`-Dseata.server.enable-parallel-request-handle=${isParallel(kind)}`]
+  const jvm = flagsOf(kind, tuning)
+  const batches = tuning.isParallel ? 'in parallel' : 'in turn'
+  const pool = tuning.hasLargePool ? 'large' : 'default'
   const options = { installed, mode, logLevel: 'WARN', heap: '2048m', flush, jvm } as const
   return {
     name,
-    what: `Seata ${seataVersion()}, ${MODES[kind]}; it handles a batch ${isParallel(kind) ? 'in parallel' : 'in turn'}`,
+    what: `Seata ${seataVersion()}, ${MODES[kind]}; it has the ${pool} pool, and handles a batch ${batches}`,
     async start() {
       const dir = makeDir(root, 'peer')
       const store = await STORES[mode]?.(dir)

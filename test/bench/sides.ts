@@ -1,7 +1,7 @@
 // The servers that can be compared, by their names on the command line.
 import { checkout, RELEASED } from '../upgrade/released.ts'
 import { ourCluster } from './cluster-side.ts'
-import { behindGateway, seata } from './peer-side.ts'
+import { BEST, behindGateway, DIRECTLY, type Mode, seata, type Tuning } from './peer-side.ts'
 import { DATA, flushingStub, ours, type Server, type Side } from './servers.ts'
 import { oursOnMariaDb } from './sql-side.ts'
 
@@ -13,6 +13,15 @@ function keptWarm(side: () => Side): () => Side {
 
 const seataFile = keptWarm(() => seata(DATA, 'file'))
 const seataDb = keptWarm(() => seata(DATA, 'db'))
+
+/** Seata with one setting reversed, to check that `BEST` is right. */
+function alternativesOf(mode: Mode): Record<string, () => Side> {
+  const reversed = (key: keyof Tuning) => () => seata(DATA, mode, DIRECTLY, { ...BEST[mode], [key]: !BEST[mode][key] })
+  return {
+    [`seata-${mode}-other-pool`]: reversed('hasLargePool'),
+    [`seata-${mode}-other-batches`]: reversed('isParallel')
+  }
+}
 
 export const SIDES = {
   ours: () => ours(DATA),
@@ -26,6 +35,10 @@ export const SIDES = {
   'seata-sync': () => seata(DATA, 'sync'),
   'seata-db': seataDb,
   'seata-raft': keptWarm(() => seata(DATA, 'raft')),
+  ...alternativesOf('file'),
+  ...alternativesOf('sync'),
+  ...alternativesOf('db'),
+  ...alternativesOf('raft'),
   'gateway-file': () => behindGateway(seataFile(), 'file'),
   'gateway-db': () => behindGateway(seataDb(), 'db'),
   'released-gateway-file': () => behindGateway(seataFile(), 'file', checkout(RELEASED.at(-1)!)),
