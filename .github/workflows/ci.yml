@@ -5,6 +5,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
@@ -42,23 +43,11 @@ jobs:
 
   full:
     needs: quick
-    runs-on: ubuntu-latest
-    timeout-minutes: 120
-    # The script installs Debian's packages. The init process reaps the servers that tests kill.
-    container:
-      image: node:24-bookworm
-      options: --init
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          # Upgrade tests build earlier releases.
-          fetch-depth: 0
-      - uses: actions/setup-go@v5
-        with:
-          go-version: stable
-          cache: false
-      # The checkout belongs to another user than the container's.
-      - run: git config --global --add safe.directory '*'
-      - run: .ci/run
-        env:
-          CONTAINER_ENGINE: none
+    uses: ./.github/workflows/script.yml
+    with:
+      command: .ci/run
+
+  workflows:
+    uses: ./.github/workflows/script.yml
+    with:
+      command: .ci/release workflows

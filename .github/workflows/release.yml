@@ -3,12 +3,29 @@ name: Release
 
 on:
   push:
-    tags: ['v[0-9]+.[0-9]+.[0-9]+']
+    tags: ['v[0-9]+.[0-9]+.[0-9]+', 'v[0-9]+.[0-9]+.[0-9]+-rc.[0-9]+']
 
 permissions:
   contents: read
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
+  advisories:
+    uses: ./.github/workflows/advisories.yml
+
+  # The job ci covers the parts containers and workflows. The parts drill and speed need an idle machine.
+  checks:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [bugs, console, coverage, etcd, fuzz, java, oldest, packages, peers, processes, quick, seeds, sim, stores, upgrades]
+    uses: ./.github/workflows/script.yml
+    with:
+      command: .ci/release ${{ matrix.part }}
+
   # Installs and runs dependencies, so it has no right to publish.
   build:
     runs-on: ubuntu-latest
@@ -30,14 +47,13 @@ jobs:
           --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
         env:
           IMAGE: ${{ steps.names.outputs.image }}
-      - run: npm ci && npm test
       - uses: actions/upload-artifact@v4
         with:
           name: release
           path: ${{ runner.temp }}/release
 
   image:
-    needs: build
+    needs: [build, ci, checks, advisories]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     permissions:
@@ -91,8 +107,10 @@ jobs:
       - run: |
           registry=$(npm config get registry)
           npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
-          npm publish "./$FILE" --provenance --access public
+          npm publish "./$FILE" --provenance --access public --tag "$DIST_TAG"
         env:
+          # A plain install must not get a release candidate.
+          DIST_TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
           FILE: ${{ matrix.package }}-${{ needs.build.outputs.version }}.tgz
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
 
@@ -112,7 +130,8 @@ jobs:
         with:
           subject-checksums: SHA256SUMS
       - run: >-
-          gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" --verify-tag
+          gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" --verify-tag --prerelease="$IS_CANDIDATE"
           --notes "See the [changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/docs/CHANGELOG.md)."
         env:
+          IS_CANDIDATE: ${{ contains(github.ref_name, '-') }}
           GH_TOKEN: ${{ github.token }}

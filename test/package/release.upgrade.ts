@@ -42,6 +42,20 @@ test.serial('a release is refused if versions or the changelog disagree', async 
   t.false(existsSync(join(repository, '.release')))
 })
 
+for (const next of ['1.0.0', '1.0.0-rc.1'])
+  test.serial(`the checks of a release accept the version ${next}`, async (t) => {
+    const { stdout } = await run(repository, 'git', 'log', '-1', '--format=%cI')
+    const heading = `## ${next} (${new Date(stdout.trim()).toISOString().slice(0, 10)})`
+    t.teardown(async () => void (await run(repository, 'git', 'checkout', '.')))
+    for (const file of ['package.json', 'package-lock.json', 'examples/helm/Chart.yaml'])
+      writeFileSync(join(repository, file), read(file).replaceAll(version, next))
+    writeFileSync(join(repository, 'docs/CHANGELOG.md'), read('docs/CHANGELOG.md').replace(/^## .*/m, heading))
+    // All problems are listed. This one comes last, and saves us the build.
+    await t.throwsAsync(release('--tag', `v${next}`, '--out', 'docs'), {
+      message: /was built:\n(there are uncommitted changes\n)?the folder docs is not empty/
+    })
+  })
+
 longTest('the files of a release are complete, and their examples run', async (t) => {
   const out = temporaryDirectory(t)
   const json = (path: string) => JSON.parse(readFileSync(join(out, path), 'utf8'))

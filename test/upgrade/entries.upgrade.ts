@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { ROOT } from '../package/project.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { checkTypes, clientPackageOf, manifestOf, packageOf, typesIn } from './packages.ts'
+import { clientPackageOf, compile, manifestOf, packageOf, TYPE_CHECK, typesIn } from './packages.ts'
 import { checkout, RELEASED } from './released.ts'
 
 /** Types of what programs give us, and lists that may grow. They may become wider, and all others only narrower. */
@@ -23,16 +23,27 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   TccDefinition: '<Date, number, false>'
 }
 
+/** Both versions share one Fastify, as they would in an app. */
+const OPTIONS = {
+  paths: { fastify: [join(ROOT, 'node_modules/fastify/fastify.d.ts')] },
+  typeRoots: [join(ROOT, 'node_modules/@types')]
+}
+
 const HELPERS = `type Keys<T> = T extends object ? keyof T : never
+// The compiler cannot compare two copies of a conditional type, so these methods lose their type parameters.
+type Generic = 'tcc' | 'step' | 'afterCommit'
+type Erased<F> = F extends (...args: infer A) => infer R ? (...args: A) => R : never
+type Plain<T> = T extends Record<Generic, unknown> ? Omit<T, Generic> & { [K in Generic]: Erased<T[K]> } : T
 // A class with private members fits nothing but itself, so only the names of its public members are compared.
 type Members<T> = T extends abstract new (...args: never) => infer I ? Record<keyof I | keyof T, true>
+  : T extends (...args: infer A) => Promise<infer R> ? (...args: A) => Promise<Plain<R>>
   : T extends (...args: never) => unknown ? T : { [K in keyof T]: T[K] }`
 
 function checksOfType(name: string): string[] {
   const [before, now] = ['before', 'now'].map((version) => `${version}.${name}${ARGUMENTS[name] ?? ''}`)
   const [from, to] = MAY_WIDEN.test(name) ? [before, now] : [now, before]
   // An object still fits a type that has lost an optional member.
-  return [`(value: ${from}): ${to} => value`, `(key: Keys<${before}>): Keys<${now}> => key`]
+  return [`(value: Plain<${from}>): Plain<${to}> => value`, `(key: Keys<${before}>): Keys<${now}> => key`]
 }
 
 const checkOfValue = (name: string) => `(value: Members<typeof now.${name}>): Members<typeof before.${name}> => value`
@@ -50,15 +61,16 @@ for (const [name, build] of Object.entries({ 'fastify-seata': packageOf, 'fastif
       t.true(values.length > 0 && types.length > 0)
       for (const key of values) t.is(typeof current[key], typeof old[key], key)
 
-      const file = join(temporaryDirectory(t), 'types.mts')
+      const folder = temporaryDirectory(t)
+      writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions: OPTIONS }))
       const checks = [...types.flatMap(checksOfType), ...values.map(checkOfValue)]
       writeFileSync(
-        file,
+        join(folder, 'types.mts'),
         `import type * as before from ${JSON.stringify(before)}
 import type * as now from ${JSON.stringify(now)}
 ${HELPERS}
 export default [${checks.join(',\n')}]`
       )
-      t.notThrows(() => checkTypes(ROOT, file))
+      t.notThrows(() => compile(ROOT, '-p', folder, ...TYPE_CHECK))
     }
   })

@@ -10,7 +10,7 @@ interface Manifest {
   readonly engines: { readonly node: string }
 }
 
-const COMPILER = ['--module', 'nodenext', '--target', 'es2024', '--strict', '--skipLibCheck', '--types', 'node']
+export const TYPE_CHECK = '--noEmit --module nodenext --target es2024 --strict --skipLibCheck --types node'.split(' ')
 
 export const manifestOf = (made: string): Manifest => JSON.parse(readFileSync(join(made, 'package.json'), 'utf8'))
 
@@ -50,7 +50,7 @@ export function compile(folder: string, ...args: string[]): void {
 }
 
 export function checkTypes(folder: string, ...files: string[]): void {
-  compile(folder, ...files, '--noEmit', '--ignoreConfig', ...COMPILER)
+  compile(folder, ...files, '--ignoreConfig', ...TYPE_CHECK)
 }
 
 /** The names of the types that a declaration file exports. */

@@ -20,7 +20,7 @@ export function plain(text: string): string {
     .replace(/\/tmp\/[\w./-]+/g, 'DIR')
     .replace(/(?<=token: seata_)[\w-]+/g, 'TOKEN')
     .replace(/(?<=sha256:)[\da-f]+/g, 'HASH')
-    .replace(/\d+(\.\d+)*/g, 'N')
+    .replace(/\d+(\.\d+)*(-rc\.\d+)?/g, 'N')
     .trimEnd()
 }
 

@@ -1,0 +1,40 @@
+# Runs one of the CI scripts on Debian, for the other workflows.
+name: Script
+
+on:
+  workflow_call:
+    inputs:
+      command:
+        type: string
+        required: true
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    # The scripts install Debian's packages. The init process reaps the servers that tests kill.
+    container:
+      image: node:24-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # Upgrade tests build earlier releases.
+          fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+          cache: false
+      # The scripts use it for what Debian lacks, such as MySQL and Helm.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      # The checkout belongs to another user than the container's.
+      - run: git config --global --add safe.directory '*'
+      - run: bash -c "$COMMAND"
+        env:
+          COMMAND: ${{ inputs.command }}
+          CONTAINER_ENGINE: none
