@@ -1,12 +1,14 @@
 // Compose files in the shapes that people write for Seata's image, with only the image changed.
+import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import { parse, stringify } from 'yaml'
 import { assertCommits } from '../deploy/transaction.ts'
+import { blocksOf } from '../docs/markdown.ts'
 import { longTest } from '../support/long-test.ts'
 import { EXAMPLES, Project } from './compose.ts'
-import { folderWith, IMAGE } from './engine.ts'
+import { ENGINE, folderWith, IMAGE } from './engine.ts'
 
 interface Deployment {
   readonly seata: object
@@ -15,6 +17,8 @@ interface Deployment {
 }
 
 const healthcheck = (...test: string[]) => ({ test, interval: '2s', timeout: '30s', retries: 150 })
+/** Podman splits the arguments of `CMD` at spaces, which would leave `bash -c exec`, and that always passes. */
+const OPEN_PORT = healthcheck('CMD-SHELL', 'bash -c "exec 3<>/dev/tcp/127.0.0.1/8091"')
 const JDBC_URL = 'jdbc:mysql://database:3306/seata?rewriteBatchedStatements=true'
 const DB_MODE = `store.mode=db\nstore.db.url=${JDBC_URL}\nstore.db.user=seata\nstore.db.password=seata`
 const { database } = parse(readFileSync(join(EXAMPLES, 'peers.yaml'), 'utf8')).services
@@ -91,7 +95,7 @@ function open(t: ExecutionContext, { seata, files, needs = {} }: Deployment): Pr
       image: IMAGE,
       ports: ['8091:8091'],
       depends_on: Object.keys(needs),
-      healthcheck: healthcheck('CMD', 'bash', '-c', 'exec 3<>/dev/tcp/127.0.0.1/8091'),
+      healthcheck: OPEN_PORT,
       ...seata
     },
     app: { image: IMAGE, entrypoint: ['sleep', '3600'], depends_on: { seata: { condition: 'service_healthy' } } }
@@ -112,6 +116,44 @@ for (const [name, deployment] of Object.entries(DEPLOYMENTS))
     if (deployment.needs?.nacos) await (await project.container('nacos')).says(/^POST \S+\/ns\/instance.*port=8091/m)
     t.is(await seata.stop(), 0)
   })
+
+longTest('the health check fails while no server listens', async (t) => {
+  const project = await open(t, { seata: { entrypoint: ['sleep', '3600'], healthcheck: { ...OPEN_PORT, retries: 1 } } })
+  await t.throwsAsync(project.up(), { message: /is unhealthy/ })
+})
+
+longTest('the steps of the migration guide give the console a login', async (t) => {
+  const page = 'docs/guides/java/migration.md'
+  const [access, settings] = blocksOf(page, 'yaml')
+  const hash = execFileSync(ENGINE, ['run', '--rm', '-i', IMAGE, 'password'], {
+    input: 'a long password\n',
+    encoding: 'utf8'
+  })
+  const { environment, volumes } = parse(settings!.replace('"KEY"', 'k'.repeat(64)))
+  const { files, needs } = DEPLOYMENTS['db mode from /root/seata-config']!
+  const project = await open(t, {
+    seata: {
+      environment: { ...environment, SEATA_CONFIG_NAME: 'file:/root/seata-config/registry' },
+      volumes: [...IN_ROOT.volumes, ...volumes]
+    },
+    files: { ...files, 'access/access.yml': access!.replace('PASSWORD', () => hash.trim()) },
+    needs: needs!
+  })
+  await project.up()
+  await (await project.container('seata')).ready()
+  const port = await project.portOf('seata')
+  await assertCommits(t, port)
+  const api = `http://127.0.0.1:${port}/api/v1`
+  t.is((await fetch(`${api}/transactions`)).status, 401)
+  const body = JSON.stringify({ username: 'admin', password: 'a long password' })
+  const login = await fetch(`${api}/auth/login`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body
+  })
+  const { data: authorization } = (await login.json()) as { data: string }
+  t.is((await fetch(`${api}/transactions`, { headers: { authorization } })).status, 200)
+})
 
 longTest('redis mode is refused, with the way forward', async (t) => {
   const files = { 'config/registry.conf': FILE_CONF, 'config/file.conf': 'store.mode = "redis"' }

@@ -29,7 +29,12 @@ const SETUPS: readonly { part: string; ours: string; en: string[]; zh?: string[]
   },
   { part: 'file', ours: 'ours', en: ['file', 'one process'], zh: ['file', '单个进程'] },
   { part: 'db', ours: 'gateway-db', en: ['db', 'a gateway in front of Seata'], zh: ['db', 'Seata 前面的网关'] },
-  { part: 'gateway', ours: 'gateway-file', en: ['file', 'a gateway in front of Seata'] }
+  {
+    part: 'gateway',
+    ours: 'gateway-file',
+    en: ['file', 'a gateway in front of Seata'],
+    zh: ['file', 'Seata 前面的网关']
+  }
 ]
 
 const HEADS = {

@@ -6,9 +6,11 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import type { ExecutionContext } from 'ava'
+import { parse } from 'yaml'
 import manifest from '../../package.json' with { type: 'json' }
 import { PROTOCOLS } from '../../plugin/telemetry/otel-env.ts'
 import { LIBRARIES } from '../../plugin/ui/libraries.ts'
+import { blocksOf } from '../docs/markdown.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
@@ -68,7 +70,8 @@ const PNPM = ['exec', '--yes', '--prefer-offline', '--', 'pnpm@12.31.0']
 const MANAGERS = {
   npm: (app: string) => run(app, 'npm', 'install', '--strict-peer-deps', '--prefer-offline', '--no-audit'),
   pnpm(app: string, source: string) {
-    const allowBuilds = { [`fastify-seata@${source}`]: true, lmdb: false, 'msgpackr-extract': false, protobufjs: false }
+    const [always, forGit] = blocksOf('docs/tutorials/install.md', 'text')
+    const { allowBuilds } = parse(always + (source.startsWith('git+') ? forGit!.replace(/git\+\S+COMMIT/, source) : ''))
     // Without hoisting, the package finds only what it declares.
     const settings = { hoist: false, strictPeerDependencies: true, allowBuilds }
     writeFileSync(join(app, 'pnpm-workspace.yaml'), JSON.stringify(settings))
