@@ -1,3 +1,4 @@
+// The short case of the drill: peers need only what Seata's servers need, and our client does not notice their restart.
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { skipUnless } from '../support/skip.ts'
 import { Caller, hasFailed, isCarriedOut } from './caller.ts'

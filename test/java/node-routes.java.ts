@@ -1,3 +1,4 @@
+// Transactional routes and proxies of the client for Node, with a real Java server.
 import { DECISION_CASES } from '../plugin/client/routes/decision-cases.ts'
 import { LATE_CASES } from '../plugin/client/routes/late-cases.ts'
 import { PROXY_CASES } from '../plugin/client/routes/proxy-cases.ts'

@@ -1,3 +1,4 @@
+// Applications get the same values, exceptions, hooks and data from two peers as from Seata's servers in db mode.
 import { buildProgram } from '../drill/java-programs.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'

@@ -1,3 +1,4 @@
+// The gateway in a real Consul, a real Eureka, and the hash of a real Redis: it calls itself registered only while clients can find it.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

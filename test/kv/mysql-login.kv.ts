@@ -1,3 +1,4 @@
+// Without TLS, MySQL 8 needs a key for the first login with a password. MYSQLD is the path of its server.
 import { withPool } from '../../plugin/commands/common/app-database.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { skipUnless } from '../support/skip.ts'

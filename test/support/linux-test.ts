@@ -1,3 +1,4 @@
+// Tests that read /proc, or use loopback addresses other than 127.0.0.1.
 import { skipUnless } from './skip.ts'
 
 /** Declares a test that is skipped on other systems. */

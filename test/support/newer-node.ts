@@ -1,3 +1,4 @@
+// Tests also run on the oldest supported Node.js, which lacks some features.
 import { skipUnless } from './skip.ts'
 
 export const IS_NODE_22 = process.versions.node.startsWith('22.')

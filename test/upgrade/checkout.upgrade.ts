@@ -1,3 +1,4 @@
+// Replicas of a release and of this version serve one database that 0.4.0 has prepared, and meet in single branches.
 import type { ExecutionContext } from 'ava'
 import type { Branch, Resource } from '../../plugin/client/connection/resource.ts'
 import * as entry from '../../plugin/client/index.ts'

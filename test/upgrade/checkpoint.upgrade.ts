@@ -1,3 +1,4 @@
+// What a peer of 0.5.0 keeps beside its transactions: a checkpoint of the cluster log, fixed limits, and counts.
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'

@@ -1,3 +1,4 @@
+// The client for Node of 0.3.0 and this one share databases, and finish each other's branches.
 import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import * as ours from '../../plugin/client/index.ts'

@@ -1,3 +1,4 @@
+// The reasons of rollbacks survive a kill, and 0.7 accepts both the client that sends them and the log that has them.
 import type { TransactionDetail } from '../../tc-core/link/operator.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'

@@ -1,3 +1,4 @@
+// Version 0.6 had a parser for each kind of URL. Whatever one of them read rightly must keep its meaning.
 import { longTest } from '../support/long-test.ts'
 import { runs } from '../support/runs.ts'
 import { passwordOf, urlReadersOf } from '../support/url-readers.ts'

@@ -1,3 +1,4 @@
+// A client prepares XA branches and is replaced by another version, which must find them by their ids and fence rows.
 import type * as entry from '../../plugin/client/index.ts'
 import * as ours from '../../plugin/client/instance/client.ts'
 import { longAtTest } from '../plugin/client/at/harness.ts'

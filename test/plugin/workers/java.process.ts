@@ -1,3 +1,4 @@
+// Java servers behind workers: a transaction group moves at all of them, or at none.
 import { eventually } from '../../support/eventually.ts'
 import { longTest } from '../../support/long-test.ts'
 import { connect } from '../../support/processes.ts'

@@ -1,3 +1,4 @@
+// Service registries get the address that all workers share once, whatever happens to single workers.
 import { HttpRegistry } from '../../gateway/discovery/registry/http-registry.ts'
 import { eventually } from '../../support/eventually.ts'
 import { longTest } from '../../support/long-test.ts'

@@ -1,3 +1,4 @@
+// `start --workers`: to clients and operators, several processes are one.
 import test from 'ava'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
