@@ -37,7 +37,7 @@ export interface ClientOptions {
   readonly secretKey?: string | undefined
   /** The start fails if no server accepts the client. Default: true. */
   readonly failFast?: boolean | undefined
-  /** How long the start and a request wait for a server. Default: 5,000. */
+  /** How long the start and a request wait for a server. Default: 5,000, but `requestTimeout` in a failover. */
   readonly connectTimeout?: number | undefined
   /** How long a request waits for its answer. Default: 30,000. */
   readonly requestTimeout?: number | undefined
@@ -82,6 +82,8 @@ export interface Settings extends Readonly<typeof NUMBERS> {
   readonly tls: ConnectionOptions | undefined
   readonly key: { readonly name: string; readonly secret: string } | undefined
   readonly failFast: boolean
+  /** How long new work waits for a lost server's address to lead to another one. 0 if `connectTimeout` was set. */
+  readonly failoverTimeout: number
   readonly nested: Nested | undefined
   readonly pool: DatabasePool | undefined
   readonly log: Logger
@@ -133,6 +135,7 @@ export function readOptions(options: ClientOptions): Settings {
     tls,
     key: key && { name: key[0], secret: key[1] },
     failFast,
+    failoverTimeout: options.connectTimeout === undefined ? numbers.requestTimeout : 0,
     nested: checkNested('nested', options.nested),
     pool: options.pool,
     log: logger

@@ -63,10 +63,16 @@ export class ResourceManager implements Resources {
     const role = rmRole(settings, () => this.#resources.keys(), this.phaseTwo)
     this.servers = new Servers(role, network)
     this.#caller = caller
-    this.#once = { patience: settings.connectTimeout, isRepeatable: false, isNewWork: true, isFinal: () => true }
+    this.#once = {
+      patience: settings.connectTimeout,
+      failoverPatience: settings.failoverTimeout,
+      isRepeatable: false,
+      isNewWork: true,
+      isFinal: () => true
+    }
     this.#repeated = { ...this.#once, isRepeatable: true, isNewWork: false }
     const isFinal = ({ exception }: Result) => !isOfStore(exception)
-    this.#vital = { ...this.#repeated, patience: settings.commitTimeout, isFinal }
+    this.#vital = { ...this.#repeated, patience: settings.commitTimeout, failoverPatience: 0, isFinal }
   }
 
   get mayRollBackOldestFirst(): boolean {

@@ -16,6 +16,8 @@ const FIRST_PAUSE_MS = 50
 const MAX_PAUSE_MS = 2_000
 /** A connection that ends sooner counts as a failed attempt, so that the pauses grow. */
 const STABLE_MS = 5_000
+/** The codes of failures which say that nobody at this address will serve the client. */
+const REFUSALS: readonly unknown[] = ['ECONNREFUSED', 'ENOTFOUND', 'SEATA_REFUSED']
 
 export interface Role extends Pick<ConnectionOwner, 'called' | 'unreadable'> {
   readonly name: 'TM' | 'RM'
@@ -55,6 +57,7 @@ export class Server {
   readonly #ending = new Set<Connection>()
   #failures = 0
   #readyAt = 0
+  #wasReady = false
   #isClosed = false
 
   constructor(address: Address, owner: ServerOwner) {
@@ -62,6 +65,11 @@ export class Server {
     this.address = address
     this.#owner = owner
     this.#connect()
+  }
+
+  /** The address may be that of a load balancer which has not noticed yet that its server is lost. */
+  get mayFailOver(): boolean {
+    return this.#wasReady && !REFUSALS.includes((this.failure as NodeJS.ErrnoException | undefined)?.code)
   }
 
   #connect(): void {
@@ -128,6 +136,7 @@ export class Server {
     this.mayRollBackOldestFirst = this.version === V2_0_0 || version.endsWith(OLDEST_FIRST)
     this.failure = undefined
     this.#readyAt = runtime.steady()
+    this.#wasReady = true
     settings.log.info({ server: this.name, role: role.name }, 'registered at the coordinator')
     this.#owner.changed()
   }

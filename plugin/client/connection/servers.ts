@@ -18,6 +18,8 @@ const FIRST_PAUSE_MS = 10
 const MAX_PAUSE_MS = 1_000
 /** How long other servers are preferred to one that could not serve a request. */
 const AVOID_MS = 10_000
+/** How often a request looks whether a silent connection answers again (ms). */
+const SILENCE_POLL_MS = 100
 
 export interface Cluster {
   readonly addresses: readonly Address[]
@@ -28,6 +30,8 @@ export interface Cluster {
 export interface Policy<Answer extends Result> {
   /** For how long new attempts are made (ms). */
   readonly patience: number
+  /** The same while no server answers, unless all refuse the client. It can only extend `patience`. */
+  readonly failoverPatience?: number
   /** The request may be sent again although it may have been executed. */
   readonly isRepeatable: boolean
   /** It starts new work, so it is refused above `maxRequests`. */
@@ -190,14 +194,19 @@ export class Servers implements ServerOwner {
       const text = `${settings.maxRequests} requests wait for the coordinator, which is the limit (maxRequests)`
       throw new SeataError('SEATA_UNAVAILABLE', text, { xid })
     }
-    const deadline = runtime.steady() + policy.patience
+    const { patience, failoverPatience = 0 } = policy
+    const since = runtime.steady()
     this.#requests++
     try {
       let cause: Error | undefined
       let hasSpareAttempt = true
       for (let failures = 0; ; ) {
         if (this.#isClosed) throw clientClosed(xid)
-        const server = this.#choose(xid)
+        const chosen = this.#choose(xid)
+        // A request that has only one attempt does not spend it on a connection that is probably lost.
+        const isHeld = !policy.isRepeatable && failoverPatience > 0 && chosen?.connection?.isSilent
+        const server = isHeld ? undefined : chosen
+        let isAnswered = false
         if (server) {
           if (server.address.port)
             span?.setAttributes({ 'server.address': server.address.host, 'server.port': server.address.port })
@@ -205,6 +214,7 @@ export class Servers implements ServerOwner {
             const answer = await server.connection!.request<Answer>(request, traceparent)
             if (cause) answer.isRepeated = true
             if (this.#isServed(server, answer) && policy.isFinal(answer)) return answer
+            isAnswered = !isShuttingDown(answer)
             cause = new Error(answer.msg || 'its answer decides nothing')
           } catch (error) {
             if (!hasCode(error, 'SEATA_NO_ANSWER')) throw error
@@ -214,7 +224,9 @@ export class Servers implements ServerOwner {
             cause = error
           }
         }
-        const left = deadline - runtime.steady()
+        const waited = runtime.steady() - since
+        const awaitsFailover = waited >= patience && !isAnswered && this.#servers.some((one) => one.mayFailOver)
+        const left = (awaitsFailover ? failoverPatience : patience) - waited
         if (left <= 0) {
           // One slow server must not use up the time of all.
           const isBetter = (other: Server) => other !== server && this.#isUsable(other)
@@ -225,7 +237,8 @@ export class Servers implements ServerOwner {
           if (!cause) throw this.#unreachable(xid)
           throw new SeataError('SEATA_UNAVAILABLE', `the coordinator cannot serve: ${cause.message}`, { xid, cause })
         }
-        await this.#sleep(server ? Math.min(left, backoff(++failures, FIRST_PAUSE_MS, MAX_PAUSE_MS)) : left)
+        const pause = server ? backoff(++failures, FIRST_PAUSE_MS, MAX_PAUSE_MS) : isHeld ? SILENCE_POLL_MS : left
+        await this.#sleep(Math.min(left, pause))
       }
     } finally {
       this.#requests--

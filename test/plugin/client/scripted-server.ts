@@ -1,5 +1,7 @@
 // A server whose answers a test decides, on virtual time and without sockets.
+import { Socket } from 'node:net'
 import type { ClientOptions } from '../../../plugin/client/common/options.ts'
+import { formatAddress } from '../../../tc-core/base/address.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
 import { EXCEPTIONS, type ExceptionName } from '../../../tc-core/base/errors.ts'
 import { OWN_DIALECT } from '../../../tc-core/base/fields.ts'
@@ -69,6 +71,7 @@ export class ScriptedServer {
   script: Script = {}
   answersPings = true
   isUp = true
+  isRefusing = false
   readonly requests: Message[] = []
   readonly peers: Peer[] = []
   /** The connection that has registered as an RM last. */
@@ -117,6 +120,11 @@ export class ScriptedServer {
     return this.requests.filter((request) => request.name === name)
   }
 
+  refuseConnections(): void {
+    this.isRefusing = true
+    this.crash()
+  }
+
   crash(): void {
     this.isUp = false
     for (const { stream } of this.peers) stream.destroy()
@@ -136,10 +144,17 @@ export async function scriptedServers(t: TestContext, count = 1) {
   const clock = new TestClock()
   const runtime = connectingInProcess(clock)
   const servers = await Promise.all(Array.from({ length: count }, () => startScripted(t, runtime)))
+  const dial: Runtime['connect'] = (address) => {
+    if (!servers.some((one) => one.isRefusing && one.address === formatAddress(address)))
+      return runtime.connect(address)
+    return new Socket().destroy(Object.assign(new Error('refused'), { code: 'ECONNREFUSED' }))
+  }
   const onClock: TestContext = { teardown: (then) => t.teardown(() => clock.run(Promise.resolve(then()))) }
   const connect = (options: Partial<ClientOptions> = {}) => {
     const defaults = { servers: servers.map(({ address }) => address), connectTimeout: 5_000 }
-    return clock.run(startClient(onClock, undefined, { ...defaults, ...options }, { runtime }))
+    return clock.run(
+      startClient(onClock, undefined, { ...defaults, ...options }, { runtime: { ...runtime, connect: dial } })
+    )
   }
   return { clock, servers, server: servers[0]!, connect }
 }
