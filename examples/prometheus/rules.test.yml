@@ -250,3 +250,15 @@ tests:
         exp_alerts:
           - exp_labels: { resource: "stock#xa", severity: critical }
             exp_annotations: { summary: "A prepared XA branch keeps rows of stock#xa locked. The log of its service names it" }
+
+  - name: a service is refused for its backlog
+    interval: 1m
+    input_series:
+      - { series: 'seata_open_problems{job="seata",kind="backlog"}', values: 1x5 }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: SeataAtRisk }
+      - eval_time: 2m
+        alertname: SeataCallersFailing
+        exp_alerts:
+          - exp_labels: { job: seata, kind: backlog, severity: critical }
+            exp_annotations: { summary: "Many transactions fail: backlog. Run fastify-seata status" }

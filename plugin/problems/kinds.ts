@@ -191,7 +191,7 @@ const KINDS = {
     title: (subjects) => `${they(subjects, 'does', 'do')} not keep up with commits and rollbacks`,
     detail: ({ example }) => `${example}`,
     advice:
-      'Transactions that need this service fail until it has caught up. Check the service and its database, or start more instances of it.',
+      'Transactions that need this service fail. If its commits or rollbacks fail or hang, repair or restart it, and it is served again. If it is busy, give it or its database more capacity. Transactions that you pause with fastify-seata tx pause do not count.',
     page: 'applications'
   },
   transactions: {

@@ -56,8 +56,15 @@ export const BRANCH_ID_GAP = 2 ** 24
  * Further calls are queued.
  */
 export const MAX_CALLS_PER_RESOURCE = 512
-/** With so many calls in such a queue, or being retried, that application gets no new branches for that resource. */
+/**
+ * With so many calls in such a queue, that application gets no new branches for that resource. With so many being
+ * retried, it gets them only while they succeed (core/model/probation.ts).
+ */
 export const MAX_CALLS_IN_LINE = 10_000
+/** Nor does it get any while so many callers wait in the queue, so that these leave some of `maxWaiting` to others. */
+export function maxCallersInLine({ maxWaiting }: Pick<Limits, 'maxWaiting'>): number {
+  return Math.max(MAX_CALLS_PER_RESOURCE, 0.8 * maxWaiting)
+}
 /** Requests of a fragment that wait for the homes of their rows. Further requests are refused. */
 export const MAX_WAITING_FOR_HOMES = 20_000
 /** Bytes of answers in a client's socket above which the gateway stops reading from that client. */

@@ -232,6 +232,7 @@ export class Fragment implements Context {
     this.out.effects.push(effect)
     if (effect.type === SessionEnded.code) {
       const session = this.state.sessions.get(effect.xid)!
+      this.calls.ended(effect.xid, effect.status)
       this.out.ended.push({ session, status: effect.status, before: session.previousStatus || session.status })
     }
     this.state.apply(effect)

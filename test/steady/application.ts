@@ -22,7 +22,7 @@ export class Application {
   tables = 1
   /** So many transactions begin in each second, however many are waiting. */
   rate = 0
-  serve = (answer: (failure?: number) => void) => answer()
+  serve = (answer: (failure?: number) => void, _xid: string) => answer()
   readonly #name: string
   readonly #machine: Machine
   readonly #addresses: readonly Address[]
@@ -44,11 +44,11 @@ export class Application {
   }
 
   #connect(type: number, applicationId: string): Client[] {
-    const serve: typeof this.serve = (answer) =>
+    const serve: typeof this.serve = (answer, xid) =>
       this.serve((failure) => {
         if (!failure) this.owed--
         answer(failure)
-      })
+      }, xid)
     return this.#addresses.map((address) => {
       const client = connect(this.#machine, address, serve)
       const names = { applicationId, transactionServiceGroup: 'group', resourceIds: `${this.#name}-db` }
@@ -73,6 +73,11 @@ export class Application {
       freeAt = Math.max(freeAt, time.now) + 1000 / rate
       time.at(Math.ceil(freeAt / ARRIVALS_MS) * ARRIVALS_MS, () => this.#machine.enter(answer))
     }
+  }
+
+  /** From now on, each call takes this long, however many there are. */
+  delay(ms: number, failureOf: (xid: string) => number | undefined = () => undefined): void {
+    this.serve = (answer, xid) => void this.#machine.timer(ms, () => answer(failureOf(xid)))
   }
 
   /** Each of them begins a transaction when its last one has ended. */

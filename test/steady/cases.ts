@@ -1,6 +1,7 @@
 // The troubles of the judge, and the sites in which it plants them.
 import { GlobalCommit, GlobalRollback } from '../../tc-core/wire/messages/index.ts'
 import { LimitedCore, SharedCores } from '../bench/scale/cores.ts'
+import { drawnCases } from './drawn-cases.ts'
 import type { Setup } from './site.ts'
 import * as troubles from './troubles.ts'
 
@@ -24,6 +25,12 @@ type Row = [trouble: troubles.Trouble, slowness: number, ...sites: (keyof typeof
 const ROWS: Record<string, Row> = {
   'a service is slow': [troubles.slowService, 1, 'peers', 'cluster'],
   'a service fails': [troubles.failingService, 1, 'cluster', 'peers'],
+  'a service is repaired': [troubles.repairedService('AT'), 1, 'cluster', 'peers'],
+  'a service is repaired while its callers wait': [troubles.repairedService('TCC'), 1, 'peers'],
+  'a service is half repaired': [troubles.halfRepairedService, 1, 'peers'],
+  'an idle service has long calls': [troubles.longCalls, 1, 'peers', 'one peer'],
+  'a few drawn cases': [drawnCases(1, 4), 1, 'peers'],
+  'many drawn cases': [drawnCases(100 * Number(process.env.SEED ?? 1), 20), 1, 'peers', 'one peer', 'cluster'],
   'a service is slow while its callers wait': [troubles.waitingCallers, 1, 'one peer', 'peers'],
   'a service hangs': [troubles.hangingService('AT'), 1, 'cluster', 'peers'],
   'a service hangs while its callers wait': [troubles.hangingService('TCC'), 1, 'peers', 'cluster'],
@@ -53,6 +60,8 @@ const ROWS: Record<string, Row> = {
 /** These run for every change, and the others with LONG_TESTS=1. */
 const QUICK = [
   'peers: a service is slow',
+  'peers: a service is repaired while its callers wait',
+  'peers: a few drawn cases',
   'cluster: a service hangs',
   'peers: a service returns to commits',
   'cluster: all callers of a service roll back at once',

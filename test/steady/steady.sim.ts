@@ -3,6 +3,8 @@ import { mock } from 'node:test'
 import test from 'ava'
 import { PostponedInput } from '../../gateway/clients/postponed-input.ts'
 import { Homecoming } from '../../tc-core/cluster/automation/homecoming.ts'
+import type { Call } from '../../tc-core/core/model/global-session.ts'
+import { Probation } from '../../tc-core/core/model/probation.ts'
 import { Retried } from '../../tc-core/core/model/retried.ts'
 import { Calls } from '../../tc-core/core/step/calls.ts'
 import { Progress } from '../../tc-core/core/step/progress.ts'
@@ -33,15 +35,50 @@ const spendAs = (isLate: boolean) => () =>
     return spend.call(this, log, () => isLate, work)
   })
 
+/** Refuses a service while one of its calls has been queued for 5 s. */
+function limitTimeInQueue(): void {
+  const { start } = Calls.prototype
+  const newest = new WeakMap<Calls, Call>()
+  mock.method(Calls.prototype, 'start', function (this: Calls, ...args: Parameters<typeof start>) {
+    start.apply(this, args)
+    if (args[2]?.call?.isWaiting) newest.set(this, args[2].call)
+  })
+  mock.method(Calls.prototype, 'admit', function (this: Calls) {
+    const call = newest.get(this)
+    const oldest = call?.queue?.waiting[call.queue.head]
+    return !oldest || call!.sentAt - oldest.sentAt < 5_000
+  })
+}
+
 const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: string]> = {
   'no work is held back': [
-    () => mock.method(Calls.prototype, 'hasBacklog', () => false),
+    () => mock.method(Calls.prototype, 'admit', () => true),
     'cluster: a service hangs',
     'the backlog is bounded'
   ],
   'retried branches are no backlog': [
     () => mock.method(Retried.prototype, 'add', () => {}),
     'cluster: a service fails',
+    'the backlog is bounded'
+  ],
+  'time in the queue counts against a service': [
+    limitTimeInQueue,
+    'peers: many drawn cases',
+    'the backlog rule refuses no order that would succeed'
+  ],
+  'new commits prove nothing': [
+    () => mock.method(Probation.prototype, 'ended', () => {}),
+    'peers: a service is repaired',
+    'a repaired service is served again'
+  ],
+  'new failures prove nothing': [
+    () => {
+      const { admit } = Probation.prototype
+      mock.method(Probation.prototype, 'admit', function (this: Probation, xid: string, _: number, now: number) {
+        return admit.call(this, xid, 0, now)
+      })
+    },
+    'peers: a service is half repaired',
     'the backlog is bounded'
   ],
   'a table stays spread': [

@@ -63,6 +63,48 @@ export const failingService = ofService(async (site) => {
   await site.pass(5)
 }, BOUND)
 
+/** Leaves more branches than the limit whose commits fail for ever. Of the later ones, each `nth` fails too. */
+async function leaveFailures(site: Site, nth: number): Promise<void> {
+  const { shop } = site
+  const fails = new Map<string, boolean>()
+  let isFaulty = true
+  shop.delay(500, (xid) => {
+    if (!fails.has(xid)) fails.set(xid, isFaulty || fails.size % nth === 0)
+    return fails.get(xid) ? BranchStatus.PhaseTwo_CommitFailed_Retryable : undefined
+  })
+  shop.rate = 1_000
+  await site.pass(14)
+  isFaulty = false
+  shop.rate = 200
+}
+
+export const repairedService =
+  (mode: 'AT' | 'TCC'): Trouble =>
+  (setup, verdict) =>
+    Site.run(setup, async (site) => {
+      const { shop } = site
+      shop.mode = mode
+      await leaveFailures(site, Number.POSITIVE_INFINITY)
+      await site.pass(15)
+      shop.errors.clear()
+      verdict.atLeast('a repaired service is served again', (await site.rate(12)) / shop.rate, 0.95)
+      verdict.none('nobody fails', [...shop.errors])
+      verdict.atLeast('the old failures are still there', shop.owed, MAX_CALLS_IN_LINE)
+    })
+
+export const halfRepairedService = ofService(async (site) => {
+  await leaveFailures(site, 3)
+  await site.pass(60)
+}, BOUND)
+
+/** The service could run far more calls at once than the first window allows. */
+export const longCalls: Trouble = (setup, verdict) =>
+  Site.run(setup, async (site) => {
+    Object.assign(site.shop, { mode: 'TCC', rate: 500 }).delay(2_000)
+    await site.pass(40)
+    verdict.none('nobody fails', [...site.shop.errors])
+  })
+
 /** Their commits must not fill `maxWaiting`, which would also stop the shop's transactions that do not need the service. */
 export const waitingCallers = ofService(async (site) => {
   site.shop.slowDown(100)

@@ -3,6 +3,7 @@ import { MAX_CALLS_PER_RESOURCE } from '../../base/limits.ts'
 
 export interface CallQueue<Call> {
   readonly key: string
+  readonly isForRetries: boolean
   /** Calls in flight. */
   inFlight: number
   /** Maximum calls in flight. It grows with the RM's throughput, so a long round trip does not limit it. */
@@ -13,6 +14,12 @@ export interface CallQueue<Call> {
   /** Calls that are not in flight yet. Those before `head` have left the queue. */
   waiting: Call[]
   head: number
+  /** The shortest time that a successful call has taken (ms). */
+  fastest: number
+  /** The transactions whose caller waits for one of the waiting calls. Null until there is one. */
+  callers: Set<object> | null
+  /** Waiting calls that will not be sent, because their transaction is left to an operator. Null until there is one. */
+  stopped: Set<Call> | null
 }
 
 const INTERVAL_MS = 1_000
@@ -22,9 +29,21 @@ const INTERVAL_MS = 1_000
  */
 const OVERLOAD = { seconds: 4, calls: 4_096 }
 
-export function newCallQueue<Call>(key: string, now: number): CallQueue<Call> {
+export function newCallQueue<Call>(key: string, isForRetries: boolean, now: number): CallQueue<Call> {
   const window = MAX_CALLS_PER_RESOURCE
-  return { key, inFlight: 0, window, answers: 0, intervalStart: now, waiting: [], head: 0 }
+  return {
+    key,
+    isForRetries,
+    inFlight: 0,
+    window,
+    answers: 0,
+    intervalStart: now,
+    waiting: [],
+    head: 0,
+    fastest: Number.POSITIVE_INFINITY,
+    callers: null,
+    stopped: null
+  }
 }
 
 export function waitingCalls({ waiting, head }: CallQueue<unknown>): number {
@@ -43,11 +62,20 @@ export function dequeue<Call>(queue: CallQueue<Call>): Call {
 }
 
 /** Only for successes: an RM that has too much to do refuses calls at once. */
-export function recordAnswer(queue: CallQueue<unknown>, now: number, isAsync: boolean): void {
+export function recordAnswer(queue: CallQueue<unknown>, now: number, took: number, isAsync: boolean): void {
   queue.answers++
+  queue.fastest = Math.min(queue.fastest, took)
   if (now - queue.intervalStart < INTERVAL_MS) return
   const rate = Math.round((queue.answers * INTERVAL_MS) / (now - queue.intervalStart))
-  queue.window = Math.max(MAX_CALLS_PER_RESOURCE, rate, isAsync ? Math.min(OVERLOAD.seconds * rate, OVERLOAD.calls) : 0)
+  // If even the fastest call takes long, the window limits the rate, and not the RM. Only a long queue widens it then,
+  // because a short wait here is better than a refusal by an RM that has no free handler.
+  const forLongCalls = Math.min(Math.round(rate * (1 + queue.fastest / INTERVAL_MS)), waitingCalls(queue) >> 1)
+  queue.window = Math.max(
+    MAX_CALLS_PER_RESOURCE,
+    rate,
+    forLongCalls,
+    isAsync ? Math.min(OVERLOAD.seconds * rate, OVERLOAD.calls) : 0
+  )
   queue.answers = 0
   queue.intervalStart = now
 }

@@ -60,6 +60,7 @@ function pause(f: Context, session: Session): Change {
       const { pass, xid } = session
       session.pass = null
       f.timers.remove(session)
+      f.calls.stopRetries(session)
       logLastAnswer(f, session)
       f.emit({ type: StatusChanged.code, xid, status: after })
       if (pass) replyToWaiting(f, pass, after, 'confirmed')

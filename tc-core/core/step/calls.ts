@@ -1,9 +1,10 @@
 // Phase-two calls to RMs: how many are in flight, how long each may take, and which transactions wait for an RM to register.
 // phase-two.ts decides what is called, call-results.ts what an answer leads to.
 import { SlotMap } from '../../base/collections.ts'
-import { MAX_CALLS_IN_LINE, MAX_CALLS_PER_RESOURCE } from '../../base/limits.ts'
+import { MAX_CALLS_IN_LINE, MAX_CALLS_PER_RESOURCE, maxCallersInLine } from '../../base/limits.ts'
 import type { BranchCall, CallFailure } from '../../link/contract.ts'
 import { parseClientId } from '../../wire/client-id.ts'
+import { GlobalStatus } from '../../wire/messages/codes.ts'
 import { type CallQueue, dequeue, newCallQueue, recordAnswer, waitingCalls } from '../model/call-queue.ts'
 import { type Branch, Call, type Direction, type Pass, type Session } from '../model/global-session.ts'
 import type { MemoryBudget } from '../model/memory-budget.ts'
@@ -17,15 +18,19 @@ import type { Settings } from './settings.ts'
 const RETRY_FACTOR = 4
 /** That delay doubles with each retry, at most this many times. */
 const MAX_DOUBLINGS = 3
-/** A queue is too long if a caller has waited in it for this time (ms), because such callers use up `maxWaiting`. */
-const MAX_QUEUED_MS = 5_000
+/** These tell a new leader that phase two has failed before. */
+const RETRYING: readonly number[] = [
+  GlobalStatus.CommitRetrying,
+  GlobalStatus.RollbackRetrying,
+  GlobalStatus.TimeoutRollbackRetrying
+]
 
 /** What calls need of the fragment. */
 interface Caller {
   readonly now: number
   readonly out: Outputs
   readonly memory: MemoryBudget
-  readonly settings: Pick<Settings, 'rpcTcRequestTimeout'>
+  readonly settings: Pick<Settings, 'rpcTcRequestTimeout' | 'limits'>
   readonly timers: Pick<Timers<Call>, 'set' | 'remove'>
 }
 
@@ -39,6 +44,8 @@ export class Calls {
   /** All calls that an RM may still answer, by id. */
   readonly #calls = new SlotMap<number, Call>()
   readonly #queues = new SlotMap<string, CallQueue<Call>>()
+  /** Retries have their own queues, so that new work does not wait behind old failures. */
+  readonly #retryQueues = new SlotMap<string, CallQueue<Call>>()
   /** Sessions whose last pass found no connected RM, by resource. */
   readonly #blocked = new Map<string, Set<Session>>()
   readonly #retried = new Retried()
@@ -50,14 +57,19 @@ export class Calls {
     this.#f = f
   }
 
-  /** Backpressure: whether so many calls wait for these RMs that they should get no new work. */
-  hasBacklog(resourceId: string, applicationId: string): boolean {
-    if (this.size + this.#retried.size <= MAX_CALLS_PER_RESOURCE) return false
+  /** Backpressure: whether the transaction may bring these RMs new work, or their backlog is too large. */
+  admit(resourceId: string, applicationId: string, xid: string): boolean {
+    if (this.size + this.#retried.size <= MAX_CALLS_PER_RESOURCE) return true
     const key = keyOf(resourceId, applicationId)
     const queue = this.#queues.get(key)
-    if (Math.max(this.#retried.countOf(key), queue ? waitingCalls(queue) : 0) >= MAX_CALLS_IN_LINE) return true
-    const next = queue?.waiting[queue.head]
-    return !!next?.pass?.waiting.length && this.#f.now - next.sentAt >= MAX_QUEUED_MS
+    if (queue && waitingCalls(queue) - (queue.stopped?.size ?? 0) >= MAX_CALLS_IN_LINE) return false
+    if (queue?.callers && queue.callers.size >= maxCallersInLine(this.#f.settings.limits)) return false
+    return this.#retried.admit(key, xid, this.#f.now)
+  }
+
+  /** The end of a transaction may show that its services are well again. */
+  ended(xid: string, status: number): void {
+    this.#retried.ended(xid, status === GlobalStatus.Committed)
   }
 
   /** The call has failed. Its branch counts towards the backlog until it is done. */
@@ -68,7 +80,15 @@ export class Calls {
 
   /** Only an operator can end the transaction, so it is no work that its services could catch up on. */
   stopRetries(session: Session): void {
-    for (const called of [session, ...session.branches]) this.#retried.delete(called)
+    for (const called of [session, ...session.branches]) {
+      this.#retried.delete(called)
+      const { call } = called
+      if (!call?.isWaiting) continue
+      const queue = call.queue!
+      queue.callers?.delete(session)
+      queue.stopped ??= new Set()
+      queue.stopped.add(call)
+    }
   }
 
   /** Until when a branch must not be called, because an RM may still be at work on it (Unix ms); 0: it may be called now. */
@@ -107,7 +127,7 @@ export class Calls {
       call.request = request
       call.release = release
       // It is queued or in flight already: the pass that started it ended early.
-      if (call.queue) return
+      if (call.queue) return void call.queue.stopped?.delete(call)
     } else {
       call = called.call = new Call(session, pass, branch, request, release)
       this.#calls.set(id, call)
@@ -118,14 +138,20 @@ export class Calls {
   #enqueue(call: Call): void {
     const { resourceId, clientId } = call.request
     const key = keyOf(resourceId, parseClientId(clientId).applicationId)
-    let queue = this.#queues.get(key)
-    if (!queue) this.#queues.set(key, (queue = newCallQueue(key, this.#f.now)))
+    const isRetry = this.#retried.has(call.branch ?? call.session) || RETRYING.includes(call.session.status)
+    const queues = isRetry ? this.#retryQueues : this.#queues
+    let queue = queues.get(key)
+    if (!queue) queues.set(key, (queue = newCallQueue(key, isRetry, this.#f.now)))
     call.queue = queue
+    if (isRetry) this.willRetry(call)
     this.size++
     if (queue.inFlight < queue.window) return this.#send(call, queue)
     call.isWaiting = true
     if (call.sent === 0) call.sentAt = this.#f.now
     queue.waiting.push(call)
+    if (call.pass!.waiting.length === 0) return
+    queue.callers ??= new Set()
+    queue.callers.add(call.session)
   }
 
   #send(call: Call, queue: CallQueue<Call>): void {
@@ -189,9 +215,9 @@ export class Calls {
       call.queue = null
       this.size--
       queue.inFlight--
-      if (isDone) recordAnswer(queue, this.#f.now, pass?.parallel === true)
+      if (isDone) recordAnswer(queue, this.#f.now, Math.max(0, this.#f.now - call.sentAt), pass?.parallel === true)
       this.#sendNext(queue)
-      if (queue.inFlight === 0) this.#queues.delete(queue.key)
+      if (queue.inFlight === 0) (queue.isForRetries ? this.#retryQueues : this.#queues).delete(queue.key)
     }
     return pass !== null && call.session.pass === pass
   }
@@ -200,6 +226,8 @@ export class Calls {
     while (queue.inFlight < queue.window && waitingCalls(queue) > 0) {
       const next = dequeue(queue)
       next.isWaiting = false
+      queue.callers?.delete(next.session)
+      queue.stopped?.delete(next)
       if (next.pass !== null && next.session.pass === next.pass) this.#send(next, queue)
       else {
         next.queue = null

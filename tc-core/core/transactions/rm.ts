@@ -149,7 +149,7 @@ function backlogError(f: Context, { client }: Request, message: Register, sessio
   const beginsSaga = message.branchType === BranchType.SAGA && session.branches.length === 0
   const resourceId = beginsSaga ? engineOf(session) : message.resourceId
   const { applicationId } = beginsSaga ? session : client
-  if (!f.calls.hasBacklog(resourceId, applicationId)) return null
+  if (f.calls.admit(resourceId, applicationId, session.xid)) return null
   return ['SEATA_RM_BEHIND', applicationId, shownResource(resourceId)]
 }
 

@@ -23,7 +23,7 @@ export interface Client {
 export function connect(
   runtime: Runtime,
   address: Address,
-  serve = (answer: (status?: number) => void) => answer()
+  serve = (answer: (status?: number) => void, _xid: string) => answer()
 ): Client {
   const stream = runtime.connect(address)
   const waiting = new Map<number, (answer: Message) => void>()
@@ -45,8 +45,10 @@ export function connect(
     const { type, xid, branchId } = message
     const branchStatus = DONE[type]
     if (branchStatus)
-      return serve((status = branchStatus) =>
-        send(MessageType.Response, id, { type: type + 1, resultCode: 1, xid, branchId, branchStatus: status })
+      return serve(
+        (status = branchStatus) =>
+          send(MessageType.Response, id, { type: type + 1, resultCode: 1, xid, branchId, branchStatus: status }),
+        xid
       )
     if (type === m.UndoLogDelete.code) return
     waiting.get(id)?.(message)

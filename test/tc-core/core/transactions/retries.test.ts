@@ -284,7 +284,7 @@ for (const [decision, done] of [
   ['rollback', PhaseTwo_Rollbacked]
 ] as const)
   slowTest(`limit: a service that owes too many calls to ${decision} gets no new branch, but all others do`, (t) => {
-    const h = new Harness({ packed: IS_LONG })
+    const h = new Harness({ packed: IS_LONG, limits: { maxWaiting: 20_000 } })
     const resourceId = 'jdbc:sqlserver://slow;password=secret'
     const register = (xid = h.begin(), resource = resourceId, client = h.client) =>
       h.request({ type: 11, xid, branchType: 1, resourceId: resource, lockKey: '', applicationData: '' }, client)!
@@ -310,32 +310,62 @@ slowTest('limit: branches that are retried are a backlog too, until they are don
     h.tcc(xid)
     h.commit(xid)
     h.answer(BranchStatus.PhaseTwo_CommitFailed_Retryable)
+    return xid
   }
   for (let n = 1; n < MAX_CALLS_IN_LINE; n++) owe()
   t.false(isRefused())
   owe()
+  const trial = owe()
   t.true(isRefused())
+  h.act('pause', trial)
   h.pass(1_000)
   t.true(isRefused())
   h.answer(BranchStatus.PhaseTwo_CommitFailed_Unretryable)
   t.false(isRefused())
 })
 
-test('safety rule 5: a service gets no new branch while a caller has waited in its queue for five seconds', (t) => {
-  const h = new Harness({ packed: false })
-  for (let n = 0; n <= MAX_CALLS_PER_RESOURCE; n++) {
+function commitMany(h: Harness, length: number): string[] {
+  return Array.from({ length }, () => {
     const xid = h.begin()
     h.tcc(xid)
     h.commit(xid)
+    return xid
+  })
+}
+
+test('safety rule 5: a service gets no new branch while the callers in its queue take most of maxWaiting', (t) => {
+  const h = new Harness({ packed: false, limits: { maxWaiting: 700 } })
+  const isRefused = () => h.register(h.begin(), BranchType.TCC).resultCode === 0
+  commitMany(h, MAX_CALLS_PER_RESOURCE + 559)
+  h.pass(10_000)
+  for (const relieve of [(xid: string) => h.act('pause', xid), () => h.answer(PhaseTwo_Committed)]) {
+    t.false(isRefused())
+    const [xid] = commitMany(h, 1)
+    t.true(isRefused())
+    relieve(xid!)
   }
-  const after = (ms: number) => h.pass(ms) && h.register(h.begin(), BranchType.TCC).resultCode
-  t.deepEqual([after(4_999), after(1)], [1, 0])
-  h.answer(PhaseTwo_Committed)
-  t.is(after(0), 1)
+  t.false(isRefused())
+})
+
+slowTest('a queued call is no backlog while its transaction is paused', (t) => {
+  const h = new Harness({ packed: false, limits: { maxWaiting: 20_000 } })
+  const xid = commitMany(h, MAX_CALLS_PER_RESOURCE + MAX_CALLS_IN_LINE).at(-1)!
+  const after = (action: 'pause' | 'resume') => h.act(action, xid) && h.register(h.begin(), BranchType.TCC).resultCode
+  t.deepEqual([after('pause'), after('resume')], [1, 0])
+})
+
+test('new work does not wait behind retries, not even at a new leader', (t) => {
+  const h = new Harness({ packed: false })
+  for (const _ of commitMany(h, MAX_CALLS_PER_RESOURCE + 1)) h.answer(BranchStatus.PhaseTwo_CommitFailed_Retryable)
+  for (const retry of [() => h.pass(1_000), () => h.restart()]) {
+    retry()
+    t.true(h.calls.length >= MAX_CALLS_PER_RESOURCE)
+    t.deepEqual(commitMany(h, 1), [h.calls.at(-1)!.xid])
+  }
 })
 
 slowTest('limit: an engine that owes too many calls gets no new saga, but its running ones go on', (t) => {
-  const h = new Harness()
+  const h = new Harness({ limits: { maxWaiting: 20_000 } })
   const begin = { type: 1, timeout: 60_000, transactionName: '$Saga_order' }
   const running = h.request(begin)!.xid!
   for (let n = 0; n < MAX_CALLS_PER_RESOURCE + MAX_CALLS_IN_LINE; n++) h.rollback(h.request(begin)!.xid!)
