@@ -74,6 +74,7 @@ export class ClientSide implements IntakeTarget {
     this.#listener = new Listener({
       maxClients: limits.maxClients,
       maxInFlight: limits.maxInFlight,
+      answerGoRollbacks: options.answerGoRollbacks,
       maxHeld: MAX_HELD_BYTES,
       maxUnread: MAX_UNREAD_BYTES,
       traffic: this.metrics.traffic,

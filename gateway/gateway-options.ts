@@ -24,6 +24,8 @@ export interface GatewayOptions {
   readonly whyNoClients?: (() => string | null) | undefined
   /** Null unless another coordinator grants the same rows. */
   readonly whyNoBegins?: () => string | null
+  /** seata-go gets an answer even to a rollback that may stand for a late commit. Default: false. */
+  readonly answerGoRollbacks?: boolean
   readonly upstream: Upstream
   /** Takes over a connection that speaks HTTP, with the bytes that were read from it. Default: such connections are closed. */
   readonly http?: ((stream: ByteStream, first: Buffer) => void) | undefined

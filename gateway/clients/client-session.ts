@@ -11,10 +11,10 @@ import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { fromSeata, newContext } from '../../tc-core/wire/serializers/serializer.ts'
 import type { Traffic } from './metrics.ts'
-import { followsOwnRollback } from './misread-answers.ts'
+import { followsOwnRollback, isLateRollback } from './misread-answers.ts'
 import { PostponedInput, type ReadAhead } from './postponed-input.ts'
 import { type ClientStream, type ClientTransport, TCP } from './transports/client-stream.ts'
-import { type Workarounds, workaroundsFor } from './workarounds.ts'
+import { WITHOUT_SILENCE, type Workarounds, workaroundsFor } from './workarounds.ts'
 
 /** The listener, as a session sees it. */
 export interface SessionOwner {
@@ -36,6 +36,7 @@ export interface SessionOwner {
   closed(session: ClientSession): void
   timer(ms: number, then: () => void): void
   readonly maxInFlight: number
+  readonly answerGoRollbacks?: boolean | undefined
   /** Requests of all sessions that wait for an answer. */
   waiting: number
   readonly readAhead: ReadAhead
@@ -217,6 +218,7 @@ export class ClientSession {
       ...workaroundsFor(this.client!.version, dialect, isTm, this.isOwnClient),
       ...this.transport.workarounds
     }
+    if (this.workarounds.needsSilence && this.#owner.answerGoRollbacks) Object.assign(this.workarounds, WITHOUT_SILENCE)
   }
 
   warn(kind: string, text: string): void {
@@ -318,9 +320,13 @@ export class ClientSession {
     if (afterOwnRollback && followsOwnRollback(answer)) return afterOwnRollback(answer)
     if (!misreading?.misreads(answer)) return answer
     const told = misreading.instead(answer)
-    const what = `a commit of ${misreading.clients} has failed or has an unknown outcome`
+    const { clients, advice } = misreading
     const how = told ? 'an answer that raises a ClassCastException' : 'no answer'
-    this.warn('commit', `${what}. It gets ${how}, because it would take the usual one for a success`)
+    const effect = `It gets ${how}, because it would take the usual one for a success`
+    if (isLateRollback(answer)) {
+      const what = `a rollback of ${clients} may stand for work that has ended after its timeout`
+      this.warn('rollback', `${what}. ${effect}${advice ? `. ${advice}` : ''}`)
+    } else this.warn('commit', `a commit of ${clients} has failed or has an unknown outcome. ${effect}`)
     return told
   }
 

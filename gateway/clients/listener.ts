@@ -18,6 +18,7 @@ import type { GrpcConnection } from './transports/grpc-connection.ts'
 export interface ListenerOptions {
   readonly maxClients: number
   readonly maxInFlight: number
+  readonly answerGoRollbacks?: boolean | undefined
   /** Limits for all clients together: bytes of unfinished frames, and bytes that clients do not read. */
   readonly maxHeld: number
   readonly maxUnread: number
@@ -41,6 +42,7 @@ const LATE_MS = 4 * SWEEP_MS
 
 export class Listener implements SessionOwner {
   readonly maxInFlight: number
+  readonly answerGoRollbacks: boolean | undefined
   readonly traffic: Traffic
   waiting = 0
   readonly readAhead: ReadAhead = { bytes: 0, requests: 0 }
@@ -64,6 +66,7 @@ export class Listener implements SessionOwner {
   constructor(options: ListenerOptions) {
     this.#options = options
     this.maxInFlight = options.maxInFlight
+    this.answerGoRollbacks = options.answerGoRollbacks
     this.traffic = options.traffic
     this.#server = options.runtime.server((stream) => this.#accept(stream))
   }

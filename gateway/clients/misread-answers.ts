@@ -6,6 +6,8 @@ import { GlobalCommitResult, GlobalRollbackResult, GlobalStatusResult } from '..
 
 export interface Misreading {
   readonly clients: string
+  /** What the log adds about a late rollback. */
+  readonly advice?: string
   misreads(answer: Buffer): boolean
   /** Null: no answer. In both cases the client asks again, and gives its caller an error in the end. */
   instead(answer: Buffer): Buffer | null
@@ -13,9 +15,11 @@ export interface Misreading {
 
 export const BY_GO: Misreading = {
   clients: 'seata-go',
+  advice: 'If no service uses seata-go 2 with GtxConfig.Timeout, set the option answerGoRollbacks',
   misreads: (answer) => isFailedCommit(answer) || isLateRollback(answer),
   instead: () => null
 }
+export const BY_GO_1: Misreading = { ...BY_GO, misreads: isFailedCommit }
 export const BY_JAVA_1_5: Misreading = { clients: 'Java up to 1.5', misreads: isFailedCommit, instead: asStatus }
 export const BY_JAVA_1_6: Misreading = {
   clients: 'Java 1.6',

@@ -2,7 +2,15 @@
 // that no other part of the gateway compares versions.
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { V0_7_1, V1_6_0, V1_7_0, V2_3_0 } from '../../tc-core/wire/messages/version.ts'
-import { asPlainRollback, BY_GO, BY_JAVA_1_5, BY_JAVA_1_6, FINISHED, type Misreading } from './misread-answers.ts'
+import {
+  asPlainRollback,
+  BY_GO,
+  BY_GO_1,
+  BY_JAVA_1_5,
+  BY_JAVA_1_6,
+  FINISHED,
+  type Misreading
+} from './misread-answers.ts'
 
 export interface Workarounds {
   /** Null if it understands all answers to commits and rollbacks. */
@@ -29,6 +37,9 @@ export interface Workarounds {
   /** It cannot read a phase-two call whose texts are larger. See call-size.ts. */
   readonly maxCallBytes: number | null
 }
+
+/** What the option `answerGoRollbacks` changes for seata-go, whose releases all announce the same version. */
+export const WITHOUT_SILENCE: Partial<Workarounds> = { misreading: BY_GO_1, needsSilence: false }
 
 /**
  * @param version 0 if the client has not said it

@@ -108,6 +108,8 @@ export type PluginOptions = {
   rollbackFailedUnlockEnable?: Switch
   /** Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to 2.6. See XA (docs/reference/compatibility.md#xa-with-java-24-to-26). Default: `false`. */
   rollbackFailedXa?: Switch
+  /** Answers the rollbacks of seata-go even near or after their timeout. Set it only if no service uses seata-go 2 with `GtxConfig.Timeout`, because such a service would report a success for work that was rolled back. See the limits of seata-go (docs/reference/compatibility.md#limits-of-seata-go). Default: `false`. */
+  answerGoRollbacks?: Switch
   /** Lets an application commit or roll back only the transactions that it began. This option also prevents an application from reporting that another application's branch has succeeded or failed. See rules for clients (docs/guides/operate/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
   /** Limits how many transactions of a given name run at once, so that they do not compete for the same hot row (docs/guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. For a name without a number, the coordinator sets a limit by itself once it has seen conflicts, so expect some transactions to fail. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers. Allowed: transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none. */
@@ -148,7 +150,7 @@ export type PluginOptions = {
   maxClients?: Integer
   /** Maximum number of unanswered requests on one client connection. At this limit, the server stops reading from that connection until some of the requests have been answered. Allowed: a whole number, 1 to 2147483647. Default: `20000`. */
   maxInFlight?: Integer
-  /** Number of unanswered requests, over all connections, at which the server starts to refuse new transactions. This leaves capacity for finishing the open transactions. Keep this value below `maxInFlight`. Otherwise, a single busy connection reaches `maxInFlight` first, and the server pauses all of that connection's requests, including commits. Allowed: a whole number, 1 to 2147483647. Default: `5000`. */
+  /** Number of unanswered requests, over all connections, at which the server starts to refuse new transactions. This leaves capacity for finishing the open transactions. Keep this value below `maxInFlight`. Otherwise, a single busy connection reaches `maxInFlight` first, and the server pauses all of that connection's requests, including commits. In a cluster, give the nodes the same value, because it also limits the backlog of a service (docs/concepts/guarantees.md#a-service-that-falls-behind). Allowed: a whole number, 1 to 2147483647. Default: `5000`. */
   maxWaiting?: Integer
   /** Maximum number of transactions that all clients together may begin per second at this server. The server refuses transactions above this rate. The value `0` means no limit. To limit individual applications, use rules for clients (docs/guides/operate/access.md#rates). Allowed: a whole number, 0 to 2147483647. Default: `0`. */
   beginRate?: Integer

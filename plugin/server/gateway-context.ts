@@ -133,6 +133,7 @@ function gatewayOptionsOf(
     admission: security.admission,
     logger,
     outageWait: config.outageWait * 1_000,
+    answerGoRollbacks: config.answerGoRollbacks,
     undoLogSaveDays: config.undoLogSaveDays,
     undoLogDeletePeriod: config.undoLogDeletePeriod,
     ...(config.advertise !== '' && { advertise: config.advertise })

@@ -69,6 +69,7 @@ const GROUPS: Readonly<Record<string, readonly (keyof Config)[]>> = {
     'maxRollbackRetryTimeout',
     'rollbackFailedUnlockEnable',
     'rollbackFailedXa',
+    'answerGoRollbacks',
     'xaerNotaRetryTimeout',
     'undoLogSaveDays',
     'undoLogDeletePeriod'

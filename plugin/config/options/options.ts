@@ -521,6 +521,13 @@ const TABLE = [
     of: CORE
   },
   {
+    key: 'answerGoRollbacks',
+    type: 'boolean',
+    default: false,
+    doc: 'Answers the rollbacks of seata-go even near or after their timeout. Set it only if no service uses seata-go 2 with `GtxConfig.Timeout`, because such a service would report a success for work that was rolled back. See [the limits of seata-go](reference/compatibility.md#limits-of-seata-go).',
+    of: FRONT
+  },
+  {
     key: 'separateApplications',
     type: 'boolean',
     default: DEFAULT_POLICY.separateApplications,
@@ -661,8 +668,8 @@ const TABLE = [
   ),
   limit(
     'maxWaiting',
-    FRONT,
-    "Number of unanswered requests, over all connections, at which the server starts to refuse new transactions. This leaves capacity for finishing the open transactions. Keep this value below `maxInFlight`. Otherwise, a single busy connection reaches `maxInFlight` first, and the server pauses all of that connection's requests, including commits."
+    [...FRONT, 'node'],
+    "Number of unanswered requests, over all connections, at which the server starts to refuse new transactions. This leaves capacity for finishing the open transactions. Keep this value below `maxInFlight`. Otherwise, a single busy connection reaches `maxInFlight` first, and the server pauses all of that connection's requests, including commits. In a cluster, give the nodes the same value, because it also limits [the backlog of a service](concepts/guarantees.md#a-service-that-falls-behind)."
   ),
   integer(
     'beginRate',

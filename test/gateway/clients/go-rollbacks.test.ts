@@ -3,13 +3,13 @@ import test, { type ExecutionContext } from 'ava'
 import { GlobalStatus, MAY_BE_LATE, statusName } from '../../../tc-core/wire/messages/codes.ts'
 import { asGo, isAnswered } from '../../client/go.ts'
 import { grpcChannel } from '../../client/grpc.ts'
-import { connect } from '../../support/app.ts'
+import { connect, startApp } from '../../support/app.ts'
 import { begin, begun, bodyOf, start } from '../fake-upstream.ts'
 
 const { Finished, Rollbacked, RollbackRetrying, TimeoutRollbacked, TimeoutRollbacking, UnKnown } = GlobalStatus
 
 async function startGo(t: ExecutionContext, transport: string) {
-  const { upstream, port, clock } = await start(t)
+  const { upstream, port, clock, logger } = await start(t)
   const go = asGo(transport === 'TCP' ? await connect(t, { port }) : grpcChannel(t, port).client())
   let globalStatus: number
   upstream.on = (request) => {
@@ -23,7 +23,7 @@ async function startGo(t: ExecutionContext, transport: string) {
     globalStatus = status
     return isAnswered(go, 'rollback', xid)
   }
-  return { upstream, clock, open, hears }
+  return { upstream, clock, logger, open, hears }
 }
 
 for (const transport of ['TCP', 'gRPC'])
@@ -47,3 +47,20 @@ test('after a begin at another gateway, the leader is asked whether the rollback
     t.false(await hears(xid, status), statusName(status))
   t.true(Buffer.from(upstream.requests[0]!.body, 'hex').includes(MAY_BE_LATE))
 })
+
+test('the log names the option that ends the silence, and speaks of no commit', async (t) => {
+  const { logger, hears } = await startGo(t, 'TCP')
+  await hears('other:8091:7', TimeoutRollbacked)
+  const log = JSON.stringify(logger.lines)
+  t.regex(log, /a rollback of seata-go.*answerGoRollbacks/)
+  t.notRegex(log, /commit/)
+})
+
+for (const transport of ['TCP', 'gRPC'])
+  test(`over ${transport}, answerGoRollbacks answers a late rollback, but no failed commit`, async (t) => {
+    const { port } = await startApp(t, { answerGoRollbacks: true })
+    const go = asGo(transport === 'TCP' ? await connect(t, { port }) : grpcChannel(t, port).client())
+    const { xid } = await go.begin('order', 1)
+    t.true(await isAnswered(go, 'rollback', xid))
+    t.false(await isAnswered(go, 'commit', xid))
+  })
