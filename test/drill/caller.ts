@@ -1,5 +1,6 @@
 // A program that calls at a steady rate, and what has become of its calls. Each call is a transaction with one TCC
-// branch, and every third one is rolled back on purpose. The program prints `call NUMBER FIELD VALUE` for each step.
+// branch in the middle of its work, or a saga. Every third one is rolled back on purpose.
+// The program prints `call NUMBER FIELD VALUE` for each step.
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { ClientOptions } from '../../plugin/client/common/options.ts'
@@ -20,8 +21,8 @@ export interface Call {
   asked?: string
   /** `ok` if the caller was told that its decision holds, otherwise the error. */
   result?: string
-  /** What phase two has done with the branch. */
-  readonly carriedOut: Set<string>
+  /** What phase two has done with the branch, or what the row of a saga shows now. */
+  carriedOut: Set<string>
 }
 
 export const hasFailed = ({ result }: Call): boolean => result !== 'ok'
@@ -40,9 +41,9 @@ export class Caller {
     ])
   }
 
-  constructor(name: string, host: Host, command: readonly string[]) {
+  constructor(name: string, host: Host, command: readonly string[], timeoutMs = TIMEOUT_MS) {
     this.name = name
-    const settings = [1_000 / CALLS_PER_SECOND, WORK_MS, TIMEOUT_MS].map(String)
+    const settings = [1_000 / CALLS_PER_SECOND, WORK_MS, timeoutMs].map(String)
     // The callers share the cores with the servers, which would have their own machines.
     this.#program = host.start(['nice', '-n', '5', ...command, name.replace(/\W+/g, '-'), ...settings])
     createInterface(this.#program.child.stdout).on('line', (line) => {
@@ -50,6 +51,7 @@ export class Caller {
       const n = Number(number)
       if (field === 'started') this.calls[n] = { n, carriedOut: new Set() }
       else if (field === 'carriedOut') this.calls[n]!.carriedOut.add(value)
+      else if (field === 'row') this.calls[n]!.carriedOut = new Set([value])
       else if (field) Object.assign(this.calls[n]!, { [field]: value })
     })
   }

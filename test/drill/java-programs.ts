@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../support/directory.ts'
 
 const BUILD_MS = 600_000
 const CLASS_PATH = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath'
-const BALANCER = join(import.meta.dirname, '../../examples/load-balancer/ReadyLoadBalance.java')
+const EXAMPLES = join(import.meta.dirname, '../../examples/load-balancer')
 /** The argument of `java` that turns on the load balancer of the examples. */
 export const READY_BALANCER = '-Dclient.loadBalance.type=ReadyLoadBalance'
 export const SMALL_JVM = [
@@ -20,27 +20,37 @@ export const SMALL_JVM = [
   '--add-opens=java.base/java.lang=ALL-UNNAMED'
 ]
 
-/** The arguments of `java`, for a client with this `registry.type` and address. */
-export type JavaProgram = (registry: string, address: string) => string[]
+/**
+ * The arguments of `java`, for a client with this `registry.type` and address.
+ * @param repeats it uses the transaction manager of the examples
+ */
+export type JavaProgram = (registry: string, address: string, repeats?: boolean) => string[]
+
+function provide(folder: string, service: string, example: string): void {
+  const services = join(folder, 'META-INF/services')
+  mkdirSync(services, { recursive: true })
+  writeFileSync(join(services, service), `fastifyseata.${example}`)
+}
 
 export async function buildProgram(
   t: TestContext,
   version: string,
-  main: 'Order' | 'Caller' | 'Choices' | 'Shop'
+  main: 'Order' | 'Caller' | 'Choices' | 'Shop' | 'Saga'
 ): Promise<JavaProgram> {
   const cwd = temporaryDirectory(t)
   const group = groupOf(version)
   cpSync(join(import.meta.dirname, 'java'), cwd, { recursive: true })
-  cpSync(BALANCER, join(cwd, 'ReadyLoadBalance.java'))
-  const services = join(cwd, 'META-INF/services')
-  mkdirSync(services, { recursive: true })
-  writeFileSync(join(services, `${group}.discovery.loadbalance.LoadBalance`), 'fastifyseata.ReadyLoadBalance')
-  const sources = [...new Set(['Order', 'ReadyLoadBalance', main])].map((name) => join(cwd, `${name}.java`))
+  cpSync(EXAMPLES, cwd, { recursive: true })
+  provide(cwd, `${group}.discovery.loadbalance.LoadBalance`, 'ReadyLoadBalance')
+  const sources = [...new Set(['Order', 'ReadyLoadBalance', 'RepeatingTransactionManager', main])].map((name) =>
+    join(cwd, `${name}.java`)
+  )
   for (const path of sources) writeFileSync(path, readFileSync(path, 'utf8').replaceAll('org.apache.seata', group))
   const args = [
     '-B',
     '-q',
     CLASS_PATH,
+    ...(main === 'Saga' ? ['-Psaga'] : []),
     `-Dseata.group=${group}`,
     `-Dseata.version=${version}`,
     '-Dmdep.outputFile=jars'
@@ -48,8 +58,9 @@ export async function buildProgram(
   await download(new Processes(cwd).run('build', { command: findTool('mvn'), args, cwd }, BUILD_MS), MAVEN)
   const jars = readFileSync(join(cwd, 'jars'), 'utf8')
   await promisify(execFile)('javac', ['-J-XX:TieredStopAtLevel=1', '-proc:none', '-d', cwd, '-cp', jars, ...sources])
-  return (registry, address) => {
+  return (registry, address, repeats) => {
     const settings = mkdtempSync(join(cwd, 'settings-'))
+    if (repeats) provide(settings, `${group}.core.model.TransactionManager`, 'RepeatingTransactionManager')
     const config = 'config { type = "file", file { name = "file.conf" } }'
     writeFileSync(
       join(settings, 'registry.conf'),

@@ -20,8 +20,9 @@ async function call(n: number): Promise<void> {
   try {
     await seata.transaction({ name: 'order', timeout }, async ({ xid }) => {
       say(n, `xid ${xid}`)
+      await sleep(workMs / 2)
       await reserve(n)
-      await sleep(workMs)
+      await sleep(workMs / 2)
       say(n, n % 3 === 0 ? 'asked rollback' : 'asked commit')
       if (n % 3 === 0) throw declined
     })

@@ -7,7 +7,7 @@ import { skipUnless } from '../support/skip.ts'
 import { type Call, Caller, hasFailed, isCarriedOut, RECOVERY_MS } from './caller.ts'
 import { CAN_ISOLATE, Network } from './hosts.ts'
 import { buildProgram, READY_BALANCER, SMALL_JVM } from './java-programs.ts'
-import { BALANCER, PEER, poll, REGISTRY, Server, Site } from './site.ts'
+import { BALANCER, PEER, poll, REGISTRY, SERVICE, Server, Site } from './site.ts'
 
 const ARE_PEERS = process.env.SERVERS !== 'seata'
 /** Java looks for servers every 10 s, but not in its first minute. */
@@ -16,6 +16,10 @@ const FIRST_LOOK_MS = 60_000
 /** With its single thread for all connections, Java 1.5 can block itself for minutes when one of them closes. */
 const MORE_SELECTORS = '-Dtransport.threadFactory.clientSelectorThreadSize=16'
 const OUTAGE_MS = 10_000
+/** It leaves time for two lost reports. */
+const SAGA_TIMEOUT_MS = 90_000
+/** Seata's engine loses outcomes without the class of the examples, so those of this caller are only counted. */
+const PLAIN_SAGA = 'Java 2.6.0 saga, HAProxy'
 
 interface Event {
   readonly name: string
@@ -62,14 +66,19 @@ async function startCallers(t: ExecutionContext, site: Site): Promise<Caller[]> 
       await callers.at(-1)!.works(1)
     }
   }
+  if (!ARE_PEERS) return callers
+  const saga = await buildProgram(t, '2.6.0', 'Saga')
+  for (const name of [PLAIN_SAGA, `${PLAIN_SAGA} with RepeatingTransactionManager`]) {
+    callers.push(new Caller(name, site.apps, ['java', ...saga('file', BALANCER, name !== PLAIN_SAGA)], SAGA_TIMEOUT_MS))
+    await callers.at(-1)!.works(1)
+  }
   const ways = {
     list: { servers: site.addresses(8091) },
     discovery: { registry: { raft: site.addresses(7091) } },
-    HAProxy: { servers: [BALANCER] }
+    HAProxy: { servers: [BALANCER] },
+    Service: { servers: [SERVICE] }
   } as const
-  if (ARE_PEERS)
-    for (const [way, options] of Object.entries(ways))
-      callers.push(Caller.ofNode(`Node.js, ${way}`, site.apps, options))
+  for (const [way, options] of Object.entries(ways)) callers.push(Caller.ofNode(`Node.js, ${way}`, site.apps, options))
   return callers
 }
 
@@ -134,11 +143,11 @@ class Drill {
   /** The fault lasts until all callers have recovered. It hits the server that those with only one server use. */
   async fault(name: string, happen: (victim: Server, other: Server) => Promise<unknown>): Promise<void> {
     const [victim, other] = await this.#aim()
-    const wasThere = ({ xid }: Call, { name }: Caller) =>
-      xid?.startsWith(victim.host.address) ?? name.endsWith('HAProxy')
+    // The registration of a branch is the only request that cannot be repeated.
+    const hasLostBranch = ({ xid, asked }: Call) => !!xid?.startsWith(victim.host.address) && !asked
     await this.#event(
       name,
-      (call, caller) => !hasFailed(call) || caller.name.startsWith('Java') || wasThere(call, caller),
+      (call, caller) => !hasFailed(call) || /^Java(?!.*Repeating)/.test(caller.name) || hasLostBranch(call),
       async () => {
         await happen(victim, other)
       }
@@ -153,14 +162,15 @@ class Drill {
   async #aim(): Promise<[victim: Server, other: Server]> {
     const { servers } = this.#site
     await this.allWork(LOOK_SECONDS)
-    const [balanced, discovered] = ['HAProxy', 'discovery'].map((way) => {
+    const used = ['discovery', 'HAProxy', 'Service', 'RepeatingTransactionManager'].flatMap((way) => {
       const last = this.#callers.findLast(({ name }) => name.endsWith(way))?.calls.findLast(({ xid }) => xid)
-      return servers.find(({ host }) => last?.xid?.startsWith(host.address))
+      return servers.filter(({ host }) => last?.xid?.startsWith(host.address))
     })
-    if (!discovered || balanced === discovered) return [balanced!, servers.find((server) => server !== balanced)!]
-    // This moves the clients of HAProxy to the other server.
-    await balanced!.program.stop('SIGINT')
-    await balanced!.start()
+    const other = servers.find((server) => server !== used[0])!
+    if (!used.includes(other)) return [used[0]!, other]
+    // This moves the clients of the balancers to the victim.
+    await other.program.stop('SIGINT')
+    await other.start()
     return this.#aim()
   }
 
@@ -213,12 +223,15 @@ declare('callers are told the truth, and do not notice routine operations', asyn
     })
 
   const all = callers.flatMap(({ calls }) => calls)
+  const judged = callers.flatMap(({ name, calls }) => (name === PLAIN_SAGA ? [] : calls))
   const isUntrue = (call: Call) => call.carriedOut.size > 1 || (!hasFailed(call) && !isCarriedOut(call))
+  // A saga whose report was lost is undone at its timeout.
+  if (ARE_PEERS) await realSleep(SAGA_TIMEOUT_MS + LOOK_SECONDS * 1_000)
   // What is still wrong then is listed below.
-  await eventually(() => all.every((call) => call.result && !isUntrue(call)), 'it', RECOVERY_MS / 2).catch(() => {})
+  await eventually(() => judged.every((call) => call.result && !isUntrue(call)), 'it', RECOVERY_MS / 2).catch(() => {})
   console.log(`Decisions that were confirmed and not carried out, of ${all.length} calls:\n${drill.table(isUntrue)}`)
   if (!ARE_PEERS) return t.pass()
-  t.deepEqual(all.filter(isUntrue), [])
+  t.deepEqual(judged.filter(isUntrue), [])
   const wrong = drill.events.flatMap(({ name, calls, isRight }) =>
     [...calls].flatMap(([caller, some]) =>
       some

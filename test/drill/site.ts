@@ -12,6 +12,7 @@ const CLI = [process.execPath, join(ROOT, 'plugin/cli.ts')]
 export const PEER = [...CLI, 'start', '--config', 'application.yml', '--host', '0.0.0.0']
 export const REGISTRY = '10.0.0.5:6379'
 export const BALANCER = '10.0.0.20:8091'
+export const SERVICE = '10.0.0.20:8092'
 const MARIADB = ['--no-defaults', '--user=root', '--innodb-log-file-size=16M', '--skip-name-resolve']
 
 const APPLICATION_YML = `server: { port: 7091 }
@@ -27,6 +28,23 @@ seata:
       url: jdbc:mysql://10.0.0.5:3306/seata?useSSL=false&rewriteBatchedStatements=true
       user: seata
       password: s@cret
+`
+
+/** Stands in for a Kubernetes Service: it has the chart's probe times and affinity, and closes no connections. */
+const LIKE_A_SERVICE = `listen service
+  bind ${SERVICE}
+  mode tcp
+  balance source
+  stick-table type ip size 10
+  stick on src
+  option redispatch 1
+  option httpchk GET /health?probe=ready
+  timeout connect 2s
+  timeout client 1h
+  timeout server 1h
+  default-server check inter 2s fall 3 rise 1
+  server g1 10.0.0.21:8091 port 7091
+  server g2 10.0.0.22:8091 port 7091
 `
 
 /** For conditions that start a program each time. */
@@ -118,13 +136,13 @@ export class Site {
     return (await this.store.run('mariadb', '--no-defaults', `--socket=${this.store.folder}/socket`, '-e', text)).ok
   }
 
-  /** HAProxy, with the configuration in the manual. */
+  /** HAProxy, with the configuration in the manual, and as a Service. */
   startBalancer(): void {
     const host = this.network.host(20)
     const [settings] = /^listen seata\n[^`]+/m.exec(
       readFileSync(join(ROOT, 'docs/guides/operate/production.md'), 'utf8')
     )!
-    writeFileSync(join(host.folder, 'haproxy.cfg'), settings)
+    writeFileSync(join(host.folder, 'haproxy.cfg'), settings + LIKE_A_SERVICE)
     host.start(['haproxy', '-n', '1000', '-f', 'haproxy.cfg'])
   }
 }

@@ -53,8 +53,9 @@ public class Caller {
             Order.run(timeout, () -> {
                 String xid = RootContext.getXID(), data = "{\"actionContext\":{\"n\":" + n + "}}";
                 say(n, "xid " + xid);
+                Thread.sleep(workMs / 2);
                 DefaultResourceManager.get().branchRegister(BranchType.TCC, name, null, xid, data, null);
-                Thread.sleep(workMs);
+                Thread.sleep(workMs / 2);
                 say(n, n % 3 == 0 ? "asked rollback" : "asked commit");
                 if (n % 3 == 0) throw DECLINED;
                 return null;

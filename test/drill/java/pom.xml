@@ -49,6 +49,21 @@
 
   <profiles>
     <profile>
+      <id>saga</id>
+      <dependencies>
+        <dependency>
+          <groupId>com.h2database</groupId>
+          <artifactId>h2</artifactId>
+          <version>2.3.232</version>
+        </dependency>
+        <dependency>
+          <groupId>com.alibaba</groupId>
+          <artifactId>fastjson</artifactId>
+          <version>1.2.83</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
       <id>grpc</id>
       <activation>
         <property>
