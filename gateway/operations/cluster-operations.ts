@@ -21,6 +21,7 @@ import { askGateways, CLIENTS_PATH, type OtherGateway } from './clients.ts'
 import { overviewOf, page, rankingOf } from './merge.ts'
 import { NotAnswered } from './not-answered.ts'
 import type { ClientView, Incomplete, LockPage, Operations, Ranking, TransactionPage } from './operations.ts'
+import { searchAll } from './search.ts'
 
 export interface ClusterOperationsOptions extends AdminQueriesOptions {
   /** The clients of this gateway. */
@@ -54,6 +55,7 @@ export class ClusterOperations implements Operations {
     filter: TransactionFilter,
     { limit, after, ended }: Parameters<Operations['transactions']>[1]
   ): Promise<TransactionPage> {
+    if (filter.search !== undefined) return searchAll(this.#queries, filter, { limit, after, ended })
     // One more than fits, which tells whether there is another page.
     const request = { filter, limit: limit + 1, ...(after && { after }) }
     if (ended) {
@@ -79,10 +81,22 @@ export class ClusterOperations implements Operations {
       ...new Map(all.map((row) => [JSON.stringify([row.xid, row.resource, row.table, row.key]), row])).values()
     ]
     return {
-      items: items.slice(0, limit),
+      items: await this.#withoutDecided(items.slice(0, limit), rest.unavailable),
       matches: answers.reduce((sum, { matches }) => sum + matches, items.length - all.length),
       ...rest
     }
+  }
+
+  /** The home of a row remembers whom it has refused, but only their own fragments know whether they can still wait. */
+  async #withoutDecided(locks: LockPage['items'], unavailable: readonly number[]): Promise<LockPage['items']> {
+    const waiters = Map.groupBy(new Set(locks.flatMap(({ waiting }) => waiting.map(({ xid }) => xid))), fragmentOf)
+    const answers = [...waiters].map(([fragment, xids]) =>
+      this.#queries.fragments.includes(fragment) && !unavailable.includes(fragment)
+        ? this.#queries.ask(fragment, { ask: 'decided', xids }, SEARCH_MS).catch(() => null)
+        : null
+    )
+    const decided = new Set((await Promise.all(answers)).flatMap((answer) => answer?.xids ?? []))
+    return locks.map((lock) => ({ ...lock, waiting: lock.waiting.filter(({ xid }) => !decided.has(xid)) }))
   }
 
   async conflicts(range: number): Promise<Ranking> {

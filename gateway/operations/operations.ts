@@ -11,6 +11,7 @@ import {
   LIMITS,
   LOCK,
   type LockFilter,
+  SEARCHED,
   SUMMARY,
   type TransactionDetail,
   type TransactionFilter
@@ -32,12 +33,12 @@ export const OVERVIEW = object({ ...ofFragments, ...incomplete }, 'The state of 
 export const PAGE = object(
   {
     items: list(SUMMARY, 'The newest first'),
-    matches: orNull(whole('How many fit, on all pages; null for ended ones')),
+    matches: orNull(whole('How many fit, on all pages; null for ended ones, and for a search')),
     next: orNull(text('Value of `after` for the next page; null if this is the last one')),
     ...incomplete
   },
   'A page of transactions',
-  reasons
+  { ...reasons, searched: SEARCHED }
 )
 /** The API turns the cursor into a text. */
 export type TransactionPage = Omit<TypeOf<typeof PAGE>, 'next'> & { readonly next: Cursor | null }
@@ -83,7 +84,7 @@ export const CLIENTS = object(
 
 export interface Operations {
   overview(): Promise<TypeOf<typeof OVERVIEW>>
-  /** @param ended the ended transactions, from the history */
+  /** @param ended the ended transactions, from the history. Without it, a filter with `search` finds both kinds */
   transactions(
     filter: TransactionFilter,
     page: { readonly limit: number; readonly after?: Cursor; readonly ended: boolean }

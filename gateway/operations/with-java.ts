@@ -11,6 +11,7 @@ import type {
   TransactionSummary
 } from '../../tc-core/link/operator.ts'
 import { compareNewest, summaryIn } from '../../tc-core/link/operator-lists.ts'
+import { TextSearch } from '../../tc-core/link/text-search.ts'
 import { namesXid } from '../../tc-core/wire/xid.ts'
 import { JavaConsole } from '../java/java-console.ts'
 import type { Upstreams } from '../migration/upstreams.ts'
@@ -19,6 +20,7 @@ import { JavaTransactions } from './java-transactions.ts'
 import { overviewOf, page } from './merge.ts'
 import { NotAnswered } from './not-answered.ts'
 import type { Incomplete, Operations } from './operations.ts'
+import { withFound } from './search.ts'
 
 /** Phase two takes long if it is not over after this time (ms). */
 const LONG_MS = 10_000
@@ -62,8 +64,10 @@ export function operationsWithJava(
     transactions: async (filter, paging) => {
       const { ended, limit, after } = paging
       const asked = operations.transactions(filter, paging)
-      if (ended) return asked
+      if (ended) return filter.search === undefined ? asked : withFound(await asked, [], paging)
       const [own, { items, reasons }] = await Promise.all([asked, list()])
+      if (filter.search !== undefined)
+        return { ...withFound(own, findAtJava(items, filter, now()), paging), ...together(own, reasons) }
       const fitting = items.filter((one) => fits(one, filter, now()))
       const rest = fitting.filter((one) => !after || compareNewest(after, one) < 0)
       const parts = [
@@ -93,6 +97,15 @@ export function operationsWithJava(
 function together({ unavailable, reasons = [] }: Incomplete, more: readonly string[]): Incomplete {
   const all = [...reasons, ...more]
   return { unavailable, ...(all.length > 0 && { reasons: all }) }
+}
+
+export function findAtJava(
+  all: readonly TransactionDetail[],
+  filter: TransactionFilter,
+  now: number
+): TransactionSummary[] {
+  const search = new TextSearch(filter.search!)
+  return all.flatMap((one) => (fits(one, filter, one.ended ?? now) && search.find(one)) || []).map(summaryIn)
 }
 
 /** No transaction fits a filter by row, because Java servers do not list the rows. */

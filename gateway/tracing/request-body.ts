@@ -4,13 +4,15 @@ import { Reader } from '../../tc-core/base/bytes.ts'
 import { str16 } from '../../tc-core/base/fields.ts'
 import { reasonIn } from '../../tc-core/link/rollback-causes.ts'
 import { Attribute } from '../../tc-core/telemetry/span-names.ts'
+import { type LabelTexts, parseLabels, readLabels } from '../../tc-core/wire/labels.ts'
 import {
   BranchRegister,
   GlobalBegin,
   GlobalCommit,
   GlobalLockQuery,
   GlobalRollback,
-  isBadBody
+  isBadBody,
+  readBody
 } from '../../tc-core/wire/messages/index.ts'
 import { shownResource } from '../../tc-core/wire/shown-resource.ts'
 import { workIn } from '../../tc-core/wire/work-report.ts'
@@ -50,6 +52,19 @@ const isDecision = (type: number) => type === GlobalCommit.code || type === Glob
 
 /** The report of a decision; empty if it has none. */
 export const workOf = (pending: Pending): string => (isDecision(pending.type) ? workIn(textOf(pending)) : '')
+
+/** The labels of a begin or a decision. Call it before the request is sent. */
+export function labelsOf({ type, session, bytes, start, end, dialect }: Pending): LabelTexts | undefined {
+  if (!session.isOwnClient || !(type === GlobalBegin.code || isDecision(type))) return undefined
+  try {
+    const body = new Reader(bytes, start, end)
+    readBody(body, dialect)
+    return parseLabels(readLabels(body))
+  } catch (error) {
+    if (isBadBody(error)) return undefined
+    throw error
+  }
+}
 
 /** The first text other than the XID. Call it before the request is sent: its bytes are used again. */
 function textOf({ type, bytes, start, end, dialect }: Pending): string {

@@ -7,6 +7,7 @@ import type { BeginWait, Refusal } from '../../tc-core/link/contract.ts'
 import type { Parent, Span } from '../../tc-core/telemetry/span.ts'
 import { Attribute, EventName, SpanKind, SpanName } from '../../tc-core/telemetry/span-names.ts'
 import { NOT_COMMITTED, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
+import type { LabelTexts } from '../../tc-core/wire/labels.ts'
 import { statusName } from '../../tc-core/wire/messages/codes.ts'
 import { GlobalLockQuery, messages } from '../../tc-core/wire/messages/index.ts'
 import { shownMessage } from '../../tc-core/wire/shown-resource.ts'
@@ -27,6 +28,7 @@ interface Details {
   readonly subject?: string
   /** See `workOf`. */
   readonly work?: string
+  readonly labels?: LabelTexts | undefined
   readonly branchType?: number | undefined
   /** The begin was already sent under another XID. */
   readonly proposedBefore?: boolean
@@ -53,7 +55,7 @@ export class RequestTrace implements RequestSteps {
     xid: string,
     parent: Parent,
     start: number,
-    { subject = '', work = '', branchType, proposedBefore = false, isJava = false }: Details = {}
+    { subject = '', work = '', labels, branchType, proposedBefore = false, isJava = false }: Details = {}
   ) {
     this.#tracing = tracing
     this.#type = request.type
@@ -68,6 +70,7 @@ export class RequestTrace implements RequestSteps {
       .setAttribute('client.port', session.port)
       .setAttribute(Attribute.Xid, xid)
       .setAttribute(Attribute.Application, client.applicationId)
+      .setLabels(labels)
     this.#context = this.#server.context
     if (subject !== '') this.#server.setAttribute(SUBJECTS[request.type]!, subject)
     if (work !== '') this.#server.setAttribute(Attribute.Work, work)

@@ -5,6 +5,7 @@ import type { CountQuery, CountReport } from '../../tc-core/counts/report.ts'
 import { addService, countIn, type Outcome, outcomeOf } from '../../tc-core/counts/tally.ts'
 import { Attempts } from '../../tc-core/telemetry/attempts.ts'
 import type { CountedNames } from '../../tc-core/telemetry/counted-names.ts'
+import type { LabelTexts } from '../../tc-core/wire/labels.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { keyOf } from './unsampled.ts'
 
@@ -29,6 +30,9 @@ export interface Begun {
   hasOutline: boolean
   /** Its last branch was refused because of a locked row. */
   hasConflict?: boolean
+  labels?: LabelTexts | undefined
+  /** Why its application has rolled it back. */
+  reason?: string
 }
 
 export interface ServerReport extends CountReport {
@@ -119,18 +123,18 @@ export class ServerCounts {
     else countIn(tally, ms, Math.floor(since), xid)
   }
 
-  get #open(): Begun[] {
+  get open(): Begun[] {
     return [...this.#slow.values(), ...this.#slots.filter((begun) => begun !== undefined)]
   }
 
   #expire(): void {
     const now = (this.#expiredAt = this.#clock.now())
-    for (const begun of this.#open) if (now > begun.since + begun.timeout + GRACE_MS) this.#giveUp(begun)
+    for (const begun of this.open) if (now > begun.since + begun.timeout + GRACE_MS) this.#giveUp(begun)
   }
 
   async report(query: CountQuery): Promise<ServerReport> {
     this.#expire()
-    const open = this.#open.filter(({ called }) => !called).sort((a, b) => a.since - b.since)
+    const open = this.open.filter(({ called }) => !called).sort((a, b) => a.since - b.since)
     return { ...(await this.#counts.report(query)), open: open.slice(0, MAX_LISTED) }
   }
 }

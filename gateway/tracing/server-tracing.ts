@@ -10,12 +10,13 @@ import { Attribute } from '../../tc-core/telemetry/span-names.ts'
 import { isFailure, MAX_NAME, shortened } from '../../tc-core/telemetry/trace-head.ts'
 import { type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
 import { type Failure, isLockConflict } from '../../tc-core/wire/failure.ts'
+import { MAX_LABELS } from '../../tc-core/wire/labels.ts'
 import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
-import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
+import { BranchRegister, GlobalRollback } from '../../tc-core/wire/messages/index.ts'
 import type { Pending } from '../clients/pending.ts'
 import { isDecision } from '../clients/treatment.ts'
 import { BeginTrace } from './begin-trace.ts'
-import { branchTypeOf, subjectOf, timeoutOf, workOf } from './request-body.ts'
+import { branchTypeOf, labelsOf, subjectOf, timeoutOf, workOf } from './request-body.ts'
 import { RequestTrace } from './request-trace.ts'
 import { type Begun, ServerCounts } from './server-counts.ts'
 import { Unsampled } from './unsampled.ts'
@@ -40,6 +41,7 @@ export class ServerTracing {
   begins(pending: Pending): BeginTrace {
     const name = subjectOf(pending)
     const timeout = timeoutOf(pending)
+    const labels = labelsOf(pending)
     return new BeginTrace(pending.dialect, (xid, since) => {
       if (xid === '') return this.#failed(pending, name, since)
       const parent = this.#parentOf(pending, xid, true)
@@ -55,7 +57,9 @@ export class ServerTracing {
         called: null,
         calledAt: 0,
         hasOutline: false,
-        hasConflict: false
+        hasConflict: false,
+        labels,
+        reason: ''
       }
       this.counts.began(begun)
       if (!parent) return null
@@ -65,11 +69,17 @@ export class ServerTracing {
   }
 
   requests(pending: Pending, xid: string): RequestTrace | null {
+    const labels = labelsOf(pending)
+    const begun = labels || pending.type === GlobalRollback.code ? this.counts.find(xid) : undefined
+    if (begun) begun.reason ||= subjectOf(pending)
+    if (begun && labels)
+      begun.labels = Object.fromEntries(Object.entries({ ...begun.labels, ...labels }).slice(0, MAX_LABELS))
     const parent = this.#parentOf(pending, xid, false)
     if (!parent) return null
     return new RequestTrace(this.#tracing, pending, xid, parent, traceTime(), {
       subject: subjectOf(pending),
       work: workOf(pending),
+      labels,
       branchType: branchTypeOf(pending),
       isJava: true
     })
@@ -145,13 +155,14 @@ export class ServerTracing {
    * The transaction's own span, the parent of all others. It covers only the begin: nobody sees the end of every transaction, and now no other gateway
    * can know the XID yet. So there is exactly one such span, and it is sent before any span that needs it.
    */
-  #addTransaction(traceparent: string, { xid, name, application, group, since, hasOutline }: Begun): void {
+  #addTransaction(traceparent: string, { xid, name, application, group, since, hasOutline, labels }: Begun): void {
     const span = this.#tracing
       .transactionSpan(xid, traceparent, since, hasOutline)
       .setAttribute(Attribute.Name, name)
       .setAttribute(Attribute.Application, application)
       .setAttribute(Attribute.Group, group)
       .setAttribute(Attribute.Upstream, 'java')
+      .setLabels(labels)
     if (hasOutline) span.setAttribute(Attribute.Outline, true)
     span.end(traceTime())
   }

@@ -26,6 +26,7 @@ import type { EventLog } from './events/event-log.ts'
 import { Events } from './events/events.ts'
 import { eventsRoute, ratesRoute } from './events/routes.ts'
 import { seataConsoleRoutes } from './seata-console/routes.ts'
+import { gatherFrom } from './traces/gather.ts'
 import { traceRoutes } from './traces/routes.ts'
 
 export interface GatewayApiContext {
@@ -70,21 +71,30 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
     addresses: () => backend.gateways().map(({ transaction }) => transaction)
   })
 
-  scope.register(apiRoutes, { operations, ownClients, backend, shutdown, key })
   scope.register(ratesRoute, { families: gateway.clients.families, others, nodes, logRefusal, shutdown })
   scope.register(eventsRoute, { events })
   // With only Java servers there is no cluster, but the workers of one command know each other.
   const workers = () => context.worker.others.flatMap(({ urls }) => urls.map((url) => ({ name: url, url, key })))
+  const own = {
+    name: backend.httpOf ? backend.name : config.name || backend.name,
+    buffer: context.tracing.buffer,
+    counts: gateway.serverCounts
+  }
+  const tracers = backend.httpOf ? processes : workers
+  const transactions = own.counts
+    ? (await import('./traces/java-search.ts')).withJavaTraces(
+        operations.transactions,
+        gatherFrom(own, tracers, logRefusal),
+        own.counts
+      )
+    : operations.transactions
+  scope.register(apiRoutes, { operations, transactions, ownClients, backend, shutdown, key })
   scope.register(traceRoutes, {
-    own: {
-      name: backend.httpOf ? backend.name : config.name || backend.name,
-      buffer: context.tracing.buffer,
-      counts: gateway.serverCounts
-    },
+    own,
     operations,
     leaders: new AdminQueries({ ...options, hasNodes: Boolean(backend.httpOf ?? backend.local) }),
     otherGateways: backend.httpOf ? others : workers,
-    others: backend.httpOf ? processes : workers,
+    others: tracers,
     logRefusal
   })
   const status: StatusOptions = {

@@ -5,6 +5,7 @@ import type { End } from '../core/inspect/summary.ts'
 import { textBytes } from '../core/model/footprint.ts'
 import { type Branch, branchOf, Session } from '../core/model/global-session.ts'
 import type { Kind } from './catalog.ts'
+import { Omissions } from './gaps.ts'
 
 export interface Ended {
   readonly session: Session
@@ -31,6 +32,7 @@ const NOTE_BYTES = 100
 
 export function weightOf({
   branches,
+  origin,
   notes,
   applicationId,
   transactionServiceGroup,
@@ -41,6 +43,7 @@ export function weightOf({
   for (const branch of branches) weight += weightOfBranch(branch)
   for (const branch of notes?.done ?? []) weight += weightOfBranch(branch)
   for (const { text } of notes?.list ?? []) weight += NOTE_BYTES + textBytes(text)
+  weight += textBytes(origin) + textBytes(notes?.labels ?? '')
   return weight + textBytes(notes?.cause?.reason ?? '') + (notes?.work.length ?? 0)
 }
 
@@ -85,6 +88,7 @@ export class EndedList {
   #weight = 0
   /** How many were forgotten because too many waited. */
   dropped = 0
+  omissions = new Omissions()
 
   constructor(held: Held) {
     this.#held = held
@@ -111,12 +115,18 @@ export class EndedList {
   #dropOldest(): void {
     while (this.#held.bytes > this.#held.max && this.size > 0) {
       this.dropped++
-      this.#forgetOldest()
+      this.#omitOldest()
     }
   }
 
   forgetBefore(busy: number): void {
-    for (let { oldest } = this; oldest && oldest.busy < busy; oldest = this.oldest) this.#forgetOldest()
+    for (let { oldest } = this; oldest && oldest.busy < busy; oldest = this.oldest) this.#omitOldest()
+  }
+
+  #omitOldest(): void {
+    const { kind, session, index } = this.oldest!
+    this.omissions.add(kind, session.beginTime, index)
+    this.#forgetOldest()
   }
 
   #forgetOldest(): void {
@@ -154,6 +164,7 @@ export class EndedList {
 
   /** Forgets what is in the history. */
   written(upTo: number): void {
+    this.omissions.recorded(upTo)
     while (this.size > 0 && this.#list[this.#gone]!.index <= upTo) this.#forgetOldest()
   }
 
@@ -165,6 +176,8 @@ export class EndedList {
     this.#list = []
     this.#gone = 0
     this.#count(-this.#weight)
+    next.omissions = this.omissions
+    this.omissions = new Omissions()
     next.#dropOldest()
     return next
   }

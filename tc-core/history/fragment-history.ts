@@ -131,11 +131,13 @@ export class FragmentHistory {
     if (!this.#recorder) this.#ended.written(index)
   }
 
-  /** For State.wantsEnded. */
-  wants(beginTime: number, status: number, ago = 0): boolean {
+  /** For State.wantsEnded. A transaction that is not wanted counts as left out. */
+  wants(beginTime: number, status: number, ago = 0, index?: number): boolean {
     const at = this.#endOf(beginTime, ago)
     const kind = kindOf(null, status, at - beginTime > this.#options.settings.slow)
-    return this.#rateOf(kind).admits(this.#isReplaying ? at : this.#options.clock.steady())
+    if (this.#rateOf(kind).admits(this.#isReplaying ? at : this.#options.clock.steady())) return true
+    this.#ended.omissions.add(kind, beginTime, index)
+    return false
   }
 
   /** When the transaction ended whose end is being applied (Unix ms). */
@@ -162,7 +164,9 @@ export class FragmentHistory {
     const at = this.#endOf(session.beginTime, ago)
     const kind = kindOf(session.notes, status, example === 'hour' || at - session.beginTime > settings.slow)
     if (!this.#rateOf(example ? NOTABLE : kind).pass(this.#isReplaying ? at : clock.steady())) {
+      this.#ended.omissions.add(kind, session.beginTime, recorder ? undefined : index)
       if (!recorder) return
+      recorder.collected()
       this.#options.metrics?.historyLeftOut()
       if (settings.leftOut === 1) this.#tellLimit()
       return

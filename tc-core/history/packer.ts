@@ -1,17 +1,23 @@
 // Compresses the history. Takes place in Node's thread pool, because the event loop has transactions to serve.
 import { promisify } from 'node:util'
-import { deflate, inflate } from 'node:zlib'
+import { createInflate, deflate, inflate } from 'node:zlib'
 
 export interface Packer {
   pack(bytes: Buffer): Promise<Buffer>
   /** Rejects if the bytes are damaged, or would unpack to more than `max` bytes. */
   unpack(bytes: Buffer, max: number): Promise<Buffer>
+  /** Like `unpack`, but needs little memory. */
+  unpackInChunks?(bytes: Buffer): AsyncIterable<Buffer>
 }
 
 /** Higher levels save a few percent of the space, and take twice the time. */
 export const LEVEL = 3
 
+/** Each chunk takes a turn of the event loop, and is searched in less than a millisecond. */
+const CHUNK_BYTES = 256 * 1024
+
 export const threadPoolPacker: Packer = {
   pack: async (bytes) => promisify(deflate)(bytes, { level: LEVEL }),
-  unpack: async (bytes, max) => promisify(inflate)(bytes, { maxOutputLength: max })
+  unpack: async (bytes, max) => promisify(inflate)(bytes, { maxOutputLength: max }),
+  unpackInChunks: (bytes) => createInflate({ chunkSize: CHUNK_BYTES }).end(bytes)
 }

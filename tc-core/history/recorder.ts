@@ -4,8 +4,9 @@ import type { Logger } from '../base/logger.ts'
 import { Retention } from '../base/retention.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { LeaderView } from '../core/inspect/leader-view.ts'
-import type { Cursor, FragmentRequest, TransactionDetail, TransactionFilter } from '../link/operator.ts'
-import { MAX_ITEMS, summaryIn, timelineIn } from '../link/operator-lists.ts'
+import type { Cursor, FragmentRequest, Searched, TransactionDetail, TransactionFilter } from '../link/operator.ts'
+import { cursorAt, MAX_ITEMS, summaryIn, timelineIn } from '../link/operator-lists.ts'
+import { TextSearch } from '../link/text-search.ts'
 import type { LogContext } from '../replication/context.ts'
 import { Abandoned, type SlotOptions } from '../replication/slot.ts'
 import type { Lane, StorageError } from '../storage/common/port.ts'
@@ -13,9 +14,10 @@ import { namesXid } from '../wire/xid.ts'
 import { type Row, reachOf } from './catalog.ts'
 import type { EndedList } from './ended.ts'
 import { fits } from './fits.ts'
+import { coverageOf } from './gaps.ts'
 import { sample } from './sample.ts'
 import { type Found, search } from './search.ts'
-import { linesIn } from './segment.ts'
+import { chunksIn, linesIn } from './segment.ts'
 import { Segments } from './segments.ts'
 import type { HistorySettings } from './settings.ts'
 import { Writer } from './writer.ts'
@@ -28,6 +30,8 @@ const SOON_MS = 100
 const SNAPSHOT_MS = 5_000
 /** The longest search (ms). The gateway waits a little longer. */
 const SEARCH_MS = 1_500
+/** A search for a text often takes all of its time, and must then still finish its segment on a busy machine (ms). */
+const TEXT_MARGIN_MS = 500
 /** A search that cannot read the store ends so much later (ms). */
 const LATE_MS = 500
 /** The page Traces repeats its searches, so each ends after reading about so much of the store (bytes). */
@@ -78,6 +82,8 @@ export class Recorder {
   /** The history cannot be read, so it is left as it is. */
   #isOff = false
   #isFailing = false
+  /** The segments that the last search for a text could not read. */
+  readonly #unread = new WeakSet<Row>()
 
   constructor(options: RecorderOptions) {
     this.#options = options
@@ -90,10 +96,15 @@ export class Recorder {
     }
     this.#segments = new Segments(this.#slot, log.keys, settings.packer)
     this.#writer = new Writer({ ...options, segments: this.#segments, lost: (...why) => this.#lost(...why) })
-    if (options.ended.size > 0) this.collected()
+    if (this.#hasNews) this.collected()
   }
 
-  /** To be called when a transaction was added to the list. */
+  get #hasNews(): boolean {
+    const { ended } = this.#options
+    return ended.size > 0 || !ended.omissions.isEmpty
+  }
+
+  /** To be called when a transaction was added to the list, or left out. */
   collected(): void {
     const { ended, log } = this.#options
     if (this.#isOff) return ended.clear()
@@ -127,6 +138,8 @@ export class Recorder {
       await Promise.race([this.#write(), log.sleep(until - clock.steady())])
       await log.sleep(1)
     }
+    if (ended.size === 0 && this.#hasNews)
+      await Promise.race([this.#write(), log.sleep(Math.max(0, until - clock.steady()))])
     return true
   }
 
@@ -135,7 +148,7 @@ export class Recorder {
       this.#writing = null
       this.#wait = Number.POSITIVE_INFINITY
       this.#turn++
-      if (this.#options.ended.size > 0 && !this.#options.log.abandoned()) this.collected()
+      if (this.#hasNews && !this.#options.log.abandoned()) this.collected()
     })
     return this.#writing
   }
@@ -209,12 +222,18 @@ export class Recorder {
     withTimeouts,
     cause,
     sampledSegments
-  }: Omit<Extract<FragmentRequest, { ask: 'history' }>, 'ask'>): Promise<Found<ReturnType<typeof summaryIn>>> {
+  }: Omit<Extract<FragmentRequest, { ask: 'history' }>, 'ask'>): Promise<
+    Found<ReturnType<typeof summaryIn>> & { searched?: Searched }
+  > {
     const most = Math.max(1, Math.min(limit, MAX_ITEMS))
     const wanted = { ...filter, withTimeouts, cause }
     if (sampledSegments) return this.#sample(wanted, most, sampledSegments)
     if (timelines) return this.#search(wanted, most, after, timelineIn, TIMELINE_BYTES)
-    return this.#search(wanted, most, after, summaryIn)
+    const found = await this.#search(wanted, most, after, summaryIn)
+    if (filter.search === undefined || this.#isOff) return found
+    const { ended } = this.#options
+    const unwritten = { periods: ended.omissions.periods, begins: [...ended].map(({ session }) => session.beginTime) }
+    return { ...found, searched: coverageOf(this.#segments.catalog, unwritten, (row) => this.#unread.has(row)) }
   }
 
   /** Since when the history has ordinary and notable transactions (Unix ms); 0 if it has deleted none. */
@@ -238,10 +257,13 @@ export class Recorder {
     maxBytes = Number.POSITIVE_INFINITY
   ): Promise<Found<T>> {
     const { clock } = this.#options
-    return this.#inTurn(async (until) => {
-      const recent = await this.#recent(filter, limit, after, until)
+    const textSearch = filter.search === undefined ? undefined : new TextSearch(filter.search)
+    return this.#inTurn(async (deadline) => {
+      const until = deadline - (textSearch ? TEXT_MARGIN_MS : 0)
+      const { recent, rest } = await this.#recent(filter, textSearch, limit, after, until)
+      const reached = rest ? { ...filter, from: rest.begun + 1 } : filter
       // Without the catalog, an empty result would prove nothing.
-      if (recent.length === 0 && !this.#isKnown && !this.#isOff) throw new Error(SLOW)
+      if ((recent.length === 0 || textSearch) && !this.#isKnown && !this.#isOff) throw new Error(SLOW)
       for (let isAgain = false; ; isAgain = true) {
         const { rows } = this.#segments.catalog
         let isGone = false
@@ -250,9 +272,26 @@ export class Recorder {
           isGone ||= lines.includes(null)
           return lines
         }
-        const result = await search({ filter, limit, after, until, clock, rows, recent, view, read, maxBytes })
+        const text = textSearch && {
+          search: textSearch,
+          chunks: (row: Row) => this.#chunks(row, deadline, () => (isGone = true))
+        }
+        const result = await search({
+          filter: reached,
+          text,
+          limit,
+          after,
+          until,
+          clock,
+          rows,
+          recent,
+          view,
+          read,
+          maxBytes
+        })
         // Segments may have been merged and deleted meanwhile. Then a newer one has their transactions.
-        if (isAgain || !isGone || rows === this.#segments.catalog.rows) return result
+        if (isAgain || !isGone || rows === this.#segments.catalog.rows)
+          return rest && !result.more ? { ...result, more: true, next: rest } : result
       }
     })
   }
@@ -297,13 +336,14 @@ export class Recorder {
     }
   }
 
-  /** What fits and is not written yet: the newest ones, because no more can be in the answer. */
+  /** What fits and is not written yet: the newest ones, because no more can be in the answer. `rest`: where the time ran out. */
   async #recent(
     filter: TransactionFilter,
+    text: TextSearch | undefined,
     limit: number,
     after: Cursor | undefined,
     until: number
-  ): Promise<TransactionDetail[]> {
+  ): Promise<{ recent: TransactionDetail[]; rest?: Cursor }> {
     const { ended, clock } = this.#options
     const found: TransactionDetail[] = []
     let looked = 0
@@ -313,21 +353,37 @@ export class Recorder {
         namesXid(filter.xid ?? xid, xid) && beginTime >= (filter.from ?? 0) && beginTime <= latest
     )
     for (const one of some.sort((a, b) => b.session.beginTime - a.session.beginTime)) {
-      if (found.length > limit && one.session.beginTime < found.at(-1)!.begun) break
+      const { beginTime } = one.session
+      if (found.length > limit && beginTime < found.at(-1)!.begun) break
+      if (looked > 0 && beginTime < some[looked - 1]!.session.beginTime && clock.steady() >= until)
+        return { recent: found, rest: cursorAt(beginTime) }
       const detail = await this.#writer.describe(one)
-      if (fits(filter, after, detail)) found.push(detail)
+      const hit = text ? text.find(detail) : detail
+      if (hit && fits(filter, after, hit)) found.push(hit)
       if (++looked % SLICE === 0) await new Promise<void>((resolve) => clock.defer(resolve))
-      if (clock.steady() >= until) break
     }
-    return found
+    return { recent: found }
   }
 
   async #read(rows: readonly Row[], until: number): Promise<(Buffer | null)[]> {
-    const { settings, lanes, clock, log } = this.#options
+    const values = await this.#values(rows, until)
+    return Promise.all(values.map((value) => linesIn(value, this.#options.settings.packer)))
+  }
+
+  async *#chunks(row: Row, until: number, onLost: () => void): AsyncGenerator<Buffer> {
+    const [value = null] = await this.#values([row], until)
+    this.#unread.delete(row)
+    yield* chunksIn(value, this.#options.settings.packer, () => {
+      this.#unread.add(row)
+      onLost()
+    })
+  }
+
+  #values(rows: readonly Row[], until: number): Promise<(Buffer | null)[]> {
+    const { lanes, clock, log } = this.#options
     const numbers = rows.map(({ n }) => n)
     // A store that does not answer must not hold up all later searches.
     const abandoned = () => log.abandoned() || clock.steady() >= until + LATE_MS
-    const values = await this.#segments.read(numbers, { ...this.#slot, lane: lanes.read, abandoned })
-    return Promise.all(values.map((value) => linesIn(value, settings.packer)))
+    return this.#segments.read(numbers, { ...this.#slot, lane: lanes.read, abandoned })
   }
 }

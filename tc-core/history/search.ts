@@ -1,11 +1,13 @@
 // Searches the history, the newest transactions first. Reads one segment after the other until enough is found, or the time is over.
 import type { Clock } from '../base/runtime.ts'
 import type { Cursor, TransactionDetail, TransactionFilter } from '../link/operator.ts'
-import { compareNewest } from '../link/operator-lists.ts'
+import { compareNewest, cursorAt } from '../link/operator-lists.ts'
+import type { TextSearch } from '../link/text-search.ts'
 import { isNumber, timeOf, XID_SLACK_MS } from '../wire/xid.ts'
 import { NOTABLE, type Row } from './catalog.ts'
 import { fits, lineRangesOf, needleOf } from './fits.ts'
 import { detailIn } from './lines.ts'
+import { Sieve } from './sieve.ts'
 
 /** Segments that are read at once. */
 const AT_ONCE = 4
@@ -13,8 +15,6 @@ const AT_ONCE = 4
 const SLICE = 64
 /** A begin usually reaches its leader within this time after its XID was made (ms). */
 const NEAR_MS = 5_000
-/** Comes before every XID of the same millisecond. */
-const BEFORE_ALL = '\uffff'
 
 export interface SearchOptions<T> {
   readonly filter: TransactionFilter
@@ -28,6 +28,8 @@ export interface SearchOptions<T> {
   readonly rows: readonly Row[]
   /** The lines of segments; null for what is gone. */
   readonly read: (rows: readonly Row[]) => Promise<(Buffer | null)[]>
+  /** For a search for a text, which reads all segments: it takes the place of `read`, and needs little memory. */
+  readonly text?: { readonly search: TextSearch; chunks(row: Row): AsyncIterable<Buffer> } | undefined
   /** Transactions that match the filter and are not in any segment yet. */
   readonly recent: readonly TransactionDetail[]
   /** What is kept of a transaction. */
@@ -45,10 +47,10 @@ export interface Found<T> {
 export async function search<T extends Cursor>(options: SearchOptions<T>): Promise<Found<T>> {
   const { limit, after, until, clock, read, recent, view, filter, maxBytes = Number.POSITIVE_INFINITY } = options
   const rows = relevant(options)
-  const hit = filter.xid !== undefined && (await lookUp(filter.xid, rows, options))
+  const hit = filter.xid !== undefined && !options.text && (await lookUp(filter.xid, rows, options))
   if (hit) return { items: hit, more: false, next: null }
   let bytes = 0
-  let found = new Map<string, T>(recent.map((detail) => [detail.xid, view(detail)]))
+  const found = new Map<string, T>(recent.map((detail) => [detail.xid, view(detail)]))
   const first = after?.begun ?? rows[0]?.to ?? 0
   let next = 0
   /** All transactions that began later than this are found. */
@@ -56,11 +58,10 @@ export async function search<T extends Cursor>(options: SearchOptions<T>): Promi
   while (next < rows.length && [...found.values()].filter(({ begun }) => begun > border).length <= limit) {
     // Each search has to get further than the one before, however little time there is.
     if ((clock.steady() >= until || bytes >= maxBytes) && border < first) break
-    const some = rows.slice(next, next + AT_ONCE)
-    for (const lines of await read(some)) if (lines) await scan(lines, options, found)
-    // No more than these can be in the answer, whatever comes.
-    const newest = [...found.values()].sort(compareNewest).slice(0, limit + 1)
-    found = new Map(newest.map((one) => [one.xid, one]))
+    const some = rows.slice(next, next + (options.text ? 1 : AT_ONCE))
+    if (options.text) await scanForText(some[0]!, options, found)
+    else for (const lines of await read(some)) if (lines) await scan(lines, options, found)
+    keepNewest(found, limit)
     next += some.length
     for (const row of some) bytes += row.bytes
     border = rows[next]?.to ?? Number.NEGATIVE_INFINITY
@@ -69,7 +70,12 @@ export async function search<T extends Cursor>(options: SearchOptions<T>): Promi
   const items = all.slice(0, limit)
   const more = all.length > limit || next < rows.length
   const last = items.length === limit ? items.at(-1) : undefined
-  return { items, more, next: more ? { begun: last?.begun ?? border, xid: last?.xid ?? BEFORE_ALL } : null }
+  return { items, more, next: more ? (last ? { begun: last.begun, xid: last.xid } : cursorAt(border)) : null }
+}
+
+/** No more than these can be in the answer, whatever comes. */
+function keepNewest(found: Map<string, Cursor>, limit: number): void {
+  for (const { xid } of [...found.values()].sort(compareNewest).slice(limit + 1)) found.delete(xid)
 }
 
 const distanceOf = ({ from, to }: Row, time: number) => Math.max(0, from - time, time - to)
@@ -135,5 +141,21 @@ async function scan<T>(lines: Buffer, options: SearchOptions<T>, found: Map<stri
       begun = range.begun
     }
     if (i % SLICE === SLICE - 1) await pause()
+  }
+}
+
+async function scanForText<T extends Cursor>(
+  row: Row,
+  options: SearchOptions<T>,
+  found: Map<string, T>
+): Promise<void> {
+  const { filter, after, limit, clock, view } = options
+  const { search, chunks } = options.text!
+  let read = 0
+  for await (const line of new Sieve(search).lines(chunks(row))) {
+    const hit = search.find(detailIn(line))
+    if (hit && fits(filter, after, hit)) found.set(hit.xid, view(hit))
+    if (found.size > 2 * limit) keepNewest(found, limit)
+    if (++read % SLICE === 0) await new Promise<void>((resolve) => clock.defer(resolve))
   }
 }

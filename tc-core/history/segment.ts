@@ -57,6 +57,17 @@ export async function linesIn(bytes: Buffer | null, packer: Packer): Promise<Buf
   }
 }
 
+/** The same in chunks. Calls `onLost` if the segment is gone or damaged. */
+export async function* chunksIn(bytes: Buffer | null, packer: Packer, onLost: () => void): AsyncGenerator<Buffer> {
+  if (!bytes) return onLost()
+  try {
+    const packed = bytes.subarray(endOfCatalog(bytes))
+    yield* packer.unpackInChunks?.(packed) ?? [await packer.unpack(packed, MAX_LINES_BYTES)]
+  } catch {
+    onLost()
+  }
+}
+
 function endOfCatalog(bytes: Buffer): number {
   if (bytes.length < HEAD || bytes[0] !== FORMAT)
     throw new Unreadable(`format ${bytes[0]} of the history is not known to this version`)
@@ -65,11 +76,11 @@ function endOfCatalog(bytes: Buffer): number {
   return end
 }
 
-function numbersOf({ n, kind, level, count, from, to, bytes, unpacked, isTight }: Row): Numbers {
-  return [n, kind, level, count, from, to - from, bytes, unpacked, isTight ? 1 : 0]
+function numbersOf({ n, kind, level, count, from, to, bytes, unpacked, isTight, notesGaps }: Row): Numbers {
+  return [n, kind, level, count, from, to - from, bytes, unpacked, isTight ? 1 : 0, notesGaps ? 1 : 0]
 }
 
-function rowOf([n, kind, level, count, from, length, bytes, unpacked, tight]: Numbers): Row {
+function rowOf([n, kind, level, count, from, length, bytes, unpacked, tight, gaps]: Numbers): Row {
   return {
     n: n!,
     kind: kind as Kind,
@@ -79,6 +90,7 @@ function rowOf([n, kind, level, count, from, length, bytes, unpacked, tight]: Nu
     to: from! + length!,
     bytes: bytes!,
     unpacked: unpacked!,
-    ...(tight === 1 && { isTight: true })
+    ...(tight === 1 && { isTight: true }),
+    ...(gaps === 1 && { notesGaps: true })
   }
 }

@@ -8,8 +8,9 @@ import type { Clock } from '../base/runtime.ts'
 import { detailOf } from '../core/inspect/detail.ts'
 import type { LeaderView } from '../core/inspect/leader-view.ts'
 import type { TransactionDetail } from '../link/operator.ts'
-import { type CatalogLimits, dueMerge, KINDS, type Kind, type Row, withSegment } from './catalog.ts'
+import { type CatalogLimits, dueMerge, KINDS, type Kind, ORDINARY, type Row, withSegment } from './catalog.ts'
 import type { Ended, EndedList } from './ended.ts'
+import { withGaps } from './gaps.ts'
 import { lineOf } from './lines.ts'
 import { timesOf } from './search.ts'
 import { linesIn } from './segment.ts'
@@ -24,6 +25,8 @@ const MAX_UNPACKED_BYTES = 8 * 1024 * 1024
 /** Sessions that are described without a pause, and characters: less than a millisecond. */
 const SLICE = 32
 const SLICE_CHARACTERS = 64 * 1024
+
+const NEW_ROW = { level: 0, isTight: true, notesGaps: true }
 
 /** A part of a segment: one line for each ended transaction. */
 interface Piece extends Pick<Row, 'count' | 'from' | 'to'> {
@@ -58,11 +61,25 @@ export class Writer {
         if (!(error instanceof SeataError)) throw error
         // The store will never take it.
         lost(some.length, error.message)
+        for (const { kind, session } of some) ended.omissions.add(kind, session.beginTime)
         ended.written(some.at(-1)!.index)
       }
     }
+    if (ended.size === 0 && !ended.omissions.isEmpty) await this.#noteOmissions()
     for (let rows = dueMerge(segments.catalog); rows; rows = dueMerge(segments.catalog))
       if (!(await this.#merge(rows))) return
+  }
+
+  /** Writes a segment without transactions, for the sake of its catalog. */
+  async #noteOmissions(): Promise<void> {
+    const { ended, settings } = this.#options
+    const { to } = ended.omissions.periods[0]!
+    const packed = await settings.packer.pack(Buffer.alloc(0))
+    const row = { ...NEW_ROW, kind: ORDINARY, bytes: packed.length, unpacked: 0, count: 0, from: to, to } as const
+    await this.#put(packed, row, []).catch((error) => {
+      // The store refuses it, as it may have refused the transactions. The next write tries again.
+      if (!(error instanceof SeataError)) throw error
+    })
   }
 
   /** Writes a segment for each kind, or several if they would be too large. Stops if another leader writes as well: then it has to be seen what is missing. */
@@ -82,7 +99,7 @@ export class Writer {
         parts.push({ kind, pieces: pieces.slice(half) }, { kind, pieces: pieces.slice(0, half) })
         continue
       }
-      const row = { kind, level: 0, isTight: true, bytes: packed.length, unpacked: text.length, ...extent(pieces) }
+      const row = { ...NEW_ROW, kind, bytes: packed.length, unpacked: text.length, ...extent(pieces) }
       // Only with the last part is everything up to that record in the history. If this leader dies before, the next one writes all parts again.
       const upTo = parts.length === 0 ? some.at(-1)!.index : 0
       if (!(await this.#put(packed, row, [], upTo))) return
@@ -91,10 +108,14 @@ export class Writer {
 
   async #put(packed: Buffer, row: Omit<Row, 'n'>, replaced: readonly Row[], upTo = 0): Promise<boolean> {
     const limits = this.#limits()
-    return this.#options.segments.add(packed, (catalog, n) => {
+    const { segments, ended } = this.#options
+    const { periods } = ended.omissions
+    const isWritten = await segments.add(packed, (catalog, n) => {
       const next = withSegment(catalog, { ...row, n }, replaced, limits)
-      return { ...next, upTo: Math.max(upTo, next.upTo) }
+      return { ...withGaps(next, periods, limits.since), upTo: Math.max(upTo, next.upTo) }
     })
+    if (isWritten) ended.omissions.noted(periods)
+    return isWritten
   }
 
   #limits(): CatalogLimits {
@@ -137,16 +158,20 @@ export class Writer {
 
   /** False: a segment cannot be read yet, and the next write tries again. */
   async #merge(rows: readonly Row[]): Promise<boolean> {
-    const { segments, settings, lost } = this.#options
+    const { segments, settings, ended, lost } = this.#options
     const { packer } = settings
     const values = await segments.read(rows.map(({ n }) => n))
     for (const [i, { n }] of rows.entries()) if (!values[i] && !(await segments.isGone(n))) return false
     const parts = await Promise.all(values.map((value) => linesIn(value, packer)))
-    for (const [i, lines] of parts.entries()) if (!lines) lost(rows[i]!.count, 'a segment is gone or damaged')
+    for (const { kind, count, from, to } of rows.filter((_, i) => !parts[i])) {
+      lost(count, 'a segment is gone or damaged')
+      for (const begun of [from, to]) ended.omissions.add(kind, begun)
+    }
     const text = Buffer.concat(parts.filter((lines) => lines !== null))
     const packed = await packer.pack(text)
     const row = { ...rows[0]!, level: rows[0]!.level + 1, bytes: packed.length, unpacked: text.length, ...extent(rows) }
-    await this.#put(packed, { ...row, isTight: rows.every(({ isTight }) => isTight) }, rows)
+    const notesGaps = rows.every((one) => one.notesGaps)
+    await this.#put(packed, { ...row, notesGaps, isTight: rows.every(({ isTight }) => isTight) }, rows)
     return true
   }
 }

@@ -12,6 +12,9 @@ export function compareNewest(a: Cursor, b: Cursor): number {
   return b.begun - a.begun || (a.xid < b.xid ? 1 : a.xid > b.xid ? -1 : 0)
 }
 
+/** A list continues with all transactions that began at this time or earlier. */
+export const cursorAt = (begun: number): Cursor => ({ begun, xid: '\uffff' })
+
 export function summaryIn(detail: TransactionDetail): TransactionSummary {
   const { trace, branchList, events, nextAttempt, missing, actions, ...summary } = detail
   return summary

@@ -103,7 +103,48 @@ const summary = {
   trouble: text("The RM's last message, or why it could not be asked; empty if all is well")
 }
 
+export const LABELS = {
+  type: 'object',
+  description: 'The labels that its application has given it, by name; missing if there are none',
+  additionalProperties: text('The value of a label')
+} as const
+
+const MATCH = object(
+  {
+    field: oneOf(['xid', 'trace', 'label', 'row', 'argument', 'name', 'reason'], 'What has matched'),
+    text: text('Its text, or the part around the match'),
+    start: whole('Where the match begins in `text`'),
+    end: whole('Where it ends')
+  },
+  'In the result of a search: the first place where the text was found',
+  { resource: text('For a row or an argument: the resource of its branch') }
+)
+export type Match = TypeOf<typeof MATCH>
+
+const GAP = object(
+  {
+    kind: oneOf(
+      ['commits-left-out', 'left-out', 'commits-deleted', 'deleted', 'unknown', 'no-history', 'java'],
+      'left-out: the history could not record all. deleted: it has no room for them any more. With commits-, that concerns only ordinary commits. unknown: a release before 0.11 has written it, and did not note what it left out. no-history: it is off. java: of Java servers, only open transactions and the traces in memory are known'
+    )
+  },
+  'Transactions that a search cannot find',
+  { from: time('The first of them began no earlier'), to: time('The last of them began no later') }
+)
+export type Gap = TypeOf<typeof GAP>
+
+export const SEARCHED = object(
+  {
+    since: orNull(time('How far back this page and those before it have looked; null if the history is empty')),
+    gaps: list(GAP, 'What may be missing; empty if nothing is')
+  },
+  'What a search has covered'
+)
+export type Searched = TypeOf<typeof SEARCHED>
+
 const optional = {
+  labels: LABELS,
+  match: MATCH,
   failed: time('When phase two was given up; only in the stage failed'),
   server: text('The Java servers that serve it; missing if our own nodes do. It can only be shown here')
 }
@@ -195,7 +236,7 @@ export const LOCK = object(
         { xid: XID, at: time('The last time'), count: whole('How often') },
         'A transaction that was refused the row'
       ),
-      'The last 10 transactions that were refused this row, the newest first'
+      'Of the last 10 transactions that were refused this row, those that are still undecided, the newest first'
     )
   },
   'A locked row',
@@ -316,7 +357,8 @@ export const TRANSACTION_FILTER = object({}, 'A transaction has to fit all field
   to: time('Begun before this time', SAFE),
   olderThan: whole('Has lasted at least this long (ms)', SAFE)
 })
-export type TransactionFilter = TypeOf<typeof TRANSACTION_FILTER>
+/** `search`: see text-search.ts. It is only for lists, and selects nothing to act on. Since 0.11. */
+export type TransactionFilter = TypeOf<typeof TRANSACTION_FILTER> & { readonly search?: string }
 
 export const LOCK_FILTER = object({}, 'Which rows', {
   xid: text('XID of the transaction that holds them'),
@@ -344,6 +386,8 @@ export type FragmentRequest =
       readonly within?: number
     }
   | { readonly ask: 'transaction'; readonly xid: string }
+  /** Which of these transactions can no longer ask for a row. Since 0.11. */
+  | { readonly ask: 'decided'; readonly xids: readonly string[] }
   | { readonly ask: 'locks'; readonly filter: LockFilter; readonly limit: number; readonly within?: number }
   /** `range`: how far back (ms). */
   | { readonly ask: 'conflicts'; readonly range: number }
@@ -372,13 +416,21 @@ export interface FragmentAnswers {
     readonly items: readonly TransactionSummary[]
     readonly matches: number
     readonly isPartial?: true
+    /** Where the search for a text continues. */
+    readonly next?: Cursor
   }
+  readonly decided: { readonly xids: readonly string[] }
   readonly transaction: { readonly transaction: TransactionDetail | null }
   readonly locks: { readonly items: readonly LockDetail[]; readonly matches: number; readonly isPartial?: true }
   readonly conflicts: ConflictReport
   /** `more`: there may be further ones after the last item. */
   /** `total`: about how many transactions a sample stands for. */
-  readonly history: { readonly items: readonly TransactionSummary[]; readonly more: boolean; readonly total?: number }
+  readonly history: {
+    readonly items: readonly TransactionSummary[]
+    readonly more: boolean
+    readonly total?: number
+    readonly searched?: Searched
+  }
   /** Null for what is turned off. `reach`: since when the history has ordinary and unusual transactions (Unix ms). */
   readonly counts: { readonly counts: CountReport | null; readonly reach: readonly [number, number] | null }
   readonly plan: ActionPlan

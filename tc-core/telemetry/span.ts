@@ -1,5 +1,6 @@
 // A span. It goes to the buffer of this process, to an OpenTelemetry SDK, or to both.
 import type { Span as SdkSpan, SpanContext } from '@opentelemetry/api'
+import { type LabelTexts, labelAttributes } from '../wire/labels.ts'
 import type { SpanKind } from './span-names.ts'
 
 export type Value = string | number | boolean | number[]
@@ -69,6 +70,11 @@ export class Span {
   setAttribute(name: string, value: Value): this {
     this.attributes.push(name, value)
     this.#exported?.setAttribute(name, value)
+    return this
+  }
+
+  setLabels(labels: LabelTexts | undefined): this {
+    if (labels) for (const [name, value] of Object.entries(labelAttributes(labels))) this.setAttribute(name, value)
     return this
   }
 

@@ -1,7 +1,9 @@
 // What lists need of a trace. Each process notes it while spans end, so that nobody has to read spans to find a trace.
+
+import { type LabelTexts, labelsInAttributes } from '../wire/labels.ts'
 import type { Span } from './span.ts'
 import { Attribute, BEGIN, EventName, isRequest, isRmCall, RM_CALL, SpanName } from './span-names.ts'
-import { rootSpanIdOf } from './trace-context.ts'
+import { rootSpanIdOf } from '../base/trace-context.ts'
 
 export interface TraceHead {
   readonly xid: string
@@ -24,6 +26,9 @@ export interface TraceHead {
   /** The reason of its rollback, and whether its last request for rows was refused. Missing before 0.8. */
   reason?: string | undefined
   isRefusedRow?: boolean | undefined
+  labels?: LabelTexts | undefined
+  /** Id of the trace. Missing before 0.11. */
+  trace?: string | undefined
   /** Unix ms. `ended` is 0 until the end is known. */
   start: number
   last: number
@@ -93,6 +98,9 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   head.hasErrors ||= error !== '' && !error.startsWith('LockKeyConflict')
   head.reason ||= textOf(span, Attribute.CauseReason)
   if (isRequest(name) && span.attribute(Attribute.Resource)) head.isRefusedRow = error.startsWith('LockKeyConflict')
+  const labels = labelsInAttributes(span.attributes)
+  if (labels) head.labels = isRoot ? { ...labels, ...head.labels } : { ...head.labels, ...labels }
+  if (isRoot) head.trace = span.context.traceId
   head.isRefused ||= error !== '' && name === BEGIN
   head.isHindered ||= error !== '' && isRmCall(name)
   const application = textOf(span, Attribute.Application)
@@ -141,6 +149,8 @@ export function mergeHeads(a: TraceHead, b: TraceHead): TraceHead {
     hasErrors: a.hasErrors || b.hasErrors,
     reason: a.reason || b.reason,
     isRefusedRow: a.isRefusedRow || b.isRefusedRow,
+    ...((a.labels ?? b.labels) && { labels: { ...a.labels, ...b.labels } }),
+    trace: a.trace ?? b.trace,
     start: Math.min(a.start, b.start),
     last: Math.max(a.last, b.last),
     ended: Math.max(a.ended, b.ended),

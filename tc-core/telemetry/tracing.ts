@@ -14,7 +14,7 @@ import { SharedLimit } from './shared-limit.ts'
 import { type Parent, Span } from './span.ts'
 import type { SpanBuffer } from './span-buffer.ts'
 import { Attribute, EventName, RM_CALL, SpanKind, SpanName } from './span-names.ts'
-import { randomSpanId, rankOf, rootSpanIdOf, traceIdOf } from './trace-context.ts'
+import { randomSpanId, rankOf, rootSpanIdOf, traceIdOf } from '../base/trace-context.ts'
 
 /** The API has 50 modules, so it is loaded only if there is an SDK. This is its CommonJS build, which prom-client loads as well. */
 export const openTelemetry = lazy<typeof import('@opentelemetry/api')>(import.meta, '@opentelemetry/api')

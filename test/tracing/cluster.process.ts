@@ -1,6 +1,6 @@
 // Three nodes and a gateway as processes, under load, with a killed leader: checks the spans that an OTLP receiver gets.
 
-import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
+import { traceIdOf } from '../../tc-core/base/trace-context.ts'
 import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { Cluster } from '../e2e/cluster.ts'

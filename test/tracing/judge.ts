@@ -1,5 +1,5 @@
 // Checks the spans of a run: one trace for each transaction, no span without its parent, nested times, and every hop.
-import { rootSpanIdOf, traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
+import { rootSpanIdOf, traceIdOf } from '../../tc-core/base/trace-context.ts'
 import type { ReceivedSpan } from './receiver.ts'
 
 export interface Kill {

@@ -6,7 +6,7 @@ import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@open
 import test from 'ava'
 import Fastify from 'fastify'
 import seata, { transactionIds } from '../../plugin/index.ts'
-import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
+import { traceIdOf } from '../../tc-core/base/trace-context.ts'
 import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { connect } from '../support/app.ts'

@@ -4,7 +4,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
+import { traceIdOf } from '../../tc-core/base/trace-context.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { connect } from '../support/app.ts'

@@ -30,6 +30,8 @@ const API = '/api/v1'
 
 export interface ApiOptions {
   readonly operations: Operator
+  /** Lists transactions, if there are more sources than `operations`. */
+  readonly transactions?: Operator['transactions']
   readonly ownClients: () => Promise<readonly ClientView[]>
   readonly backend: ClusterReport
   readonly shutdown: Shutdown
@@ -54,15 +56,17 @@ export async function apiRoutes(scope: FastifyInstance, options: ApiOptions): Pr
 
 const viewing = (schema: FastifySchema) => ({ ...needs('viewer'), schema })
 
-function questions(scope: FastifyInstance, { operations, ownClients, backend, key }: ApiOptions): void {
+function questions(scope: FastifyInstance, options: ApiOptions): void {
+  const { operations, transactions = operations.transactions, ownClients, backend, key } = options
   const overview = about('The state of all transactions, and those that need attention', OVERVIEW)
   scope.get(`${API}/overview`, viewing(overview), () => operations.overview())
 
   const list = { ...about('Live or ended transactions, the newest first', PAGE), querystring: LIST_QUERY }
   scope.get<{ Querystring: ListQuery }>(`${API}/transactions`, viewing(list), async ({ query }) => {
     const { ended, limit, after, ...filter } = query
+    if (filter.search?.trim() === '') throw new Refused(400, 'querystring/search must have a text to search for')
     const cursor = after === undefined ? {} : { after: parseCursor(after) }
-    const { next, ...page } = await operations.transactions(filter, { ended, limit, ...cursor })
+    const { next, ...page } = await transactions(filter, { ended, limit, ...cursor })
     return { ...page, next: next && cursorText(next) }
   })
 

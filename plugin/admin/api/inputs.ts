@@ -3,6 +3,7 @@
 import { MAX_REASON } from '../../../tc-core/base/audit.ts'
 import { flag, object, oneOf, text, whole } from '../../../tc-core/base/json-schema.ts'
 import { ACTIONS, LOCK_FILTER, ROW, TRANSACTION_FILTER } from '../../../tc-core/link/operator.ts'
+import { MAX_SEARCH } from '../../../tc-core/link/text-search.ts'
 import { withBody } from '../../http/body.ts'
 import { needs } from '../../http/route-options.ts'
 
@@ -13,6 +14,10 @@ const limit = whole('How many items at most', { minimum: 1, maximum: MAX_LIMIT, 
 
 export const LIST_QUERY = object({}, 'Which transactions', {
   ...filter,
+  search: text(
+    'Finds live and ended transactions by an XID or its number, a trace id or traceparent, or whole words of a name, reason, label, row key or argument. Follow `next` until it is null',
+    { maxLength: MAX_SEARCH }
+  ),
   ended: flag('Ended transactions instead of live ones', { default: false }),
   limit,
   after: text('`next` of the page before')

@@ -5,9 +5,10 @@ import { FIRST_ATTEMPTS } from '../../../tc-core/base/traced-attempts.ts'
 import type { BranchDetail, Timeline, TransactionEvent } from '../../../tc-core/link/operator.ts'
 import type { Values } from '../../../tc-core/telemetry/span.ts'
 import { Attribute, EventName, REGISTER, RM_CALL, SpanKind, SpanName } from '../../../tc-core/telemetry/span-names.ts'
-import { rootSpanIdOf, traceIdOf } from '../../../tc-core/telemetry/trace-context.ts'
+import { rootSpanIdOf, traceIdOf } from '../../../tc-core/base/trace-context.ts'
 import { newHead, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
 import { parseClientId } from '../../../tc-core/wire/client-id.ts'
+import { labelAttributes } from '../../../tc-core/wire/labels.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import type { ProcessSpan, Trace } from './gather.ts'
 import { errorOf, textOf } from './tree.ts'
@@ -40,6 +41,7 @@ export function headOf(record: Timeline, now: number): TraceHead {
     status: stage === 'open' ? '' : status,
     isHindered: attempts > 0 || stage === 'failed' || stage === 'paused',
     reason: reasonOf(record),
+    labels: record.labels,
     last: ended ?? now,
     ended: ended ?? 0,
     answered: answeredAt(record)
@@ -68,6 +70,7 @@ function rootOf(record: Timeline, now: number): ProcessSpan {
     [Attribute.Name]: name,
     [Attribute.Application]: application,
     [Attribute.Status]: status,
+    ...labelAttributes(record.labels),
     ...(cause && { [Attribute.Cause]: cause.kind }),
     ...(reasonOf(record) && { [Attribute.CauseReason]: reasonOf(record) }),
     ...(cause?.row && { [Attribute.CauseRow]: cause.row, [Attribute.CauseHolder]: cause.holder ?? '' })
@@ -145,6 +148,7 @@ export function traceOf(record: Timeline, sampled: Trace | undefined, now: numbe
   if (sampled) {
     head.start = Math.min(head.start, sampled.head.start)
     head.reason ||= record.server && sampled.head.reason
+    head.labels ??= sampled.head.labels
     head.dropped = sampled.head.dropped
     // Unlike the leader, a gateway knows when the answer left. Retries go on after it.
     if ((head.ended || head.answered) && record.attempts === 0) head.answered = sampled.head.answered || head.answered
@@ -154,10 +158,17 @@ export function traceOf(record: Timeline, sampled: Trace | undefined, now: numbe
 
 /** A transaction at a Java server whose end its gateway has not seen. */
 export function openTrace(
-  { xid, since, name, application, services }: Begun,
+  { xid, since, name, application, services, labels }: Begun,
   sampled: Trace | undefined,
   now: number
 ): Trace {
-  const head = { ...(sampled?.head ?? newHead(xid, since)), name, application, applications: services, last: now }
+  const head = {
+    ...(sampled?.head ?? newHead(xid, since)),
+    name,
+    application,
+    applications: services,
+    labels,
+    last: now
+  }
   return { head, spans: sampled?.spans ?? [] }
 }

@@ -11,6 +11,7 @@ import {
   time,
   whole
 } from '../../../tc-core/base/json-schema.ts'
+import { LABELS } from '../../../tc-core/link/operator.ts'
 
 export const OUTCOMES = ['committed', 'failed', 'stuck', 'finished', 'open'] as const
 export const STATES = ['committed', 'rolled-back', 'stuck', 'refused', 'finished', 'open'] as const
@@ -58,7 +59,7 @@ const summary = {
   start: number('Unix time in ms'),
   ms: number('Until its caller had the outcome, or so far')
 }
-const SUMMARY = object(summary, 'A trace', { cause: CAUSE })
+const SUMMARY = object(summary, 'A trace', { cause: CAUSE, labels: LABELS })
 
 const offset = number('After the start of the trace (ms)')
 const ROW = object(
@@ -116,7 +117,8 @@ export const TRACE = object(
     spans: list(ROW, 'Each is followed by those below it'),
     unavailable
   },
-  'The trace of a transaction'
+  'The trace of a transaction',
+  { labels: LABELS }
 )
 
 const latency = { p50: number('Median duration (ms)'), p99: number('99th percentile (ms)') }

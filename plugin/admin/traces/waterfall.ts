@@ -29,12 +29,13 @@ export function outcomeOf(head: TraceHead): TraceSummary['outcome'] {
 }
 
 export function summaryOf(head: TraceHead): TraceSummary {
-  const { xid, name, application, status, start } = head
+  const { xid, name, application, status, start, labels } = head
   return {
     xid,
     name,
     application,
     status,
+    ...(labels && { labels }),
     outcome: outcomeOf(head),
     state: stateOf(head),
     start: rounded(start),
@@ -46,7 +47,7 @@ export function explained(
   trace: Trace,
   nodes = treeOf(trace),
   path = criticalPath(trace, nodes)
-): Required<TraceSummary> {
+): TraceSummary & Pick<TraceView, 'cause'> {
   const { start, end } = nodes[0]!
   return { ...summaryOf(trace.head), ms: rounded(end - start), cause: causeOf(trace, nodes, path) }
 }

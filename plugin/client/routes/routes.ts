@@ -6,6 +6,7 @@ import { hasCode, invalidOption, SeataError, type SeataErrorCode } from '../comm
 import { checkKeys } from '../common/options.ts'
 import { withReason } from '../common/reasons.ts'
 import type { ClientParts } from '../instance/client.ts'
+import type { Labels } from '../transactions/labels.ts'
 import type { ManagedTransaction, TransactionOptions } from '../transactions/transaction.ts'
 import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
 import { inviteRetry, markIfBusy } from './busy.ts'
@@ -19,9 +20,16 @@ import { hasReplyFrom } from './reply-from.ts'
 import { withStatus } from './response.ts'
 
 /** The name defaults to the route's method and URL. */
-export type RouteTransaction = Omit<TransactionOptions, 'signal'> &
+export type RouteTransaction = Omit<TransactionOptions, 'signal' | 'labels'> &
   AnswerOptions &
-  MethodOptions & { readonly idempotency?: IdempotencyOptions | undefined }
+  MethodOptions & {
+    readonly idempotency?: IdempotencyOptions | undefined
+    /** Labels of the transaction, or a function that derives them from the validated request. */
+    readonly labels?: Labels | LabelsOf | undefined
+  }
+
+/** As a method, it also accepts a function for the route's own type of request. */
+type LabelsOf = { of(request: FastifyRequest): Labels | undefined }['of']
 
 export interface RouteServices extends ClientParts {
   readonly trust: Trust | undefined
@@ -33,7 +41,7 @@ interface RouteConfig {
 }
 
 const HAS_HOOKS = Symbol('has the hooks of a transaction')
-const OPTIONS = ['name', 'timeout', 'propagation', 'methods', 'commitIf', 'bufferLimit', 'idempotency']
+const OPTIONS = ['name', 'timeout', 'propagation', 'methods', 'commitIf', 'bufferLimit', 'idempotency', 'labels']
 /** Errors before the handler that are the caller's fault. After all others the request may be repeated. */
 const STATUSES: Partial<Record<SeataErrorCode, number>> = {
   SEATA_XID_INVALID: 400,
@@ -105,7 +113,7 @@ function rootOf(app: FastifyInstance): FastifyInstance {
 export function optionsOf(given: RouteTransaction | true): RouteTransaction {
   if (given === true) return {}
   checkKeys('config.transaction', given, OPTIONS)
-  const { commitIf, bufferLimit, idempotency, methods, ...options } = given
+  const { commitIf, bufferLimit, idempotency, methods, labels, ...options } = given
   checkMethods(methods)
   if (idempotency && ['supports', 'notSupported', 'never'].includes(options.propagation!))
     throw invalidOption('propagation', 'required, requiresNew or mandatory for a route with idempotency')
@@ -121,6 +129,7 @@ function addHooks(
   services: RouteServices
 ): void {
   const { handler, url } = route
+  const { labels: given } = options
   const { transactions, outgoing, trust, actions, applicationId } = services
   const idempotency = options.idempotency && new Idempotency(options.idempotency, actions, applicationId)
   let isProxy = false
@@ -150,7 +159,8 @@ function addHooks(
       if (claim && (await idempotency.replay(reply, claim, xid))) return
       // Even without an SDK here, the upstream gets this header and continues its trace.
       const traceparent = forwards ? String(request.headers.traceparent ?? '') : ''
-      transaction = await transactions.open({ name, timeout: options.timeout, propagation }, xid, traceparent)
+      const labels = typeof given === 'function' ? () => given(request) : given
+      transaction = await transactions.open({ name, timeout: options.timeout, propagation, labels }, xid, traceparent)
       if (claim) answerOptions = await idempotency.claim(reply, transaction!, claim, answerOptions)
     } catch (error) {
       if (hasCode(error, 'SEATA_KEY_IN_USE')) inviteRetry(reply)
@@ -159,6 +169,7 @@ function addHooks(
     if (!transaction) return transactions.outside(done)
     if (reply.sent || (isCallerGone(reply) && !answerOptions.outlivesCaller))
       return void transaction.rollback(withReason(new Error('the request ended early')))
+    request.log = reply.log = request.log.child({ xid: transaction.xid })
     const exchange = new Exchange(reply, transaction, transactions, answerOptions)
     exchanges.set(request, exchange)
     if (forwards) forwardInTransaction({ reply, exchange, options, isProxy }, services)

@@ -7,6 +7,7 @@ import { withWork } from '../../../tc-core/wire/work-report.ts'
 import { hasCode, type Outcome, SeataError, type SeataErrorCode } from '../common/errors.ts'
 import { MAX_NUMBER } from '../common/options.ts'
 import { endSpan, inSpan, traceparentOf } from '../common/tracing.ts'
+import { LabelSet } from './labels.ts'
 import { type Decision, Scope, type Shared } from './scope.ts'
 import type { Verdict } from './transaction.ts'
 
@@ -19,6 +20,7 @@ const COORDINATOR_LAG_MS = 150
 export class Launcher extends Scope {
   readonly isLauncher = true
   isCommittedEarly = false
+  labels: LabelSet | undefined
   readonly #timeout: number
   readonly #deadline: number
   readonly #workingSince: number
@@ -42,6 +44,12 @@ export class Launcher extends Scope {
     return withDeadline(this.shared.clock, Math.max(0, this.timeLeft), work, () => {
       throw this.#timedOut()
     })
+  }
+
+  override label(labels: unknown): void {
+    if (this.isEnded)
+      this.shared.warnOfLabel('labels are left out, because their transaction has ended', { xid: this.xid })
+    else (this.labels ??= new LabelSet(this.shared.warnOfLabel)).add(labels)
   }
 
   #timedOut(): SeataError {
@@ -71,7 +79,9 @@ export class Launcher extends Scope {
     const extraData = withWork(foreignBranches.condition, this.workSince(this.#workingSince))
     let verdict: Verdict
     try {
-      verdict = await inSpan(span, () => shared.requests.commit(xid, traceparentOf(span), true, extraData))
+      verdict = await inSpan(span, () =>
+        shared.requests.commit(xid, traceparentOf(span), true, extraData, this.labels?.take())
+      )
     } catch (cause) {
       return this.#end(this.#unknown(cause))
     }
@@ -91,7 +101,8 @@ export class Launcher extends Scope {
     const isTimeout = hasCode(cause, 'SEATA_TIMEOUT') && cause.xid === xid
     const extraData = withWork(reason && REASON + reason, this.workSince(this.#workingSince, isTimeout))
     if (reason) this.span?.setAttribute('seata.cause.reason', reason)
-    const send = () => inSpan(this.span, () => requests.rollback(xid, traceparentOf(this.span), extraData))
+    const labels = this.labels?.take() ?? ''
+    const send = () => inSpan(this.span, () => requests.rollback(xid, traceparentOf(this.span), extraData, labels))
     const answer = isTimeout
       ? new Promise<void>((resolve) => clock.timer(COORDINATOR_LAG_MS, resolve)).then(send)
       : send()
@@ -100,7 +111,7 @@ export class Launcher extends Scope {
       // No commit was sent, so without an answer the outcome is still certain.
       (err: unknown) => {
         if (this.timeLeft > 0) log.warn({ xid, err }, 'a rollback got no answer: the client keeps trying')
-        void this.#retryRollback(cause, extraData)
+        void this.#retryRollback(cause, extraData, labels)
         return this.#rollingBack(cause)
       }
     )
@@ -108,12 +119,12 @@ export class Launcher extends Scope {
   }
 
   /** The caller does not wait for this. Without it, a lost request would leave the rows locked until the timeout. */
-  async #retryRollback(cause: unknown, extraData: string): Promise<void> {
+  async #retryRollback(cause: unknown, extraData: string, labels: string): Promise<void> {
     const { requests, log } = this.shared
     const { xid } = this
     try {
       await this.#resultOfRollback(
-        await requests.retryRollback(xid, this.timeLeft, traceparentOf(this.span), extraData),
+        await requests.retryRollback(xid, this.timeLeft, traceparentOf(this.span), extraData, labels),
         cause
       )
     } catch (err) {
@@ -164,6 +175,7 @@ export class Launcher extends Scope {
 
   #end(decision: Decision): Decision {
     const { span, xid } = this
+    if (this.labels) span?.setAttributes(this.labels.attributes)
     if (span) endSpan(span, { 'seata.xid': xid, 'seata.outcome': decision.outcome }, decision.error?.code)
     return decision
   }

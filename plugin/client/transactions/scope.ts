@@ -13,6 +13,7 @@ import type { Running } from '../common/running.ts'
 import { inSpan } from '../common/tracing.ts'
 import { CallLog } from './call-log.ts'
 import { ForeignBranches } from './foreign-branches.ts'
+import type { WarnOfLabel } from './labels.ts'
 import type { LateWork } from './late-work.ts'
 import type { Requests } from './requests.ts'
 import { checkWork, type Handler, type ManagedTransaction, type OpenBranch, type Work } from './transaction.ts'
@@ -26,6 +27,7 @@ export interface Shared {
   readonly clock: Clock
   readonly log: Logger
   readonly lateWork: LateWork
+  readonly warnOfLabel: WarnOfLabel
   /** What the phase-two calls to this process have shown. */
   calledFor(xid: string): Outcome
 }
@@ -182,6 +184,10 @@ export abstract class Scope implements ManagedTransaction {
 
   get outermost(): Scope {
     return this
+  }
+
+  label(labels: unknown): void {
+    if (this.isNested) this.outermost.label(labels)
   }
 
   noteWork(): void {

@@ -8,6 +8,7 @@ import { Running } from '../common/running.ts'
 import { activeSpan, checkSdk, endSpan, inSpan, startSpan, traceparentOf } from '../common/tracing.ts'
 import { checkXid } from '../common/xid.ts'
 import type { Servers } from '../connection/servers.ts'
+import { LabelSet } from './labels.ts'
 import { LateWork } from './late-work.ts'
 import { Launcher } from './launcher.ts'
 import { LockCheck, NestedParticipant, Participant } from './participant.ts'
@@ -27,7 +28,7 @@ const DEFAULT_TIMEOUT_MS = 60_000
 const BEGIN_MS = 100
 /** The length of the column `transaction_name` in the database of Java's server. */
 const MAX_NAME_LENGTH = 128
-const OPTIONS = ['name', 'timeout', 'propagation', 'signal']
+const OPTIONS = ['name', 'timeout', 'propagation', 'signal', 'labels']
 const IGNORE_OUTER: readonly unknown[] = ['requiresNew', 'notSupported']
 
 export class TransactionManager implements Transactions {
@@ -47,6 +48,7 @@ export class TransactionManager implements Transactions {
     this.requests = new Requests(servers)
     const { runtime: clock, settings } = servers
     const { requests } = this
+    const warned = new Set<string>()
     this.#shared = {
       applicationId: settings.applicationId,
       storage: new AsyncLocalStorage(),
@@ -55,6 +57,10 @@ export class TransactionManager implements Transactions {
       clock,
       log: settings.log,
       lateWork: new LateWork(settings.log),
+      warnOfLabel(problem, details = {}) {
+        if (!warned.has(problem)) settings.log.warn(details, problem)
+        warned.add(problem)
+      },
       calledFor
     }
     // Closing the client must not wait for it.
@@ -189,7 +195,11 @@ export class TransactionManager implements Transactions {
       if (propagation === 'mandatory') throw noTransaction()
       return propagation === 'required' ? unlessAborted(this.#begin(options, traceparent), signal) : undefined
     }
-    if (propagation !== 'never') return this.#join(outer, signal)
+    if (propagation !== 'never') {
+      const scope = this.#join(outer, signal)
+      if (options.labels !== undefined) scope.label(options.labels)
+      return scope
+    }
     const xid = typeof outer === 'string' ? outer : outer.xid
     throw new SeataError('SEATA_IN_TRANSACTION', `this work must not run in a transaction, but is in ${xid}`, { xid })
   }
@@ -206,20 +216,22 @@ export class TransactionManager implements Transactions {
   }
 
   async #begin(
-    { name = 'default', timeout = DEFAULT_TIMEOUT_MS, signal }: TransactionOptions,
+    { name = 'default', timeout = DEFAULT_TIMEOUT_MS, signal, labels: given }: TransactionOptions,
     traceparent: string
   ): Promise<Scope> {
     if (this.#isClosing && !this.#isLateWork()) throw clientClosed()
     if (signal?.aborted) throw abortedEarly(signal)
     checkSdk(this.#shared.log)
     const span = startSpan('seata.client.transaction', traceparent)?.setAttribute('seata.transaction.name', name)
+    const labels = given === undefined ? undefined : new LabelSet(this.#shared.warnOfLabel).add(given)
     const sentAt = this.#shared.clock.steady()
-    const begin = inSpan(span, () => this.requests.begin(name, timeout, traceparentOf(span)))
+    const begin = inSpan(span, () => this.requests.begin(name, timeout, traceparentOf(span), labels?.take()))
     this.#beginning.set(begin, begin)
     try {
       const xid = await begin
       const startedAt = Math.max(sentAt, this.#shared.clock.steady() - BEGIN_MS)
       const scope = new Launcher(xid, this.#shared, span, startedAt, timeout)
+      scope.labels = labels
       if (startedAt > sentAt) scope.callLog.hasSlowBegin = true
       if (this.#isAbandoned) void scope.abandon(clientClosed(scope.xid))
       else if (signal) scope.follow(signal)

@@ -3,6 +3,7 @@
 import { invalidOption, type Outcome } from '../common/errors.ts'
 import type { CallLog } from './call-log.ts'
 import type { ForeignBranches } from './foreign-branches.ts'
+import type { Labels } from './labels.ts'
 
 export const PROPAGATIONS = ['required', 'requiresNew', 'supports', 'notSupported', 'mandatory', 'never'] as const
 export type Propagation = (typeof PROPAGATIONS)[number]
@@ -10,6 +11,8 @@ export type Propagation = (typeof PROPAGATIONS)[number]
 export interface TransactionOptions {
   /** Shown to operators. Default: `default`. */
   readonly name?: string | undefined
+  /** Operators can search for these, such as `{ order: 4711 }`. A bad label is left out, and fails nothing. */
+  readonly labels?: Labels | (() => Labels | undefined) | undefined
   /** In ms. Default: 60,000. It has no effect when an existing transaction is joined. */
   readonly timeout?: number | undefined
   /** Default: `required`. */
@@ -26,6 +29,8 @@ export interface Transaction {
   readonly signal: AbortSignal
   /** The transaction will not commit. The first cause is kept. Operators see a string as the reason of the rollback. */
   setRollbackOnly(cause?: unknown): void
+  /** Adds labels, which reach the coordinator with the decision. It only works in the process that began the transaction. */
+  label(labels: Labels): void
   /** Commits before the work has returned. Only the launcher may. */
   commit(): Promise<void>
   /**

@@ -2,6 +2,7 @@
 import { msText } from '../../admin/traces/sentences.ts'
 import type { Lane, SpanRow, TraceView } from '../../admin/traces/views.ts'
 import { plain, short, table } from '../common/terminal.ts'
+import { labelsText } from './views.ts'
 
 const WIDTH = 30
 
@@ -39,6 +40,7 @@ export function traceText(trace: TraceView): string[] {
   return [
     `${plain(xid)}: ${plain(name)} of ${plain(application)}, ${status || outcome}, ${msText(ms)} ms`,
     `${plain(cause.text)}.`,
+    ...(trace.labels ? [`Labels: ${labelsText(trace)}`] : []),
     '',
     ...table(['SERVICE', 'MS', 'PHASE'], trace.lanes?.map((lane) => laneOf(lane, ms)) ?? []),
     '',

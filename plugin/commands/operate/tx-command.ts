@@ -10,6 +10,7 @@ import { act, type Call } from './act.ts'
 import { callsApi } from './api-command.ts'
 import { withActor } from './common-options.ts'
 import { filterOf, ms, withFilters } from './filters.ts'
+import { SEARCH_HINT, searchedText } from './search-view.ts'
 import { traceText } from './trace-view.ts'
 import {
   clientTable,
@@ -41,7 +42,12 @@ const LIMIT_OPTION = ['--limit <N>', 'list at most this many (default 100)'] as 
 const XID = 'the XID of a transaction'
 
 export function defineTx(tx: Command, context: Context): void {
-  const listing = withFilters(tx.command('list')).option('--ended', 'list ended transactions')
+  const listing = withFilters(tx.command('list'))
+    .option('--ended', 'list ended transactions')
+    .option(
+      '--search <TEXT>',
+      'find open and ended transactions by an order number or another word in their labels, row keys, arguments, name or reason, or by an XID or trace id'
+    )
   callsApi(listing.option(...LIMIT_OPTION), context, list)
   callsApi(tx.command('show').argument('<xid>', XID), context, show)
   callsApi(tx.command('trace').argument('<xid>', XID), context, trace)
@@ -76,7 +82,7 @@ export function defineTx(tx: Command, context: Context): void {
   for (const command of tx.commands) command.description(SUBCOMMANDS[command.name()]!)
   tx.usage('<command> [options]')
     .description(HELP)
-    .example('tx list --older-than 10m', 'tx retry --application orders --dry-run')
+    .example('tx list --search 4711', 'tx list --older-than 10m', 'tx retry --application orders --dry-run')
     .uncheckedAction(() => {
       throw invalid(`write tx with one of ${tx.commands.map((one) => one.name()).join(', ')}; --help says more`)
     })
@@ -124,7 +130,14 @@ function limitOf({ values }: Call): number {
 async function list(call: Call): Promise<void> {
   const { client, terminal, values } = call
   const limit = limitOf(call)
-  const query = { ...filterOf(values, Date.now()), ...(values.ended && { ended: true }) }
+  const { search } = values
+  if (typeof search === 'string' && search.trim() === '')
+    throw invalid('--search needs a text, such as an order number')
+  const query = {
+    ...filterOf(values, Date.now()),
+    ...(search !== undefined && { search: String(search) }),
+    ...(values.ended && { ended: true })
+  }
   const items: TransactionPage['items'][number][] = []
   // Collected over all pages: a later page does not make up for a fragment that was unavailable.
   const unavailable = new Set<number>()
@@ -147,6 +160,10 @@ async function list(call: Call): Promise<void> {
     terminal.print(
       `These are the newest ${items.length}${page.matches === null ? '' : ` of ${page.matches}`}: see --limit.`
     )
+  if (page.searched) {
+    for (const line of searchedText(page.searched, unavailable.size === 0)) terminal.print(line)
+    if (items.length === 0) terminal.print(SEARCH_HINT)
+  }
   for (const line of missingText(missing)) terminal.print(line)
 }
 

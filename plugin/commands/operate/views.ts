@@ -5,19 +5,36 @@ import { MAX_WAITING } from '../../../tc-core/link/operator-lists.ts'
 import type { RecentEvent } from '../../admin/events/event-log.ts'
 import { duration, plain, short, table } from '../common/terminal.ts'
 
-const HEAD = ['XID', 'STATUS', 'AGE', 'APPLICATION', 'NAME', 'BRANCHES', 'PROBLEM']
+/** In the form that --from and --to accept. */
+export function localTime(ms: number): string {
+  return new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19)
+}
+
+export function labelsText({ labels = {} }: Pick<TransactionSummary, 'labels'>): string {
+  return Object.entries(labels)
+    .map(([name, value]) => plain(`${name}=${value}`))
+    .join(' ')
+}
 
 export function transactionTable(items: readonly TransactionSummary[], now: number): string[] {
-  const rows = items.map(({ xid, server, status, begun, application, name, branches, trouble, cause }) => [
-    plain(xid),
-    status,
-    duration(now - begun),
-    short(application, 30),
-    short(name, 40),
-    String(branches),
-    short(trouble || cause?.reason || (server ? `shown only, at ${server}` : ''), 120)
-  ])
-  return table(HEAD, rows)
+  const columns: Record<string, false | ((one: TransactionSummary) => string)> = {
+    XID: ({ xid }) => plain(xid),
+    STATUS: ({ status }) => status,
+    BEGUN: items.some(({ ended }) => ended !== null) && (({ begun }) => localTime(begun)),
+    AGE: ({ begun }) => duration(now - begun),
+    APPLICATION: ({ application }) => short(application, 30),
+    NAME: ({ name }) => short(name, 40),
+    BRANCHES: ({ branches }) => String(branches),
+    LABELS: items.some(({ labels }) => labels) && ((one) => short(labelsText(one), 60)),
+    'FOUND IN': items.some(({ match }) => match) && (({ match }) => plain(`${match?.field} ${match?.text}`)),
+    PROBLEM: ({ trouble, cause, server }) =>
+      short(trouble || cause?.reason || (server ? `shown only, at ${server}` : ''), 120)
+  }
+  const shown = Object.entries(columns).flatMap(([head, cell]) => (cell ? { head, cell } : []))
+  return table(
+    shown.map(({ head }) => head),
+    items.map((one) => shown.map(({ cell }) => cell(one)))
+  )
 }
 
 export function causeText({ kind, branch, row, holder, by, reason }: Cause): string {
@@ -41,6 +58,7 @@ export function transactionText(transaction: TransactionDetail, now: number): st
     ['status', status],
     ['Java server', server],
     ['name', plain(name)],
+    ['labels', labelsText(transaction)],
     ['application', `${plain(application)} (group ${plain(group)})`],
     ['begun', `${at(begun)}, ${duration(now - begun)} ago; timeout ${duration(timeout)}`],
     ['ended', ended === null ? '' : at(ended)],
@@ -107,7 +125,7 @@ export function lockTable(items: LockPage['items'], now: number): string[] {
 /** Several transactions are only counted: --json lists them. */
 function waitingText({ waiting, refusals = 0 }: LockPage['items'][number], now: number): string {
   const [last] = waiting
-  if (!last) return ''
+  if (!last) return refusals > 0 ? `none that still waits (${refusals}x)` : ''
   const times = Math.max(
     refusals,
     waiting.reduce((sum, { count }) => sum + count, 0)

@@ -7,6 +7,7 @@ import { shownResource } from '../../wire/shown-resource.ts'
 import type { Branch, Direction, Session } from '../model/global-session.ts'
 import { shownKey } from '../model/lock-key.ts'
 import type { Note } from '../model/notes.ts'
+import { traceIdIn } from '../model/origin.ts'
 import { possibleActions } from '../operator/possible.ts'
 import { rowsOf } from '../operator/rows.ts'
 import { allBranches, isDone, isFailure, lastFailure, outcomeOf, statusOf } from '../step/branches.ts'
@@ -40,7 +41,7 @@ export function* detailOf(view: LeaderView, session: Session, end: End | null): 
   const isWaiting = !end && !pass && heapIndex >= 0 && directionOf(session) !== undefined
   return {
     ...summaryOf(view, session, end),
-    trace: origin.split('-', 2)[1] ?? '',
+    trace: traceIdIn(origin),
     branchList,
     events: eventsOf(view, session, branches, end),
     nextAttempt: isWaiting ? at : null,

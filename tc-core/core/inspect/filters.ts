@@ -10,6 +10,7 @@ import type { Holding } from '../model/lock-owner.ts'
 type Kinds<F> = { readonly [K in keyof F]-?: 'text' | 'number' | readonly string[] }
 
 export const TRANSACTION_FIELDS: Kinds<TransactionFilter> = {
+  search: 'text',
   xid: 'text',
   application: 'text',
   group: 'text',

@@ -20,7 +20,7 @@ import type { Holding } from '../model/lock-owner.ts'
 import { hasRow } from '../operator/rows.ts'
 import { SeenSession } from '../packed/packed-sessions.ts'
 import { allBranches } from '../step/branches.ts'
-import { rowIn } from '../step/conflicts.ts'
+import { isGlobal, rowIn } from '../step/conflicts.ts'
 import { matcherOf, rowFinderOf } from './filters.ts'
 import { type LeaderView, type Sliced, WorkBudget } from './leader-view.ts'
 import { summaryOf } from './summary.ts'
@@ -190,7 +190,7 @@ function isAfter(after: Cursor, session: Session | SeenSession): boolean {
   return session instanceof Session ? compareNewest(after, placeOf(session)) < 0 : session.beginTime < after.begun
 }
 
-function* locksRow(session: Session, row: string, budget: WorkBudget): Sliced<boolean> {
+export function* locksRow(session: Session, row: string, budget: WorkBudget): Sliced<boolean> {
   for (const branch of allBranches(session)) {
     if (hasRow(branch, row)) return true
     if (budget.spend(1, branch.lockKey.length)) yield
@@ -235,7 +235,8 @@ function lockDetail(
 ): LockDetail {
   const refused = conflicts.of(resourceId, row)
   // The holder may have been refused the row before it got it.
-  const waiting = refused?.waiters.filter(({ xid }) => xid !== owner.xid) ?? []
+  const others = refused?.waiters.filter(({ xid }) => xid !== owner.xid) ?? []
+  const waiting = refused?.holder === owner.xid ? others : others.filter(isGlobal)
   return {
     ...shownRow({ resourceId, row }),
     xid: owner.xid,

@@ -1,9 +1,11 @@
 // Reads a question of an operator, and answers those about live transactions and locks.
 import type { FragmentAnswers, FragmentRequest } from '../../link/operator.ts'
+import { GlobalStatus } from '../../wire/messages/codes.ts'
 import { detailOf } from './detail.ts'
 import { filterError, LOCK_FIELDS, TRANSACTION_FIELDS } from './filters.ts'
-import type { LeaderView, Sliced } from './leader-view.ts'
+import { type LeaderView, type Sliced, WorkBudget } from './leader-view.ts'
 import { conflicts, locks, overview, transactions } from './lists.ts'
+import { searchLive } from './search.ts'
 import { endOf } from './summary.ts'
 
 /** The question cannot be answered. The message says why. */
@@ -25,6 +27,10 @@ export function readQuestion(json: string): FragmentRequest {
       break
     case 'transaction':
       if (typeof request.xid !== 'string') throw new BadQuestion('the XID is missing')
+      break
+    case 'decided':
+      if (!Array.isArray(request.xids) || request.xids.some((xid) => typeof xid !== 'string'))
+        throw new BadQuestion('the XIDs are missing')
       break
     case 'conflicts':
       if (!Number.isFinite(request.range)) throw new BadQuestion('the range is not a time')
@@ -66,7 +72,7 @@ function isCursor(value: unknown): boolean {
 
 export type Live = Extract<
   FragmentRequest,
-  { ask: 'overview' | 'transactions' | 'transaction' | 'locks' | 'conflicts' }
+  { ask: 'overview' | 'transactions' | 'transaction' | 'decided' | 'locks' | 'conflicts' }
 >
 
 /** @param now the time of the question (Unix ms) */
@@ -75,7 +81,9 @@ export function answerQuestion(view: LeaderView, request: Live, now: number): Sl
     case 'overview':
       return overview(view, now)
     case 'transactions':
-      return transactions(view, request, now)
+      return (request.filter.search === undefined ? transactions : searchLive)(view, request, now)
+    case 'decided':
+      return decided(view, request.xids)
     case 'transaction':
       return transaction(view, request.xid)
     case 'locks':
@@ -89,4 +97,14 @@ function* transaction(view: LeaderView, xid: string): Sliced<FragmentAnswers['tr
   const session = view.state.sessions.get(xid)
   if (!session) return { transaction: null }
   return { transaction: yield* detailOf(view, session, endOf(session)) }
+}
+
+function* decided({ state }: LeaderView, asked: readonly string[]): Sliced<FragmentAnswers['decided']> {
+  const budget = new WorkBudget()
+  const xids: string[] = []
+  for (const xid of asked) {
+    if (state.sessions.get(xid)?.status !== GlobalStatus.Begin) xids.push(xid)
+    if (budget.spend(10)) yield
+  }
+  return { xids }
 }

@@ -4,6 +4,7 @@ import { cut } from '../../base/texts.ts'
 import { type Cause, stageOf, type TransactionSummary } from '../../link/operator.ts'
 import { statusName } from '../../wire/messages/codes.ts'
 import type { Session } from '../model/global-session.ts'
+import { labelsOf } from '../model/origin.ts'
 import { allBranches, branchCount } from '../step/branches.ts'
 import { causeOf } from '../step/causes.ts'
 import { logsNotes } from '../step/logged-notes.ts'
@@ -34,6 +35,7 @@ export function summaryOf(
   const status = end?.status ?? session.status
   const cause = causeOf(session, end?.status ?? 0, logsNotes(settings))
   const failed = stageOf(status) === 'failed' && session.notes?.list.findLast(({ kind }) => kind === 'failed')
+  const labels = labelsOf(session)
   return {
     xid,
     application: cut(session.applicationId),
@@ -48,6 +50,7 @@ export function summaryOf(
     branches: branchCount(session),
     attempts: session.notes?.attempts ?? 0,
     trouble: end ? '' : troubleOf(session),
+    ...(labels && { labels }),
     ...(failed && { failed: failed.at })
   }
 }

@@ -76,7 +76,7 @@ export const RowsLocked = schema(8, 'rowsLocked', {
 /** A home has confirmed that these branches have no rows there any more. */
 export const HomeFreed = schema(9, 'homeFreed', { xid: text16, home: u16, branchIds: list(i64) })
 
-/** The client's trace at the begin, as a W3C traceparent. Later spans of the transaction belong to it. */
+/** The client's trace and labels at the begin, see origin.ts. Later spans of the transaction belong to that trace. */
 export const SessionTraced = schema(10, 'sessionTraced', { xid: text16, origin: text16 })
 
 /**

@@ -181,7 +181,7 @@ export class Session implements Timed {
   /** Key of the request that began it; 0n if none. */
   readonly idempotencyKey: bigint
   status: number = GlobalStatus.Begin
-  /** The client's traceparent at the begin; empty if it sent none. */
+  /** The client's traceparent and labels at the begin, see origin.ts; empty if it sent neither. */
   origin = ''
   /** In the order of registration, which is the order of their ids. */
   branches: Branch[] = NONE

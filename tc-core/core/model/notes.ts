@@ -43,6 +43,8 @@ export class Notes<B> {
   cause: Cause | null = null
   /** The report that came with the decision: see wire/work-report.ts. */
   work = ''
+  /** The labels that came with the decision: see wire/labels.ts. */
+  labels = ''
   /** How often phase two was tried without success. */
   attempts = 0
   /** Only what is unusual. The times of other events are at the branches. */

@@ -12,6 +12,9 @@ export interface Waiter {
   count: number
 }
 
+/** Nobody learns when a local transaction ends, so it only counts as waiting for the holder that has refused it. */
+export const isGlobal = ({ xid }: Waiter): boolean => xid !== ''
+
 /** Rows that are remembered. */
 const ROWS = 1_000
 /** Characters of a row's whole name. Rows with longer ones are not remembered. */
@@ -37,7 +40,7 @@ export class Conflicts {
     this.ranking.add(key, holder, now)
     let refused = this.#rows.get(key)
     // Those who waited for the previous holder mostly still do.
-    if (refused?.holder !== holder) refused = { holder, refusals: 0, waiters: refused?.waiters ?? [] }
+    if (refused?.holder !== holder) refused = { holder, refusals: 0, waiters: refused?.waiters.filter(isGlobal) ?? [] }
     this.#rows.set(key, refused)
     refused.refusals++
     const { waiters } = refused

@@ -20,6 +20,7 @@ import type { Settings } from './settings.ts'
  * - `failed`: phase two was given up.
  * - `attempts`: phase two is still retried. It only carries the count. With the text `requested`, it is that cause with
  *   the application's `reason` instead: releases before 0.8 skip such a note, but would misread a new kind.
+ *   Likewise, with the text `labels`, `reason` has the labels that came with the decision.
  * - All others are the cause of the decision, see Cause. The holder of the row is `who`, the row `text`, and
  *   `reason` is that of the application.
  *
@@ -38,6 +39,7 @@ const KINDS = [
   'attempts'
 ] as const satisfies readonly (Note['kind'] | Cause['kind'] | 'attempts')[]
 const ROLLBACK: ActionName = 'rollback'
+const LABELS = 'labels'
 type Kind = (typeof KINDS)[number]
 type Details = Partial<Omit<LoggedNote, 'type' | 'xid' | 'kind'>>
 
@@ -109,9 +111,19 @@ export function logCause(f: Context, session: Session, cause = causeOf(session, 
   if (cause?.reason || cause?.kind !== told?.kind) addCause(f, session, cause)
 }
 
-/** The cause is always the first note. */
+/** Logs the labels that come with a decision, in the same record. A repeated decision adds nothing. */
+export function logLabels(f: Context, session: Session, labels: string): void {
+  if (session.notes?.labels) return
+  session.notes ??= new Notes()
+  session.notes.labels = labels
+  if (f.settings.protocol.inUse >= ATTEMPTS_PROTOCOL) log(f, session, 'attempts', { text: LABELS, reason: labels })
+}
+
+const isOfLabels = ({ kind, text }: LoggedNote): boolean => KINDS[kind - 1] === 'attempts' && text === LABELS
+
+/** Only labels precede the note of the cause. */
 function addCause(f: Context, session: Session, cause: Cause | null): void {
-  if (cause === null || session.logged.length > 0) return
+  if (cause === null || !session.logged.every(isOfLabels)) return
   const { kind, branch, row = '', holder = '', by = '', reason = '' } = cause
   const at = session.notes?.decidedAt ?? 0
   if (kind === 'requested' || kind === 'engine') {
@@ -159,6 +171,7 @@ export function recall(session: Session): void {
         break
       case 'attempts':
         if (text === 'requested') decided({ kind: text })
+        if (text === LABELS) notes.labels = reason
         break
       case 'lock-conflict':
         decided({ kind, row: text, holder: who })

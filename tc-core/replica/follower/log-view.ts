@@ -120,7 +120,7 @@ export class LogView {
     const history = this.#history
     if (!history) return state
     state.onEnded = (session, status) => history.ended(session, status, this.#applying, this.#waited)
-    state.wantsEnded = (beginTime, status) => history.wants(beginTime, status, this.#waited)
+    state.wantsEnded = (beginTime, status) => history.wants(beginTime, status, this.#waited, this.#applying)
     return state
   }
 

@@ -8,6 +8,7 @@ import { type Effect, SessionEnded, StatusChanged } from '../../core/model/effec
 import type { Session } from '../../core/model/global-session.ts'
 import type { Input } from '../../core/model/inputs.ts'
 import { BranchNeededResult, type HomeMessage, homeMessages, LockRows } from '../../core/model/lock-messages.ts'
+import { labelsOf, traceIdIn } from '../../core/model/origin.ts'
 import type { State } from '../../core/state/state.ts'
 import { branchCount } from '../../core/step/branches.ts'
 import { causeOf } from '../../core/step/causes.ts'
@@ -17,7 +18,7 @@ import { XID_TAKEN } from '../../core/transactions/tm.ts'
 import type { BeginWait, BranchCall, LinkRequest } from '../../link/contract.ts'
 import type { Parent, Span, Values } from '../../telemetry/span.ts'
 import { Attribute, EventName, SpanKind, SpanName } from '../../telemetry/span-names.ts'
-import { traceIdOf } from '../../telemetry/trace-context.ts'
+import { traceIdOf } from '../../base/trace-context.ts'
 import { endRmCall, isLastAttempt, NOT_COMMITTED, type Tracing, traceTime } from '../../telemetry/tracing.ts'
 import { GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import { BranchRegister } from '../../wire/messages/index.ts'
@@ -358,6 +359,7 @@ export class LeaderTracing {
       .setAttribute(Attribute.Group, transactionServiceGroup)
       .setAttribute(Attribute.Status, statusName(status))
       .setAttribute(Attribute.Branches, Math.max(branchCount(session), notes?.calls.size ?? 0))
+      .setLabels(labelsOf(session))
     for (const [name, attributes, at] of notes?.events ?? []) span.addEvent(name, attributes, at)
     if (!notes) span.addEvent(EventName.Status, { [Attribute.Status]: statusName(status) }, since)
     if (!notes && beginTime < this.#since) span.addEvent(EventName.LeaderChanged, {}, this.#since)
@@ -447,7 +449,7 @@ function addCause(span: Span, session: Session, status: number): void {
 /** The fields of a log line about a transaction. */
 export function logFields({ fragment, sessions }: State, xid: string, traced: boolean): object {
   const origin = sessions.get(xid)?.origin ?? ''
-  return { xid, fragment, ...(traced && { trace_id: origin === '' ? traceIdOf(xid) : origin.slice(3, 35) }) }
+  return { xid, fragment, ...(traced && { trace_id: traceIdIn(origin) || traceIdOf(xid) }) }
 }
 
 const TIMEOUTS: ReadonlySet<number> = new Set([

@@ -1,5 +1,5 @@
 // The trace and span ids that every gateway and node derives from an XID without communication.
-import { NO_SPAN, NO_TRACE } from '../base/traceparent.ts'
+import { NO_SPAN, NO_TRACE } from './traceparent.ts'
 
 /** The hash of the XID in `hashed`, in four parts. It is cached because the same XID often follows. */
 const lanes = new Int32Array(4)

@@ -1,0 +1,25 @@
+// What a search has covered, in words.
+import type { Gap, Searched } from '../../../tc-core/link/operator.ts'
+import { localTime } from './views.ts'
+
+const GAPS: Readonly<Record<Gap['kind'], (from: string, to: string) => string>> = {
+  'commits-left-out': (from, to) => `The history has left out some ordinary commits from ${from} to ${to}.`,
+  'left-out': (from, to) => `The history may lack transactions of any outcome from ${from} to ${to}.`,
+  'commits-deleted': (_, to) => `The history has deleted ordinary commits up to ${to}.`,
+  deleted: (_, to) => `The history has deleted rollbacks and other unusual transactions up to ${to}.`,
+  unknown: (from, to) => `From ${from} to ${to}, an earlier release did not note whether it left out transactions.`,
+  'no-history': () => 'The history is off, so ended transactions cannot be found.',
+  java: () =>
+    'Java servers keep no history. The search covers their open transactions without rows, and the traces that gateways still have in memory.'
+}
+
+export const SEARCH_HINT =
+  'The search finds whole words. Of each branch, it sees the first 100 rows and 1,000 characters of the arguments. XA needs a label.'
+
+/** @param isComplete all fragments have answered */
+export function searchedText({ since, gaps }: Searched, isComplete: boolean): string[] {
+  const lines = gaps.map(({ kind, from = 0, to = 0 }) => GAPS[kind]?.(localTime(from), localTime(to)) ?? kind)
+  if (gaps.length === 0 && isComplete)
+    lines.push(since === null ? 'The history is empty.' : 'The history has left out nothing in that period.')
+  return since === null ? lines : [`Searched back to ${localTime(since)}.`, ...lines]
+}

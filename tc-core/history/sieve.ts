@@ -1,0 +1,75 @@
+// Picks the lines of a segment that may have the text of a search, so that only few are read as JSON. It must pass
+// every line in which TextSearch would find the text. It reads bytes as Latin-1, which needs no decoding.
+import type { TextSearch } from '../link/text-search.ts'
+import { traceIdOf } from '../base/trace-context.ts'
+
+const NEWLINE = 0x0a
+/** V8 needs a system call for each string that is much longer. */
+const SLICE_BYTES = 64 * 1024
+const XID = '"xid":"'
+
+/** The JSON of a client may have any other character as an escape, to whose backslash each nesting adds further ones. */
+function patternOf(character: string): string {
+  if (character < '\x80') return character
+  const forms = [...new Set([character, character.toLowerCase(), character.toUpperCase()])].flatMap((form) => [
+    Buffer.from(form).toString('latin1'),
+    form.replace(/./gs, (unit) => String.raw`\\{1,16}u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+  ])
+  return `(?:${forms.join('|')})`
+}
+
+/** Most numbers occur inside of times and ids. But the digit before a number may also be the end of an escape. */
+function patternOfWord(word: string): RegExp {
+  if (/^\d+$/.test(word)) return new RegExp(String.raw`${word}(?!\d)(?<=(?:\D|\\u....)${word})`, 'g')
+  return new RegExp([...word].map(patternOf).join(''), 'gi')
+}
+
+export class Sieve {
+  readonly #traceId: string
+  /** A line needs all of these. The first is likely the rarest. */
+  readonly #words: readonly RegExp[]
+
+  constructor({ text, traceId }: TextSearch) {
+    const words = ((traceId || text).match(/[\p{L}\p{N}]+/gu) ?? ['']).reverse()
+    this.#traceId = traceId
+    this.#words = words.sort((a, b) => Number(/\d/.test(b)) - Number(/\d/.test(a))).map(patternOfWord)
+  }
+
+  /** @param chunks the lines of a segment, divided anywhere */
+  async *lines(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
+    let rest = ''
+    for await (const chunk of chunks) {
+      for (let at = 0; at < chunk.length; ) {
+        // The rest of a divided line is read alone, because joining two strings copies both.
+        const end = chunk.indexOf(NEWLINE, rest === '' ? at + SLICE_BYTES : at) + 1 || chunk.length
+        const text = rest + chunk.toString('latin1', at, end)
+        const whole = text.lastIndexOf('\n') + 1
+        for (const line of this.#pick(text.slice(0, whole))) yield Buffer.from(line, 'latin1').toString()
+        rest = text.slice(whole)
+        at = end
+      }
+    }
+  }
+
+  *#pick(text: string): Generator<string> {
+    const first = this.#words[0]!
+    for (let start = 0; start < text.length; ) {
+      if (this.#traceId === '') {
+        first.lastIndex = start
+        const found = first.exec(text)
+        if (!found) return
+        start = text.lastIndexOf('\n', found.index) + 1
+      }
+      const line = text.slice(start, text.indexOf('\n', start))
+      if (this.#words.every((word) => line.search(word) >= 0) || this.#hasTrace(line)) yield line
+      start += line.length + 1
+    }
+  }
+
+  /** Without a traceparent from the client, the trace id follows from the XID, and is not in the line. */
+  #hasTrace(line: string): boolean {
+    if (this.#traceId === '') return false
+    const start = line.indexOf(XID) + XID.length
+    return traceIdOf(line.slice(start, line.indexOf('"', start))) === this.#traceId
+  }
+}
