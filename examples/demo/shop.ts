@@ -8,6 +8,10 @@ import { openStock } from './stock.ts'
 /** The two sales differ only in that `flash-sale` has a limit: see run.ts. */
 const ON_SALE = { clearance: 1, 'flash-sale': 2 }
 
+/** The number of the first order whose card is declined. */
+export const DECLINED_ORDER = 4711
+const DECLINED_TURN = 11
+
 /** The console shows the `code` of an error as the reason of the rollback. */
 class Declined extends Error {
   readonly statusCode = 402
@@ -58,34 +62,36 @@ export async function openShop(port: number): Promise<() => Promise<void>> {
   const stock = await openStock(port)
   const orders = await createClient({ applicationId: 'orders', servers, propagateTo: [points, payment, risk, stock] })
 
-  const checkout = (isDeclined: boolean) =>
-    orders.transaction({ name: 'checkout' }, async () => {
+  const checkout = (order: number, isDeclined: boolean) =>
+    orders.transaction({ name: 'checkout', labels: { order } }, async () => {
       await post(`${stock}/${anyProduct()}`)
       await post(risk)
       await post(isDeclined ? `${payment}/bad-card` : payment)
       await post(points)
     })
+  let sales = 0
   const buy = (name: keyof typeof ON_SALE) =>
-    orders.transaction({ name }, async () => {
+    orders.transaction({ name, labels: { order: `S${++sales}` } }, async () => {
       await post(`${stock}/${ON_SALE[name]}`)
       await work(180)
       await post(payment)
     })
   const rush = (name: keyof typeof ON_SALE) => Promise.all([buy(name), buy(name), buy(name)])
-  const refund = () =>
-    orders.transaction({ name: 'refund' }, async () => {
+  const refund = (order: number) =>
+    orders.transaction({ name: 'refund', labels: { order } }, async () => {
       await post(`${stock}/${anyProduct()}`)
       await post(payment)
     })
 
   let customers = 0
   return async () => {
+    const order = DECLINED_ORDER - DECLINED_TURN + customers
     const turn = customers++ % 24
     try {
       if (turn === 1) await rush('clearance')
       else if (turn === 13) await rush('flash-sale')
-      else if (turn % 4 === 2) await refund()
-      else await checkout(turn === 11)
+      else if (turn % 4 === 2) await refund(order - 2)
+      else await checkout(order, turn === DECLINED_TURN)
     } catch (error) {
       if (![402, 409].includes((error as Declined).statusCode)) console.error(String(error))
     }

@@ -3,8 +3,8 @@ import type { Clock } from '../../tc-core/base/runtime.ts'
 import { MemoryCounts } from '../../tc-core/counts/memory-counts.ts'
 import type { CountQuery, CountReport } from '../../tc-core/counts/report.ts'
 import { addService, countIn, type Outcome, outcomeOf } from '../../tc-core/counts/tally.ts'
-import { Attempts } from '../../tc-core/telemetry/attempts.ts'
 import type { CountedNames } from '../../tc-core/telemetry/counted-names.ts'
+import { EndedAttempts } from '../../tc-core/telemetry/ended-attempts.ts'
 import type { LabelTexts } from '../../tc-core/wire/labels.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { keyOf } from './unsampled.ts'
@@ -52,8 +52,7 @@ const DECIDED: Readonly<Record<number, Outcome | undefined>> = {
 }
 
 export class ServerCounts {
-  /** By application. */
-  readonly attempts = new Attempts()
+  readonly attempts = new EndedAttempts()
   readonly #names: CountedNames | null
   readonly #clock: Pick<Clock, 'now' | 'steady' | 'defer'>
   readonly #counts: MemoryCounts
@@ -104,13 +103,10 @@ export class ServerCounts {
   }
 
   #end(begun: Begun, outcome: Outcome, at: number | null): void {
-    const { xid, application, name, since, services, timeout, hasConflict } = begun
+    const { xid, application, name, since, services, timeout, hasConflict, reason } = begun
     const cause = hasConflict ? 'lock-conflicts' : at !== null && at - since >= timeout ? 'timeouts' : undefined
-    this.attempts.count(
-      application,
-      outcome === 'rolled-back' || (outcome === 'finished' && at !== null) ? cause : undefined,
-      xid
-    )
+    const isRolledBack = outcome === 'rolled-back' || (outcome === 'finished' && at !== null && cause !== undefined)
+    this.attempts.ended(application, name, isRolledBack ? { xid, cause, reason } : undefined)
     const slot = keyOf(xid) % SLOTS
     if (this.#slots[slot]?.xid === xid) this.#slots[slot] = undefined
     else this.#slow.delete(xid)

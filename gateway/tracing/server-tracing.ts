@@ -10,7 +10,7 @@ import { Attribute } from '../../tc-core/telemetry/span-names.ts'
 import { isFailure, MAX_NAME, shortened } from '../../tc-core/telemetry/trace-head.ts'
 import { type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
 import { type Failure, isLockConflict } from '../../tc-core/wire/failure.ts'
-import { MAX_LABELS } from '../../tc-core/wire/labels.ts'
+import { joinLabels } from '../../tc-core/wire/labels.ts'
 import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister, GlobalRollback } from '../../tc-core/wire/messages/index.ts'
 import type { Pending } from '../clients/pending.ts'
@@ -72,8 +72,7 @@ export class ServerTracing {
     const labels = labelsOf(pending)
     const begun = labels || pending.type === GlobalRollback.code ? this.counts.find(xid) : undefined
     if (begun) begun.reason ||= subjectOf(pending)
-    if (begun && labels)
-      begun.labels = Object.fromEntries(Object.entries({ ...begun.labels, ...labels }).slice(0, MAX_LABELS))
+    if (begun && labels) begun.labels = joinLabels(begun.labels, labels)
     const parent = this.#parentOf(pending, xid, false)
     if (!parent) return null
     return new RequestTrace(this.#tracing, pending, xid, parent, traceTime(), {

@@ -4,6 +4,7 @@ import { signedGet } from '../../gateway/http/signed-post.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'
 import type { OtherGateway } from '../../gateway/operations/clients.ts'
 import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
+import { judgeRollbacks } from '../problems/rollbacks.ts'
 import { type Facts, findProblems, isUsable, linkTroubles } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
 import type { ReportedProblem } from './problems.ts'
@@ -58,7 +59,7 @@ export class GatewaySource implements AlertSource {
     const isReported = isFound && (this.#hasReported || !this.#isCovered)
     const reason = isReported && troubles && !this.#hasReached ? troubles().join('; ') : linkTroubles(links)
     const findings = findProblems({ cutOff: isReported ? { name, reason } : null, ...facts?.() })
-    return { findings, isReporter: true, others: new Map() }
+    return { findings: judgeRollbacks(findings), isReporter: true, others: new Map() }
   }
 
   share(reported: readonly ReportedProblem[]): void {

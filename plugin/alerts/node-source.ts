@@ -9,6 +9,7 @@ import type { DatabaseUse } from '../../tc-core/replica/common/database-uses.ts'
 import type { Sentence } from '../problems/advice.ts'
 import { distinct, type Finding, readFindings } from '../problems/finding.ts'
 import { isKind } from '../problems/kinds.ts'
+import { judgeRollbacks } from '../problems/rollbacks.ts'
 import { areLedWithout, type Facts, findProblems, unlessRoom } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
 import type { ReportedProblem } from './problems.ts'
@@ -92,7 +93,11 @@ export class NodeSource implements AlertSource {
     const findings = [...all.flatMap((shared) => shared.findings), ...together]
     const others = new Map([...heard].map(([other, { told }]) => [other, told]))
     const open = status.fragments.filter(({ closed }) => !closed).length
-    return { findings: unlessRoom(distinct(findings), open), isReporter: this.#isReporter(name, heard), others }
+    return {
+      findings: unlessRoom(distinct(judgeRollbacks(findings)), open),
+      isReporter: this.#isReporter(name, heard),
+      others
+    }
   }
 
   #clusterFacts({ name: me, members, missingReplicas, stores }: ClusterNodeHealth, status: ClusterStatus): Facts {

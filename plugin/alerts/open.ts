@@ -8,6 +8,7 @@ import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { storeKindOf } from '../../tc-core/base/store-kinds.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
 import type { Attempts } from '../../tc-core/telemetry/attempts.ts'
+import type { EndedAttempts } from '../../tc-core/telemetry/ended-attempts.ts'
 import type { Backend } from '../backend/backend-port.ts'
 import type { Change } from '../backend/change.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
@@ -46,7 +47,7 @@ interface AlertsContext extends CertificateContext {
 
 interface NodeContext extends AlertsContext {
   readonly node: NodeSourceOptions['node']
-  readonly attempts: Attempts
+  readonly attempts: EndedAttempts
   readonly databases: DatabaseUses
   /** A gateway in the same process reports what they share. */
   readonly hasGateway: boolean
@@ -73,6 +74,7 @@ export async function nodeAlerts(scope: FastifyInstance, context: NodeContext): 
   const resources = watchResources(context, () => node.health.stores)
   const watchers = [
     watchCallers(context, context.attempts),
+    watchCallers(context, context.attempts.byName),
     ...(context.hasGateway ? [] : watchFiles(scope, name, resources))
   ]
   const source = new NodeSource({
@@ -140,7 +142,9 @@ async function watchAtGateway(context: GatewayContext): Promise<Watcher[]> {
     watchCallers(context, { take: takeUnexplained(gateway.metrics.overLimits) }),
     security.tls && watchCallers(context, security.tls.attempts, { refusals: 'tls' }),
     local && watchCallers(context, local.attempts),
+    local && watchCallers(context, local.attempts.byName),
     gateway.serverCounts && watchCallers(context, gateway.serverCounts.attempts, { 'lock-conflicts': 'java-rows' }),
+    gateway.serverCounts && watchCallers(context, gateway.serverCounts.attempts.byName),
     ...(await watchJavaServers(context))
   ].filter((watcher) => !!watcher)
 }

@@ -1,6 +1,7 @@
 // The problems of a coordinator in one process.
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
+import { judgeRollbacks } from '../problems/rollbacks.ts'
 import { type Facts, findProblems, unlessRoom } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
 import type { Resources } from './resources.ts'
@@ -34,7 +35,7 @@ export function processSource(
         databases: databases.recent(performance.now())
       })
       findings.push(...transactions.findings)
-      return { findings: unlessRoom(findings, replicas.length), isReporter: true, others: new Map() }
+      return { findings: unlessRoom(judgeRollbacks(findings), replicas.length), isReporter: true, others: new Map() }
     }
   }
 }

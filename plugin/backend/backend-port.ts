@@ -15,7 +15,7 @@ import type { GroupRecord } from '../../tc-core/link/group-state.ts'
 import type { MissingReplicas } from '../../tc-core/link/link-frames.ts'
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
-import type { Attempts } from '../../tc-core/telemetry/attempts.ts'
+import type { EndedAttempts } from '../../tc-core/telemetry/ended-attempts.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { Config } from '../config/config.ts'
 import type { HttpAddress } from '../http/http-address.ts'
@@ -70,7 +70,7 @@ export interface Backend {
   /** The node in this process; null if there is none. */
   readonly local: {
     readonly health: NodeHealth
-    readonly attempts: Attempts
+    readonly attempts: EndedAttempts
     readonly databases: DatabaseUses
   } | null
   /** The nodes in other processes. */

@@ -62,6 +62,12 @@ function transactions(xids: readonly string[], one: string, many: string): strin
   return xids.length === 1 ? `Transaction ${xids[0]} ${one}` : `${xids.length} transactions ${many}`
 }
 
+/** Our own reasons are clauses, whereas those of applications are mostly codes. */
+function because(reason: string, isOnly: boolean): string {
+  const isClause = /^(the|they|a row) |^\S+ (did not|answered) /.test(reason)
+  return reason && `, ${isOnly ? '' : 'most often '}because ${isClause ? '' : 'of '}${reason}`
+}
+
 const OUTAGES: Readonly<Record<StoreFailureKind, readonly [one: string, many: string, rest: string]>> = {
   data: ['has', 'have', 'the wrong data'],
   repair: ['is', 'are', 'being repaired after a failover'],
@@ -283,6 +289,19 @@ const KINDS = {
     advice:
       'If that is not intended, raise beginRate and beginBurst, the rate in the access file, or the limit in loadControl.',
     page: 'overview'
+  },
+  rollbacks: {
+    ...OF_CALLERS,
+    // A sale that is sold out looks the same as an outage.
+    severity: 'warning',
+    // A problem that names the cause may be found a little later.
+    openMs: 5_000,
+    title: (names) => `Nearly all transactions ${names.length > 1 ? `with ${names.length} names` : names[0]} roll back`,
+    detail: ({ name, count, total, reason, times }) =>
+      `${name}: ${count} of ${total} rolled back${because(String(reason), times === count)}`,
+    advice:
+      'If that is not intended, as in a sale that is sold out, check the service that the reason names, or else the log of the application. `tx list --ended` shows these transactions.',
+    page: 'traces'
   },
   registry: {
     ...WARNING,

@@ -57,7 +57,8 @@ function itemOf(code: Kind, group: readonly Finding[]): Problem {
     title: title(all, detail, values),
     detail: shownDetail(code, detail),
     advice: adviceOf(code, values),
-    page,
+    // The page Locks has only the coordinator's own locks.
+    page: values?.advice === 'database-locks' ? 'traces' : page,
     ...(values && { values })
   }
 }

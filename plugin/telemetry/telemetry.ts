@@ -24,6 +24,8 @@ const EXPORT_MS = 30_000
 const DIAG_MS = 10_000
 /** A message of the SDK may quote a whole answer of the collector. */
 const MAX_DIAG = 4_000
+const NOT_HTTP =
+  'the collector does not answer in HTTP/1. If that is its gRPC port, usually 4317, use its HTTP port, usually 4318, or set OTEL_EXPORTER_OTLP_PROTOCOL=grpc. '
 /** How long a stop waits for the collector to accept the last spans (ms). */
 const SHUTDOWN_MS = 2_000
 /** The attributes of the process that are exported. Its arguments may hold secrets, and so may whatever the SDK adds later. */
@@ -65,9 +67,11 @@ export async function startSdk(
   const logLimit = new RateLimited(DIAG_MS)
   // The collector's reason for refusing a part of the spans is in the second argument.
   const warn = (...parts: unknown[]) =>
-    logLimit.pass(performance.now(), (held) =>
-      logger.warn({ held }, `OpenTelemetry: ${redacted(parts.join(' '), secrets).slice(0, MAX_DIAG)}`)
-    )
+    logLimit.pass(performance.now(), (held) => {
+      const text = redacted(parts.join(' '), secrets)
+      const hint = text.includes('Parse Error: Expected HTTP/') ? NOT_HTTP : ''
+      logger.warn({ held }, `OpenTelemetry: ${hint}${text.slice(0, MAX_DIAG)}`)
+    })
   const ignore = () => {}
   diag.setLogger({ error: warn, warn: warn, info: ignore, debug: ignore, verbose: ignore }, DiagLogLevel.WARN)
   const sdk = await import('./sdk.ts')

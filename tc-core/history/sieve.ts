@@ -1,7 +1,8 @@
 // Picks the lines of a segment that may have the text of a search, so that only few are read as JSON. It must pass
 // every line in which TextSearch would find the text. It reads bytes as Latin-1, which needs no decoding.
-import type { TextSearch } from '../link/text-search.ts'
+
 import { traceIdOf } from '../base/trace-context.ts'
+import type { TextSearch } from '../link/text-search.ts'
 
 const NEWLINE = 0x0a
 /** V8 needs a system call for each string that is much longer. */

@@ -6,15 +6,31 @@ export const FAILURE_KINDS = [
   'refusals',
   'throttled',
   'request-limit',
-  'backlog'
+  'backlog',
+  'rollbacks'
 ] as const
 export type FailureKind = (typeof FAILURE_KINDS)[number]
 
-export type Tried = { total: number } & { [Kind in FailureKind]?: { count: number; readonly example: string } }
+/** `reasons`: rollbacks by their reason. */
+export type Tried = { total: number; reasons?: Map<string, number> } & {
+  [Kind in FailureKind]?: { count: number; readonly example: string }
+}
 
 /** Further subjects are left out until the counts are taken. */
 export const MAX_SUBJECTS = 500
 const MAX_EXAMPLE = 300
+const MAX_REASONS = 16
+
+/** If there are too many, a new reason takes the place and the count of the rarest, so a frequent one always gets in. */
+export function addReason(reasons: Map<string, number>, reason: string, count: number): void {
+  let before = reasons.get(reason) ?? 0
+  if (before === 0 && reasons.size >= MAX_REASONS) {
+    const rarest = [...reasons].reduce((a, b) => (b[1] < a[1] ? b : a))
+    reasons.delete(rarest[0])
+    before = rarest[1]
+  }
+  reasons.set(reason, before + count)
+}
 
 export class Attempts {
   #counts = new Map<string, Tried>()
@@ -26,6 +42,7 @@ export class Attempts {
     if (!tried) this.#counts.set(subject, (tried = { total: 0 }))
     tried.total++
     if (failure) (tried[failure] ??= { count: 0, example: example.slice(0, MAX_EXAMPLE) }).count++
+    if (failure === 'rollbacks') addReason((tried.reasons ??= new Map()), example, 1)
   }
 
   take(): ReadonlyMap<string, Tried> {

@@ -68,7 +68,8 @@ export class SpanBuffer implements SpanSink {
     else head.dropped++
     let texts = xid.length + head.name.length
     for (const application of head.applications) texts += application.length + 16
-    const bytes = HEAD_BYTES + 2 * texts + part.blocks.length * (BLOCK + 16)
+    const labels = part.head.labels ? JSON.stringify(part.head.labels).length : 0
+    const bytes = HEAD_BYTES + 2 * (texts + labels) + part.blocks.length * (BLOCK + 16)
     this.bytes += bytes - part.bytes
     part.bytes = bytes
     if (this.bytes > this.#max || this.#parts.size > MAX_TRACES) this.#thin(end)

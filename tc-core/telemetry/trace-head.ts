@@ -1,9 +1,9 @@
 // What lists need of a trace. Each process notes it while spans end, so that nobody has to read spans to find a trace.
 
-import { type LabelTexts, labelsInAttributes } from '../wire/labels.ts'
+import { rootSpanIdOf } from '../base/trace-context.ts'
+import { joinLabels, type LabelTexts, labelsInAttributes } from '../wire/labels.ts'
 import type { Span } from './span.ts'
 import { Attribute, BEGIN, EventName, isRequest, isRmCall, RM_CALL, SpanName } from './span-names.ts'
-import { rootSpanIdOf } from '../base/trace-context.ts'
 
 export interface TraceHead {
   readonly xid: string
@@ -99,7 +99,7 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   head.reason ||= textOf(span, Attribute.CauseReason)
   if (isRequest(name) && span.attribute(Attribute.Resource)) head.isRefusedRow = error.startsWith('LockKeyConflict')
   const labels = labelsInAttributes(span.attributes)
-  if (labels) head.labels = isRoot ? { ...labels, ...head.labels } : { ...head.labels, ...labels }
+  if (labels) head.labels = joinLabels(head.labels, labels)
   if (isRoot) head.trace = span.context.traceId
   head.isRefused ||= error !== '' && name === BEGIN
   head.isHindered ||= error !== '' && isRmCall(name)
@@ -149,7 +149,7 @@ export function mergeHeads(a: TraceHead, b: TraceHead): TraceHead {
     hasErrors: a.hasErrors || b.hasErrors,
     reason: a.reason || b.reason,
     isRefusedRow: a.isRefusedRow || b.isRefusedRow,
-    ...((a.labels ?? b.labels) && { labels: { ...a.labels, ...b.labels } }),
+    ...((a.labels ?? b.labels) && { labels: joinLabels(a.labels, b.labels) }),
     trace: a.trace ?? b.trace,
     start: Math.min(a.start, b.start),
     last: Math.max(a.last, b.last),

@@ -4,6 +4,7 @@
 import type { Context, Span as SdkSpan, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api'
 import { lazy } from '../base/lazy.ts'
 import { systemRuntime, unixNow } from '../base/runtime.ts'
+import { randomSpanId, rankOf, rootSpanIdOf, traceIdOf } from '../base/trace-context.ts'
 import { isSampled, parseTraceparent } from '../base/traceparent.ts'
 import { parseClientId } from '../wire/client-id.ts'
 import { BranchStatus, branchStatusName, GlobalStatus } from '../wire/messages/codes.ts'
@@ -14,7 +15,6 @@ import { SharedLimit } from './shared-limit.ts'
 import { type Parent, Span } from './span.ts'
 import type { SpanBuffer } from './span-buffer.ts'
 import { Attribute, EventName, RM_CALL, SpanKind, SpanName } from './span-names.ts'
-import { randomSpanId, rankOf, rootSpanIdOf, traceIdOf } from '../base/trace-context.ts'
 
 /** The API has 50 modules, so it is loaded only if there is an SDK. This is its CommonJS build, which prom-client loads as well. */
 export const openTelemetry = lazy<typeof import('@opentelemetry/api')>(import.meta, '@opentelemetry/api')

@@ -33,6 +33,10 @@ export function parseLabels(text: string): LabelTexts | undefined {
   return labels.size > 0 ? Object.fromEntries(labels) : undefined
 }
 
+export function joinLabels(earlier: LabelTexts | undefined, later: LabelTexts | undefined): LabelTexts {
+  return Object.fromEntries(Object.entries({ ...earlier, ...later }).slice(0, MAX_LABELS))
+}
+
 export function writeLabels(w: Writer, labels: string): void {
   w.text(MARK + labels)
 }

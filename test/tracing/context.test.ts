@@ -2,8 +2,8 @@
 import test from 'ava'
 import { XidSource } from '../../gateway/routing/xid-source.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
-import { formatTraceparent, isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
 import { rootSpanIdOf, traceIdOf } from '../../tc-core/base/trace-context.ts'
+import { formatTraceparent, isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
 import { Tracing } from '../../tc-core/telemetry/tracing.ts'
 import { isTraced, timeOf, transactionId } from '../../tc-core/wire/xid.ts'
 

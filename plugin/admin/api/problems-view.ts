@@ -8,6 +8,7 @@ import { type Finding, found, readFindings, subjectsOf } from '../../problems/fi
 import { isKind, type Kind } from '../../problems/kinds.ts'
 import { listOf, type Problem } from '../../problems/list.ts'
 import { outageOf } from '../../problems/outage-kind.ts'
+import { withoutExplained } from '../../problems/rollbacks.ts'
 import { type Facts, findProblems, isUsable, linkTroubles, unlessRoom } from '../../problems/rules.ts'
 import type { ClusterAnswer } from './cluster-view.ts'
 import type { Status } from './status-view.ts'
@@ -36,10 +37,12 @@ export function problemsOf(answers: Answers, now: number): Problem[] {
   }
   const alerts = status?.alerts ?? []
   const later = alerts.filter(({ kind }) => !isKind(kind)).map(ofLaterVersion)
-  return [...listOf([...withoutOutdated(findings), ...unknownIn(answers, findings)]), ...later].map((problem) => {
-    const since = alerts.find(({ kind }) => kind === problem.code)?.since
-    return since === undefined ? problem : { ...problem, since }
-  })
+  return [...listOf([...withoutExplained(withoutOutdated(findings)), ...unknownIn(answers, findings)]), ...later].map(
+    (problem) => {
+      const since = alerts.find(({ kind }) => kind === problem.code)?.since
+      return since === undefined ? problem : { ...problem, since }
+    }
+  )
 }
 
 /** The alert that a store is nearly full stays open when it is full, and the same holds for a limit. */

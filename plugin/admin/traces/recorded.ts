@@ -1,11 +1,11 @@
 // Makes a trace from what a leader or the history knows of a transaction. Its events become spans, except where a
 // process still has the real span, which is more exact and has our own hops below it.
 import type { Begun } from '../../../gateway/tracing/server-counts.ts'
+import { rootSpanIdOf, traceIdOf } from '../../../tc-core/base/trace-context.ts'
 import { FIRST_ATTEMPTS } from '../../../tc-core/base/traced-attempts.ts'
 import type { BranchDetail, Timeline, TransactionEvent } from '../../../tc-core/link/operator.ts'
 import type { Values } from '../../../tc-core/telemetry/span.ts'
 import { Attribute, EventName, REGISTER, RM_CALL, SpanKind, SpanName } from '../../../tc-core/telemetry/span-names.ts'
-import { rootSpanIdOf, traceIdOf } from '../../../tc-core/base/trace-context.ts'
 import { newHead, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
 import { parseClientId } from '../../../tc-core/wire/client-id.ts'
 import { labelAttributes } from '../../../tc-core/wire/labels.ts'

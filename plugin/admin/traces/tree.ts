@@ -1,6 +1,7 @@
 // Puts the spans of a trace into one tree, on one clock, with a place for each span that must have existed.
-import { Attribute, isRequest, isRmCall, SpanKind, SpanName } from '../../../tc-core/telemetry/span-names.ts'
+
 import { rootSpanIdOf } from '../../../tc-core/base/trace-context.ts'
+import { Attribute, isRequest, isRmCall, SpanKind, SpanName } from '../../../tc-core/telemetry/span-names.ts'
 import { durationOf } from '../../../tc-core/telemetry/trace-head.ts'
 import type { ProcessSpan, Trace } from './gather.ts'
 

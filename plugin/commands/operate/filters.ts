@@ -46,7 +46,7 @@ const FILTERS: Readonly<Partial<Record<Field, Filter>>> = {
     '--resource <TEXT>',
     'only transactions with a branch whose resource id (the name of its database or TCC action) contains this text'
   ],
-  row: ['--row <KEY>', 'only transactions that lock this row, given as a primary key or as "TABLE:KEY"'],
+  row: ['--row <KEY>', 'only transactions that lock this row in AT mode, given as a primary key or as "TABLE:KEY"'],
   from: [
     '--from <TIME>',
     'only transactions that began at or after this local time. Write "2026-05-31", "2026-05-31T14:00", or "2h" for two hours ago',

@@ -5,6 +5,7 @@ import { ClusterPage } from './pages/cluster.js'
 import { EventsPage } from './pages/events.js'
 import { LocksPage } from './pages/locks.js'
 import { OverviewPage } from './pages/overview.js'
+import { SearchPage } from './pages/search.js'
 import { TracePage } from './pages/trace.js'
 import { TracesPage } from './pages/traces.js'
 import { TransactionPage } from './pages/transaction.js'
@@ -13,6 +14,7 @@ import { Notice } from './parts/basic.js'
 import { html, valueTo } from './parts/html.js'
 import { KeyDialog } from './parts/key-dialog.js'
 import { LoginForm } from './parts/login-form.js'
+import { SearchBox } from './parts/search-box.js'
 import { loginWanted, logOut } from './server/login.js'
 import { settings } from './server/settings.js'
 import { link, route } from './state/route.js'
@@ -26,12 +28,14 @@ const PAGES = /** @type {const} */ ({
   locks: LocksPage,
   applications: ApplicationsPage,
   cluster: ClusterPage,
-  events: EventsPage
+  events: EventsPage,
+  search: SearchPage
 })
 
 /** @typedef {keyof typeof PAGES} PageName */
 
-const NAMES = /** @type {PageName[]} */ (Object.keys(PAGES))
+/** The search has its box instead of a link. */
+const NAMES = /** @type {PageName[]} */ (Object.keys(PAGES)).filter((name) => name !== 'search')
 
 /** @param {string} name */
 const isPage = (name) => Object.hasOwn(PAGES, name)
@@ -47,7 +51,8 @@ export function Shell() {
   // Screen readers read on from the new page, as after a real navigation.
   useEffect(() => {
     if (!isFirst.current) {
-      main.current?.focus({ preventScroll: true })
+      // Whoever is in the search box may want to correct the text.
+      if (!document.activeElement?.closest('.search')) main.current?.focus({ preventScroll: true })
       scrollTo(0, 0)
     }
     isFirst.current = false
@@ -90,6 +95,7 @@ function Header({ page }) {
           html`<a key=${name} href=${link(name)} aria-current=${name === page ? 'page' : undefined}>${t(`page.${name}`)}</a>`
       )}
     </nav>
+    ${loginWanted.value === null && html`<${SearchBox} />`}
     <div class="settings">
       <${User} />
       <select

@@ -14,7 +14,7 @@ import {
   ValueMissing,
   ValueTooLarge
 } from '../../storage/common/port.ts'
-import { Attempts } from '../../telemetry/attempts.ts'
+import { EndedAttempts } from '../../telemetry/ended-attempts.ts'
 import {
   Counters,
   counter,
@@ -146,8 +146,7 @@ export class NodeMetrics {
   #last: { readonly names: Names; readonly application: Application } | null = null
   #rotatedAt = 0
   readonly loadControl = new LoadControlMetrics()
-  /** Ended transactions, by application. */
-  readonly attempts = new Attempts()
+  readonly attempts = new EndedAttempts()
   readonly databases = new DatabaseUses()
   /** By the number of the store. */
   readonly #stores = new Map([[0, new StoreCalls()]])
@@ -199,13 +198,13 @@ export class NodeMetrics {
     }
   }
 
-  #countAttempt({ applicationId, xid, notes }: Session, status: number): void {
-    const cause = notes?.cause
-    if (cause ? cause.kind === 'timeout' : status === GlobalStatus.TimeoutRollbacked)
-      this.attempts.count(applicationId, 'timeouts', xid)
-    else if (cause?.kind === 'lock-conflict')
-      this.attempts.count(applicationId, 'lock-conflicts', `${xid} (${cause.row})`)
-    else this.attempts.count(applicationId)
+  #countAttempt({ applicationId, transactionName, xid, notes }: Session, status: number): void {
+    if (status !== GlobalStatus.Rollbacked && status !== GlobalStatus.TimeoutRollbacked)
+      return this.attempts.ended(applicationId, transactionName)
+    const { kind, row, reason } = notes?.cause ?? {}
+    const isTimeout = kind ? kind === 'timeout' : status === GlobalStatus.TimeoutRollbacked
+    const cause = isTimeout ? 'timeouts' : kind === 'lock-conflict' ? 'lock-conflicts' : undefined
+    this.attempts.ended(applicationId, transactionName, { xid, cause, row, reason })
   }
 
   /** A record was confirmed after `ms`, and released this many replies and calls. */

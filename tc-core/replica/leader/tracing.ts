@@ -2,6 +2,7 @@
 // not know about tracing: the spans are made from its inputs and outputs.
 
 import type { SpanContext } from '@opentelemetry/api'
+import { traceIdOf } from '../../base/trace-context.ts'
 import { FIRST_ATTEMPTS, isTracedAttempt } from '../../base/traced-attempts.ts'
 import { formatTraceparent, parseTraceparent } from '../../base/traceparent.ts'
 import { type Effect, SessionEnded, StatusChanged } from '../../core/model/effects.ts'
@@ -18,7 +19,6 @@ import { XID_TAKEN } from '../../core/transactions/tm.ts'
 import type { BeginWait, BranchCall, LinkRequest } from '../../link/contract.ts'
 import type { Parent, Span, Values } from '../../telemetry/span.ts'
 import { Attribute, EventName, SpanKind, SpanName } from '../../telemetry/span-names.ts'
-import { traceIdOf } from '../../base/trace-context.ts'
 import { endRmCall, isLastAttempt, NOT_COMMITTED, type Tracing, traceTime } from '../../telemetry/tracing.ts'
 import { GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import { BranchRegister } from '../../wire/messages/index.ts'

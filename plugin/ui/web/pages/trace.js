@@ -5,6 +5,7 @@ import { statusText } from '../model/sentences.js'
 import { exact, tracePath } from '../model/traces.js'
 import { Copy, Name, Notice, Time, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
+import { LabelsFact } from '../parts/labels.js'
 import { Timeline } from '../parts/timeline.js'
 import { useRequest } from '../parts/use-request.js'
 import { useTrace } from '../parts/use-trace.js'
@@ -45,6 +46,7 @@ export function TracePage({ xid }) {
     </div>
     <dl class="facts">
       <div><dt>XID</dt><dd><span class="mono whole">${visible(data.xid)}</span> <${Copy} text=${data.xid} label=${t('copy.xid')} /></dd></div>
+      <${LabelsFact} of=${data} />
       <div><dt>${t('column.application')}</dt><dd><${Name} text=${data.application} /></dd></div>
       <div><dt>${t('column.begun')}</dt><dd><${Time} at=${data.start} precise /></dd></div>
       <div><dt>${t('column.duration')}</dt><dd>${exact(data.ms)}</dd></div>

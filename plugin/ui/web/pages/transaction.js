@@ -9,6 +9,7 @@ import { Blocking } from '../parts/blocking.js'
 import { Branches } from '../parts/branches.js'
 import { Events } from '../parts/events.js'
 import { html } from '../parts/html.js'
+import { LabelsFact } from '../parts/labels.js'
 import { RepairGuide } from '../parts/repair-guide.js'
 import { Timeline } from '../parts/timeline.js'
 import { useTrace } from '../parts/use-trace.js'
@@ -16,7 +17,7 @@ import { transactionPath } from '../server/http.js'
 import { useData } from '../server/live.js'
 import { may } from '../server/login.js'
 import { traceLink } from '../server/settings.js'
-import { go, transactionLink } from '../state/route.js'
+import { go, searchLink, transactionLink } from '../state/route.js'
 import { now, serverTime } from '../state/state.js'
 import { duration, time } from '../texts/format.js'
 import { named, t, visible } from '../texts/text.js'
@@ -54,7 +55,7 @@ export function TransactionPage({ xid }) {
   const data = last !== null && isGone ? { ...last, stage: /** @type {const} */ ('ended'), actions: [] } : last
   if (data === null) {
     return html`<h1 class="whole mono">${visible(xid)}</h1>
-      ${isGone ? html`<p>${t('transaction.unknown')}</p><p><a href=${waterfallLink(xid)}>${t('trace.show')}</a></p>` : html`<${Trouble} of=${live} />`}
+      ${isGone ? html`<p>${t('transaction.unknown')}</p><p><a href=${waterfallLink(xid)}>${t('trace.show')}</a> · <a href=${searchLink(xid)}>${t('search.instead')}</a></p>` : html`<${Trouble} of=${live} />`}
       ${error === null && html`<p class="quiet" aria-busy="true">${t('loading')}</p>`}`
   }
   const finish = (/** @type {ActionName} */ action) => {
@@ -94,6 +95,7 @@ function Head({ of, until }) {
     </div>
     <dl class="facts">
       <div><dt>XID</dt><dd><span class="mono whole">${visible(xid)}</span> <${Copy} text=${xid} label=${t('copy.xid')} /></dd></div>
+      <${LabelsFact} of=${of} />
       <div><dt>${t('column.application')}</dt><dd><${Name} text=${application} /></dd></div>
       <div><dt>${t('column.group')}</dt><dd><${Name} text=${group} /></dd></div>
       <div><dt>${t('column.begun')}</dt><dd><${Time} at=${begun} /></dd></div>

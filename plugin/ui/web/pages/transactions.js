@@ -6,7 +6,7 @@ import { Filter } from '../parts/filter.js'
 import { html } from '../parts/html.js'
 import { filterOf, ManyDialog } from '../parts/many-dialog.js'
 import { Table } from '../parts/table.js'
-import { chooseColumns, chosenColumns, transactionColumns } from '../parts/transaction-columns.js'
+import { chooseColumns, chosenColumns, shownColumns, transactionColumns } from '../parts/transaction-columns.js'
 import { useData } from '../server/live.js'
 import { may } from '../server/login.js'
 import { go, link, route } from '../state/route.js'
@@ -89,7 +89,7 @@ export function TransactionsPage() {
     <div ref=${list}>
       <${Table}
         label=${t('page.transactions')}
-        columns=${columns.filter(({ key }) => names.includes(key))}
+        columns=${shownColumns(columns, names, data?.items)}
         rows=${data?.items ?? null}
         keyOf=${(/** @type {TransactionSummary} */ { xid }) => xid}
         toneOf=${toneOf}

@@ -20,9 +20,9 @@ export function Name({ text, whole = false, mono = false }) {
   return html`<bdi class=${`name${whole ? ' whole' : ''}${mono ? ' mono' : ''}`} title=${whole ? undefined : shown}>${shown}</bdi>`
 }
 
-/** @param {{ xid: string }} props */
-export function Xid({ xid }) {
-  return html`<a class="mono xid" href=${transactionLink(xid)} title=${visible(xid)}><bdi dir="ltr">${visible(xid)}</bdi></a>`
+/** @param {{ xid: string, href?: string }} props */
+export function Xid({ xid, href = transactionLink(xid) }) {
+  return html`<a class="mono xid" href=${href} title=${visible(xid)}><bdi dir="ltr">${visible(xid)}</bdi></a>`
 }
 
 const XID = /([\w.-]+:\d{1,5}:-?\d{6,19})\b/

@@ -7,6 +7,7 @@ import { fromServer } from '../texts/server-text.js'
 import { t } from '../texts/text.js'
 import { Age, Name, Status, Time, Xid } from './basic.js'
 import { html } from './html.js'
+import { Labels, labelTexts } from './labels.js'
 
 /**
  * @import { TransactionSummary } from '../../../../tc-core/link/operator.ts'
@@ -99,11 +100,27 @@ export function transactionColumns(until) {
       kind: 'wide',
       cell: (row) => html`<div class="brief"><${Name} text=${fromServer(row.trouble) || causeText(row)} whole /></div>`,
       raw: (row) => row.trouble || causeText(row)
+    },
+    {
+      key: 'labels',
+      label: t('column.labels'),
+      cell: (row) => html`<${Labels} of=${row} />`,
+      raw: (row) => labelTexts(row).join('\n')
     }
   ]
 }
 
-const USUAL = ['status', 'xid', 'name', 'application', 'begun', 'duration', 'attempts', 'note']
+/**
+ * The chosen columns. That of the labels only takes room if there are any.
+ * @param {readonly TransactionColumn[]} columns
+ * @param {readonly string[]} names
+ * @param {readonly TransactionSummary[]} [rows]
+ */
+export function shownColumns(columns, names, rows = []) {
+  return columns.filter(({ key }) => names.includes(key) && (key !== 'labels' || rows.some(({ labels }) => labels)))
+}
+
+const USUAL = ['status', 'xid', 'name', 'application', 'begun', 'duration', 'attempts', 'note', 'labels']
 
 /** @returns {readonly string[]} */
 export function chosenColumns() {

@@ -12,7 +12,8 @@ const MAX_WAITING = 10
 /** @param {{ of: LockDetail }} props */
 export function Waiting({ of: { waiting, refusals = 0 } }) {
   const [last] = waiting
-  if (!last) return html`<span class="quiet">–</span>`
+  if (!last)
+    return html`<span class="quiet">${refusals > 0 ? t('locks.gaveUp', { count: refusals, number: count(refusals) }) : '–'}</span>`
   const list = html`<ul class="waiting">
     ${waiting.map(({ xid, at, count: times }) => html`<li key=${xid}><${Xid} xid=${xid} /> ${refused(times, at)}</li>`)}
   </ul>`

@@ -40,6 +40,9 @@ export function link(page, query = {}) {
   return `#/${page}${used.length === 0 ? '' : `?${new URLSearchParams(used)}`}`
 }
 
+/** @param {string} text */
+export const searchLink = (text) => link('search', { q: text })
+
 /** @param {string} xid */
 export function transactionLink(xid) {
   return link(`transactions/${encodeURIComponent(xid)}`)

@@ -1,9 +1,11 @@
 // All texts of the pages in English. texts/names-en.js has the names of statuses, events and actions.
 import { names } from './names-en.js'
+import { search } from './search-en.js'
 import { traces } from './traces-en.js'
 
 export const en = {
   ...names,
+  ...search,
   ...traces,
 
   'unit.ms': '{n} ms',
@@ -153,7 +155,7 @@ export const en = {
   'filter.application': 'Application',
   'filter.group': 'Group',
   'filter.resource': 'Resource',
-  'filter.row': 'Row (key or table:key)',
+  'filter.row': 'AT row (key or table:key)',
   'filter.olderThan': 'Older than',
   'filter.from': 'Started after',
   'filter.to': 'Started before',
@@ -319,6 +321,7 @@ export const en = {
   'locks.first': 'Showing the first {count}.',
   'locks.none': 'No locked rows.',
   'locks.free': 'No locked rows match the filter.',
+  'locks.gaveUp': 'Nobody now, after {number} {count|conflict|conflicts}',
   'locks.refused': '{number} {count|conflict|conflicts}, last {time} ago',
 
   resources: 'Resources',
@@ -419,6 +422,9 @@ export const en = {
   'server.node': 'node {name}',
   'server.process': 'process {name}',
   'server.database': 'database {name}',
+  'server.named': '"{name}" of {application}',
+  'server.timedOut': 'they timed out',
+  'server.rowLocked': 'a row was locked',
   'server.application': 'application {name}',
   'server.theStore': 'store',
   'server.numberedStore': 'store {number}',

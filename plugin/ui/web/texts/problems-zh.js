@@ -68,6 +68,10 @@ export const PROBLEMS_ZH = {
     '占 {percent} %，例如 {example}',
     '全局锁页面会显示这些行及其持有者。请缩短这些事务，或用 loadControl 选项让它们排队。'
   ],
+  rollbacks: [
+    '{name}：{total} 个事务中有 {count} 个回滚，最常见的原因：{reason}',
+    '如果这不是预期的情况（例如商品售罄），请检查原因中提到的服务，或查看应用的日志。`tx list --ended` 会列出这些事务。'
+  ],
   refusals: [
     '占 {percent} %，例如 {example}',
     '调用方会收到这个错误。请在错误参考中查找它。如果它来自 Java 服务端，请检查该服务端的日志和数据库。'
@@ -149,5 +153,7 @@ export const ADVICE_ZH = {
   'java-left':
     '尚未从这些 Java 服务端迁出的分组无法得到服务。请启动这些服务端，或检查网络和 upstream 选项。永久停止它们之前，请用它们的 URL 运行 fastify-seata move。',
   tls: 'Seata 的 Java 和 Go 客户端需要 TLS 隧道。请为服务配置隧道（验证客户端时还需要证书），或把 tlsClients 设为 optional。',
+  'database-locks':
+    '这些锁在数据库中，协调器不会列出。请找出持有锁的会话或已准备的事务：PostgreSQL 查看 pg_stat_activity 和 pg_prepared_xacts，MySQL 使用 sys.innodb_lock_waits 和 XA RECOVER。如果许多事务争用同一行，请用 loadControl 选项让它们排队。',
   'java-rows': '服务的日志会指出是哪些行。请缩短持有这些行的事务，或使用 loadControl 选项。'
 }

@@ -1,10 +1,12 @@
 // All texts of the pages in Chinese, with the terms of Seata's Chinese documentation.
 import { names } from './names-zh.js'
+import { search } from './search-zh.js'
 import { traces } from './traces-zh.js'
 
 /** @type {Record<keyof typeof import('./en.js').en, string>} */
 export const zh = {
   ...names,
+  ...search,
   ...traces,
 
   'unit.ms': '{n} 毫秒',
@@ -151,7 +153,7 @@ export const zh = {
   'filter.application': '应用',
   'filter.group': '事务分组',
   'filter.resource': '资源',
-  'filter.row': '行（主键或 表:主键）',
+  'filter.row': 'AT 行（主键或 表:主键）',
   'filter.olderThan': '持续超过',
   'filter.from': '开始时间晚于',
   'filter.to': '开始时间早于',
@@ -312,6 +314,7 @@ export const zh = {
   'locks.first': '显示前 {count} 行。',
   'locks.none': '没有锁定的行。',
   'locks.free': '没有符合条件的锁。',
+  'locks.gaveUp': '当前无等待，此前拒绝 {number} 次',
   'locks.refused': '被拒绝 {number} 次，最近一次在 {time}前',
 
   resources: '资源',
@@ -409,6 +412,9 @@ export const zh = {
   'server.node': '节点 {name}',
   'server.process': '进程 {name}',
   'server.database': '数据库 {name}',
+  'server.named': '{application} 的“{name}”',
+  'server.timedOut': '事务超时',
+  'server.rowLocked': '行被锁定',
   'server.application': '应用 {name}',
   'server.theStore': '存储',
   'server.numberedStore': '存储 {number}',

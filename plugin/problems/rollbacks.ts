@@ -1,0 +1,54 @@
+// Decides whether the rollbacks of a name are a problem. Each leader sees only a part of them, so this needs the
+// findings of all.
+import { addReason } from '../../tc-core/telemetry/attempts.ts'
+import { isDatabaseLock, OWN_REASONS } from '../../tc-core/telemetry/ended-attempts.ts'
+import { type Finding, found, hidesOthers } from './finding.ts'
+import type { Kind } from './kinds.ts'
+
+/** Fewer may be a customer who tries a declined card again and again. */
+export const MIN_ROLLBACKS = 20
+const REFUSALS: readonly Kind[] = ['backlog', 'refusals', 'request-limit', 'limit-reached', 'upstream', 'no-nodes']
+/** How a request that the coordinator has refused shows in a reason. Java services give none, or answer with a 5xx. */
+const MAY_BE_REFUSAL = /^$|SEATA_|(?:HTTP|answered) 5\d\d/
+
+export interface Rollbacks {
+  count: number
+  total: number
+  readonly reasons: Map<string, number>
+}
+
+export function foundRollbacks(application: string, name: string, { count, total, reasons }: Rollbacks): Finding {
+  const [reason, times] = [...reasons].reduce((a, b) => (b[1] > a[1] ? b : a))
+  return found('rollbacks', `"${name}" of ${application}`, { application, name, count, total, reason, times })
+}
+
+/** Adds up the findings of each name, and keeps those that are a problem of their own. */
+export function judgeRollbacks(findings: readonly Finding[]): Finding[] {
+  const parts = findings.filter(({ kind, values }) => kind === 'rollbacks' && values)
+  const sums = [...Map.groupBy(parts, ({ subject }) => subject).values()].flatMap((same) => {
+    const sum: Rollbacks = { count: 0, total: 0, reasons: new Map() }
+    for (const { values = {} } of same) {
+      sum.count += Number(values.count)
+      sum.total += Number(values.total)
+      addReason(sum.reasons, String(values.reason), Number(values.times))
+    }
+    const { application, name } = same[0]!.values!
+    return sum.count >= MIN_ROLLBACKS ? foundRollbacks(String(application), String(name), sum) : []
+  })
+  return withoutExplained([...findings.filter(({ kind }) => kind !== 'rollbacks'), ...sums])
+}
+
+/** Leaves out the rollbacks whose cause another finding names. */
+export function withoutExplained(findings: readonly Finding[]): Finding[] {
+  return findings.filter((one) => one.kind !== 'rollbacks' || !findings.some((other) => explains(other, one)))
+}
+
+function explains(other: Finding, { values = {} }: Finding): boolean {
+  const { kind, subject } = other
+  const reason = String(values.reason)
+  if (kind === 'blocking') return reason === OWN_REASONS['lock-conflicts']
+  if (kind !== 'timeouts' && kind !== 'lock-conflicts')
+    return hidesOthers(other) || (REFUSALS.includes(kind) && MAY_BE_REFUSAL.test(reason))
+  const isSameCause = reason === OWN_REASONS[kind] || (kind === 'lock-conflicts' && isDatabaseLock(reason))
+  return isSameCause && subject === `application ${values.application}`
+}

@@ -1,0 +1,94 @@
+// The results of a search, and what it has covered. The text is in the address, so it can be sent to others.
+import { waterfallLink } from '../model/traces.js'
+import { Incomplete, Name, Notice, Trouble, toneOf, Xid } from '../parts/basic.js'
+import { ExportMenu } from '../parts/export-menu.js'
+import { html } from '../parts/html.js'
+import { repeats } from '../parts/search-box.js'
+import { Table } from '../parts/table.js'
+import { shownColumns, transactionColumns } from '../parts/transaction-columns.js'
+import { useSearch } from '../server/search.js'
+import { route } from '../state/route.js'
+import { count, time } from '../texts/format.js'
+import { named, t, visible } from '../texts/text.js'
+
+/** @import { TransactionSummary } from '../../../../tc-core/link/operator.ts' */
+
+/** Always with the date. @param {number} [at] */
+const dated = (at = 0) => time(at, { today: 0 })
+
+export function SearchPage() {
+  const text = route.value.query.get('q')?.trim() ?? ''
+  return html`
+    <div class="title"><h1>${t('page.search')}${text !== '' && html`: <${Name} text=${text} whole />`}</h1></div>
+    ${text === '' ? html`<p class="quiet">${t('search.hint')}</p>` : html`<${Results} key=${`${repeats.value} ${text}`} text=${text} />`}
+  `
+}
+
+/** @param {{ text: string }} props */
+function Results({ text }) {
+  const { data, error, busy, goOn } = useSearch(text)
+  const { items = [], next, searched: { since = null, gaps = [] } = {} } = data ?? {}
+  const isWhole = data?.unavailable.length === 0 && !data.reasons?.length && gaps.length === 0
+  const sentences = [
+    items.length > 0 && t('search.found', { count: items.length, number: count(items.length) }),
+    since !== null && t('search.since', { time: dated(since) }),
+    busy ? t('search.running') : isWhole && t(since === null ? 'search.empty' : 'search.whole')
+  ]
+  return html`
+    <${Trouble} of=${{ error, at: 0, reload: goOn }} />
+    <${Incomplete} of=${data} />
+    <div class="tools">
+      <span class="grow quiet" role="status">${sentences.filter(Boolean).join(' ')}</span>
+      ${items.length > 0 && html`<${ExportMenu} query=${new URLSearchParams({ search: text })} />`}
+    </div>
+    <${Table}
+      label=${t('page.transactions')}
+      columns=${columnsOf(items)}
+      rows=${data && items}
+      keyOf=${(/** @type {TransactionSummary} */ { xid }) => xid}
+      toneOf=${toneOf}
+      busy=${busy && items.length === 0}
+      empty=${t(isWhole && !next ? 'search.none' : 'search.unsure')}
+    />
+    ${next && html`<div class="pages"><button type="button" aria-disabled=${busy} onClick=${() => busy || goOn()}>${t('search.more')}</button></div>`}
+    ${
+      gaps.length > 0 &&
+      html`<${Notice} tone=${items.length > 0 ? 'info' : 'warn'}>
+        ${gaps.map(({ kind, from, to }) => html`<div>${t(`gap.${kind}`, { from: dated(from), to: dated(to) })}</div>`)}
+      <//>`
+    }
+    ${data && !busy && items.length === 0 && html`<p class="quiet">${t('search.hint')}</p>`}
+  `
+}
+
+/**
+ * @param {readonly TransactionSummary[]} rows
+ * @returns {import('../parts/table.js').Column<TransactionSummary>[]}
+ */
+function columnsOf(rows) {
+  const usual = (/** @type {string[]} */ ...names) => shownColumns(transactionColumns(), names, rows)
+  return [
+    ...usual('status'),
+    {
+      key: 'xid',
+      label: t('column.xid'),
+      kind: 'id',
+      // Java servers forget a transaction at its end, and only its trace is left.
+      cell: ({ xid, server, ended }) =>
+        html`<${Xid} xid=${xid} href=${server && ended ? waterfallLink(xid) : undefined} />`
+    },
+    { key: 'match', label: t('column.match'), cell: foundIn },
+    ...usual('name', 'application', 'begun', 'note', 'labels')
+  ]
+}
+
+/** @param {TransactionSummary} row */
+function foundIn({ match }) {
+  if (!match) return ''
+  const { field, text, start, end, resource } = match
+  const [before, hit, after] = [text.slice(0, start), text.slice(start, end), text.slice(end)].map(visible)
+  return html`<div class="match">
+    <bdi class="whole">${before}<mark>${hit}</mark>${after}</bdi>
+    <div class="quiet small-text"><${Name} text=${[named('match', field), resource].filter(Boolean).join(' · ')} /></div>
+  </div>`
+}

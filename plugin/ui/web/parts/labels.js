@@ -1,0 +1,22 @@
+// The labels of a transaction. Each leads to all transactions that have it.
+import { searchLink } from '../state/route.js'
+import { t } from '../texts/text.js'
+import { Name } from './basic.js'
+import { html } from './html.js'
+
+/** @typedef {Pick<import('../../../../tc-core/link/operator.ts').TransactionSummary, 'labels'>} Labelled */
+
+/** @param {Labelled} of */
+export const labelTexts = ({ labels = {} }) => Object.entries(labels).map(([name, value]) => `${name}=${value}`)
+
+/** @param {{ of: Labelled }} props */
+export function Labels({ of }) {
+  return html`<span class="labels">
+    ${labelTexts(of).map((text) => html`<a key=${text} href=${searchLink(text)}><${Name} text=${text} /></a>`)}
+  </span>`
+}
+
+/** For a list of facts. @param {{ of: Labelled }} props */
+export function LabelsFact({ of }) {
+  return of.labels ? html`<div><dt>${t('column.labels')}</dt><dd><${Labels} of=${of} /></dd></div>` : null
+}

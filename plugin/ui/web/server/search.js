@@ -1,0 +1,59 @@
+// Runs a search. The server answers after a second or two, and says where to go on.
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { Failure, get } from './http.js'
+
+/**
+ * @import { PAGE } from '../../../../gateway/operations/operations.ts'
+ * @typedef {import('../../../../tc-core/base/json-schema.ts').TypeOf<typeof PAGE>} Page
+ */
+
+/** After so many results or requests, the user decides whether to go on. */
+const RESULTS = 100
+const REQUESTS = 20
+
+/** @param {string} text */
+export function useSearch(text) {
+  const [data, setData] = useState(/** @type {Page | null} */ (null))
+  const [error, setError] = useState(/** @type {Failure | null} */ (null))
+  const [busy, setBusy] = useState(true)
+  const running = useRef(/** @type {AbortController | null} */ (null))
+  const goOn = async () => {
+    running.current?.abort()
+    const { signal } = (running.current = new AbortController())
+    setBusy(true)
+    setError(null)
+    try {
+      let all = data
+      for (let i = 0, left = RESULTS; i < REQUESTS && left > 0 && all?.next !== null; i++) {
+        const query = new URLSearchParams({ search: text, limit: String(left), ...(all?.next && { after: all.next }) })
+        const page = /** @type {Page} */ (await get(`api/v1/transactions?${query}`, signal))
+        left -= page.items.length
+        setData((all = all ? joined(all, page) : page))
+      }
+    } catch (problem) {
+      if (signal.aborted) return
+      setError(problem instanceof Failure ? problem : new Failure(0, String(problem)))
+    }
+    setBusy(false)
+  }
+  useEffect(() => {
+    goOn()
+    return () => running.current?.abort()
+  }, [])
+  return { data, error, busy, goOn }
+}
+
+/**
+ * A later page does not make up for a fragment that was unavailable.
+ * @param {Page} before
+ * @param {Page} page
+ * @returns {Page}
+ */
+function joined(before, page) {
+  return {
+    ...page,
+    items: [...before.items, ...page.items],
+    unavailable: [...new Set([...before.unavailable, ...page.unavailable])],
+    reasons: [...new Set([...(before.reasons ?? []), ...(page.reasons ?? [])])]
+  }
+}

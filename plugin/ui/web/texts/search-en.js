@@ -1,0 +1,33 @@
+// The texts of the search, in English.
+export const search = {
+  'page.search': 'Search',
+  'search.box': 'Order number, XID, trace id',
+  'search.found': '{number} {count|transaction|transactions} found.',
+  'search.running': 'Searching…',
+  'search.none': 'No transaction has this text.',
+  'search.unsure': 'Not found in the transactions that were searched.',
+  'search.since': 'Searched back to {time}.',
+  'search.whole': 'The history has left out nothing in that period.',
+  'search.empty': 'The history is empty.',
+  'search.more': 'Search further back',
+  'search.hint':
+    'The search finds an XID, a trace id, or whole words of a label, row key, argument, name or reason. Of each branch, it sees the first 100 rows and 1,000 characters of the arguments. XA needs a label.',
+  'search.instead': 'Search for this text',
+  'column.match': 'Found in',
+  'column.labels': 'Labels',
+  'match.xid': 'XID',
+  'match.trace': 'Trace id',
+  'match.label': 'Label',
+  'match.row': 'Row',
+  'match.argument': 'Argument',
+  'match.name': 'Name',
+  'match.reason': 'Reason',
+  'gap.commits-left-out': 'The history has left out some ordinary commits from {from} to {to}.',
+  'gap.left-out': 'The history may lack transactions of any outcome from {from} to {to}.',
+  'gap.commits-deleted': 'The history has deleted ordinary commits up to {to}.',
+  'gap.deleted': 'The history has deleted rollbacks and other unusual transactions up to {to}.',
+  'gap.unknown': 'From {from} to {to}, an earlier release did not note whether it left out transactions.',
+  'gap.no-history': 'The history is off, so ended transactions cannot be found.',
+  'gap.java':
+    'Java servers keep no history. The search covers their open transactions without rows, and the traces that gateways still have in memory.'
+}

@@ -1,0 +1,34 @@
+// The texts of the search, in Chinese.
+
+/** @type {typeof import('./search-en.js').search} */
+export const search = {
+  'page.search': '搜索',
+  'search.box': '订单号、XID、Trace ID',
+  'search.found': '找到 {number} 个事务。',
+  'search.running': '正在搜索…',
+  'search.none': '没有事务包含该文本。',
+  'search.unsure': '在已搜索的事务中未找到。',
+  'search.since': '已向前搜索至 {time}。',
+  'search.whole': '这段时间的历史记录没有遗漏。',
+  'search.empty': '历史记录为空。',
+  'search.more': '继续向前搜索',
+  'search.hint':
+    '可以搜索 XID、Trace ID，或标签、行主键、参数、名称、原因中的完整单词。每个分支只搜索前 100 行和参数的前 1,000 个字符。XA 事务需要标签。',
+  'search.instead': '搜索该文本',
+  'column.match': '匹配位置',
+  'column.labels': '标签',
+  'match.xid': 'XID',
+  'match.trace': 'Trace ID',
+  'match.label': '标签',
+  'match.row': '行',
+  'match.argument': '参数',
+  'match.name': '名称',
+  'match.reason': '原因',
+  'gap.commits-left-out': '从 {from} 到 {to}，历史记录略去了部分正常提交的事务。',
+  'gap.left-out': '从 {from} 到 {to}，历史记录可能缺少任何结果的事务。',
+  'gap.commits-deleted': '历史记录已删除 {to} 之前正常提交的事务。',
+  'gap.deleted': '历史记录已删除 {to} 之前的回滚和其他异常事务。',
+  'gap.unknown': '从 {from} 到 {to}，旧版本没有记录是否略去了事务。',
+  'gap.no-history': '历史记录已关闭，因此找不到已结束的事务。',
+  'gap.java': 'Java 服务器不保存历史记录。搜索范围是其未结束的事务（不含行），以及网关内存中仍保留的链路。'
+}
