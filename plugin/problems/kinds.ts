@@ -63,7 +63,8 @@ function transactions(xids: readonly string[], one: string, many: string): strin
 }
 
 /** Our own reasons are clauses, whereas those of applications are mostly codes. */
-function because(reason: string, isOnly: boolean): string {
+function because(given: string, isOnly: boolean): string {
+  const reason = given.replace(/^SEATA_CALL_FAILED: /, '')
   const isClause = /^(the|they|a row) |^\S+ (did not|answered) /.test(reason)
   return reason && `, ${isOnly ? '' : 'most often '}because ${isClause ? '' : 'of '}${reason}`
 }

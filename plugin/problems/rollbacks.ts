@@ -9,7 +9,7 @@ import type { Kind } from './kinds.ts'
 export const MIN_ROLLBACKS = 20
 const REFUSALS: readonly Kind[] = ['backlog', 'refusals', 'request-limit', 'limit-reached', 'upstream', 'no-nodes']
 /** How a request that the coordinator has refused shows in a reason. Java services give none, or answer with a 5xx. */
-const MAY_BE_REFUSAL = /^$|SEATA_|(?:HTTP|answered) 5\d\d/
+const MAY_BE_REFUSAL = /^$|SEATA_(?!CALL_FAILED)|(?:HTTP|answered) 5\d\d/
 
 export interface Rollbacks {
   count: number

@@ -11,6 +11,8 @@ import { Sieve } from './sieve.ts'
 
 /** Segments that are read at once. */
 const AT_ONCE = 4
+/** A search for a text lasts longer, so it leaves half of Node's threads to others. */
+const TEXT_AT_ONCE = 2
 /** Transactions that are read from JSON without a pause: less than a millisecond. */
 const SLICE = 64
 /** A begin usually reaches its leader within this time after its XID was made (ms). */
@@ -58,8 +60,8 @@ export async function search<T extends Cursor>(options: SearchOptions<T>): Promi
   while (next < rows.length && [...found.values()].filter(({ begun }) => begun > border).length <= limit) {
     // Each search has to get further than the one before, however little time there is.
     if ((clock.steady() >= until || bytes >= maxBytes) && border < first) break
-    const some = rows.slice(next, next + (options.text ? 1 : AT_ONCE))
-    if (options.text) await scanForText(some[0]!, options, found)
+    const some = rows.slice(next, next + (options.text ? TEXT_AT_ONCE : AT_ONCE))
+    if (options.text) await Promise.all(some.map((row) => scanForText(row, options, found)))
     else for (const lines of await read(some)) if (lines) await scan(lines, options, found)
     keepNewest(found, limit)
     next += some.length

@@ -29,10 +29,14 @@ export class Sieve {
   readonly #traceId: string
   /** A line needs all of these. The first is likely the rarest. */
   readonly #words: readonly RegExp[]
+  /** Digits have only one spelling, so bytes without them need not even become a string. */
+  readonly #digits: Buffer
 
   constructor({ text, traceId }: TextSearch) {
     const words = ((traceId || text).match(/[\p{L}\p{N}]+/gu) ?? ['']).reverse()
     this.#traceId = traceId
+    const numbers = (traceId === '' && text.match(/\d+/g)) || ['']
+    this.#digits = Buffer.from(numbers.findLast(({ length }) => length > 3) ?? numbers[0]!)
     this.#words = words.sort((a, b) => Number(/\d/.test(b)) - Number(/\d/.test(a))).map(patternOfWord)
   }
 
@@ -43,6 +47,8 @@ export class Sieve {
       for (let at = 0; at < chunk.length; ) {
         // The rest of a divided line is read alone, because joining two strings copies both.
         const end = chunk.indexOf(NEWLINE, rest === '' ? at + SLICE_BYTES : at) + 1 || chunk.length
+        const slice = chunk.subarray(at, end)
+        if (rest === '' && !slice.includes(this.#digits)) at += slice.lastIndexOf(NEWLINE) + 1
         const text = rest + chunk.toString('latin1', at, end)
         const whole = text.lastIndexOf('\n') + 1
         for (const line of this.#pick(text.slice(0, whole))) yield Buffer.from(line, 'latin1').toString()

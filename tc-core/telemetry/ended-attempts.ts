@@ -1,5 +1,6 @@
 // Counts ended transactions for the alerts: timeouts and lock conflicts by application, and all rollbacks by name.
 import { Attempts } from './attempts.ts'
+import { LOCK_TIMEOUTS } from '../wire/own-client.ts'
 
 /** The reasons of rollbacks whose cause the coordinator has seen itself. */
 export const OWN_REASONS = { timeouts: 'they timed out', 'lock-conflicts': 'a row was locked' } as const
@@ -7,7 +8,7 @@ const MAX_NAME = 200
 
 /** Whether a client's reason says that the database did not get a lock. In XA, the coordinator sees no locks itself. */
 export const isDatabaseLock = (reason: string): boolean =>
-  /\b(55P03|ER_LOCK_WAIT_TIMEOUT|ER_LOCK_NOWAIT)\b/.test(reason)
+  LOCK_TIMEOUTS.some((code) => reason.includes(String(code)))
 
 interface Rollback {
   readonly xid: string

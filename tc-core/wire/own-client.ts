@@ -17,6 +17,8 @@ export const OLDEST_FIRST = '-oldest-first'
 export const REASON = 'reason='
 /** Characters of that reason. */
 export const MAX_REASON = 120
+/** The codes with which PostgreSQL and MySQL give up waiting for a lock. The alerts look for them in reasons. */
+export const LOCK_TIMEOUTS: readonly unknown[] = ['55P03', 'ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_NOWAIT']
 
 /**
  * The `extraData` of a commit or status request may begin with this. The rest lists branch ids, with commas. If any other

@@ -61,7 +61,11 @@ const setting =
 const QUIET: readonly Incident[] = [
   { title: 'nothing happens', cause: callers({ perSecond: 0 }), seconds: 30, keepsLeaders: true },
   { title: 'many orders', cause: callers({ perSecond: 30 }), seconds: 30, keepsLeaders: true },
-  { title: 'all cards are declined', on: ['single', 'java'], cause: callers({ decision: 'rollback' }) },
+  {
+    title: 'a few cards are declined in a quiet shop',
+    on: ['single', 'java'],
+    cause: callers({ decision: 'rollback', perSecond: 1 / 10 })
+  },
   { title: 'each commit needs a retry', cause: callers({ stock: 'fails once' }), seconds: 30 },
   { title: 'a service is slow', cause: callers({ stockMs: 3_000 }), seconds: 30 },
   {
@@ -315,6 +319,12 @@ const OF_SERVICES: readonly Incident[] = [
       return () => callers({ perSecond: 1 / 60 })(site)
     },
     first: /^timeouts.*orders/
+  },
+  {
+    title: 'all orders roll back',
+    cause: callers({ decision: 'rollback' }),
+    first: /^rollbacks.*"order" of orders.*order: (\d+) of \1 rolled back/,
+    severity: 'warning'
   }
 ]
 

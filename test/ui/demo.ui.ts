@@ -47,6 +47,8 @@ test('the demo prints the address of its traces, which show its problems', async
     async () => /^(orders rolled back: CARD_\w+ in payment.*\n?)+$/.test((await listed()).join('\n')),
     'declined cards'
   )
+  await page.keyboard.type(`/${/search for (\d+)/.exec(output)![1]}\n`)
+  await page.getByRole('row', { name: /order=4711.*CARD_|CARD_.*order=4711/ }).waitFor()
   t.deepEqual(problems, [])
   await page.close()
 

@@ -1,6 +1,7 @@
 // What the client tells the coordinator about errors. An app may throw any value, so nothing here throws.
 import { inline } from '../../../tc-core/base/texts.ts'
 import { shownMessage } from '../../../tc-core/wire/shown-resource.ts'
+import { LOCK_TIMEOUTS } from '../../../tc-core/wire/own-client.ts'
 
 /** How far a chain of causes is followed. */
 const MAX_DEPTH = 4
@@ -35,6 +36,9 @@ const SQL_STATES: ReadonlyMap<unknown, string> = new Map([
   ['57014', 'query canceled']
 ])
 
+/** Where ORMs keep the error of the driver. */
+export const WRAPPED = ['cause', 'driverError', 'original', 'originalError', 'nativeError', 'meta', 'driverAdapterError']
+
 type Thrown = Partial<AggregateError> & { code?: unknown; statusCode?: unknown }
 
 const reasons = new WeakMap<object, string>()
@@ -58,16 +62,28 @@ function chainOf(error: unknown): Thrown[] {
 function namesOf(error: Thrown): string[] {
   const own = reasons.get(error)
   if (own) return [own]
-  const { code, statusCode } = error
+  const lockTimeout = lockTimeoutIn(error)
+  const { statusCode } = error
+  const code = lockTimeout ?? error.code
   // The `name` of any other object may be that of a person.
   const name = error.stack === undefined ? undefined : error.name
   const isName = (one: unknown): one is string => typeof one === 'string' && IDENTIFIER.test(one)
   // An app's own codes may look the same.
-  if ('severity' in error && SQL_STATES.has(code)) return [`${SQL_STATES.get(code)} (${code})`]
+  if ((lockTimeout || 'severity' in error) && SQL_STATES.has(code)) return [`${SQL_STATES.get(code)} (${code})`]
   if (isName(code)) return [code]
   const classes = [name, error.constructor?.name].filter(isName)
   const status = Number.isInteger(statusCode) ? [`HTTP ${statusCode}`] : []
   return [...classes, ...status, ...(Number.isInteger(code) ? [`code ${code}`] : [])]
+}
+
+/** The code of a lock timeout that an ORM has wrapped in an error of its own, whose name says little. */
+function lockTimeoutIn(error: unknown, depth = 0): unknown {
+  if (typeof error !== 'object' || error === null || depth > MAX_DEPTH) return undefined
+  const { code, originalCode = code } = error as Record<string, unknown>
+  if (depth > 0 && LOCK_TIMEOUTS.includes(originalCode)) return originalCode
+  // An app that gives its own error a cause has chosen the reason itself.
+  const places = depth > 0 || (error as Error).name === 'DriverAdapterError' ? WRAPPED : WRAPPED.filter((name) => name !== 'cause')
+  return places.map((name) => lockTimeoutIn(Reflect.get(error, name), depth + 1)).find(Boolean)
 }
 
 /** The code or class of an error, but never its message, which may be personal. Empty if it has neither. */

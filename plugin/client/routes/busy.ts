@@ -3,13 +3,12 @@
 import type { FastifyReply } from 'fastify'
 import { isConflict } from '../databases/lock-waits.ts'
 import { withStatus } from './response.ts'
+import { WRAPPED } from '../common/reasons.ts'
 
 const TEMPORARY: readonly unknown[] = ['SEATA_LOCK_CONFLICT', 'SEATA_UNAVAILABLE']
 const REFUSALS: readonly unknown[] = ['SEATA_STATEMENT_UNSUPPORTED', 'SEATA_LOCAL_TRANSACTION_LOST']
 /** SQLSTATE of lost connections, standbys, timeouts, conflicts, exhausted resources, and MySQL's unclassified errors. */
 const TRANSIENT_STATE = /^(08|25006|25P0[34]|40|5[3578]|70|HY|XA)/
-/** Where ORMs keep the error of the driver. */
-const WRAPPED = ['cause', 'driverError', 'original', 'originalError', 'nativeError', 'meta', 'driverAdapterError']
 
 /** For an `onError` hook. A status that the application has chosen stays. */
 export function markIfBusy(reply: FastifyReply, error: Error & { statusCode?: number }): void {

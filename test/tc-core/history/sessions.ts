@@ -3,6 +3,7 @@
 import type { LeaderView } from '../../../tc-core/core/inspect/leader-view.ts'
 import { type Branch, branchOf, Session } from '../../../tc-core/core/model/global-session.ts'
 import { Notes } from '../../../tc-core/core/model/notes.ts'
+import { originOf } from '../../../tc-core/core/model/origin.ts'
 import { StringPool } from '../../../tc-core/core/model/string-pool.ts'
 import { State } from '../../../tc-core/core/state/state.ts'
 import { Conflicts } from '../../../tc-core/core/step/conflicts.ts'
@@ -22,6 +23,9 @@ export interface Wanted {
   readonly lockKey?: string
   readonly applicationData?: string
   readonly cause?: Cause
+  readonly branchType?: number
+  readonly traceparent?: string
+  readonly labels?: string
 }
 
 export function xidOf(n: number, begun: number): string {
@@ -45,7 +49,7 @@ export function session(wanted: Wanted): Session {
   )
   const branch = {
     branchId: BigInt(n),
-    branchType: BranchType.AT,
+    branchType: wanted.branchType ?? BranchType.AT,
     resourceId: resource,
     clientId: `${application}:127.0.0.1:4000`,
     lockKey: wanted.lockKey ?? `orders:${n}`,
@@ -55,6 +59,7 @@ export function session(wanted: Wanted): Session {
   }
   made.add(branchOf(branch, BranchStatus.PhaseOne_Done, texts))
   if (wanted.cause) made.notes = Object.assign(new Notes<Branch>(), { cause: wanted.cause })
+  made.origin = originOf(wanted.traceparent ?? '', wanted.labels ?? '')
   made.status = GlobalStatus.AsyncCommitting
   return made
 }

@@ -3,6 +3,7 @@
 import { causeText, exact, filtered, waterfallLink } from '../model/traces.js'
 import { Name, Notice, Time, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
+import { labelTexts } from '../parts/labels.js'
 import { ResourceMap } from '../parts/resource-map.js'
 import { RollbackCauses } from '../parts/rollback-causes.js'
 import { Scatter } from '../parts/scatter.js'
@@ -176,10 +177,10 @@ function List({ of }) {
   if (of.length === 0) return html`<p class="empty">${t('traces.noneFound')}</p>`
   return html`<ol class="traces">
     ${of.map(
-      ({ xid, name, state, start, ms, cause }) => html`<li key=${xid}>
+      ({ xid, name, state, start, ms, cause, labels }) => html`<li key=${xid}>
         <a href=${waterfallLink(xid)}>
           <i class=${`dot ${state}`} role="img" aria-label=${t(`traceOutcome.${state}`)}></i>
-          <${Name} text=${name} />
+          <${Name} text=${[name, ...labelTexts({ labels })].join(' · ')} />
           <b>${exact(ms)}</b>
           <span class="why"><${Name} text=${cause ? causeText(cause) : xid} /></span>
           <${Time} at=${start} />

@@ -12,7 +12,7 @@ export const labelTexts = ({ labels = {} }) => Object.entries(labels).map(([name
 /** @param {{ of: Labelled }} props */
 export function Labels({ of }) {
   return html`<span class="labels">
-    ${labelTexts(of).map((text) => html`<a key=${text} href=${searchLink(text)}><${Name} text=${text} /></a>`)}
+    ${labelTexts(of).map((text) => html`<a key=${text} href=${searchLink(text)}><${Name} text=${text} whole /></a>`)}
   </span>`
 }
 

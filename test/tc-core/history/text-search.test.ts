@@ -1,0 +1,156 @@
+// Searches the history for a text, before and after it is written, and checks what the search says it has covered.
+import test from 'ava'
+import { traceIdOf } from '../../../tc-core/base/trace-context.ts'
+import { NOTHING } from '../../../tc-core/history/catalog.ts'
+import { coverageOf } from '../../../tc-core/history/gaps.ts'
+import { Sieve } from '../../../tc-core/history/sieve.ts'
+import { joinPeriods } from '../../../tc-core/link/gaps.ts'
+import { TextSearch } from '../../../tc-core/link/text-search.ts'
+import { BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
+import { slowTest } from '../../support/slow-test.ts'
+import { type Wanted, xidOf } from './sessions.ts'
+import { HistoryWorld } from './world.ts'
+
+const tcc = (json: string) => ({ branchType: BranchType.TCC, applicationData: `{"actionContext":${json}}` })
+const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736'
+const TRACEPARENT = `00-${TRACE}-00f067aa0ba902b7-01`
+
+const CASES: readonly (readonly [has: Partial<Wanted>, found: string, by: string[], notBy?: string[]])[] = [
+  [{ labels: '\norder=4711' }, 'label order=4711', [' 4711\u3000', 'Order=4711'], ['471', '711', 'order', 'der=4711']],
+  [{ labels: '\nref=ORD-2027-4711' }, 'label ref=ORD-2027-4711', ['4711', 'ord-2027-4711']],
+  [{ lockKey: 't1:14711,4711_2' }, 'row t1:4711_2', ['4711', 't1:4711_2'], ['t1', 't2:4711']],
+  [{ cause: { kind: 'lock-conflict', row: 'stock:4711' } }, 'row stock:4711', ['4711']],
+  [{ name: 'POST /orders/(*)' }, 'name POST /orders/(*)', ['orders', 'post  /orders', '(*)'], ['.*']],
+  [{ cause: { kind: 'requested', reason: 'CARD_DECLINED' } }, 'reason CARD_DECLINED', ['declined']],
+  [
+    { traceparent: TRACEPARENT, labels: '\na=b' },
+    `trace ${TRACE}`,
+    [TRACE.toUpperCase(), `traceparent: ${TRACEPARENT}`]
+  ],
+  [tcc('{"ids":[7,9007199254740993]}'), 'argument ids=9007199254740993', ['9007199254740993'], ['9007199254740992']],
+  [tcc('{"no":"订单4711号"}'), 'argument no=订单4711号', ['4711', '订单', '单4711'], ['no']],
+  [tcc(String.raw`{"no":"\u8BA2\u53554711"}`), 'argument no=订单4711', ['4711', '订单'], ['53554711']],
+  [
+    tcc(String.raw`{"dto":"{\"to\":\"\\u00c4 \\\"a\\\/b\\\"\\n4711\"}"}`),
+    'argument to=Ä "a/b" 4711',
+    ['ä "a/b"', '4711']
+  ],
+  [tcc('{"byId":{"4711":true}}'), 'argument 4711', ['4711']],
+  [tcc(`{"id":4711,"text":"${'x '.repeat(600)}"}`), 'argument id=4711', ['4711']],
+  [
+    tcc('{"a":14711,"b":4711.5,"c":"12:00:00.4711","d":"tc:4711:12","action-start-time":4711}'),
+    'argument b=4711.5',
+    ['4711.5'],
+    ['4711']
+  ],
+  [
+    tcc('{"id":"123e4567-e89b-4711-a456-426614174000","on":"2027-01-02"}'),
+    'argument on=2027-01-02',
+    ['2027-01-02'],
+    ['4711', '2027']
+  ],
+  [
+    { resource: 'jdbc:mysql://db/x?password=hunter2', applicationData: '{"log":4711}' },
+    'row orders:1',
+    ['1'],
+    ['hunter2', '4711']
+  ]
+]
+
+test('finds whole words in each field, and says where', async (t) => {
+  for (const [has, found, by, notBy = []] of CASES) {
+    const world = new HistoryWorld(1)
+    const matches = async (search: string) =>
+      (await world.all({ search })).items.map(({ match }) => `${match!.field} ${match!.text}`)
+    world.end(0, 1, has)
+    const xid = world.expected[0]!
+    for (const when of ['unwritten', 'written']) {
+      for (const text of by) t.deepEqual(await matches(text), [found], `${text}, ${when}`)
+      for (const text of [...notBy, xid.slice(-5), '8091']) t.deepEqual(await matches(text), [], `${text}, ${when}`)
+      for (const text of [xid, xid.split(':')[2]!]) t.deepEqual(await matches(text), [`xid ${xid}`])
+      t.is((await matches(traceIdOf(xid))).length, has.traceparent ? 0 : 1)
+      await world.pass(11_000)
+    }
+    t.is(await world.written(), 1)
+  }
+})
+
+test('the sieve finds a line wherever the chunks are divided', async (t) => {
+  const bytes = Buffer.from('{"a":"订单 7"}\n{"a":"订单 77"}\n{"b":"7 订单"}\n')
+  for (let size = 1; size <= bytes.length; size++) {
+    async function* chunks() {
+      for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size)
+    }
+    const lines: string[] = []
+    for await (const line of new Sieve(new TextSearch('订单 7')).lines(chunks())) lines.push(line)
+    t.deepEqual(lines, ['{"a":"订单 7"}', '{"b":"7 订单"}'])
+  }
+})
+
+test('a search that runs out of time goes on, and misses nothing', async (t) => {
+  const world = new HistoryWorld(2)
+  for (let i = 0; i < 4; i++) {
+    await world.pass(30_000)
+    world.end(0, 30, { name: 'order' })
+  }
+  const { machine } = world.replicas[0]!
+  const steady = machine.steady.bind(machine)
+  let spent = 0
+  machine.steady = () => steady() + (spent += 100)
+  const { items, pages } = await world.all({ search: 'order' }, 500)
+  t.deepEqual(items.map(({ xid }) => xid).sort(), world.expected.sort())
+  t.true(pages > 2)
+})
+
+const searchedIn = async (world: HistoryWorld) =>
+  (await world.answer(world.recorder.list({ filter: { search: 'none' }, limit: 1 }))).searched!
+
+test('says what was left out or is damaged, also after a snapshot and a restart', async (t) => {
+  const world = new HistoryWorld(3, { ordinaryPerSecond: 1 })
+  const begun = world.replicas[0]!.machine.now()
+  world.end(0, 1, { begun })
+  world.end(0, 3, { begun }, GlobalStatus.Rollbacked)
+  await world.pass(20)
+  await world.answer(world.snapshot())
+  t.deepEqual(await searchedIn(world), { since: begun, gaps: [] })
+  world.end(0, 1, { begun: begun + 5 })
+  const gap = { kind: 'commits-left-out', from: begun + 5, to: begun + 5 }
+  t.deepEqual((await searchedIn(world)).gaps, [gap])
+  await world.pass(20)
+  await world.answer(world.snapshot())
+  for (const i of [1, 2, 0]) world.kill(i)
+  t.deepEqual((await searchedIn(world)).gaps, [gap])
+  const key = world.keys.sort()[0]!
+  world.kv.values.set(key, world.kv.values.get(key)!.subarray(0, -9))
+  t.deepEqual((await searchedIn(world)).gaps, [gap, { kind: 'left-out', from: begun, to: begun }])
+})
+
+slowTest('through failovers and overload, each transaction is found or lies in a gap', async (t) => {
+  let missing = 0
+  for (let seed = 1; seed <= 20; seed++) {
+    const world = new HistoryWorld(seed, seed % 2 === 0 ? {} : { ordinaryPerSecond: 3 })
+    await world.run(90_000)
+    const found = new Set((await world.all({ search: 'tx' })).items.map(({ xid }) => xid))
+    const { gaps } = await searchedIn(world)
+    if (seed % 2 === 0) t.deepEqual(gaps, [], `seed ${seed}`)
+    for (const { begun } of world.log.flat().filter(({ n, begun }) => !found.has(xidOf(n, begun)))) {
+      t.true(
+        gaps.some(({ from, to }) => from! <= begun && begun <= to!),
+        `seed ${seed}`
+      )
+      missing++
+    }
+  }
+  t.true(missing > 0)
+})
+
+test('what was deleted, or written by an earlier release, is a gap too, and the list stays short', (t) => {
+  const rows = [{ n: 1, kind: 0, level: 0, count: 1, from: 10, to: 20, bytes: 1, unpacked: 1 }] as const
+  const { gaps } = coverageOf({ ...NOTHING, rows, forgotten: [9, 0] }, { periods: [], begins: [] }, () => false)
+  t.deepEqual(gaps, [
+    { kind: 'unknown', from: 10, to: 20 },
+    { kind: 'commits-deleted', to: 9 }
+  ])
+  const period = (from: number, to = from) => ({ kind: 'left-out', from: from * 1e6, to: to * 1e6 }) as const
+  t.deepEqual(joinPeriods([period(9), period(1), period(2)], 2), [period(1, 2), period(9)])
+})
