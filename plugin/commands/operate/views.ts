@@ -24,7 +24,8 @@ export function transactionTable(items: readonly TransactionSummary[], now: numb
     AGE: ({ begun }) => duration(now - begun),
     APPLICATION: ({ application }) => short(application, 30),
     NAME: ({ name }) => short(name, 40),
-    BRANCHES: ({ branches }) => String(branches),
+    // A Java server's transaction that a search has found only in a trace has no count.
+    BRANCHES: ({ branches, server, match }) => (server && match && branches === 0 ? '' : String(branches)),
     LABELS: items.some(({ labels }) => labels) && ((one) => short(labelsText(one), 60)),
     'FOUND IN': items.some(({ match }) => match) && (({ match }) => plain(`${match?.field} ${match?.text}`)),
     PROBLEM: ({ trouble, cause, server }) =>
