@@ -1,14 +1,14 @@
 // Counts ended transactions for the alerts: timeouts and lock conflicts by application, and all rollbacks by name.
-import { Attempts } from './attempts.ts'
+
 import { LOCK_TIMEOUTS } from '../wire/own-client.ts'
+import { Attempts } from './attempts.ts'
 
 /** The reasons of rollbacks whose cause the coordinator has seen itself. */
 export const OWN_REASONS = { timeouts: 'they timed out', 'lock-conflicts': 'a row was locked' } as const
 const MAX_NAME = 200
 
 /** Whether a client's reason says that the database did not get a lock. In XA, the coordinator sees no locks itself. */
-export const isDatabaseLock = (reason: string): boolean =>
-  LOCK_TIMEOUTS.some((code) => reason.includes(String(code)))
+export const isDatabaseLock = (reason: string): boolean => LOCK_TIMEOUTS.some((code) => reason.includes(String(code)))
 
 interface Rollback {
   readonly xid: string

@@ -1,7 +1,7 @@
 // What the client tells the coordinator about errors. An app may throw any value, so nothing here throws.
 import { inline } from '../../../tc-core/base/texts.ts'
-import { shownMessage } from '../../../tc-core/wire/shown-resource.ts'
 import { LOCK_TIMEOUTS } from '../../../tc-core/wire/own-client.ts'
+import { shownMessage } from '../../../tc-core/wire/shown-resource.ts'
 
 /** How far a chain of causes is followed. */
 const MAX_DEPTH = 4
@@ -37,7 +37,15 @@ const SQL_STATES: ReadonlyMap<unknown, string> = new Map([
 ])
 
 /** Where ORMs keep the error of the driver. */
-export const WRAPPED = ['cause', 'driverError', 'original', 'originalError', 'nativeError', 'meta', 'driverAdapterError']
+export const WRAPPED = [
+  'cause',
+  'driverError',
+  'original',
+  'originalError',
+  'nativeError',
+  'meta',
+  'driverAdapterError'
+]
 
 type Thrown = Partial<AggregateError> & { code?: unknown; statusCode?: unknown }
 
@@ -82,7 +90,8 @@ function lockTimeoutIn(error: unknown, depth = 0): unknown {
   const { code, originalCode = code } = error as Record<string, unknown>
   if (depth > 0 && LOCK_TIMEOUTS.includes(originalCode)) return originalCode
   // An app that gives its own error a cause has chosen the reason itself.
-  const places = depth > 0 || (error as Error).name === 'DriverAdapterError' ? WRAPPED : WRAPPED.filter((name) => name !== 'cause')
+  const places =
+    depth > 0 || (error as Error).name === 'DriverAdapterError' ? WRAPPED : WRAPPED.filter((name) => name !== 'cause')
   return places.map((name) => lockTimeoutIn(Reflect.get(error, name), depth + 1)).find(Boolean)
 }
 

@@ -1,7 +1,8 @@
 // Limits the waits for the database's own locks, and explains their errors. These keep their class and code, by which
 // applications recognize them.
-import type { Dialect } from './database.ts'
+
 import { LOCK_TIMEOUTS } from '../../../tc-core/wire/own-client.ts'
+import type { Dialect } from './database.ts'
 
 /** Serialization failures and deadlocks. */
 const COLLISIONS: readonly unknown[] = ['40001', '40P01', 'ER_LOCK_DEADLOCK']

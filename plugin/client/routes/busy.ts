@@ -1,9 +1,9 @@
 // Answers 503 with Retry-After if a request has failed only because a row was taken, or no coordinator answered.
 
 import type { FastifyReply } from 'fastify'
+import { WRAPPED } from '../common/reasons.ts'
 import { isConflict } from '../databases/lock-waits.ts'
 import { withStatus } from './response.ts'
-import { WRAPPED } from '../common/reasons.ts'
 
 const TEMPORARY: readonly unknown[] = ['SEATA_LOCK_CONFLICT', 'SEATA_UNAVAILABLE']
 const REFUSALS: readonly unknown[] = ['SEATA_STATEMENT_UNSUPPORTED', 'SEATA_LOCAL_TRANSACTION_LOST']

@@ -1,10 +1,10 @@
 // When the rollbacks of a name are a problem, and when they are none.
 import test from 'ava'
 import { FailingCallers, SAMPLE_MS } from '../../../plugin/alerts/failing-callers.ts'
+import { reasonOf } from '../../../plugin/client/common/reasons.ts'
 import { listOf } from '../../../plugin/problems/list.ts'
 import { judgeRollbacks } from '../../../plugin/problems/rollbacks.ts'
 import { EndedAttempts } from '../../../tc-core/telemetry/ended-attempts.ts'
-import { reasonOf } from '../../../plugin/client/common/reasons.ts'
 
 const DOWN = 'SEATA_CALL_FAILED: payment did not answer'
 
@@ -93,7 +93,10 @@ test('it is silent only if another problem names the cause', (t) => {
 })
 
 test('a lock timeout keeps its reason inside the errors of ORMs', (t) => {
-  t.is(reasonOf({ code: 'P2010', meta: { driverAdapterError: { cause: { originalCode: '55P03' } } } }), 'lock not available (55P03)')
+  t.is(
+    reasonOf({ code: 'P2010', meta: { driverAdapterError: { cause: { originalCode: '55P03' } } } }),
+    'lock not available (55P03)'
+  )
   t.is(reasonOf({ original: { code: 'ER_LOCK_WAIT_TIMEOUT' } }), 'ER_LOCK_WAIT_TIMEOUT')
   t.is(reasonOf({ code: 'SEAT_TAKEN', cause: { code: '55P03' } }), 'SEAT_TAKEN')
 })
