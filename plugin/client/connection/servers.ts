@@ -200,6 +200,7 @@ export class Servers implements ServerOwner {
     try {
       let cause: Error | undefined
       let hasSpareAttempt = true
+      let lateAnswers = 0
       for (let failures = 0; ; ) {
         if (this.#isClosed) throw clientClosed(xid)
         const chosen = this.#choose(xid)
@@ -225,7 +226,9 @@ export class Servers implements ServerOwner {
           }
         }
         const waited = runtime.steady() - since
-        const awaitsFailover = waited >= patience && !isAnswered && this.#servers.some((one) => one.mayFailOver)
+        // A server that is cut off fails its requests just before it hangs up. A second answer shows that it stays.
+        lateAnswers = isAnswered && waited >= patience ? lateAnswers + 1 : 0
+        const awaitsFailover = waited >= patience && lateAnswers < 2 && this.#servers.some((one) => one.mayFailOver)
         const left = (awaitsFailover ? failoverPatience : patience) - waited
         if (left <= 0) {
           // One slow server must not use up the time of all.
@@ -237,6 +240,7 @@ export class Servers implements ServerOwner {
           if (!cause) throw this.#unreachable(xid)
           throw new SeataError('SEATA_UNAVAILABLE', `the coordinator cannot serve: ${cause.message}`, { xid, cause })
         }
+        if (lateAnswers > 0) continue
         const pause = server ? backoff(++failures, FIRST_PAUSE_MS, MAX_PAUSE_MS) : isHeld ? SILENCE_POLL_MS : left
         await this.#sleep(Math.min(left, pause))
       }

@@ -1,6 +1,7 @@
 // A failover behind a load balancer: for a while, the only address still leads to the lost server.
 import test, { type ExecutionContext } from 'ava'
 import type { ClientOptions } from '../../../../plugin/client/common/options.ts'
+import { MessageType } from '../../../../tc-core/wire/messages/codes.ts'
 import { turns } from '../../../support/eventually.ts'
 import { declareResource } from '../../../support/node-client.ts'
 import { failed, type ScriptedServer, scripted } from '../scripted-server.ts'
@@ -64,4 +65,19 @@ test('limit: only maxRequests begins wait for a failover', async (t) => {
   await t.throwsAsync(order(), { message: /maxRequests/ })
   server.isUp = true
   await clock.run(waiting)
+})
+
+test('a begin goes on waiting if a server that is cut off fails it late, and sends the client away', async (t) => {
+  const { clock, server, order } = await startShop(t)
+  server.script.GlobalBegin = ({ type }, peer, id) => {
+    server.script = {}
+    clock.timer(5_500, () => {
+      peer.send({ type: type + 1, ...failed('FailedStore') }, { messageType: MessageType.Response, id })
+      server.crash()
+    })
+    return 'silence'
+  }
+  clock.timer(12_000, () => (server.isUp = true))
+  await clock.run(order())
+  t.is(server.named('GlobalBegin').length, 2)
 })
