@@ -79,11 +79,12 @@ export class AdminQueries {
   }
 
   /** Rejects with the first reason if no fragment answers. */
-  async askAll<A extends Ask>(request: RequestOf<A>): Promise<AllAnswers<FragmentAnswers[A]>> {
+  async askAll<A extends Ask>(
+    request: RequestOf<A>,
+    ms = QUERY_ALL_TIMEOUT_MS
+  ): Promise<AllAnswers<FragmentAnswers[A]>> {
     const { fragments } = this
-    const results = await Promise.allSettled(
-      fragments.map((fragment) => this.ask<A>(fragment, request, QUERY_ALL_TIMEOUT_MS))
-    )
+    const results = await Promise.allSettled(fragments.map((fragment) => this.ask<A>(fragment, request, ms)))
     const answers = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
     const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as Error] : []))
     if (answers.length === 0 && errors[0]) throw errors[0]

@@ -2,7 +2,7 @@
 import { isPeriod, joinPeriods } from '../../tc-core/link/gaps.ts'
 import type { Cursor, Gap, Searched, TransactionFilter, TransactionSummary } from '../../tc-core/link/operator.ts'
 import { compareNewest } from '../../tc-core/link/operator-lists.ts'
-import { type AdminQueries, SEARCH_MS } from './admin-queries.ts'
+import { type AdminQueries, QUERY_TIMEOUT_MS, SEARCH_MS } from './admin-queries.ts'
 import { page } from './merge.ts'
 import type { Operations, TransactionPage } from './operations.ts'
 
@@ -19,10 +19,15 @@ export async function searchAll(
 ): Promise<TransactionPage> {
   const request = { limit: limit + 1, ...(after && { after }) }
   // The live ones come first, so that a transaction which ends meanwhile is found twice, and not never.
-  const live = ended ? null : await queries.askAll({ ask: 'transactions', filter, ...request, within: SEARCH_MS })
+  const live = ended
+    ? null
+    : await queries.askAll({ ask: 'transactions', filter, ...request, within: SEARCH_MS }, QUERY_TIMEOUT_MS)
   const open = page(live?.answers.map((answer) => ({ ...answer, more: 'next' in answer })) ?? [], limit)
   const period = open.next && { from: Math.max(open.next.begun, filter.from ?? 0) }
-  const history = await queries.askAll({ ask: 'history', filter: { ...filter, ...period }, ...request })
+  const history = await queries.askAll(
+    { ask: 'history', filter: { ...filter, ...period }, ...request },
+    QUERY_TIMEOUT_MS
+  )
   const known = new Set(history.answers.flatMap(({ items }) => items.map(({ xid }) => xid)))
   const stillOpen = open.items.filter(({ xid }) => !known.has(xid))
   const found = page([...history.answers, { items: stillOpen, more: open.next !== null, next: open.next }], limit)

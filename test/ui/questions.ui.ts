@@ -174,7 +174,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
     await page.getByRole('link', { name: 'Ended', exact: true }).click()
     await page.locator('[aria-current=true]', { hasText: 'Ended' }).waitFor()
   }
-  await ask('Transactions', ended, search('Row (key or table:key)', '4711'))
+  await ask('Transactions', ended, search('AT row (key or table:key)', '4711'))
   await row(late, 'did not decide within 3 s').waitFor()
   await ask('Transactions', search('XID or its number', numberOf(refused)))
   await says(page, `: row ${HOT} was locked by ${batch}`)
@@ -227,7 +227,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   await says(page, '=1". Without peers')
   await row(batch, 'nightly-repricing', 'batch-service', HOT).waitFor()
   await ask('Locks')
-  await row(HOT, '10+ transactions').waitFor()
+  await row(HOT, /Nobody now, after [\d,]+ conflicts/).waitFor()
   await picture(page, 'locks')
   await prints(
     'locks --hot',

@@ -57,7 +57,7 @@ export function LocksPage() {
       columns=${columnsOf(holders, setWanted, live.at)}
       rows=${data && rows}
       keyOf=${(/** @type {LockDetail} */ { resource, table, key }) => JSON.stringify([resource, table, key])}
-      toneOf=${(/** @type {LockDetail} */ { waiting }) => (waiting.length > 0 ? 'warn' : '')}
+      toneOf=${(/** @type {LockDetail} */ { waiting, refusals }) => (waiting.length > 0 || refusals ? 'warn' : '')}
       busy=${busy}
       empty=${query.size > 0 ? t('locks.free') : t('locks.none')}
     />

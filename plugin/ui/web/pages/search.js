@@ -78,7 +78,7 @@ function columnsOf(rows) {
         html`<${Xid} xid=${xid} href=${server && ended ? waterfallLink(xid) : undefined} />`
     },
     { key: 'match', label: t('column.match'), cell: foundIn },
-    ...usual('name', 'application', 'begun', 'note', 'labels')
+    ...usual('name', 'begun', 'note', 'labels')
   ]
 }
 

@@ -20,7 +20,7 @@ export function Blocking({ of: { xid, events, stage, actions }, onAct }) {
   const refused = events.filter(({ kind, text }) => kind === 'refused' && text)
   const holders = stage === 'open' ? [...new Map(refused.map((event) => [event.text ?? '', event])).values()] : []
   const held = stage === 'ended' ? [] : (live.data?.items ?? [])
-  const wanted = held.filter(({ waiting }) => waiting.length > 0)
+  const wanted = held.filter(({ waiting, refusals }) => waiting.length > 0 || refusals)
   if (holders.length === 0 && wanted.length === 0) return null
   return html`<section>
     <h2>${t('blocking')}</h2>
