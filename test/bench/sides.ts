@@ -46,11 +46,11 @@ export const SIDES = {
   stub: () => flushingStub(DATA)
 } satisfies Record<string, () => Side>
 
-/** What is published for each mode of Seata's server. The second side is that server, and the others are compared with it. */
+/** What is published for each mode of Seata's server. The manual compares ours with the fastest of its sides. */
 export const COMPARISONS = {
   db: { sides: 'peers,seata-db,gateway-db', only: 'at', seconds: '10' },
   raft: { sides: 'cluster,seata-raft,raftkv', only: 'at', seconds: '10' },
-  sync: { sides: 'ours,seata-sync', only: 'at,unmerged', seconds: '10' },
+  sync: { sides: 'ours,seata-sync,seata-sync-other-batches', only: 'at,unmerged', seconds: '10' },
   file: { sides: 'ours,seata-file', only: 'at,tcc', seconds: '10' },
   gateway: { sides: 'gateway-file,seata-file', only: 'at', seconds: '10' }
 } as const

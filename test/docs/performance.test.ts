@@ -20,10 +20,12 @@ const roundsOf = (server: string, rates: number[]) =>
   }))
 
 /** The machine was slow in the second round, for both. */
-const workload = (...ours: number[]) => ({ rounds: [...roundsOf('ours', ours), ...roundsOf('seata', [100, 10, 100])] })
+const workload = (...ours: number[]) => ({
+  rounds: [...roundsOf('ours', ours), ...roundsOf('seata-slower', [40, 4, 40]), ...roundsOf('seata', [100, 10, 100])]
+})
 
 function save(folder: string, part: string, commit: string): void {
-  const sides = ['ours', 'seata'].map((name) => ({ name, what: name }))
+  const sides = ['ours', 'seata-slower', 'seata'].map((name) => ({ name, what: name }))
   const result = { at: workload(200, 30, 400), tcc: workload(200, 20, 200) }
   writeResult({ part, date: '', machine: { commit, cores: 2, seata: '2.6.0' } as Machine, sides, result }, folder)
 }

@@ -86,10 +86,11 @@ function casesOf(parts: readonly PartResult[]) {
   return SETUPS.flatMap((setup) => {
     const { sides = [], result = {} } = parts.find(({ part }) => part === setup.part) ?? {}
     return Object.entries(result).map(([workload, { rounds }]) => {
-      const theirs = sides[1]!.name
+      const rate = (server: string) => Math.round(spreadOf(rounds, server, FINISHED)!.median)
+      const ofSeata = sides.map(({ name }) => name).filter((name) => name.startsWith('seata'))
+      const theirs = ofSeata.sort((a, b) => rate(b) - rate(a))[0]!
       const both = (figure: string, digits = 0) =>
         [theirs, setup.ours].map((server) => median(rounds, server, figure, digits))
-      const rate = (server: string) => Math.round(spreadOf(rounds, server, FINISHED)!.median)
       const ratio = `${formatted(rate(setup.ours) / rate(theirs), 1)} ×`
       return { setup, workload, both, ratio, range: ratioOf(rounds, setup.ours, theirs, FINISHED)! }
     })

@@ -12,7 +12,8 @@ const CLIENT = 'seata-go 1.2.0'
 const NOT_OFFERED = ['at', 'lock', 'xa', 'saga', ...SETTINGS.map(({ feature }) => feature), 'registry raft']
 
 const SOURCES = join(import.meta.dirname, 'go')
-const BUILD_MS = 400_000
+/** Only ends a build that hangs. In CI, it starts with an empty cache and shares the cores with other tiers. */
+const BUILD_MS = 1_500_000
 const RUN_MS = 120_000
 /** After this line of output, the leader of the newest transaction is killed. */
 const KILL_AFTER = 'ok tcc: commit'
