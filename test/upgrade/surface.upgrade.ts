@@ -54,11 +54,12 @@ for (const commit of TESTED) {
     // Without an address, commands for operators would ask whatever runs at the usual port of this machine.
     const at = ['--at', await silentServer(t)]
     const tell = async (version: Version) => {
+      for (const command of commands) await version.tell([command, '--help'])
       for (const command of ['--help', '-h', 'help', '--version', 'nonsense', ...commands]) {
         const words = [command].filter((word) => !['start', 'node', 'gateway'].includes(word))
-        await version.tell(['drain', 'leave', 'promote'].includes(command) ? [...words, ...at] : words, words.join())
+        const asksServer = words.length > 0 && version.surface.get(`$ ${command} --help`)?.has('--at')
+        await version.tell(asksServer ? [...words, ...at] : words, words.join())
       }
-      for (const command of commands) await version.tell([command, '--help'])
       await version.tell(['kv-check', 'memory:'])
       await version.tell(['start', '--prt', '1'])
       await version.tell(['start', '--kv', 'sqlite:/dev/null/x', '--port', '0', '--http-port', '0'])
