@@ -125,7 +125,7 @@ longTest('the health check fails while no server listens', async (t) => {
 longTest('the steps of the migration guide give the console a login', async (t) => {
   const page = 'docs/guides/java/migration.md'
   const [access, settings] = blocksOf(page, 'yaml')
-  const hash = execFileSync(ENGINE, ['run', '--rm', '-i', IMAGE, 'password'], {
+  const printed = execFileSync(ENGINE, ['run', '--rm', '-i', IMAGE, 'password'], {
     input: 'a long password\n',
     encoding: 'utf8'
   })
@@ -136,7 +136,7 @@ longTest('the steps of the migration guide give the console a login', async (t) 
       environment: { ...environment, SEATA_CONFIG_NAME: 'file:/root/seata-config/registry' },
       volumes: [...IN_ROOT.volumes, ...volumes]
     },
-    files: { ...files, 'access/access.yml': access!.replace('PASSWORD', () => hash.trim()) },
+    files: { ...files, 'access/access.yml': access!.replace('PASSWORD', () => parse(printed).password) },
     needs: needs!
   })
   await project.up()
