@@ -13,9 +13,16 @@ export function openMemory(data = new MemoryData()): Storage {
     linearizableReads: true,
     maxValueBytes: MAX_VALUE_BYTES,
     embedded: true,
+    firstKey: async (first, last) => firstKeyIn(data.values.keys(), first, last),
     lane: () => new MemoryLane(data),
     close: async () => {}
   }
+}
+
+export function firstKeyIn(keys: Iterable<string>, first: string, last: string): string | null {
+  let found: string | null = null
+  for (const key of keys) if (key >= first && key <= (found ?? last)) found = key
+  return found
 }
 
 export class MemoryLane implements Lane {

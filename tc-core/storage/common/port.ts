@@ -87,6 +87,13 @@ export interface Storage {
   readonly flushes?: number
   /** Only of an SQL store. */
   readonly primary?: Primary | undefined
+  /** It checks `after` in the same step as it writes, so a write never lands behind a missing value. */
+  readonly atomicAnchors?: boolean
+  /**
+   * The lowest key from `first` to `last`, which differ only in their last 14 digits; null if there is none. Only a
+   * store with ordered keys can tell. The answer may be stale, and is in no order with the calls of lanes.
+   */
+  readonly firstKey?: ((first: string, last: string) => Promise<string | null>) | undefined
   /** Returns a lane for `name`, a fragment. */
   lane(name: string): Lane
   /** Names the shard that has a key now, if the store has shards. */
@@ -123,6 +130,14 @@ export abstract class StorageWrapper implements Storage {
 
   get embedded(): boolean {
     return this.inner.embedded ?? false
+  }
+
+  get atomicAnchors(): boolean {
+    return this.inner.atomicAnchors ?? false
+  }
+
+  get firstKey(): Storage['firstKey'] {
+    return this.inner.firstKey
   }
 
   get primary(): Primary | undefined {

@@ -60,6 +60,7 @@ class EtcdStorage implements Storage {
   readonly url: string
   readonly linearizableReads = true
   readonly quorumWrites = true
+  readonly atomicAnchors = true
   readonly maxValueBytes = SIZES.value
   readonly #cluster: EtcdCluster
   readonly #groups: EtcdGroups
@@ -90,6 +91,11 @@ class EtcdStorage implements Storage {
   lane(): Lane {
     return new EtcdLane(this)
   }
+
+  readonly firstKey = (first: string, last: string): Promise<string | null> =>
+    this.run(new LaneQueue(), 'read', async (cluster, end) =>
+      messages.keyIn(await cluster.call(RPC.range, messages.firstKeyRequest(first, last), true, end))
+    )
 
   async members(): Promise<StoreMember[][]> {
     const members = await this.#cluster.survey.members()

@@ -1,4 +1,4 @@
-// The part of etcd's v3 API that is used here: encodes eight kinds of requests, and decodes the needed fields of the answers.
+// The part of etcd's v3 API that is used here: encodes the requests, and decodes the needed fields of the answers.
 import protobuf from 'protobufjs/minimal.js'
 import type { Expected } from '../common/port.ts'
 
@@ -21,6 +21,7 @@ const message = (field: number) => (field << 3) | 2
 const number = (field: number) => field << 3
 
 const KEY = message(1)
+const Range = { end: message(2), limit: number(3), keysOnly: number(8) }
 const Put = { value: message(2) }
 const Compare = { result: number(1), target: number(2), key: message(3), createRevision: number(5), value: message(7) }
 const Txn = { compare: message(1), success: message(2), failure: message(3) }
@@ -55,6 +56,11 @@ const Result = { greater: 1, less: 2 }
 /** Without `serializable`, the member asks the leader first, so the read is linearizable. */
 export function rangeRequest(key: string): Buffer {
   return bytesOf(Writer.create().uint32(KEY).string(key))
+}
+
+export function firstKeyRequest(first: string, last: string): Buffer {
+  const w = Writer.create().uint32(KEY).string(first).uint32(Range.end).string(`${last}\0`)
+  return bytesOf(w.uint32(Range.limit).int32(1).uint32(Range.keysOnly).bool(true))
 }
 
 export function putRequest(key: string, value: Uint8Array): Buffer {
@@ -150,6 +156,13 @@ export function valueIn(answer: Uint8Array): Buffer | null {
     eachField(r.bytes(), KeyValue.value, (kv) => (value = kv.bytes() as Buffer))
   })
   return value
+}
+
+/** The key for `firstKeyRequest`. */
+export function keyIn(answer: Uint8Array): string | null {
+  let key: string | null = null
+  eachField(answer, RangeAnswer.kvs, (r) => eachField(r.bytes(), KEY, (kv) => (key = kv.string())))
+  return key
 }
 
 /** The values for `rangesRequest`, in the order of its keys. */

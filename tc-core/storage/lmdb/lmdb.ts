@@ -36,6 +36,7 @@ export function openLmdb(directory: string): Storage {
     linearizableReads: true,
     maxValueBytes: MAX_VALUE_BYTES,
     embedded: true,
+    firstKey: (first, last) => lane.firstKey(first, last),
     lane: () => lane,
     close: () => lane.close()
   }
@@ -127,6 +128,11 @@ class LmdbLane implements Lane {
 
   getMany(keys: readonly string[]): Promise<(Buffer | null)[]> {
     return this.#call(false, 0, (db) => keys.map((key) => db.get(Buffer.from(key)) ?? null))
+  }
+
+  firstKey(first: string, last: string): Promise<string | null> {
+    const range = { start: Buffer.from(first), end: Buffer.from(last), inclusiveEnd: true, limit: 1 }
+    return this.#call(false, 0, (db) => Array.from(db.getKeys(range), String)[0] ?? null)
   }
 
   #call<T>(isWrite: boolean, bytes: number, run: (db: Database) => unknown): Promise<T> {

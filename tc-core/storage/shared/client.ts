@@ -47,7 +47,8 @@ class SharedStorage extends StorageWrapper {
     return new Promise((resolve, reject) => {
       const connection: Connection = new Connection(connect(addressOf(this.#path)), {
         opened: (hello) => {
-          this.inner = { ...hello, flushes: hello.flushes ?? undefined }
+          const firstKey = hello.hasFirstKey ? new SharedLane(this, 0, 'members').firstKey : undefined
+          this.inner = { ...hello, firstKey, flushes: hello.flushes ?? undefined }
           if (hello.hasMembers) this.inner.members = () => new SharedLane(this, 0, 'members').members()
           this.#connection = connection
           resolve()
@@ -121,6 +122,11 @@ class SharedLane implements Lane {
 
   async delete(keys: readonly string[]): Promise<void> {
     await this.#call(Request.Delete, keys)
+  }
+
+  readonly firstKey = async (first: string, last: string): Promise<string | null> => {
+    const [key] = await this.#call<(Buffer | null)[]>(Request.FirstKey, [first], Buffer.from(last))
+    return key ? String(key) : null
   }
 
   async members(): Promise<StoreMember[][]> {

@@ -14,7 +14,9 @@ export const Request = {
   Delete: 5,
   SetIfAbsentAfter: 6,
   /** Answered like Get, with the result of `Storage.members` as JSON. */
-  Members: 7
+  Members: 7,
+  /** Answered like Get. The end of the range has the place of a value. */
+  FirstKey: 8
 } as const
 
 export const Answer = {
@@ -40,6 +42,8 @@ export interface Hello {
   readonly embedded: boolean
   readonly flushes: number | null
   readonly hasMembers: boolean
+  /** Missing before 0.11. */
+  readonly hasFirstKey?: boolean
 }
 
 const MAX_KEY_BYTES = 0xffff

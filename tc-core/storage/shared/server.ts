@@ -64,6 +64,7 @@ class Client {
       maxValueBytes,
       embedded,
       flushes,
+      hasFirstKey: storage.firstKey !== undefined,
       hasMembers: storage.members !== undefined
     }
     this.#channel.begin(Answer.Hello, 0).text(JSON.stringify(hello))
@@ -74,7 +75,7 @@ class Client {
     const served = this.#laneOf(body.i32(), body.text(body.u8()))
     const isRead = kind === Request.Get || kind === Request.GetMany
     const bytes = CALL_BYTES + body.left + (isRead ? READ_BYTES : 0)
-    const result = kind === Request.Members ? membersOf(this.#storage) : perform(served.lane, kind, body)
+    const result = perform(this.#storage, served.lane, kind, body)
     served.calls++
     this.#busyBytes += bytes
     const ended = () => {
@@ -108,7 +109,8 @@ class Client {
 
   #answer(kind: number, id: number, result: unknown): void {
     this.#sendFlushes()
-    if (kind === Request.Get || kind === Request.Members) this.#sendValue(id, result as Buffer | null)
+    if (kind === Request.Get || kind === Request.Members || kind === Request.FirstKey)
+      this.#sendValue(id, result as Buffer | null)
     else if (kind === Request.GetMany) for (const value of result as (Buffer | null)[]) this.#sendValue(id, value)
     else {
       this.#channel.begin(result === false ? Answer.No : Answer.Yes, id)
@@ -146,7 +148,7 @@ async function membersOf(storage: Storage): Promise<Buffer> {
   return Buffer.from(JSON.stringify((await storage.members?.()) ?? []))
 }
 
-function perform(lane: Lane, kind: number, body: Reader): Promise<unknown> {
+function perform(storage: Storage, lane: Lane, kind: number, body: Reader): Promise<unknown> {
   switch (kind) {
     case Request.SetIfAbsent:
       return lane.setIfAbsent(readKey(body), body.raw(body.left))
@@ -163,6 +165,10 @@ function perform(lane: Lane, kind: number, body: Reader): Promise<unknown> {
       return lane.getMany(readKeys(body))
     case Request.Delete:
       return lane.delete(readKeys(body))
+    case Request.Members:
+      return membersOf(storage)
+    case Request.FirstKey:
+      return storage.firstKey!(readKey(body), body.text(body.left)).then((key) => key && Buffer.from(key))
     default:
       throw new Error(`a request of kind ${kind}`)
   }

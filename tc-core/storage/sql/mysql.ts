@@ -141,6 +141,8 @@ function connectionOf(client: Client): Connection {
       query<Row[]>(
         `SELECT k, ${bytes ? `LEFT(v, ${bytes})` : 'v'} AS v FROM ${TABLE} WHERE k IN (${keys.map(hex).join()})${locks ? ' FOR UPDATE' : ''}`
       ),
+    firstKey: (first, last) =>
+      query<Row[]>(`SELECT k FROM ${TABLE} WHERE k BETWEEN ${hex(first)} AND ${hex(last)} ORDER BY k LIMIT 1`),
     set: (key, value) =>
       query(
         `INSERT INTO ${TABLE} VALUES (${hex(key)}, IF(${WRITABLE}, ${hex(value)}, NULL)) ON DUPLICATE KEY UPDATE v = VALUES(v)`

@@ -163,6 +163,8 @@ function connectionOf(client: Client, table: { name: string }, searchPath: strin
       )
       return rows.map(({ k, v }) => ({ k, v: Buffer.from(v, 'base64') }))
     },
+    firstKey: (first, last) =>
+      query(`SELECT k FROM ${table.name} WHERE k BETWEEN $1 AND $2 ORDER BY k LIMIT 1`, [first, last]),
     set: (key, value) =>
       query(`INSERT INTO ${table.name} SELECT $1, $2 WHERE ${GUARDED} ON CONFLICT (k) DO UPDATE SET v = excluded.v`, [
         key,

@@ -95,6 +95,7 @@ class SqlStorage implements Storage {
   /** Not by default: a proxy may send reads to a replica, and a primary may not know that it was replaced. */
   readonly linearizableReads: boolean
   readonly maxValueBytes = MAX_BYTES
+  readonly atomicAnchors = true
   readonly primary: Primary = {
     read: (keys, bytes) =>
       this.#read(keys, true, bytes).catch(async ({ message, cause, kind }: StorageError) => {
@@ -165,6 +166,11 @@ class SqlStorage implements Storage {
           for (const some of chunked(keys, MAX_DELETES)) await writes.run((it) => it.delete(some, cover))
         })
     }
+  }
+
+  readonly firstKey = async (first: string, last: string): Promise<string | null> => {
+    const [row] = await this.#channels.reads.run((it) => it.firstKey(first, last))
+    return row ? String(row.k) : null
   }
 
   async #append(write: Write): Promise<boolean> {

@@ -4,7 +4,16 @@ import { dirname } from 'node:path'
 import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
 import { kindOfSystemCode } from '../../base/system-errors.ts'
 
-const Code = { Busy: 5, Locked: 6, ReadOnly: 8, IoError: 10, Full: 13, CannotOpen: 14 } as const
+const Code = {
+  Busy: 5,
+  Locked: 6,
+  ReadOnly: 8,
+  IoError: 10,
+  Corrupt: 11,
+  Full: 13,
+  CannotOpen: 14,
+  NotADatabase: 26
+} as const
 /** The index of the write-ahead log grows in such steps. */
 const INDEX_BYTES = 32 * 1024
 
@@ -16,7 +25,12 @@ export const isDiskError = (error: unknown): boolean => codeOf(error) === Code.I
 
 /** @param path of the database */
 export function sqliteFailure(error: unknown, path: string): StoreFailure {
-  return { kind: kindOf(error, path), message: (error as Error).message }
+  const { message } = error as Error
+  if (codeOf(error) !== Code.Corrupt && codeOf(error) !== Code.NotADatabase)
+    return { kind: kindOf(error, path), message }
+  const advice =
+    'Keep a copy of its folder, and restore a backup or recover the file: see docs/guides/operate/damage.md'
+  return { kind: 'other', message: `${message}: ${path} is damaged. ${advice}` }
 }
 
 function kindOf(error: unknown, path: string): StoreFailureKind {

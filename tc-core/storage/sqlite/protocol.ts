@@ -24,6 +24,7 @@ export interface SqliteThreadData {
 export type ThreadMessage =
   | { readonly kind: WriteKind; readonly key: string; readonly value: Uint8Array }
   | { readonly kind: 'getMany'; readonly keys: readonly string[] }
+  | { readonly kind: 'firstKey'; readonly first: string; readonly last: string }
   | { readonly kind: 'delete'; readonly keys: readonly string[] }
 
 /** The answer to a message, and to any operation that failed. */
@@ -158,8 +159,8 @@ export class ThreadSide extends Side {
   #answered = this.counts[ANSWERED]!
 
   /** Returns the number of unanswered operations. If there are none, waits until it is woken, by a request or by a finished checkpoint. */
-  wait(): number {
-    if (Atomics.load(this.counts, ASKED) === this.#answered) Atomics.wait(this.counts, ASKED, this.#answered)
+  wait(ms = Number.POSITIVE_INFINITY): number {
+    if (Atomics.load(this.counts, ASKED) === this.#answered) Atomics.wait(this.counts, ASKED, this.#answered, ms)
     return (Atomics.load(this.counts, ASKED) - this.#answered) | 0
   }
 

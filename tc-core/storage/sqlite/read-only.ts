@@ -1,11 +1,13 @@
 // Reads an SQLite store without creating or changing a file, also while a server uses it.
+
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { pathToFileURL } from 'node:url'
 import { SeataError } from '../../base/errors.ts'
-import { type Lane, MAX_VALUE_BYTES, type Storage } from '../common/port.ts'
+import { type Lane, MAX_VALUE_BYTES, type Storage, StorageError } from '../common/port.ts'
 import { BUSY_MS, hasCurrentLayout, Tables } from './tables.ts'
+import { refuseWalDamage } from './wal-guard.ts'
 
 /**
  * Null if the store can only be read after a write, as in an earlier layout. This and all reads fail with
@@ -14,15 +16,17 @@ import { BUSY_MS, hasCurrentLayout, Tables } from './tables.ts'
 export function openReadOnly(directory: string): Storage | null {
   const [url, path] = [`sqlite:${directory}`, resolve(directory, 'seata.db')]
   const hasLog = existsSync(`${path}-wal`)
-  if (hasLog && !existsSync(`${path}-shm`)) return null
   const attempt = <T>(read: () => T): T => {
     try {
       return read()
     } catch (error) {
-      const why = `${(error as Error).message}. Restore a backup, or change the option kv`
+      const { message } = error as Error
+      const why = error instanceof StorageError ? message : `${message}. Restore a backup, or change the option kv`
       throw new SeataError('SEATA_STORE_OPEN_FAILED', [url, why], error)
     }
   }
+  attempt(() => refuseWalDamage(path))
+  if (hasLog && !existsSync(`${path}-shm`)) return null
   // With readOnly alone, SQLite would create the write-ahead log, and write to its index.
   const uri = `${pathToFileURL(path)}?${hasLog ? 'readonly_shm' : 'immutable'}=1`
   const db = attempt(() => new DatabaseSync(uri, { readOnly: true }))
@@ -45,6 +49,7 @@ export function openReadOnly(directory: string): Storage | null {
     url,
     linearizableReads: true,
     maxValueBytes: MAX_VALUE_BYTES,
+    firstKey: async (first, last) => attempt(() => tables.firstKey(first, last)),
     lane: () => ({ get, getMany, set: refuse, setIfAbsent: refuse, delete: refuse }),
     close: async () => db.close()
   }

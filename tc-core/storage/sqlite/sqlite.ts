@@ -31,6 +31,7 @@ import {
   type WriteKind
 } from './protocol.ts'
 import { warnOfVersion } from './version.ts'
+import { refuseWalDamage } from './wal-guard.ts'
 
 const RESTART_MS = 500
 
@@ -42,13 +43,21 @@ interface PendingCall {
 /** Size of the write-ahead log that starts a checkpoint (pages): small enough to stay in the cache, large enough to make checkpoints rare. */
 const CHECKPOINT_PAGES = 2_000
 
-/** Opens or creates the database in `directory`. Rejects with SEATA_STORE_OPEN_FAILED. Several processes may share it. */
-export async function openSqlite(directory: string, checkpointPages = CHECKPOINT_PAGES): Promise<Storage> {
+/**
+ * Opens or creates the database in `directory`. Rejects with SEATA_STORE_OPEN_FAILED. Several processes may share it.
+ * @param acceptsLoss opens it without what a missing or damaged write-ahead log had
+ */
+export async function openSqlite(
+  directory: string,
+  checkpointPages = CHECKPOINT_PAGES,
+  acceptsLoss = false
+): Promise<Storage> {
   const url = `sqlite:${directory}`
   try {
     refuseOnDeno('this store')
     warnOfVersion()
     makePrivateDirectory(directory, ['seata.db', 'seata.db-wal', 'seata.db-shm'])
+    if (!acceptsLoss) refuseWalDamage(resolve(directory, 'seata.db'))
     // SQLite gives its other files the permissions of this one.
     makePrivateFile(resolve(directory, 'seata.db'))
     // SQLite flushes this directory itself after it has created its files, but not the parents.
@@ -65,6 +74,7 @@ export async function openSqlite(directory: string, checkpointPages = CHECKPOINT
       get flushes() {
         return thread.flushes
       },
+      firstKey: (first, last) => thread.send({ kind: 'firstKey', first, last }) as Promise<string | null>,
       lane: () => lane,
       close: () => thread.close()
     }

@@ -33,6 +33,11 @@ export function openDatabase(path: string): DatabaseSync {
   return db
 }
 
+/** Commits a page without changing any data. */
+export function commitNothing(db: DatabaseSync): void {
+  db.exec(`PRAGMA user_version = ${layoutOf(db)}`)
+}
+
 function layoutOf(db: DatabaseSync): number {
   return (db.prepare('PRAGMA user_version').get() as { user_version: number }).user_version
 }
@@ -156,6 +161,15 @@ export class Tables {
     return row?.v ?? null
   }
 
+  /** See Storage.firstKey. */
+  firstKey(first: string, last: string): string | null {
+    const n = this.#rowNumber(first, false)
+    const { record, named } = this.#statements
+    const row = n !== BY_NAME && record.first.get(n, n - indexIn(first) + Math.min(indexIn(last), INDEXES - 1))
+    if (row) return first.slice(0, -DIGITS) + String((row.n as number) % INDEXES).padStart(DIGITS, '0')
+    return (named.first.get(first, last)?.k as string | undefined) ?? null
+  }
+
   /** Whether the key has a value that begins with these bytes. */
   hasPrefix(key: string, prefix: Uint8Array): boolean {
     const n = this.#rowNumber(key, false)
@@ -196,6 +210,7 @@ function statementsOf(db: DatabaseSync, table: string, key: string) {
     insert: db.prepare(`${insert} DO NOTHING`),
     upsert: db.prepare(`${insert} DO UPDATE SET v = excluded.v`),
     select: db.prepare(`SELECT v FROM ${table} WHERE ${key} = ?`),
+    first: db.prepare(`SELECT ${key} FROM ${table} WHERE ${key} BETWEEN ? AND ? ORDER BY ${key} LIMIT 1`),
     match: db.prepare(`SELECT 1 FROM ${table} WHERE ${key} = ? AND substr(v, 1, ?) = ?`),
     remove: db.prepare(`DELETE FROM ${table} WHERE ${key} = ?`)
   }

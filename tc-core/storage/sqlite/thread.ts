@@ -16,29 +16,35 @@ import {
   type ThreadReply,
   ThreadSide
 } from './protocol.ts'
-import { openDatabase, Tables } from './tables.ts'
+import { commitNothing, openDatabase, Tables } from './tables.ts'
+import { IncompleteMark } from './wal-guard.ts'
 
 const PAGE_BYTES = 4096
 
 /** How long closing waits for a running checkpoint (ms). */
 const STOP_MS = 5_000
 
+/** After so long without a write, a checkpoint makes the database file whole (ms). */
+const IDLE_MS = 2_000
+
 /** A checkpoint has two steps, and each flushes the log and the database. */
 const FLUSHES_PER_CHECKPOINT = 4
 
 const { path, checkpointPages, shared, messages } = workerData as SqliteThreadData
 const queue = new ThreadSide(shared)
+const mark = new IncompleteMark(path)
 
 /** Executes the operations in the queue until the process asks to close. */
 function serve(db: DatabaseSync): void {
   const tables = new Tables(db)
   const files = new OpenFiles(path, `${path}-wal`, `${path}-shm`)
   const commits = new CommitFlush(db, path)
-  const checkpoints = new Checkpoints(db, commits)
+  const checkpoints = new Checkpoints(db, files, commits)
   const transactions = new Transactions(tables, files, commits)
   for (;;) {
-    const count = queue.wait()
+    const count = queue.wait(checkpoints.idleAt - performance.now())
     checkpoints.finishIfReady()
+    if (count === 0 && performance.now() >= checkpoints.idleAt) checkpoints.makeWhole()
     let n = 0
     while (n < count && queue.kind(n) !== Kind.Close) n++
     if (n > 0) checkpoints.countPages(transactions.execute(n))
@@ -47,6 +53,8 @@ function serve(db: DatabaseSync): void {
   checkpoints.stop()
   try {
     commits.repair()
+    // A checkpoint that finds nothing to copy would leave the mark.
+    if (checkpoints.hasWritten) commitNothing(db)
   } catch {
     // The log stays and is read when the database is opened again.
   }
@@ -90,7 +98,8 @@ class Transactions {
 
   /** A single write is a transaction by itself. So is each read if there are no writes: a backup must not take the lock of the coordinator. */
   #commit(count: number, received: readonly ThreadMessage[], replies: ThreadReply[]): void {
-    const onlyReads = received.length === count && received.every(({ kind }) => kind === 'getMany')
+    const onlyReads =
+      received.length === count && received.every(({ kind }) => kind === 'getMany' || kind === 'firstKey')
     const single = onlyReads || (count === 1 && received[0]?.kind !== 'delete')
     if (!single) this.#tables.begin()
     for (let n = 0; n < count; n++) {
@@ -113,6 +122,8 @@ class Transactions {
     switch (message.kind) {
       case 'getMany':
         return message.keys.map((key) => this.#tables.get(key))
+      case 'firstKey':
+        return this.#tables.firstKey(message.first, message.last)
       case 'delete':
         for (const key of message.keys) this.#tables.delete(key)
         return undefined
@@ -136,6 +147,7 @@ class Transactions {
     if (this.#pages === 0 && !this.#tables.changedByOthers()) return
     this.#commits.flush()
     queue.countFlushes(1)
+    if (this.#pages > 0) mark.set()
   }
 }
 
@@ -174,13 +186,21 @@ class Checkpoints {
   #helper: Worker | null = null
   #running = false
   #pages = 0
+  readonly #files: OpenFiles
+  hasWritten = false
+  /** When the store counts as idle, unless it is written before (ms). */
+  idleAt = Number.POSITIVE_INFINITY
 
-  constructor(db: DatabaseSync, commits: CommitFlush) {
+  constructor(db: DatabaseSync, files: OpenFiles, commits: CommitFlush) {
+    this.#files = files
     this.#db = db
     this.#commits = commits
   }
 
   countPages(pages: number): void {
+    if (pages === 0) return
+    this.hasWritten = true
+    this.idleAt = performance.now() + IDLE_MS
     this.#pages += pages
     if (this.#pages < checkpointPages || this.#running) return
     try {
@@ -215,6 +235,26 @@ class Checkpoints {
     if (state === Checkpoint.Failed || !this.#writeBackRest()) this.#commits.markFailed()
   }
 
+  /** Copies the whole log, so that neither its loss nor its damage does any harm. */
+  makeWhole(): void {
+    this.idleAt = this.#running ? performance.now() + IDLE_MS : Number.POSITIVE_INFINITY
+    if (this.#running) return
+    try {
+      this.#files.check()
+      this.#commits.repair()
+      // The first commit gives the checkpoint something to copy. The second starts the log anew: after a crash, SQLite
+      // would otherwise lay the readable part of a damaged log over the newer pages.
+      commitNothing(this.#db)
+      this.#db.exec('PRAGMA wal_checkpoint(PASSIVE)')
+      commitNothing(this.#db)
+      this.#commits.flush()
+      this.#pages = 0
+      queue.countFlushes(FLUSHES_PER_CHECKPOINT)
+    } catch {
+      this.#commits.markFailed()
+    }
+  }
+
   #writeBackRest(): boolean {
     try {
       this.#db.exec('PRAGMA wal_checkpoint(PASSIVE)')
@@ -236,7 +276,7 @@ function pagesOfWrite(kind: number, value: Uint8Array): number {
 }
 
 function pagesOfMessage(message: ThreadMessage): number {
-  if (message.kind === 'getMany') return 0
+  if (message.kind === 'getMany' || message.kind === 'firstKey') return 0
   return message.kind === 'delete' ? message.keys.length : pagesOfWrite(message.kind, message.value)
 }
 

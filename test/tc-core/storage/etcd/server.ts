@@ -4,6 +4,7 @@ import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData, st
 import protobuf from 'protobufjs/minimal.js'
 import type { Storage } from '../../../../tc-core/storage/common/port.ts'
 import { openEtcd } from '../../../../tc-core/storage/etcd/etcd.ts'
+import { firstKeyIn } from '../../../../tc-core/storage/memory.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { eventually } from '../../../support/eventually.ts'
 
@@ -183,6 +184,10 @@ export class StandIn {
   }
 
   #range(fields: Fields): Uint8Array {
+    if (bytesIn(fields, 2).length > 0) {
+      const key = firstKeyIn(this.#data.values.keys(), textIn(fields, 1), textIn(fields, 2))
+      return key ? wrapped(2, wrapped(1, Buffer.from(key))) : NOTHING
+    }
     const value = this.#data.values.get(textIn(fields, 1))
     return value ? wrapped(2, Buffer.concat([wrapped(1, bytesIn(fields, 1)[0]!), wrapped(5, value)])) : NOTHING
   }
