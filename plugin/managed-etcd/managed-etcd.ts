@@ -351,6 +351,7 @@ export class ManagedEtcd {
       if (performance.now() - since > STABLE_MS) failures = 1
       const pause = backoff(failures, FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
       this.#trouble = `etcd ended with ${reason}: ${lastError(ended, folder.log)}`
+      if (failures > 1) this.#trouble += `. ${afterCrashes(folder.path)}`
       logger.error({ log: folder.log, againInMs: pause }, this.#trouble)
       if (!(await this.#pause(pause))) return
       await this.#hasUsableData(folder)
@@ -446,4 +447,9 @@ async function ownId(
   if (here) return here.ID
   const answer = await etcd.probe(client)
   return answer && 'asked' in answer ? answer.asked : undefined
+}
+
+function afterCrashes(path: string): string {
+  const remedy = `keep the other nodes running, and restart this one with ${path} moved away`
+  return `If its data is damaged or outdated, and most other members are healthy, ${remedy}: see docs/guides/operate/damage.md`
 }

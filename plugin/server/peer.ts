@@ -98,6 +98,7 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
     },
     troubles,
     whyNoClients: peer.whyNoClients,
+    servesAnyway: peer.servesAnyway,
     createGateway: peer.createGateway,
     health: () => {
       const { store, stores, trouble, members, fragments: replicas } = node.health

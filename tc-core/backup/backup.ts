@@ -1,16 +1,19 @@
 // Copies a cluster's data from its stores to a file while it runs. Nothing is written to the stores.
 // First all fragments are copied and followed, which takes most of the time. Then their ends are read a few times in quick succession to find a
 // consistent cut. That counts only if the cluster log has not changed meanwhile, so the file has the layout that was valid for the cut.
+
 import { SeataError } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
 import { BEING_REPAIRED } from '../base/store-failure.ts'
 import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
-import { addReport } from '../cluster/metadata/halt.ts'
+import { addReport, HALT_MS, isAbout } from '../cluster/metadata/halt.ts'
 import type { StoreLayout } from '../cluster/metadata/store-layout.ts'
 import { findStores } from '../cluster/stores/identity.ts'
 import { isWanted } from '../link/store-id.ts'
 import type { LogAccess } from '../replication/context.ts'
-import { findLast } from '../replication/last-key.ts'
+import { firstKeyOf, missingRecord } from '../replication/gaps.ts'
+import { Keys } from '../replication/keys.ts'
+import { findLastAcrossGaps } from '../replication/last-key.ts'
 import { decodeRecord } from '../replication/record.ts'
 import { readAll, retry } from '../replication/slot.ts'
 import { chunked, type Storage } from '../storage/common/port.ts'
@@ -40,8 +43,6 @@ const MAX_ROUNDS = 10
 export const MAX_CUTS = 50
 /** How often fragments that are copied are read on, so that no trim overtakes them (ms). */
 const FOLLOW_MS = 50
-/** Time for a process that was not stopped to find the halt note, which it reads every second (ms). */
-const HALT_MS = 3_000
 /** Records of the cluster log in one read. */
 const BATCH = 31
 
@@ -72,7 +73,7 @@ class Backup {
     const { cluster, first, clock, isFinal } = this.#options
     const { state } = this.#log
     await this.#readLayout()
-    this.#checkStore()
+    await this.#checkStore()
     await this.#checkHalt(await this.#addFragments())
     if (isFinal) await this.#halt()
     for (let attempt = 0; attempt < MAX_CUTS; attempt++) {
@@ -101,9 +102,11 @@ class Backup {
     throw new SeataError('SEATA_BACKUP_FAILED', [`the cluster changed during each of ${MAX_CUTS} attempts: try again`])
   }
 
-  #checkStore(): void {
+  async #checkStore(): Promise<void> {
     const { cluster, first, storeId } = this.#options
     if (this.#log.version === 0) {
+      const witness = await firstKeyOf(this.#groups, new Keys(cluster, 0))
+      if (witness) throw missingRecord(new Keys(cluster, 'meta').entry(1), witness)
       const why = `${first.url} has no data of the cluster ${cluster}: check the options kv and cluster`
       throw new SeataError('SEATA_BACKUP_FAILED', [why])
     }
@@ -114,7 +117,7 @@ class Backup {
   /** A restore would hide the loss, and a scheduled backup would push out the good ones. */
   async #checkHalt(stores: readonly Storage[]): Promise<void> {
     for (const storage of stores) {
-      const reports = (await this.#calls.identityOf(storage)).reports.filter(({ id }) => id === this.#log.fullId)
+      const reports = (await this.#calls.identityOf(storage)).reports.filter((one) => isAbout(one, this.#log.fullId))
       const loss = reports.find(({ kind }) => kind === 'lost')
       if (loss) throw new SeataError('SEATA_STORE_LOST_DATA', [loss.evidence])
       if (reports[0] && !this.#options.isFinal) throw new SeataError('SEATA_STORE_MOVED', [reports[0].evidence])
@@ -143,7 +146,7 @@ class Backup {
   /** Reads the cluster log and the moves of groups. Resolves with a number that grows with each record of theirs. */
   async #readLayout(): Promise<number> {
     await this.#log.readOn()
-    const last = await findLast(this.#groups, (n) => this.#groups.keys.entry(n), this.#groupRecords)
+    const last = await findLastAcrossGaps(this.#groups, (n) => this.#groups.keys.entry(n), this.#groupRecords)
     this.#groupRecords = last?.n ?? this.#groupRecords
     return this.#log.version + this.#groupRecords
   }
@@ -208,7 +211,7 @@ class Backup {
     let index = 0
     for (const names of chunked(all, BATCH)) {
       for (const [i, bytes] of (await readAll(access, names)).entries()) {
-        if (!bytes) throw new SeataError('SEATA_BACKUP_FAILED', [`${names[i]} is missing`])
+        if (!bytes) throw missingRecord(names[i]!, all.at(-1)!)
         decodeRecord(bytes, ++index, names[i]!)
         this.#file.put(keysInFile(log).entry(index), bytes)
       }

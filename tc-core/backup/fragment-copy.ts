@@ -5,19 +5,14 @@ import { crc32 } from 'node:zlib'
 import { SeataError } from '../base/errors.ts'
 import { CHUNK_BYTES } from '../base/limits.ts'
 import { CHAINS } from '../history/segments.ts'
-import {
-  type LogAccess,
-  type LogContext,
-  type Machine,
-  type SnapshotLoader,
-  startPosition
-} from '../replication/context.ts'
+import type { LogAccess, LogContext, Machine, SnapshotLoader } from '../replication/context.ts'
 import { catchUp } from '../replication/follow.ts'
 import type { Keys } from '../replication/keys.ts'
 import { encodeRecord, type Record, RecordKind } from '../replication/record.ts'
 import { encodeHint, encodeIndexes, encodeManifest } from '../replication/snapshots.ts'
 import { type BackupWriter, keysInFile } from './file.ts'
 import { HistoryCopy, type HistoryCopyOptions } from './history-copy.ts'
+import { toolLog } from './stored-state.ts'
 
 /** How often a fragment may begin again with a newer snapshot. Each attempt takes space in the file, so large ones are limited more. */
 const MAX_SNAPSHOTS = 200
@@ -47,7 +42,7 @@ export class FragmentCopy implements Machine {
     this.#keys = keysInFile(fragment)
     this.#part = file.newPart()
     this.#chains = CHAINS.map((chain) => new HistoryCopy(fragment, chain, access, file, options))
-    this.#log = { ...access, node: '', writer: 0n, window: 1, inflight: 1, machine: this, position: startPosition() }
+    this.#log = toolLog(access, this)
   }
 
   /** Reads every record that was written before this call. */

@@ -1,6 +1,6 @@
 // A repair that still waits for answers. Only an operator knows whether the missing processes are gone for good.
 import type { HaltReport } from '../cluster/metadata/halt.ts'
-import { absentFrom, type Call, parse, readAnswers } from '../cluster/metadata/stored-call.ts'
+import { absentFrom, callIn, readAnswers } from '../cluster/metadata/stored-call.ts'
 import { retry } from '../replication/slot.ts'
 import type { Access } from './store-calls.ts'
 
@@ -14,7 +14,7 @@ export interface OpenCall {
 /** @param id the full id of the data in the store */
 export async function findOpenCall(meta: Access, id: string): Promise<OpenCall | null> {
   const { lane, keys } = meta
-  const call = parse<Call>(await retry(meta, () => lane.get(keys.rollCall)))
+  const call = callIn(await retry(meta, () => lane.get(keys.rollCall)), keys)
   if (!call || call.isOver) return null
   const absent = absentFrom(call, await retry(meta, () => readAnswers(meta, call)))
   const evidence = absent.length > 0 ? `writes of ${absent.join(', ')} may be missing` : 'the repair has not ended'

@@ -1,25 +1,41 @@
 // Reads a fragment from its store, for tools.
+
 import { Reader } from '../base/bytes.ts'
+import type { SeataError } from '../base/errors.ts'
 import { DEFAULT_LIMITS } from '../base/limits.ts'
 import { readEffect } from '../core/model/effects.ts'
 import { Restoration } from '../core/snapshot/restoration.ts'
 import { State } from '../core/state/state.ts'
-import { type LogAccess, type Machine, startPosition } from '../replication/context.ts'
+import { type LogAccess, type LogContext, type Machine, startPosition } from '../replication/context.ts'
+import { damageIn } from '../replication/damage.ts'
 import { catchUp } from '../replication/follow.ts'
 
-/** Resolves with the state, and the numbers of the last record and the last manifest. */
-export async function readState(
-  access: LogAccess,
-  fragment: number
-): Promise<{ state: State; index: number; manifest: number }> {
-  let state = new State(fragment, DEFAULT_LIMITS)
+export interface StoredState {
+  readonly state: State
+  /** The numbers of the last record and the last manifest. */
+  readonly index: number
+  readonly manifest: number
+  readonly term: number
+  /** What has ended the reading early. The state is that before the damage, and empty if the snapshot is damaged. */
+  readonly damage: SeataError | null
+}
+
+/** @param stopsAtGap takes the first missing record for the end of the log */
+export async function readState(access: LogAccess, fragment: number, stopsAtGap = false): Promise<StoredState> {
+  const empty = () => new State(fragment, DEFAULT_LIMITS)
+  let state = empty()
   const machine: Machine = {
-    load: () => new Restoration((state = new State(fragment, DEFAULT_LIMITS))),
+    load: () => new Restoration((state = empty())),
     apply: ({ payload }) => {
       for (const r = new Reader(payload); r.left > 0; ) state.apply(readEffect(r))
     }
   }
-  const position = startPosition()
-  await catchUp({ ...access, node: '', writer: 0n, window: 1, inflight: 1, machine, position })
-  return { state, index: position.index, manifest: position.manifest }
+  const log = toolLog(access, machine)
+  const damage = await damageIn(catchUp(stopsAtGap ? { ...log, without: 'no-gap' } : log))
+  const { index, manifest, term } = log.position
+  return { state: index > 0 ? state : empty(), index, manifest, term, damage }
+}
+
+export function toolLog(access: LogAccess, machine: Machine): LogContext {
+  return { ...access, node: '', writer: 0n, window: 1, inflight: 1, machine, position: startPosition() }
 }

@@ -30,6 +30,9 @@ export const EXCEPTIONS = [
 
 export type ExceptionName = (typeof EXCEPTIONS)[number]
 
+export const AFTER_DAMAGE =
+  'Keep healthy processes running, because they still have the data. If this lasts, restore a backup or run fastify-seata accept-loss: see docs/guides/operate/damage.md'
+
 interface Answer {
   /** The client receives resultCode Failed with this exception code. The name is mapped to a number for the client's version. */
   readonly exception: ExceptionName
@@ -224,12 +227,12 @@ export const ERRORS = {
   },
   SEATA_ACCEPT_FAILED: { effect: 'command fails', text: 'the loss was not accepted: %s' },
   SEATA_RESCUE_REFUSED: { effect: 'command fails', text: 'nothing was rescued: %s' },
-  SEATA_RECORD_CORRUPT: { effect: 'fragment stopped', text: 'the record at %s is damaged: %s' },
+  SEATA_RECORD_CORRUPT: { effect: 'fragment stopped', text: `the record at %s is damaged: %s. ${AFTER_DAMAGE}` },
   SEATA_VALUE_TOO_LARGE: {
     effect: 'fragment stopped',
     text: 'the store permanently refuses a value that the log needs: %s'
   },
-  SEATA_SNAPSHOT_CORRUPT: { effect: 'fragment stopped', text: 'the snapshot at %s is damaged: %s' }
+  SEATA_SNAPSHOT_CORRUPT: { effect: 'fragment stopped', text: `the snapshot at %s is damaged: %s. ${AFTER_DAMAGE}` }
 } as const satisfies Record<string, Answer | Event>
 
 export type ErrorCode = keyof typeof ERRORS

@@ -277,7 +277,7 @@ export const Notice = schema(25, 'notice', { json: str32 })
 
 /**
  * What a node can do with each store, as JSON: see StoresSeen. Sent since STORES_PROTOCOL, to nodes, if there is more
- * than the first store, or a node is slow.
+ * than the first store, a node is slow, or a log is damaged.
  */
 export const Stores = schema(30, 'stores', { json: str32 })
 
@@ -289,6 +289,8 @@ export interface StoresSeen {
   readonly unready: readonly number[]
   /** For the stores that are slow for some node. Nodes before version 0.9 neither send nor read it. */
   readonly latencies?: readonly WriteLatency[]
+  /** The fragments whose logs it finds damaged. Nodes before version 0.11 neither send nor read it. */
+  readonly damaged?: readonly number[]
 }
 
 /** How long the writes of a node take. See WriteTimes. */

@@ -37,8 +37,9 @@ export class Joining {
   }
 
   async #isWelcome(): Promise<boolean> {
-    const { log, options, peers, reachability } = this.#node
-    await log.readOn()
+    const { log, cluster, options, peers, reachability } = this.#node
+    // The node stays up to say what is damaged, and because `accept-loss` needs its managed etcd.
+    if (!(await cluster.isReadable())) return false
     const { members } = log.state
     if (members.has(options.name) || this.#node.isClosed()) return true
     const leftovers = new Set(leftoversIn(log.state))

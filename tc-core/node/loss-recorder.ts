@@ -1,5 +1,6 @@
 // Writes down a loss that this process has noticed, with what it still remembers, so that a restart does not accept it silently.
 
+import { recordOf, transactionsIn } from '../backup/loss/known-transactions.ts'
 import type { Clock } from '../base/runtime.ts'
 import { addReport, Halted, type KnownFragment, packTransactions } from '../cluster/metadata/halt.ts'
 import type { Replica } from '../replica/replica.ts'
@@ -7,7 +8,6 @@ import { DataLost } from '../replication/anchor.ts'
 import type { Journal } from '../replication/journal.ts'
 import { Keys } from '../replication/keys.ts'
 import type { Storage, StorageError } from '../storage/common/port.ts'
-import { transactionsIn } from './store-repair/transactions.ts'
 
 /** Transactions in one report. All reports together have to fit into one value of any store. */
 export const MAX_XIDS = 400
@@ -75,7 +75,11 @@ export class LossRecorder {
       const records = this.#journal.recordsOf(new Keys(this.#process.cluster, fragment))
       const from = records.findLast(({ n }, i) => records[i - 1]?.n !== n - 1)?.n ?? reached.index + 1
       const open = xids.slice(-MAX_RECENT_BYTES).map((xid) => [xid, 0, 0] as const)
-      const recent = packTransactions([...open, ...transactionsIn(records)], from, MAX_RECENT_BYTES / replicas.length)
+      const recent = packTransactions(
+        [...open, ...transactionsIn(records.map(recordOf))],
+        from,
+        MAX_RECENT_BYTES / replicas.length
+      )
       return { fragment, index: reached.index, xids: xids.slice(Math.max(0, xids.length - share)), ...recent }
     })
   }

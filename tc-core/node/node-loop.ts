@@ -80,9 +80,10 @@ export class NodeLoop {
     // First, so that no node waits for one that is not ready.
     const { reached } = stores
     const latencies = paths.report
-    this.#announcesStores ||= reached !== null || latencies.length > 0
+    const damaged = replicas.toRepair
+    this.#announcesStores ||= reached !== null || latencies.length > 0 || damaged.length > 0
     if (this.#announcesStores && protocol.inUse >= STORES_PROTOCOL) {
-      const seen: f.StoresSeen = { reached: reached ?? [], unready: replicas.unready, latencies }
+      const seen: f.StoresSeen = { reached: reached ?? [], unready: replicas.unready, latencies, damaged }
       this.#announcements.stores.update({ type: f.Stores.code, json: JSON.stringify(seen) })
     }
     this.#announcements.follows.update(replicas.followsFrame())

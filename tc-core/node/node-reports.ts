@@ -79,7 +79,9 @@ export class NodeReports {
     return [
       own ?? [],
       this.#node.stores.mistakes,
-      troublesOf(fragments.filter(({ role }) => role === 'stopped'))
+      troublesOf(
+        fragments.filter(({ fragment, role }) => role === 'stopped' || this.#node.replicas.get(fragment)?.isDamaged)
+      )
     ].flat()
   }
 

@@ -34,7 +34,7 @@ const REPAIR_MS = 3_000
 const REPORT_MS = 1_000
 const POLL_MS = 50
 
-export interface NodeOptions extends Pick<ReplicaOptions, 'without'> {
+export interface NodeOptions extends Pick<ReplicaOptions, 'without' | 'recordBytes'> {
   readonly cluster: string
   /** For logs and health reports. In a cluster it is unique, and the same after a restart. */
   readonly name: string
@@ -154,7 +154,7 @@ export class ReplicaFactory {
     isStoreDown,
     ...parts
   }: ReplicaParts): ReplicaOptions {
-    const { settings, snapshots, audit, tracing, metrics, without, inflight = INFLIGHT } = this.#options
+    const { settings, snapshots, audit, tracing, metrics, without, recordBytes, inflight = INFLIGHT } = this.#options
     return {
       ...this.shared,
       ...store,
@@ -175,6 +175,7 @@ export class ReplicaFactory {
       audit,
       tracing,
       metrics,
+      recordBytes,
       without
     }
   }

@@ -4,9 +4,9 @@
 import { every } from '../base/runtime.ts'
 import type { FragmentHealth } from '../replica/common/fragment-health.ts'
 import type { ReplicaOptions, TransferTarget } from '../replica/common/replica-options.ts'
-import { probe } from '../replica/liveness-probe.ts'
 import { Replica } from '../replica/replica.ts'
 import { Keys } from '../replication/keys.ts'
+import { probe } from '../replication/liveness-probe.ts'
 import type { Lane } from '../storage/common/port.ts'
 
 /** How often a leader checks that it still leads, and a deposed process checks the new leader (ms). */

@@ -2,8 +2,8 @@
 import { StoreCalls } from '../backup/store-calls.ts'
 import { readState } from '../backup/stored-state.ts'
 import { systemRuntime } from '../base/runtime.ts'
-import { probe } from '../replica/liveness-probe.ts'
 import { Keys } from '../replication/keys.ts'
+import { probe } from '../replication/liveness-probe.ts'
 import type { Lane, Storage } from '../storage/common/port.ts'
 import { openStorage } from '../storage/open.ts'
 

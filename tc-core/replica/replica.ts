@@ -1,6 +1,7 @@
 // A replica of one fragment: reads the log, follows, claims the lead, serves, transfers the lead, and reports what is wrong when it cannot.
 
 import { SeataError } from '../base/errors.ts'
+import { invariant } from '../base/invariant.ts'
 import { Fragment } from '../core/fragment.ts'
 import type { Input } from '../core/model/inputs.ts'
 import type { HomeMessage } from '../core/model/lock-messages.ts'
@@ -12,7 +13,9 @@ import { LONG_STALL_MS, STALL_MS } from '../link/failover-times.ts'
 import { isNearlyFull } from '../link/room.ts'
 import { reportLoss } from '../replication/anchor.ts'
 import { checkClaim, claim } from '../replication/claim.ts'
+import { isDamage } from '../replication/damage.ts'
 import { catchUp } from '../replication/follow.ts'
+import { answerProbes } from '../replication/liveness-probe.ts'
 import { furthest, type LogEnd, lacks, NO_RECORDS } from '../replication/log-end.ts'
 import { indexOf } from '../replication/record.ts'
 import { Abandoned } from '../replication/slot.ts'
@@ -27,7 +30,6 @@ import { Admission } from './leader/admission.ts'
 import { Leader } from './leader/leader.ts'
 import { LeaderTracing } from './leader/tracing.ts'
 import { waitUntilDrained, writeTransfer } from './leader/transfer.ts'
-import { answerProbes } from './liveness-probe.ts'
 import {
   endPhase,
   type Following,
@@ -59,6 +61,8 @@ export class Replica {
   #closure: Input | null = null
   /** How far an earlier view of the log has got. */
   #reached = NO_RECORDS
+  /** The last reading of the log has met damaged or missing data. */
+  isDamaged = false
 
   constructor(options: ReplicaOptions) {
     this.#options = options
@@ -130,6 +134,7 @@ export class Replica {
     const { fragment, logger, changed } = this.#options
     const { term, index, snapshot } = next.view.position
     if (next.name === 'follower') {
+      this.isDamaged = false
       next.view.replay.end()
       this.#history?.follow()
       logger.info({ fragment, term, index, snapshot }, 'follows the fragment')
@@ -184,12 +189,15 @@ export class Replica {
     return reportLoss(this.#phase.view.log, `fragment ${this.#options.fragment} ends at ${own}, and ${by} had ${other}`)
   }
 
-  /** Reads the records that other nodes wrote. */
-  readOn(): Promise<void> {
+  /**
+   * Reads the records that other nodes wrote.
+   * @param confirmed the index of one that they have announced
+   */
+  readOn(confirmed = 0): Promise<void> {
     const phase = this.#phase
     if (phase.name === 'follower' && !phase.reading) {
       const buffer = new RecordBuffer()
-      phase.reading = { buffer, done: this.#readOn(phase, buffer) }
+      phase.reading = { buffer, done: this.#readOn(phase, buffer, confirmed) }
     }
     return this.#readingEnded()
   }
@@ -201,9 +209,9 @@ export class Replica {
     return (phase.name === 'follower' && phase.reading?.done) || Promise.resolve()
   }
 
-  async #readOn(phase: Following, buffer: RecordBuffer): Promise<void> {
+  async #readOn(phase: Following, buffer: RecordBuffer, confirmed: number): Promise<void> {
     try {
-      await catchUp(phase.view.log)
+      await catchUp(phase.view.log, confirmed)
       phase.reading = null
       if (this.#phase === phase) for (const bytes of buffer.take()) this.appended(bytes)
     } catch (error) {
@@ -344,6 +352,10 @@ export class Replica {
       const idle = await waitUntilDrained(leader, clock, until, isLeading)
       if (isLeading()) this.#counts?.finish()
       // From here on this leader appends nothing.
+      invariant(
+        !idle || !isLeading() || leader.log.inflight === 0,
+        'a leader transfers the lead with nothing in flight'
+      )
       if (isLeading()) leader.stop()
       isTransferred = idle && isLeading() && target !== null && (await writeTransfer(view.log, target, clock, until))
     } catch (error) {
@@ -408,6 +420,22 @@ export class Replica {
   /** Another node leads in a later term. The log is not asked: it may have lost that node's claim. */
   stepDown(): void {
     if (leaderOf(this.#phase)) this.#deposed(this.#phase.view)
+  }
+
+  /** Another replica cannot read the log. Ignored unless this one leads. */
+  repair(): void {
+    leaderOf(this.#phase)?.snapshots.repair()
+  }
+
+  /** Waits for at most `ms` while this replica repairs the store, because it may have the last copy of the data. */
+  async finishRepair(ms: number): Promise<void> {
+    const { clock } = this.#options
+    const until = clock.steady() + ms
+    while (this.isRepairing && clock.steady() < until) await clock.sleep(5)
+  }
+
+  get isRepairing(): boolean {
+    return leaderOf(this.#phase)?.snapshots.isRepairing ?? false
   }
 
   /** Lets an idle leader notice a store that has lost records. */
@@ -506,6 +534,7 @@ export class Replica {
     const { logger, fragment, clock } = this.#options
     const failure = error instanceof SeataError ? error.message : String((error as Error)?.message ?? error)
     const known = this.#phase.name === 'starting' ? this.#phase.failure : null
+    this.isDamaged = isDamage(error)
     if (failure !== known)
       logger.error(
         { fragment, err: error, advice: 'See "Store failures" in docs/reference/processes.md.' },

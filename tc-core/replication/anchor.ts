@@ -7,7 +7,7 @@ import type { Keys } from './keys.ts'
 import { encodeHeader, type Header } from './record.ts'
 import { keeps } from './rules.ts'
 import { Abandoned, RETRY_MIN_MS, retry, type SlotOutcome, writeSlot } from './slot.ts'
-import { chunksOf, manifestAt, manifestPrefix, newestManifest } from './snapshots.ts'
+import { chunksOf, manifestPrefix, newestManifest } from './snapshots.ts'
 
 const CHUNK_PREFIX_BYTES = 16
 /** After so many reads that may have been stale, a write finds out whether they are. */
@@ -111,8 +111,8 @@ export async function explainMissing(
       const values = await lane.getMany(probe ? [probe.key, ...names] : names)
       const [written, found, manifest] = values.slice(-names.length)
       if (isExpected(anchor, found)) return null
-      if (manifest) {
-        const newest = (await newestManifest(log, keys, k, manifestAt(keys, k, manifest)))!
+      const newest = manifest && (await newestManifest(log, keys, k - 1, manifest))
+      if (newest) {
         cover = newest
         chunks = chunksOf(newest)
         continue
@@ -169,12 +169,4 @@ export function snapshotAnchor({ keys, position }: LogContext): Anchor | undefin
 export async function confirmAnchor(log: LogAccess, anchor: Anchor | undefined): Promise<void> {
   if (!anchor || (log.storage?.embedded ?? true)) return
   if (!isExpected(anchor, await log.lane.get(anchor.key))) await explainMissing(log, anchor)
-}
-
-/** Retries a call that deletes or skips what the newest snapshot replaces. In an older state of the store, the same keys are still needed. */
-export function retryBelowSnapshot(log: LogContext, call: (cover?: string) => Promise<void>): Promise<void> {
-  return retry(log, async () => {
-    await confirmAnchor(log, snapshotAnchor(log))
-    await call(snapshotAnchor(log)?.key)
-  })
 }

@@ -1,5 +1,5 @@
 // A leader's appends: confirmed in order, and ended for good by the first index that another writer has.
-// A node keeps one append in flight. Tests also use two, as the leaders of older releases do.
+// A node keeps one append in flight. Tests also use two, which the window allows.
 import { invariant } from '../base/invariant.ts'
 import { type Anchor, anchorOf, recordAnchor, writeAnchored } from './anchor.ts'
 import type { LogContext } from './context.ts'
@@ -85,15 +85,9 @@ export class Appender {
     // Check after the write: the store may lose its data while the write is retried.
     return writing.then(async (outcome) => {
       if (outcome.kind !== 'written') return outcome
-      this.keepWritten(index, bytes)
       await confirmTail(log)
       return outcome
     })
-  }
-
-  /** A whole repair may pass during the check of the tail, and must put this record back too. */
-  keepWritten(index: number, bytes: Buffer): void {
-    this.#log.journal?.keep('record', this.#log.keys, index, bytes)
   }
 
   async #write(writing: Promise<SlotOutcome>): Promise<void> {

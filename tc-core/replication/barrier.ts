@@ -1,12 +1,14 @@
 // What follows a barrier record: write the snapshot's chunks, then its manifest, and only then trim what it covers.
 
 import { crc32 } from 'node:zlib'
+import { invariant } from '../base/invariant.ts'
 import { lastingCopy } from '../base/lasting-copy.ts'
-import { type Anchor, chunkAnchor, confirmAnchor, retryBelowSnapshot, snapshotAnchor, writeAnchored } from './anchor.ts'
+import { type Anchor, chunkAnchor, confirmAnchor, snapshotAnchor, writeAnchored } from './anchor.ts'
 import { deleteChunks, sweep } from './chunk-sweep.ts'
 import type { LogContext } from './context.ts'
 import { type Range, writeRanges } from './delta.ts'
 import { noteManifest } from './follow.ts'
+import { confirmSnapshot, retryBelowSnapshot } from './known-snapshot.ts'
 import { AT_ONCE, type Pace } from './pace.ts'
 import { decodeRecord, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
@@ -16,8 +18,9 @@ import {
   chunksOf,
   encodeHint,
   encodeManifest,
+  intactManifest,
   type Manifest,
-  newestManifest,
+  newestAcrossGaps,
   readHint
 } from './snapshots.ts'
 import { saveTerms } from './terms.ts'
@@ -51,6 +54,7 @@ export async function saveSnapshot(
   source: SnapshotSource,
   pace: Pace = AT_ONCE
 ): Promise<Manifest | null> {
+  invariant(index <= log.position.index, 'a snapshot is saved only after its record is confirmed', index)
   const writer = new ChunkWriter(log, index, pace)
   const own = await writer.write(() => source.next())
   let content: Omit<Manifest, 'k'> = { index, term, ...own }
@@ -70,13 +74,15 @@ async function saveManifest(log: LogContext, content: Omit<Manifest, 'k'>, ancho
   await saveTerms(log)
   if (!keeps(log, 'manifest-first')) await deleteRecords(log, index)
   const { position, keys } = log
+  let damaged = 0
   while (position.snapshot < index || !keeps(log, 'chain-rises')) {
-    const manifest = { k: position.manifest + 1, ...content }
-    const { kind } = await writeAnchored(log, keys.manifest(manifest.k), encodeManifest(manifest), anchor)
-    if (kind === 'written') {
+    const manifest = { k: Math.max(position.manifest, damaged) + 1, ...content }
+    const outcome = await writeAnchored(log, keys.manifest(manifest.k), encodeManifest(manifest), anchor)
+    if (outcome.kind === 'written') {
       noteManifest(log, manifest)
       return manifest
     }
+    if (outcome.kind === 'taken' && !intactManifest(manifest.k, outcome.bytes)) damaged = manifest.k
     // The manifest of an earlier leader has this place. A replica that receives its records over links has not read it.
     await learnManifests(log)
     // The read may not show that manifest yet.
@@ -112,7 +118,7 @@ class ChunkWriter {
       checksum = crc32(bytes, checksum)
       const write = async () => {
         await log.lane.set(key, bytes)
-        await confirmAnchor(log, this.anchor)
+        await (this.#written === 1 ? confirmSnapshot(log) : confirmAnchor(log, this.anchor))
       }
       await this.#pace(() => retry(log, write))
       if (log.storage?.primary) log.journal?.keep('chunk', log.keys, this.#written - 1, lastingCopy(bytes), this.#index)
@@ -124,8 +130,8 @@ class ChunkWriter {
 }
 
 /** Looks up the newest snapshot. */
-async function learnManifests(log: LogContext): Promise<void> {
-  const newer = await newestManifest(log, log.keys, log.position.manifest)
+export async function learnManifests(log: LogContext): Promise<void> {
+  const newer = await newestAcrossGaps(log, log.keys, log.position.manifest)
   if (newer) noteManifest(log, newer)
 }
 
@@ -151,6 +157,7 @@ function saveHint(log: LogContext): Promise<void> {
 
 async function deleteRecords(log: LogContext, upTo: number, pace: Pace = AT_ONCE): Promise<void> {
   const { position, keys, lane } = log
+  invariant(upTo <= position.snapshot || !keeps(log, 'manifest-first'), 'a manifest covers what is trimmed', upTo)
   const batch = TRIM_BATCH[log.storage?.embedded === false ? 'remote' : 'embedded']
   const from = position.trimmed
   while (position.trimmed < upTo) {
@@ -175,7 +182,8 @@ async function deleteRecords(log: LogContext, upTo: number, pace: Pace = AT_ONCE
 export async function findLeads(log: LogContext, pace: Pace = AT_ONCE): Promise<void> {
   const { position, keys } = log
   await learnManifests(log)
-  position.trimmed = Math.max(position.trimmed, (await readHint(log, keys)).trimmed)
+  const { trimmed } = await readHint(log, keys)
+  if (trimmed <= position.snapshot) position.trimmed = Math.max(position.trimmed, trimmed)
   // Other leaders may have cleaned up since this replica looked.
   position.swept = null
   const found: number[] = []

@@ -1,12 +1,13 @@
 // Deletes the chunks of all snapshots before the newest one, except its base, because no reader needs them. Most of these snapshots have a manifest.
 // Others were left by a leader that died or was deposed before it could write one, and can never get one (the rule `chain-rises`).
 // A base that the newest snapshot does not need is never needed again: a leader writes deltas only of its own last full snapshot.
-import { retryBelowSnapshot } from './anchor.ts'
+import { invariant } from '../base/invariant.ts'
 import type { LogContext } from './context.ts'
+import { retryBelowSnapshot } from './known-snapshot.ts'
 import { AT_ONCE, type Pace } from './pace.ts'
 import { keeps } from './rules.ts'
 import { Abandoned, readAll, retry } from './slot.ts'
-import { manifestAt, readSwept, writeSwept } from './snapshots.ts'
+import { intactManifest, readSwept, writeSwept } from './snapshots.ts'
 
 /** Chunks that are looked for at once behind the last known one. */
 const BATCH = 128
@@ -71,7 +72,7 @@ async function* possibleLeftovers(log: LogContext): AsyncGenerator<number> {
       places.map((place) => log.keys.manifest(place))
     )
     for (const [i, bytes] of values.entries()) {
-      const next = bytes ? manifestAt(log.keys, places[i]!, bytes) : { index: from, term: Number.POSITIVE_INFINITY }
+      const next = intactManifest(places[i]!, bytes) ?? { index: from, term: Number.POSITIVE_INFINITY }
       const first = next.term === before.term ? next.index : before.index + 1
       for (let index = Math.max(first, swept); index <= next.index && index < from; index++) yield index
       if (next.index > before.index) before = next
@@ -113,7 +114,9 @@ export async function deleteChunks(
   count: number,
   pace: Pace = AT_ONCE
 ): Promise<number> {
-  const { lane, keys } = log
+  const { lane, keys, position } = log
+  const isNeeded = index === position.snapshot || (index === position.base && index > 0 && keeps(log, 'base-stays'))
+  invariant(!isNeeded || !keeps(log, 'chain-rises'), 'the chunks of the newest snapshot and of its base stay', index)
   let all = Math.max(1, count)
   while (await retry(log, () => lane.get(keys.chunk(index, all)))) all += BATCH
   for (let end = all; end > 0; end -= DELETE_BATCH) {

@@ -67,18 +67,24 @@ export interface Position {
   swept: number | null
   /** A write may have been retried since the end of the log was checked: see late-writes.ts. */
   mayHaveRetried: boolean
+  /** The stored form of the newest known manifest. */
+  manifestBytes: Buffer | null
+  /** The store cannot give a new replica this state any more, until a leader takes a full snapshot. */
+  needsRepair: boolean
 }
 
 /** What every log needs, also those without leaders and snapshots. */
 export interface LogAccess extends SlotOptions {
   readonly keys: Keys
   /** Default: a store on the network whose reads may be stale. */
-  readonly storage?: Pick<Storage, 'linearizableReads' | 'quorumWrites' | 'embedded' | 'primary'> | undefined
+  readonly storage?:
+    | Pick<Storage, 'linearizableReads' | 'quorumWrites' | 'embedded' | 'primary' | 'atomicAnchors' | 'firstKey'>
+    | undefined
   /** The store has certainly lost what it had confirmed: see anchor.ts. */
   readonly onLoss?: ((error: StorageError) => void) | undefined
   /** Is told what the store has confirmed, and when it seems to lack some of that. */
   readonly journal?: Journal | undefined
-  readonly position?: Pick<Position, 'manifest' | 'snapshot'>
+  readonly position?: Pick<Position, 'manifest' | 'snapshot' | 'index' | 'needsRepair'>
 }
 
 export interface LogContext extends LogAccess {
@@ -123,7 +129,9 @@ export function startPosition(): Position {
     deleted: new Map(),
     swept: null,
     dropped: NO_RECORDS,
-    mayHaveRetried: false
+    mayHaveRetried: false,
+    manifestBytes: null,
+    needsRepair: false
   }
 }
 

@@ -5,26 +5,67 @@ import { lastingCopy } from '../base/lasting-copy.ts'
 import { isExpected } from '../storage/common/port.ts'
 import { anchorOf, explainMissing, reportLoss } from './anchor.ts'
 import { type LogContext, MAX_BATCH, type Position } from './context.ts'
+import { keysBeyond, proveGap } from './gaps.ts'
 import { loadSnapshot } from './load-snapshot.ts'
 import { decodeRecord, type Record, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
-import { retry } from './slot.ts'
-import { chunksOf, encodeManifest, type Manifest, manifestAt, newestManifest, readHint } from './snapshots.ts'
+import { readAll, retry } from './slot.ts'
+import {
+  chunksOf,
+  decodeHint,
+  decodeIndexes,
+  encodeManifest,
+  type Manifest,
+  newestAcrossGaps,
+  newestManifest
+} from './snapshots.ts'
 import { beginTerm, endOf, isForked, loadTerms } from './terms.ts'
 
 /** Enough for a second failover during the repair. */
 const MAX_LOADS = 3
 
-/** Reads from the current position to the end of the log. Throws SEATA_RECORD_CORRUPT and SEATA_SNAPSHOT_CORRUPT. */
-export async function catchUp(log: LogContext): Promise<void> {
-  if (log.position.index === 0 && log.position.manifest === 0) await startFromHint(log)
-  while (await readOn(log)) await log.progress?.('log', log.position.index, null)
+/**
+ * Reads from the current position to the end of the log. Throws SEATA_RECORD_CORRUPT and SEATA_SNAPSHOT_CORRUPT.
+ * @param confirmed the index of a record that another node has announced
+ */
+export async function catchUp(log: LogContext, confirmed = 0): Promise<void> {
+  const { position, keys } = log
+  const isStart = position.index === 0 && position.manifest === 0
+  const snapshots = isStart ? await startFromHint(log) : []
+  for (;;) {
+    while (await readOn(log)) await log.progress?.('log', position.index, null)
+    if (!keeps(log, 'no-gap')) return
+    const later = [
+      ...(isStart ? await keysBeyond(log, position.index) : []),
+      ...(confirmed > position.index + 1 ? [keys.entry(confirmed)] : []),
+      // If a manifest is lost, everything that it has replaced is one long gap.
+      ...snapshots.flatMap((index) => (index > position.index ? [keys.entry(index + 1), keys.chunk(index, 0)] : []))
+    ]
+    if (later.length === 0 || !(await crossGap(log, later))) return
+  }
 }
 
-async function startFromHint(log: LogContext): Promise<void> {
-  const hint = await readHint(log, log.keys)
-  log.position.manifest = Math.max(0, hint.k - 1)
-  log.position.trimmed = hint.trimmed
+/**
+ * Throws if the `later` keys prove a gap at the position, unless a snapshot covers it. True: the position has moved.
+ */
+export async function crossGap(log: LogContext, later: readonly string[]): Promise<boolean> {
+  const { position, keys } = log
+  const gap = await proveGap(log, position.index, later)
+  if (!gap) return false
+  const newer = await newestAcrossGaps(log, keys, position.manifest)
+  if (!newer || newer.index <= position.index) throw gap
+  return loadNewestSnapshot(log, newer)
+}
+
+/** Loads the newest snapshot, if the hint leads to it. Resolves with the indexes at which snapshots are said to be. */
+async function startFromHint(log: LogContext): Promise<number[]> {
+  const { position, keys } = log
+  const [hint, swept] = await readAll(log, [keys.hint, keys.swept])
+  const { k, trimmed } = decodeHint(hint)
+  const newest = k > 0 && (await newestManifest(log, keys, k - 1))
+  if (newest) await loadNewestSnapshot(log, newest)
+  if (trimmed <= position.snapshot) position.trimmed = trimmed
+  return [...new Set([trimmed, decodeIndexes(swept)[0] ?? 0])]
 }
 
 /** Reads the next batch of records. False: the end is reached. */
@@ -45,7 +86,7 @@ export async function readOn(log: LogContext): Promise<boolean> {
   })
   const manifest = values.pop()
   const isAnchored = !anchor || isExpected(anchor, values.pop())
-  const newer = manifest ? await newestManifest(log, keys, next, manifestAt(keys, next, manifest)) : null
+  const newer = manifest ? await newestManifest(log, keys, next - 1, manifest) : null
   const usesSnapshot = keeps(log, 'snapshot-wins') || !values[0]
   if (newer && newer.index > position.index && usesSnapshot) return loadNewestSnapshot(log, newer)
   if (newer && newer.index <= position.index) {
@@ -106,7 +147,8 @@ export function advance(position: Position, { kind, index, term, writer, payload
 
 export function noteManifest(log: LogContext, manifest: Manifest): void {
   const { position } = log
-  log.journal?.keep('manifest', log.keys, manifest.k, encodeManifest(manifest))
+  position.manifestBytes = encodeManifest(manifest)
+  log.journal?.keep('manifest', log.keys, manifest.k, position.manifestBytes)
   position.manifest = manifest.k
   position.snapshot = manifest.index
   position.chunks = chunksOf(manifest)
@@ -133,7 +175,7 @@ async function loadNewestSnapshot(log: LogContext, newest: Manifest): Promise<bo
   log.position.index = 0
   while (!(await loadRepaired(log, manifest))) {
     // The snapshot was replaced while it was being read. No record may be applied to an incomplete state.
-    const newer = await newestManifest(log, log.keys, manifest.k)
+    const newer = await newestAcrossGaps(log, log.keys, manifest.k)
     if (!newer)
       throw new SeataError('SEATA_SNAPSHOT_CORRUPT', [log.keys.chunk(manifest.index, 0), 'chunks are missing'])
     manifest = newer

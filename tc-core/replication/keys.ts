@@ -120,6 +120,12 @@ export const isSegmentKey = (key: string): boolean => /\}:[hn]:\d+$/.test(key)
 /** Once such a key is deleted, it is never needed again. */
 export const isTrimmableKey = (key: string): boolean => /\}:[echn]:[\d:]+$/.test(key)
 
+const DIGITS = 14
+export const MAX_NUMBER = 10 ** DIGITS - 1
+
+/** The number at the end of a key. */
+export const numberIn = (key: string): number => Number(key.slice(-DIGITS))
+
 function pad(n: number): string {
-  return String(n).padStart(14, '0')
+  return String(n).padStart(DIGITS, '0')
 }

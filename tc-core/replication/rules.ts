@@ -23,6 +23,8 @@ export const MORE_RULES = {
   'prove-reads':
     'replies that show the state leave only when it is certain that the leader still led after the request arrived',
   'stop-at-hole': 'a reader stops at the first index without a record',
+  'no-gap': 'a free index is the end of a log only if no later record exists',
+  'repairs-store': 'a leader takes a full snapshot at once when a replica cannot read the log',
   anchored: 'a log is continued only where the store still has its last record or snapshot',
   'proven-finished': '`Finished` is said only by whoever can prove that the transaction does not exist'
 } as const

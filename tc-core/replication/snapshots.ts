@@ -2,8 +2,10 @@
 import { crc32 } from 'node:zlib'
 import { Reader, Writer } from '../base/bytes.ts'
 import { SeataError } from '../base/errors.ts'
+import type { LogAccess } from './context.ts'
+import { unlessDamaged } from './damage.ts'
 import type { Keys } from './keys.ts'
-import { findLast } from './last-key.ts'
+import { type FoundKey, findLast, findLastAcrossGaps, type SearchOptions } from './last-key.ts'
 import { retry, type SlotOptions } from './slot.ts'
 
 export interface Chunks {
@@ -76,22 +78,56 @@ export function manifestAt(keys: Keys, k: number, bytes: Buffer): Manifest {
   return decodeManifest(bytes, k, keys.manifest(k))
 }
 
-/** The newest manifest after number `known`, or `newest` if there is none. Takes one read if nothing is new, otherwise a few. */
+/** Null if it is missing or damaged. */
+export function intactManifest(k: number, bytes: Buffer | null | undefined): Manifest | null {
+  return bytes ? unlessDamaged(() => decodeManifest(bytes, k, '')) : null
+}
+
+type ChainReader = SearchOptions & Pick<LogAccess, 'position'>
+
+/**
+ * The newest manifest after number `known`; null if there is none. Takes one read if nothing is new, otherwise a few.
+ * @param next the manifest after `known`, if it has been read
+ */
 export async function newestManifest(
-  options: SlotOptions,
+  log: ChainReader,
   keys: Keys,
   known: number,
-  newest: Manifest | null = null
+  next?: Buffer
 ): Promise<Manifest | null> {
-  const last = await findLast(options, (k) => keys.manifest(k), known)
-  return last ? manifestAt(keys, last.n, last.bytes) : newest
+  const first = next ? { n: known + 1, bytes: next } : null
+  return decodeNewest(log, keys, known, (await findLast(log, (k) => keys.manifest(k), first?.n ?? known)) ?? first)
+}
+
+/** The same for a chain that may have lost older manifests. */
+export async function newestAcrossGaps(log: ChainReader, keys: Keys, known: number): Promise<Manifest | null> {
+  return decodeNewest(log, keys, known, await findLastAcrossGaps(log, (k) => keys.manifest(k), known))
+}
+
+/** A replica that has a state passes over damaged manifests: it may have the last copy, and must not drop that. */
+async function decodeNewest(
+  log: ChainReader,
+  keys: Keys,
+  known: number,
+  last: FoundKey | null
+): Promise<Manifest | null> {
+  if (!last) return null
+  if (!log.position?.index) return manifestAt(keys, last.n, last.bytes)
+  let newest = intactManifest(last.n, last.bytes)
+  if (!newest) log.position.needsRepair = true
+  for (let k = last.n - 1; !newest && k > known; k--)
+    newest = intactManifest(k, await retry(log, () => log.lane.get(keys.manifest(k))))
+  return newest
 }
 
 export async function readHint(options: SlotOptions, keys: Keys): Promise<Hint> {
-  const bytes = await retry(options, () => options.lane.get(keys.hint))
-  if (bytes?.length !== 14) return { k: 0, trimmed: 0 }
-  const r = new Reader(bytes)
-  return { k: r.u53(), trimmed: r.u53() }
+  return decodeHint(await retry(options, () => options.lane.get(keys.hint)))
+}
+
+/** It has no checksum, so whoever uses it has to check it against the manifests. */
+export function decodeHint(bytes: Buffer | null | undefined): Hint {
+  const [k = 0, trimmed = 0] = decodeIndexes(bytes)
+  return { k, trimmed }
 }
 
 export function encodeHint(hint: Hint): Buffer {
@@ -119,7 +155,10 @@ export function writeSwept(options: SlotOptions, keys: Keys, { index, bases }: S
 }
 
 export async function readIndexes(options: SlotOptions, key: string): Promise<number[]> {
-  const bytes = await retry(options, () => options.lane.get(key))
+  return decodeIndexes(await retry(options, () => options.lane.get(key)))
+}
+
+export function decodeIndexes(bytes: Buffer | null | undefined): number[] {
   if (!bytes || bytes.length % 7 !== 0) return []
   const r = new Reader(bytes)
   return Array.from({ length: bytes.length / 7 }, () => r.u53())

@@ -1,5 +1,7 @@
 // The lead records with which the newest terms begin. They reveal a fork: the store has lost records, and others were written in their place.
+
 import type { LogContext, Position } from './context.ts'
+import { unlessDamaged } from './damage.ts'
 import type { LogEnd } from './log-end.ts'
 import { decodeRecord, type Header, RecordKind } from './record.ts'
 import { readAll } from './slot.ts'
@@ -43,10 +45,6 @@ export async function loadTerms(log: LogContext, snapshot: number): Promise<Head
 
 /** A damaged record is no reason to stop, because the snapshot covers it. */
 function leadIn(bytes: Buffer | null | undefined, index: number): Header | null {
-  try {
-    const record = bytes && decodeRecord(bytes, index, '')
-    return record?.kind === RecordKind.Lead ? record : null
-  } catch {
-    return null
-  }
+  const record = bytes && unlessDamaged(() => decodeRecord(bytes, index, ''))
+  return record?.kind === RecordKind.Lead ? record : null
 }

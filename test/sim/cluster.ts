@@ -26,6 +26,8 @@ export interface ClusterOptions {
   /** 0: the rows of a table have several homes. 1: they have one home, and transactions begin there. */
   readonly lockParts: 0 | 1
   readonly inflight: number
+  /** Default: the limit of production, which the effects of a run seldom reach. */
+  readonly recordBytes?: number | undefined
   readonly snapshots: Partial<SnapshotPolicy>
   /** Gateways have the same clock and random numbers, so they propose the same XIDs. */
   readonly twins?: boolean
@@ -193,6 +195,7 @@ export class Cluster {
       settings,
       snapshots,
       inflight,
+      recordBytes: this.options.recordBytes,
       logger: this.#logger(machine),
       runtime: machine,
       ...(recorded && { historySettings: recordsAll(fragments) }),

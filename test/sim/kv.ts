@@ -1,5 +1,6 @@
 // The simulated store: a map behind the network, with the failures of real engines. Each call takes effect atomically between request and answer. The
 // calls of a lane take effect in order, except those whose outcome is unknown.
+
 import { crc32 } from 'node:zlib'
 import { SIZES } from '../../tc-core/base/limits.ts'
 import {
@@ -13,6 +14,7 @@ import {
   StorageError,
   ValueMissing
 } from '../../tc-core/storage/common/port.ts'
+import { firstKeyIn } from '../../tc-core/storage/memory.ts'
 import type { Random } from '../tc-core/core/random.ts'
 import type { Machine } from './machine.ts'
 import type { Network } from './network.ts'
@@ -201,9 +203,17 @@ export class Kv {
       quorumWrites: this.quorumWrites,
       maxValueBytes: SIZES.value,
       embedded: this.embedded,
+      atomicAnchors: this.anchors === 'atomic',
+      // Redis has neither.
+      ...(this.anchors !== 'afterwards' && { firstKey: (first, last) => this.#firstKey(machine, first, last) }),
       lane: () => this.#lane(machine),
       close: async () => {}
     }
+  }
+
+  #firstKey(machine: Machine, first: string, last: string): Promise<string | null> {
+    const queue: Queue = { calls: [], lastArrival: 0, lastAnswer: 0 }
+    return this.#call(machine, queue, 'get', first, () => firstKeyIn(this.values.keys(), first, last))
   }
 
   #lane(machine: Machine): Lane {

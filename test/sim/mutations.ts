@@ -16,7 +16,10 @@ import type { Situation } from './situation.ts'
 /** Only the random walks in test/tc-core/replication can disable this rule. The product has no switch for it. */
 const NOT_HERE = 'last-word'
 
-export type Mutation = Rule | Exclude<LogRule, typeof NOT_HERE> | Planted | PeerBug
+/** Only damage reveals these, so damage/damage.sim.ts disables them. */
+export type DamageRule = 'no-gap' | 'repairs-store'
+
+export type Mutation = Rule | Exclude<LogRule, typeof NOT_HERE | DamageRule> | Planted | PeerBug
 
 const ofCore: Readonly<Record<Rule, string>> = {
   ...CORE,
@@ -25,7 +28,7 @@ const ofCore: Readonly<Record<Rule, string>> = {
   ...REPEAT_RULES,
   ...PHASE_TWO_RULES
 }
-const { [NOT_HERE]: _, ...ofLog } = { ...LOG, ...MORE_RULES }
+const { [NOT_HERE]: _, 'no-gap': _gap, 'repairs-store': _repair, ...ofLog } = { ...LOG, ...MORE_RULES }
 
 const ofPeers = <T>(part: (bug: (typeof PEER_BUGS)[PeerBug]) => T) =>
   Object.fromEntries(Object.entries(PEER_BUGS).map(([name, bug]) => [name, part(bug)])) as Record<PeerBug, T>

@@ -73,7 +73,9 @@ export class SimStores {
       set: (key, value) => call(() => lane.set(name(key), value)),
       delete: (keys) => call(() => lane.delete(keys.map(name)))
     })
-    return { ...storage, url: `sim:${letter}`, lane: (lane) => wrap(storage.lane(lane)) }
+    const { firstKey: find } = storage
+    const firstKey = find && ((first: string, last: string) => call(() => find(name(first), name(last))))
+    return { ...storage, firstKey, url: `sim:${letter}`, lane: (lane) => wrap(storage.lane(lane)) }
   }
 }
 

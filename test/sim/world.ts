@@ -186,7 +186,9 @@ class World implements Stage {
         fragments,
         // Mutations are tested with several homes per table, because more can go wrong there.
         lockParts: aim === undefined && seed % 3 === 0 ? 1 : 0,
-        inflight: deep ? 2 : 1,
+        // A backup knows that no release has two appends in flight, and would take the hole for damage.
+        inflight: deep && !this.#situation.backedUp ? 2 : 1,
+        recordBytes: aim === undefined && !large && seed % 5 < 2 ? 100 + chance(13).below(400) : undefined,
         snapshots: snapshots || old ? often : seldom,
         twins,
         longNames: large,
@@ -251,6 +253,8 @@ class World implements Stage {
   #logger(machine: Machine): Logger {
     const line = (level: string) => (fields: object, text: string) => {
       if (this.#options.trace) this.trace(`${machine.name}: ${level} ${text} ${describe(fields)}`)
+      if (text.includes('is damaged') && !this.#hasLost && !this.#options.without)
+        this.#fail(new Breach(`${machine.name} says: ${text}`))
       if (text === CHANGED) {
         const { event } = fields as { event: string }
         this.#changes.set(event, (this.#changes.get(event) ?? 0) + 1)

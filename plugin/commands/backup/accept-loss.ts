@@ -1,13 +1,14 @@
 // The command `accept-loss`.
 
-import { acceptLoss, type Loss } from '../../../tc-core/backup/accept-loss.ts'
-import type { Harmed } from '../../../tc-core/backup/harmed.ts'
+import { acceptLoss, type Loss } from '../../../tc-core/backup/loss/accept-loss.ts'
+import type { Harmed } from '../../../tc-core/backup/loss/harmed.ts'
 import { systemRuntime as clock } from '../../../tc-core/base/runtime.ts'
 import { isManagedEtcd, urlsOf } from '../../config/options/values.ts'
 import { invalid } from '../../system/invalid.ts'
 import type { Command, Context } from '../common/command.ts'
 import { type Flags, optionsOf, withCleanup, withStoreOptions } from '../common/store-command.ts'
 import { agree } from '../common/terminal.ts'
+import { acceptLostWal } from './lost-wal.ts'
 import { openSources } from './stores.ts'
 
 const LOST = `More may be missing. Lost transactions get no phase two, lost locks guard no rows, and a transaction whose commit is lost is rolled back.
@@ -21,26 +22,30 @@ const MOVED =
 
 export function defineAcceptLoss(command: Command, { env, terminal }: Context): void {
   const about =
-    'If a store loses data that it had confirmed as written, the coordinator refuses to use that store. This command lists the transactions that may be harmed, asks for confirmation, and then lets the coordinator use the store again.'
+    'If a store loses data that it had confirmed as written, or its data is damaged, the coordinator refuses to use that store. This command lists the transactions that may be harmed, asks for confirmation, and then lets the coordinator use the store again.'
   withStoreOptions(command, about, 'default')
     .example('accept-loss --kv postgres://seata@db/seata')
     .option('--yes', 'do not ask for confirmation')
     .action(({ yes, ...flags }: Flags) =>
       withCleanup(async (defer) => {
         const { config } = await optionsOf(flags, env)
-        const isAccepted = await acceptLoss({
-          ...(await openSources(config, null, defer, terminal.print)),
-          cluster: config.cluster,
+        const { cluster, lockParts } = config
+        const options = {
+          cluster,
+          lockParts,
           clock,
           by: env.USER ?? '',
-          agree: (loss) => {
+          agree: (loss: Loss) => {
             // Once the loss is accepted, the cluster log can no longer be recovered from them.
             if (loss.forgottenStores > 0 && !isManagedEtcd(config.kv) && urlsOf(config.stores).length === 0)
               throw invalid('the nodes had further stores: name them with --stores, even if they are empty now')
             terminal.print(describe(loss).join('\n'))
             return agree(terminal, yes)
           }
-        })
+        }
+        const isAccepted =
+          (await acceptLostWal(config.kv, options, defer)) ||
+          (await acceptLoss({ ...options, ...(await openSources(config, null, defer, terminal.print)) }))
         terminal.print(
           isAccepted
             ? 'The loss is accepted. Restart the coordinator. In a cluster, stop all nodes before you start any, and then restart the gateways.'
@@ -65,7 +70,10 @@ function lineOf({ xid, stored, told }: Harmed): string {
 function describe(loss: Loss): string[] {
   const { reports, gaps, harmed, forgottenStores, recovered, isEmpty, isRepairing, isReplicating } = loss
   return [
-    ...reports.map(({ at, node, url, evidence }) => `${new Date(at).toISOString()}, ${node} about ${url}: ${evidence}`),
+    ...reports.map(
+      ({ at, node, url, evidence }) =>
+        `${at > 0 ? new Date(at).toISOString() : 'At an unknown time'}, ${node} about ${url}: ${evidence}`
+    ),
     ...gaps.flatMap(({ fragment, has, had, forgotten }) => [
       had > has
         ? `Fragment ${fragment} lacks the records ${has + 1} to ${had}.`
@@ -78,6 +86,7 @@ function describe(loss: Loss): string[] {
       ? [`Further stores that are given up with all their transactions: ${forgottenStores}.`]
       : []),
     ...(isEmpty ? ['The store is empty: a new cluster will begin, with another storeId.'] : []),
+    ...(loss.newStoreId ? [`The store will have the id ${loss.newStoreId}. If you set storeId, use that.`] : []),
     ...(isRepairing ? [REPAIRING] : []),
     ...(isReplicating ? [REPLICATING] : []),
     reports.some(({ kind }) => kind === 'lost') ? LOST : MOVED

@@ -57,6 +57,7 @@ export async function peekStore(kv: string): Promise<Storage | null> {
 async function checkData(command: Command, { cluster, storeId, workers }: Config, storage: Storage): Promise<void> {
   const log = new ClusterLog({
     lane: storage.lane('meta'),
+    storage,
     cluster,
     storeId,
     node: '',

@@ -187,7 +187,7 @@ export class Replicas {
 
   /** Checks every replica: should it lead, has it missed records, should its lead go back? To be called whenever something may have changed. */
   decide(): void {
-    const { clock, cluster, name, reachability, stores } = this.#options
+    const { clock, cluster, name, peers, reachability, stores } = this.#options
     this.#watchQuietPeers()
     reachability.look()
     const now = clock.steady()
@@ -198,6 +198,7 @@ export class Replicas {
     for (const [fragment, status] of this.#replicas) {
       this.#compare(fragment, status)
       const { role } = status.replica
+      if (role === 'leader' && peers.reportDamage(fragment)) status.replica.repair()
       if (role === 'leader' && reachability.leads === 'release') {
         void this.#transferLead(fragment, status, undefined)
         continue
@@ -246,7 +247,7 @@ export class Replicas {
       status.readAt = now
       // The leader announces the end of the log. Read it only when records are missing, or no leader says so.
       const end = isLed ? leader.peer.follows.get(fragment) : undefined
-      if (end === undefined || end > status.replica.index) void status.replica.readOn()
+      if (end === undefined || end > status.replica.index) void status.replica.readOn(end)
     }
   }
 
@@ -421,6 +422,7 @@ export class Replicas {
   async stop(ms: number): Promise<void> {
     this.#stopping = true
     const leaving = [...this.#replicas].map(async ([fragment, status]) => {
+      if (status.replica.isRepairing) await status.replica.finishRepair(ms)
       const target = status.replica.role === 'leader' ? this.#transferTarget(fragment) : undefined
       if (target !== undefined) await this.#transferLead(fragment, status, target)
       await status.replica.stop(ms)
@@ -432,6 +434,16 @@ export class Replicas {
   abort(): void {
     this.#stopping = true
     for (const { replica } of this.#replicas.values()) void replica.stop(0)
+  }
+
+  /** Not those whose log is being read again: a large snapshot would be replaced before it is loaded. */
+  get toRepair(): number[] {
+    return this.all().flatMap(([fragment, { isDamaged, role }]) => (isDamaged && role === 'stopped' ? fragment : []))
+  }
+
+  /** Some replica cannot read its log. */
+  get hasDamage(): boolean {
+    return this.all().some(([, { isDamaged }]) => isDamaged)
   }
 
   /** Number of replicas. */

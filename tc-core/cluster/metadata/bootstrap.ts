@@ -58,6 +58,7 @@ export async function bootstrap(
   let failure = NO_ANSWER
   const log = new ClusterLog({
     lane: storage.lane('meta'),
+    storage,
     cluster,
     storeId: wanted.storeId,
     node,
@@ -76,6 +77,8 @@ export async function bootstrap(
     abandoned: () => systemRuntime.steady() > until || failure.kind === 'full'
   })
   try {
+    await log.readOn()
+    await log.refuseOldLogs()
     await log.change((state) => {
       if (state.fragments === 0) return initialLayout(wanted, newest)
       refuseStoreOfCluster(state, storage.url, workers !== null)

@@ -3,6 +3,7 @@
 import type { Logger } from '../../base/logger.ts'
 import type { StoreFailure } from '../../base/store-failure.ts'
 import { UnsupportedProtocol } from '../../link/protocol.ts'
+import { damageIn } from '../../replication/damage.ts'
 import { ClusterLog, type ClusterLogOptions } from './cluster-log.ts'
 import type { ClusterEffect, Member } from './cluster-state.ts'
 import { checkDefaultName } from './default-name.ts'
@@ -81,6 +82,14 @@ export class ClusterFollower {
     })
     this.#phase = { kind: 'member', link: member.link }
     this.#apply()
+  }
+
+  /** Reads the log before the node joins. False: it is damaged, and `trouble` says so. */
+  async isReadable(): Promise<boolean> {
+    const damage = await damageIn(this.log.readOn().then(() => this.log.refuseOldLogs()))
+    if (damage) this.#failed('the cluster log cannot be read', damage)
+    else this.#failure = null
+    return !damage
   }
 
   /** For a timer: like `look`, unless the last such call still waits for the store. */

@@ -10,6 +10,7 @@ import { Protocol, UnsupportedProtocol } from '../../link/protocol.ts'
 import { generationOf, isWanted, storeIdOf, withGeneration } from '../../link/store-id.ts'
 import { type Anchor, explainMissing, recordAnchor, writeAnchored } from '../../replication/anchor.ts'
 import type { LogAccess } from '../../replication/context.ts'
+import { firstKeyOf, keysBeyond, missingRecord, proveGap } from '../../replication/gaps.ts'
 import { Keys } from '../../replication/keys.ts'
 import { confirmRecords } from '../../replication/late-writes.ts'
 import { decodeRecord, encodeRecord, type Header, RecordKind } from '../../replication/record.ts'
@@ -84,6 +85,8 @@ export class ClusterLog {
   #clusterId = ''
   #fullId = ''
   #probes = 0
+  /** A search has found no gap. Later readings look only at their own batch, which costs no call. */
+  #hasSearched = false
   #endWrittenAt = Number.NEGATIVE_INFINITY
   readonly #readings = new SharedRuns(() => this.#timedRead())
   readonly #proofs = new SharedRuns(() => this.#proveEnd())
@@ -159,11 +162,40 @@ export class ClusterLog {
       this.#takeAll(first, (end < 0 ? values : values.slice(0, end)) as Buffer[])
       more = end < 0
       if (!more) this.#obey(note)
+      if (!more && (!this.#hasSearched || values.slice(end).some(Boolean))) await this.#refuseGap()
       if (options.ignoresCheckpoint) continue
       if (more && first === 1) await this.#skipToCheckpoint()
       const isDue = this.#index - this.#checkpointAt >= CHECKPOINT_RECORDS[more ? 'onTheWay' : 'atEnd']
       if (isDue && !note && this.#isWanted) await this.#saveCheckpoint()
     }
+  }
+
+  async #refuseGap(): Promise<void> {
+    const end = this.#index
+    const gap = await proveGap(this.#options, end, await keysBeyond(this.#options, end))
+    this.#hasSearched = !gap
+    if (gap) throw gap
+  }
+
+  /**
+   * Throws if this log is empty although a fragment has one. A new cluster could get another layout, and would not find
+   * all transactions and locks.
+   */
+  async refuseOldLogs(): Promise<void> {
+    const options = this.#options
+    const witness = this.#index === 0 && (await firstKeyOf(options, new Keys(options.cluster, 0)))
+    if (!witness) return
+    // Another process may just have founded the cluster. A read that shows a value written after that is not stale.
+    const [probe, mark] = [this.#keys.probe(options.node), Buffer.from(`${options.writer}:${++this.#probes}`)]
+    await retry(options, () => options.lane.set(probe, mark))
+    for (; !options.abandoned(); await options.sleep(LAG_PAUSE_MS)) {
+      const [seen, first] = await retry(options, () => options.lane.getMany([probe, this.#keys.entry(1)]))
+      if (!first && !seen?.equals(mark)) continue
+      await retry(options, () => options.lane.delete([probe]))
+      if (first) return
+      throw missingRecord(this.#keys.entry(1), witness)
+    }
+    throw new Abandoned()
   }
 
   async #skipToCheckpoint(): Promise<void> {
@@ -191,7 +223,7 @@ export class ClusterLog {
   /** A process that can report a loss stays up to do so, and keeps its etcd running. Others do not start. */
   #obey(note: Buffer | null | undefined): void {
     const { node, onLoss, ignoresHalt } = this.#options
-    const report = !ignoresHalt && bindingReport(reportsIn(note), this.fullId, node)
+    const report = !ignoresHalt && bindingReport(reportsIn(note, this.#keys), this.fullId, node)
     if (!report) return
     if (!onLoss) throw new SeataError(codeOf(report), [report.evidence])
     this.hasMoved = report.kind === 'moved'
@@ -302,7 +334,7 @@ export class ClusterLog {
     const bytes = encodeRecord({ kind: RecordKind.Data, index, term: 0, writer, node, payload: w.written })
     const anchor = this.#anchor
     // A record without effects is written because reads lag behind, so it cannot wait for them.
-    if (effects.length > 0) await confirmRecords(options, index - 1)
+    if (effects.length > 0) await Promise.all([this.#refuseGap(), confirmRecords(options, index - 1)])
     if (expired()) throw new Abandoned()
     const outcome = await writeAnchored(options, this.#keys.entry(index), bytes, anchor)
     if (outcome.kind !== 'gone') this.#takeAll(index, [outcome.kind === 'written' ? bytes : outcome.bytes])

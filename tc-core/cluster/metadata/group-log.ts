@@ -4,7 +4,7 @@ import { changed, type GroupAnswer, type GroupChange, type GroupState, NO_MOVES 
 import { type Anchor, confirmAnchor, recordAnchor, writeAnchored } from '../../replication/anchor.ts'
 import type { LogAccess } from '../../replication/context.ts'
 import { Keys } from '../../replication/keys.ts'
-import { findLast } from '../../replication/last-key.ts'
+import { findLast, findLastAcrossGaps } from '../../replication/last-key.ts'
 import { confirmRecords } from '../../replication/late-writes.ts'
 import { decodeRecord, encodeRecord, type Record, RecordKind } from '../../replication/record.ts'
 import { Abandoned, retry } from '../../replication/slot.ts'
@@ -21,16 +21,18 @@ export class GroupLog {
   #index = 0
   #anchor: Anchor | undefined
   #state = NO_MOVES
+  #hasRead = false
 
   constructor(options: GroupLogOptions) {
     this.#options = options
     this.#keys = new Keys(options.cluster, 'groups')
   }
 
-  async #read(options: LogAccess): Promise<void> {
+  async #read(options: LogAccess, isThorough: boolean): Promise<void> {
     const entry = (n: number) => this.#keys.entry(n)
     const anchor = this.#anchor
-    const last = await findLast(options, entry, this.#index)
+    // Each record has the whole state, so a gap does no harm as long as nobody takes it for the end.
+    const last = await (isThorough ? findLastAcrossGaps : findLast)(options, entry, this.#index)
     // The store may have lost the known state, and another node may have continued an older copy of the log.
     await retry(options, () => confirmAnchor(options, anchor))
     // Another call may have read further in the meantime.
@@ -52,11 +54,16 @@ export class GroupLog {
   async change(change: GroupChange, expired: () => boolean): Promise<GroupAnswer> {
     const { writer, node } = this.#options
     const options = { ...this.#options, keys: this.#keys, abandoned: () => expired() || this.#options.abandoned() }
-    for (;;) {
-      await this.#read(options)
+    for (let isThorough = !this.#hasRead; ; ) {
+      await this.#read(options, isThorough)
+      this.#hasRead = true
       const next = changed(this.#state, change)
       if (typeof next === 'string') return { refused: next }
       if (next === this.#state) return { state: next }
+      if (!isThorough) {
+        isThorough = true
+        continue
+      }
       const index = this.#index + 1
       const payload = Buffer.from(JSON.stringify(next))
       const record = { kind: RecordKind.Data, index, term: 0, writer, node, payload }

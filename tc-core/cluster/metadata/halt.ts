@@ -1,13 +1,18 @@
 // The note in a store that keeps every process from using it, also after a restart, until an operator accepts the loss. It is in the store that it is
 // about, so it goes away by itself when the newest data is brought back.
+
 import { deflateSync, inflateSync } from 'node:zlib'
 import { errorText } from '../../base/errors.ts'
 import { isSameOrigin } from '../../link/store-id.ts'
 import { Keys } from '../../replication/keys.ts'
 import { type Lane, StorageError } from '../../storage/common/port.ts'
+import { parseNote } from './stored-note.ts'
 import { isTransient } from './transient.ts'
 
 export const MAX_REPORTS = 8
+/** Time for a process that was not stopped to find the note, which it reads every second (ms). */
+export const HALT_MS = 3_000
+const ANY_ID = '*'
 
 /** What a process had of a fragment. */
 export interface KnownFragment {
@@ -71,9 +76,34 @@ export class Halted extends StorageError {
 
 export const codeOf = ({ kind }: HaltReport) => (kind === 'moved' ? 'SEATA_STORE_MOVED' : 'SEATA_STORE_LOST_DATA')
 
-export function reportsIn(note: Buffer | null | undefined): HaltReport[] {
-  return note ? JSON.parse(String(note)) : []
+/** A damaged note still stops every process. */
+export function reportsIn(note: Buffer | null | undefined, keys: Keys): HaltReport[] {
+  if (!note) return []
+  const damaged = {
+    kind: 'lost',
+    id: ANY_ID,
+    node: 'a process',
+    at: 0,
+    evidence: `the note ${keys.halt} is damaged`,
+    fragments: []
+  } as const
+  return parseNote<HaltReport[]>(note, (reports) => reports.every(isIntact)) ?? [damaged]
 }
+
+function isIntact({ kind, id, node, at, fragments }: HaltReport): boolean {
+  const isKnown = (one: KnownFragment) =>
+    one.fragment >= 0 && one.index >= 0 && Array.isArray(one.xids) && unpackTransactions(one)
+  return (
+    ['lost', 'moved'].includes(kind) &&
+    typeof id === 'string' &&
+    typeof node === 'string' &&
+    at >= 0 &&
+    fragments.every(isKnown)
+  )
+}
+
+/** @param id the full id of the data in the store */
+export const isAbout = (report: HaltReport, id: string): boolean => report.id === id || report.id === ANY_ID
 
 /**
  * The report that stops a process. One about other data binds only its author, so a stray process cannot stop the cluster that has the store now.
@@ -83,7 +113,7 @@ export function reportsIn(note: Buffer | null | undefined): HaltReport[] {
 export function bindingReport(reports: readonly HaltReport[], id: string, node: string): HaltReport | undefined {
   const isSuccessor = (report: HaltReport) =>
     isTransient(node) && isTransient(report.node) && !isSameOrigin(report.id, id)
-  return reports.find((report) => id === '' || report.id === id || report.node === node || isSuccessor(report))
+  return reports.find((report) => id === '' || isAbout(report, id) || report.node === node || isSuccessor(report))
 }
 
 /**
@@ -91,9 +121,9 @@ export function bindingReport(reports: readonly HaltReport[], id: string, node: 
  * @param isRepeated it was added before, so a missing note means that the loss is accepted
  */
 export async function addReport(lane: Lane, cluster: string, report: HaltReport, isRepeated = false): Promise<void> {
-  const key = new Keys(cluster, 'meta').halt
-  const reports = reportsIn(await lane.get(key))
+  const keys = new Keys(cluster, 'meta')
+  const reports = reportsIn(await lane.get(keys.halt), keys)
   if (reports.some(({ node, at }) => node === report.node && at === report.at)) return
   if (isRepeated && reports.length === 0) return
-  await lane.set(key, Buffer.from(JSON.stringify([...reports.slice(0, MAX_REPORTS - 1), report])))
+  await lane.set(keys.halt, Buffer.from(JSON.stringify([...reports.slice(0, MAX_REPORTS - 1), report])))
 }

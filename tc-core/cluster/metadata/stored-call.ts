@@ -1,6 +1,8 @@
 // A roll call and its answers, as the store keeps them: see node/store-repair/roll-call.ts.
+
 import type { Keys } from '../../replication/keys.ts'
 import type { Lane } from '../../storage/common/port.ts'
+import { parseNote } from './stored-note.ts'
 
 export interface Call {
   readonly id: string
@@ -19,11 +21,29 @@ export interface Answer {
   readonly xids: readonly string[]
 }
 
-export const parse = <T>(bytes: Buffer | null | undefined): T | null => (bytes ? JSON.parse(String(bytes)) : null)
+/** A damaged call may have been open, and nobody knows for whom it waited. So it stays open until an operator ends it. */
+export function callIn(note: Buffer | null | undefined, keys: Keys): Call | null {
+  if (!note) return null
+  const isIntact = ({ id, round, names, at }: Call) =>
+    typeof id === 'string' && round >= 0 && Array.isArray(names) && at >= 0
+  return (
+    parseNote(note, isIntact) ?? {
+      id: 'damaged',
+      round: 0,
+      names: [`the processes in the damaged ${keys.rollCall}`],
+      age: 0,
+      at: 0
+    }
+  )
+}
+
+/** For an answer, or the report of a repair. */
+export const withXids = <T extends Pick<Answer, 'xids'>>(note: Buffer | null | undefined): T | null =>
+  parseNote<T>(note, ({ xids }) => Array.isArray(xids))
 
 /** In the order of the call's names. Some answers may belong to earlier calls. */
 export async function readAnswers({ lane, keys }: { lane: Lane; keys: Keys }, call: Call): Promise<(Answer | null)[]> {
-  return (await lane.getMany(call.names.map((name) => keys.answer(name)))).map(parse<Answer>)
+  return (await lane.getMany(call.names.map((name) => keys.answer(name)))).map(withXids<Answer>)
 }
 
 export function absentFrom({ id, names }: Call, answers: readonly (Answer | null)[]): string[] {

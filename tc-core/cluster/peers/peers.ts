@@ -361,6 +361,13 @@ export class Peers {
     return fullest
   }
 
+  /** Whether a living peer says that the stored log of the fragment is damaged. */
+  reportDamage(fragment: number): boolean {
+    for (const [name, { stores }] of this.#states)
+      if (stores?.damaged?.includes(fragment) && this.#peers.get(name)?.alive) return true
+    return false
+  }
+
   /** The peer that says it leads a fragment. If there are several, the one with the highest term. */
   leaderOf(fragment: number): { peer: Peer; term: number } | undefined {
     let best: { peer: Peer; term: number } | undefined

@@ -34,6 +34,8 @@ export interface ReachabilityOptions {
   readonly heartbeats: StoreHeartbeat
   readonly clock: Clock
   readonly logger: Logger
+  /** Follows the message that the others have another key. */
+  readonly keyAdvice?: string | undefined
   /** The number of gateways that have a link to this node. */
   gateways(): number
   /** Whether this node leads a fragment. */
@@ -98,7 +100,9 @@ export class Reachability {
     while (!isUp() && all.some((peer) => !peer.dead && !peer.refusesKey) && clock.steady() < until)
       await clock.sleep(POLL_MS)
     const refusing = isUp() ? undefined : all.find((peer) => peer.refusesKey)
-    const refusal = refusing ? `node ${refusing.name} has another cluster key, so this node does not join` : null
+    const refusal = refusing
+      ? `node ${refusing.name} has another cluster key, so this node does not join${this.#options.keyAdvice ?? ''}`
+      : null
     if (refusal !== null && this.#refusal === null) logger.error({ peer: refusing!.name }, refusal)
     this.#refusal = refusal
     return refusal === null

@@ -12,6 +12,7 @@ import {
 } from '../../storage/common/port.ts'
 import type { AddedStore } from '../metadata/store-layout.ts'
 import type { GivenStore } from './given-store.ts'
+import { orDamaged } from './identity.ts'
 
 export class FurtherStore extends StorageWrapper {
   readonly id: string
@@ -41,7 +42,10 @@ export class FurtherStore extends StorageWrapper {
   }
 
   get #emptied(): StoreFailure {
-    return { kind: 'data', message: `it no longer has the id ${this.id}: it was emptied, or is another one` }
+    return {
+      kind: 'data',
+      message: `it no longer has the id ${this.id}: it was emptied, or is another one${orDamaged('store-id')}`
+    }
   }
 
   lane(name: string): Lane {

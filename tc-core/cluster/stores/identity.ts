@@ -27,7 +27,7 @@ export async function readIdentity(lane: Lane, cluster: string): Promise<Identit
     id: String(id ?? ''),
     owner: String(owner ?? ''),
     isFirst: record !== null || String(id) === FIRST_STORE,
-    reports: reportsIn(note)
+    reports: reportsIn(note, keys)
   }
 }
 
@@ -40,9 +40,13 @@ export function refusalOf(identity: Identity, owner: string): string | null {
       generationOf(identity.owner) < generationOf(owner) ? ['an earlier', 'stores'] : ['a later', 'kv']
     return `it has ${age} generation (${identity.owner}) than the first store (${owner}), so the option ${option} still names a store from before a restore`
   }
-  const own = owner === '' ? 'the first store is empty' : `the first store has the id ${owner}`
+  const own =
+    owner === '' ? 'the first store is empty' : `the first store has the id ${owner}${orDamaged('store-owner')}`
   return `it belongs to the cluster with the id ${identity.owner}, and ${own}`
 }
+
+export const orDamaged = (key: string): string =>
+  `. If only its key ${key} is damaged, see docs/guides/operate/damage.md`
 
 export function newStoreId(random: bigint): string {
   return storeIdOf(random.toString(16))
@@ -50,7 +54,7 @@ export function newStoreId(random: bigint): string {
 
 /** Why a store of the cluster log is among none of those that were given. */
 export function notFound(id: string): string {
-  return `no store in the option stores has its id ${id}: it is not listed, was emptied, or is another one`
+  return `no store in the option stores has its id ${id}: it is not listed, was emptied, or is another one${orDamaged('store-id')}`
 }
 
 /**

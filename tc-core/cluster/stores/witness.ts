@@ -1,14 +1,17 @@
 // Notices that one of several stores has gone back in time while no node was running. Each store keeps how far the logs in the others have got, and
 // further stores also keep a copy of the cluster log. Only confirmed records are named, so a note stays true however late it is written.
+
 import type { Clock } from '../../base/runtime.ts'
 import { ANY_VALUE, type Anchor, explainMissing, recordAnchor } from '../../replication/anchor.ts'
 import type { LogAccess } from '../../replication/context.ts'
+import { unlessDamaged } from '../../replication/damage.ts'
 import { Keys } from '../../replication/keys.ts'
 import { decodeRecord } from '../../replication/record.ts'
 import { retry } from '../../replication/slot.ts'
 import type { Lane, Storage } from '../../storage/common/port.ts'
 import type { ClusterLog } from '../metadata/cluster-log.ts'
 import { FIRST_STORE } from '../metadata/store-layout.ts'
+import { parseNote } from '../metadata/stored-note.ts'
 
 /** Time between two notes (ms). A store that has lost less may go unnoticed. */
 const NOTE_MS = 1_000
@@ -25,7 +28,8 @@ export interface Seen {
 /** Rejects with StorageError. */
 export async function readSeen(lane: Lane, keys: Keys): Promise<Seen> {
   const note = await lane.get(keys.seen)
-  return note ? JSON.parse(String(note)) : { copied: 0, ends: {} }
+  // A damaged note proves nothing, and is soon written again.
+  return parseNote<Seen>(note, ({ copied, ends }) => copied >= 0 && typeof ends === 'object') ?? { copied: 0, ends: {} }
 }
 
 export interface WitnessOptions {
@@ -76,7 +80,8 @@ export class Witness {
     const { lane, keys } = this.#own
     const { copied, ends } = await retry(this.#own, () => readSeen(lane, keys))
     const copy = copied > 0 && (await retry(this.#own, () => lane.get(keys.copy(copied))))
-    if (copy) await this.#expect(this.#first, recordAnchor(keys, decodeRecord(copy, copied, keys.copy(copied))))
+    const record = copy && unlessDamaged(() => decodeRecord(copy, copied, ''))
+    if (record) await this.#expect(this.#first, recordAnchor(keys, record))
     this.#mayWrite = true
     const { stores } = log.state
     const known = Object.entries(ends).filter(([fragment]) => Number(fragment) < stores.known)

@@ -1,7 +1,9 @@
 // Compares a store with the journal, and inserts what it lacks. A store loses only its newest writes, and checks each
 // anchor within the insert. So if it has a record or a manifest, it also has the earlier ones, or their snapshot.
+
 import { DataLost, lastChunkAnchor, manifestAnchor } from '../../replication/anchor.ts'
 import { backFrom, type Entry, HEAD_BYTES, type Journal, keyOf } from '../../replication/journal.ts'
+import { isDamagedManifest } from '../../replication/known-snapshot.ts'
 import type { SlotOptions } from '../../replication/slot.ts'
 import { chunksOf, type Manifest, manifestAt, newestManifest } from '../../replication/snapshots.ts'
 import type { Expected, Primary } from '../../storage/common/port.ts'
@@ -46,14 +48,35 @@ export class LostWrites {
     // The usual case: only the chunks of older snapshots are gone.
     if (suspects.every(({ kind, keys, snapshot }) => kind === 'chunk' && snapshot < (covered.get(keys.prefix) ?? 0)))
       return []
+    const damaged = await this.#damagedSnapshots(ends, heads)
     const tails: Tail[] = []
     const covers = new Map<string, Manifest | null>()
     for (const end of ends.filter((end) => end.kind === 'chunk' || suspects.includes(end))) {
       const { keys } = end
+      if (damaged.has(keys.prefix)) continue
       if (!covers.has(keys.prefix)) covers.set(keys.prefix, await newestManifest(this.#access, keys, 0))
       tails.push(await this.#tailOf(end, covers.get(keys.prefix)!))
     }
     return tails.filter(({ entries }) => entries.length > 0)
+  }
+
+  /** The logs whose snapshot was damaged after it had been completed. No failover does that, and a new one cures it. */
+  async #damagedSnapshots(ends: readonly Entry[], heads: readonly (Buffer | null)[]): Promise<Set<string>> {
+    const damaged = new Set<string>()
+    for (const { kind, keys, n, bytes } of ends) {
+      if (kind !== 'manifest') continue
+      const { index } = manifestAt(keys, n, bytes)
+      const own = ends.filter(
+        (end) => end.keys.prefix === keys.prefix && (end.kind !== 'chunk' || end.snapshot >= index)
+      )
+      const wrong = own.filter((end) => !hasHead(end, heads[ends.indexOf(end)]))
+      const record = own.find((end) => end.kind === 'record')
+      if (!record || wrong.length === 0 || wrong.includes(record) || own.some((end) => end.snapshot > index)) continue
+      const names = [keyOf(record), keys.entry(index), keys.manifest(n)]
+      const [end, barrier, manifest] = await this.#primary.read(names, HEAD_BYTES)
+      if (hasHead(record, end) && isDamagedManifest(manifest, barrier)) damaged.add(keys.prefix)
+    }
+    return damaged
   }
 
   #heads(entries: readonly Entry[]): Promise<(Buffer | null)[]> {

@@ -3,7 +3,7 @@
 // are in the store itself: they bind processes that start later, and a second failover takes an answer away before it
 // takes the values for which that answer vouches.
 import type { Clock } from '../../base/runtime.ts'
-import { type Answer, absentFrom, type Call, parse, readAnswers } from '../../cluster/metadata/stored-call.ts'
+import { type Answer, absentFrom, type Call, readAnswers, withXids } from '../../cluster/metadata/stored-call.ts'
 import { isTransient } from '../../cluster/metadata/transient.ts'
 import { MAX_REPAIRED_XIDS, type Repaired } from '../../cluster/stores/store-health.ts'
 import type { Keys } from '../../replication/keys.ts'
@@ -152,7 +152,7 @@ export class RollCall {
 
   async storedReport(): Promise<Repaired | null> {
     const { lane, keys } = this.#options
-    return parse(await lane.get(keys.repaired))
+    return withXids<Repaired>(await lane.get(keys.repaired))
   }
 
   async #writeReport({ at }: Call, answers: readonly (Answer | null)[]): Promise<Repaired> {

@@ -65,6 +65,8 @@ export interface ReplicaOptions {
   readonly changed: () => void
   /** Receives every record that this node wrote as the leader. */
   readonly confirmed?: (bytes: Buffer) => void
+  /** Only for tests: a lower limit for the effects of one record (bytes). */
+  readonly recordBytes?: number | undefined
   /** Only for tests: a rule of the log to break. */
   readonly without?: Rule | undefined
 }

@@ -44,6 +44,7 @@ export class Outbox {
   /** Full records that wait to be appended. */
   readonly #closed: Batch[] = []
   readonly #log: Pick<LogContext, 'without'>
+  readonly #recordBytes: number
   #effects = new Writer(64 * 1024)
   #open: Parcel | null = null
   /** Somebody waits for the open record. */
@@ -54,7 +55,8 @@ export class Outbox {
   /** Reads: they wait for no record, only for proof that this node still leads. */
   #reads: Parcel | null = null
 
-  constructor(log: Pick<LogContext, 'without'>) {
+  constructor(log: Pick<LogContext, 'without'>, recordBytes = MAX_RECORD_BYTES) {
+    this.#recordBytes = recordBytes
     this.#log = log
   }
 
@@ -87,7 +89,7 @@ export class Outbox {
     this.#releaseOrHold(out, now, sink)
     if (steps.length > 0) this.#addSteps(out, now, steps)
     invariant(!this.#reads || !this.#open, 'reads join the open record, if there is one')
-    if (this.#effects.pos >= MAX_RECORD_BYTES) this.#close()
+    if (this.#effects.pos >= this.#recordBytes) this.#close()
   }
 
   #releaseOrHold(out: Outputs, now: number, sink: OutputSink): void {
@@ -127,7 +129,7 @@ export class Outbox {
       if (previous === null || canSplitBetween(previous, effect)) end = w.pos
       writeEffect(w, effect)
       if (this.#open === null) this.#begin(now)
-      if (w.pos > MAX_RECORD_BYTES && end > 0) {
+      if (w.pos > this.#recordBytes && end > 0) {
         this.#close(end)
         this.#begin(now)
         end = 0

@@ -8,11 +8,13 @@ import { Snapshot } from '../../core/snapshot/snapshot.ts'
 import type { State } from '../../core/state/state.ts'
 import type { Recorder } from '../../history/recorder.ts'
 import { BATCH_DELAY_MS, DELTA_PROTOCOL, type Protocol, recordDelay } from '../../link/protocol.ts'
-import { findLeads, type SnapshotSource, saveSnapshot, trim } from '../../replication/barrier.ts'
+import { findLeads, learnManifests, type SnapshotSource, saveSnapshot, trim } from '../../replication/barrier.ts'
 import { searchLeftovers } from '../../replication/chunk-sweep.ts'
 import type { LogContext } from '../../replication/context.ts'
+import { mendManifest } from '../../replication/known-snapshot.ts'
 import type { Pace } from '../../replication/pace.ts'
-import { Abandoned } from '../../replication/slot.ts'
+import { keeps } from '../../replication/rules.ts'
+import { Abandoned, retry } from '../../replication/slot.ts'
 import type { SnapshotPolicy } from '../common/replica-options.ts'
 import { SnapshotBase } from './snapshot-base.ts'
 import { SLICE_BYTES, SnapshotPace } from './snapshot-pace.ts'
@@ -32,6 +34,8 @@ const SCHEDULE = { chunks: [0.1, 0.4], leads: [0.1, 0.45], trim: [0.5, 0.9] } as
 /** Pauses let the log grow, so a small store gets only this share of the time. */
 const SMALL_STORE = 0.4
 const AFTER_INTERRUPTION = 0.1
+/** After a repair, reports of damage are ignored for so long, because they may be older (ms). */
+const REPAIR_PAUSE_MS = 5_000
 const POLL_MS = 5
 /** What a record takes in a store beside its effects: its header, its key and the store's index. */
 const RECORD_BYTES = 200
@@ -67,6 +71,8 @@ export class Snapshotter {
   #notBefore = 0
   /** Of the last snapshot. To replace a log that is smaller gains no space. */
   #bytes = 0
+  /** The last repair. `savedAt` is Infinity while it is under way (ms). */
+  #repair = { savedAt: Number.NEGATIVE_INFINITY, pauseMs: REPAIR_PAUSE_MS }
 
   constructor(options: SnapshotterOptions) {
     this.#options = options
@@ -76,14 +82,44 @@ export class Snapshotter {
   }
 
   get isDue(): boolean {
-    if (this.#busy || this.#options.clock.steady() < this.#notBefore) return false
+    if (this.#busy || (this.#options.clock.steady() < this.#notBefore && !this.isRepairing)) return false
     return this.#progress >= 1 || this.#wasInterrupted
+  }
+
+  get isRepairing(): boolean {
+    return this.#options.log.position.needsRepair || this.#repair.savedAt === Number.POSITIVE_INFINITY
+  }
+
+  /** Replaces everything that a new replica reads by a full snapshot, without pauses. May be called often. */
+  repair(): void {
+    const { log, clock } = this.#options
+    const { savedAt, pauseMs } = this.#repair
+    if (clock.steady() < savedAt + pauseMs || !keeps(log, 'repairs-store')) return
+    log.position.needsRepair = true
+    this.#requestRepair()
+  }
+
+  #requestRepair(): void {
+    if (this.isRepairing && !this.#busy && !this.#options.log.abandoned()) this.#options.requestRecord()
+  }
+
+  #beginRepair(fragment: number): void {
+    const { clock, logger, policy } = this.#options
+    const { savedAt, pauseMs } = this.#repair
+    // Backoff, for damage that a snapshot does not cure.
+    const isRepeated = clock.steady() < savedAt + 2 * pauseMs
+    const next = Math.max(REPAIR_PAUSE_MS, isRepeated ? Math.min(2 * pauseMs, policy.ms) : 0)
+    this.#repair = { savedAt: Number.POSITIVE_INFINITY, pauseMs: next }
+    // The base may be what is damaged.
+    this.#base = null
+    const advice = 'Find out what has changed or deleted data in the store.'
+    logger.warn({ fragment, advice }, 'the stored log is damaged: a snapshot replaces it')
   }
 
   /** How much of the way to the next snapshot is over. */
   get #progress(): number {
     const { clock, policy } = this.#options
-    return this.#hasManyTerms ? 1 : Math.max(this.#growth, (clock.steady() - this.#at) / policy.ms)
+    return this.#hasManyTerms || this.isRepairing ? 1 : Math.max(this.#growth, (clock.steady() - this.#at) / policy.ms)
   }
 
   /** The snapshots that were begun after the last complete one. A new leader knows that only once it has tidied. */
@@ -128,6 +164,8 @@ export class Snapshotter {
   /** To be called when the state is exactly that after record `index`. */
   async take(state: State, index: number, confirmed: Promise<void>): Promise<void> {
     const { log, clock, logger, recorder, policy, protocol, onFailure } = this.#options
+    const isRepair = this.isRepairing
+    if (isRepair) this.#beginRepair(state.fragment)
     this.#busy = true
     this.#wasInterrupted = false
     this.#inheritedAt = 0
@@ -141,6 +179,9 @@ export class Snapshotter {
       const delta = base && new Delta()
       snapshot = new Snapshot(state, CHUNK_BYTES, delta ?? new NewBase(state.records))
       await confirmed
+      if (isRepair) await retry(log, () => mendManifest(log))
+      // If the chain has lost a manifest, its number must not pass for the next one.
+      if (!this.#tidied) await learnManifests(log)
       // Whoever starts from the snapshot does not see what ended before it.
       if (recorder && !(await recorder.saved(index)) && log.abandoned()) return
       const source = {
@@ -148,6 +189,10 @@ export class Snapshotter {
         ...(delta && { delta: { base: base.chunks, ranges: delta.ranges } })
       }
       const manifest = await saveSnapshot(log, index, term, source, this.#paceOfChunks(snapshot))
+      if (isRepair) {
+        this.#repair.savedAt = clock.steady()
+        log.position.needsRepair = false
+      }
       if (!manifest) return
       const bytes = (this.#bytes = snapshot.size)
       this.#base ??= new SnapshotBase(manifest, bytes)
@@ -160,6 +205,7 @@ export class Snapshotter {
     } finally {
       snapshot?.stop()
       this.#busy = false
+      this.#requestRepair()
     }
   }
 
@@ -202,7 +248,7 @@ export class Snapshotter {
       if (stopped()) return
       if (!this.#busy && !this.#tidied) await this.#trimAlone()
       // Without transactions, no record would begin the snapshot.
-      if ((this.#hasManyTerms || this.#wasInterrupted) && !stopped()) this.#options.requestRecord()
+      if ((this.#hasManyTerms || this.#wasInterrupted || this.isRepairing) && !stopped()) this.#options.requestRecord()
       await searchLeftovers(log, (step) => this.#budget.spend(log, () => false, step))
     } catch (error) {
       onFailure(error)

@@ -17,7 +17,7 @@ async function startPeers(site: Site, count: number): Promise<void> {
   await site.settles('after the start')
 }
 
-/** The former primary has written an append. Its answer comes late, or it was a retry, which a check of the tail follows. */
+/** The former primary has written an append. Its answer comes late, or it was a retry. */
 async function appendInFlight(site: Site): Promise<void> {
   const { world, replication, kv } = site
   await startPeers(site, 1)

@@ -20,7 +20,6 @@ import { RollCall } from '../../../tc-core/node/store-repair/roll-call.ts'
 import { StoreRepair } from '../../../tc-core/node/store-repair/store-repair.ts'
 import { StallLimit } from '../../../tc-core/replica/leader/stall-limit.ts'
 import { DataLost } from '../../../tc-core/replication/anchor.ts'
-import { Appender } from '../../../tc-core/replication/append.ts'
 import { Journal } from '../../../tc-core/replication/journal.ts'
 import type { Storage } from '../../../tc-core/storage/common/port.ts'
 import type { Machine } from '../machine.ts'
@@ -72,7 +71,6 @@ export const PEER_BUGS = {
     /without a roll call|another value/
   ),
   'overtaken-answer': bug('an answer from before a repair confirms nothing', 'appendInFlight', /after a repair/),
-  'kept-early': bug('a written record is in the journal before any check', 'appendInFlight', /after a repair/),
   'claim-looks': bug('a claim looks for a roll call first', 'deathInRepair', /during a roll call/),
   'snapshot-returns': bug('a reader waits for a snapshot that is lost', 'snapshotBeingRead', /chunks are missing/),
   'manifest-looks': bug('a snapshot never hides that records were lost', 'snapshotBeingWritten', /nobody names/),
@@ -164,7 +162,6 @@ const PATCHES: Partial<Record<PeerBug, Patch>> = {
   'trimmed-ignored': patch(LostWrites.prototype, { isTrimmed: () => false }),
   'trims-again': patch(CheckedStorage.prototype, { repeatChores: async () => {} }),
   'overtaken-answer': patch(CheckedStorage.prototype, { isOvertaken: () => false }),
-  'kept-early': patch(Appender.prototype, { keepWritten: () => {} }),
   'claim-looks': NEVER_LOOKS,
   'snapshot-returns': NEVER_LOOKS,
   // Both followers and leaders are patient, and the patience of leaders alone lets the cluster settle.

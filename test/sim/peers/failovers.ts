@@ -1,7 +1,9 @@
 // Episodes in which the store loses its newest writes. If all peers survive, they must go on with a whole history.
 // Otherwise they may halt, or wait until an operator stops them, which ends the run.
-import { type Call, parse } from '../../../tc-core/cluster/metadata/stored-call.ts'
+
+import { type Call, callIn } from '../../../tc-core/cluster/metadata/stored-call.ts'
 import { JOURNAL_MS } from '../../../tc-core/replication/journal.ts'
+import { Keys } from '../../../tc-core/replication/keys.ts'
 import { Breach } from '../../tc-core/core/judge.ts'
 import { KV_HOST, NORMAL } from '../kv.ts'
 import { hostsOf, leaderOf, othersThan, separate, storm } from './episodes.ts'
@@ -129,7 +131,7 @@ async function lateSurvivor(site: Site): Promise<void> {
 }
 
 function openCall({ kv }: Site): Call | null {
-  const call = parse<Call>(kv.values.get('{sim:meta}:roll-call'))
+  const call = callIn(kv.values.get('{sim:meta}:roll-call'), new Keys('sim', 'meta'))
   return call?.isOver ? null : call
 }
 

@@ -83,6 +83,7 @@ export class Site {
       trace(line(fields, text))
       for (const xid of (fields as { xids?: string[] }).xids ?? []) this.named.add(xid)
       if (text.startsWith('the store has lost data')) this.halted.add(name)
+      if (text.includes('is damaged') && !this.mayHalt) fail(new Breach(line(fields, text)))
       if (!text.startsWith('the store is repaired')) return
       this.repairedAt = this.world.time.now
       if (this.replication.failedOverAt < 0) fail(new Breach(`${name} repairs a store that has lost nothing`))

@@ -32,7 +32,8 @@ export class SqlStore {
       read: async (keys, bytes) => (keys.length > 0 ? this.#statement('reads', () => read(keys, bytes)) : []),
       insert: (...args) => this.#statement('writes', () => insert(...args))
     }
-    this.storage = { ...this.#plain, primary, lane: (name) => this.#lane(name) }
+    const firstKey: Storage['firstKey'] = (...range) => this.#statement('reads', () => this.#plain.firstKey!(...range))
+    this.storage = { ...this.#plain, primary, firstKey, lane: (name) => this.#lane(name) }
   }
 
   #statement<T>(connection: string, work: () => Promise<T>): Promise<T> {

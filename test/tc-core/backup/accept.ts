@@ -1,5 +1,5 @@
 // Accepts a loss on virtual time.
-import { type AcceptOptions, acceptLoss, type Loss } from '../../../tc-core/backup/accept-loss.ts'
+import { type AcceptOptions, acceptLoss, type Loss } from '../../../tc-core/backup/loss/accept-loss.ts'
 import { openMemory } from '../../../tc-core/storage/memory.ts'
 import type { VirtualCluster } from '../cluster/virtual-cluster.ts'
 

@@ -1,12 +1,14 @@
 // `Finished` is said only by whoever can prove that the transaction does not exist.
+
 import test from 'ava'
 import { ClusterOperations } from '../../../gateway/operations/cluster-operations.ts'
 import { ClusterLog } from '../../../tc-core/cluster/metadata/cluster-log.ts'
-import { FragmentAdded, Placed } from '../../../tc-core/cluster/metadata/cluster-state.ts'
+import { FragmentAdded, initialLayout, Placed } from '../../../tc-core/cluster/metadata/cluster-state.ts'
 import type { Storage } from '../../../tc-core/storage/common/port.ts'
 import { openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { fragmentOf, transactionId } from '../../../tc-core/wire/xid.ts'
+import { putRecord } from '../../sim/peers/age.ts'
 import { both } from '../../sim/stage.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 
@@ -42,6 +44,7 @@ async function beginInAddedFragment(cluster: VirtualCluster) {
 
 test('a single process that leads again has the fragments that others have added meanwhile', async (t) => {
   const cluster = new VirtualCluster({ fragments: 1 })
+  putRecord(cluster.data.values, 'test', 1, initialLayout({ fragments: 1, lockParts: 1 }))
   const { node, client } = await cluster.single()
   const other = await cluster.node(2)
   await cluster.until(() => !node.serves(0), 'the loss of the lead')

@@ -1,14 +1,16 @@
 // Two coordinators without a cluster on one store: which one leads, what the other one reports, and when it leads again.
 
 import test from 'ava'
-import { answerProbes } from '../../../tc-core/replica/liveness-probe.ts'
+import { initialLayout } from '../../../tc-core/cluster/metadata/cluster-state.ts'
 import { claim } from '../../../tc-core/replication/claim.ts'
 import { type LogContext, startPosition } from '../../../tc-core/replication/context.ts'
 import { catchUp } from '../../../tc-core/replication/follow.ts'
 import { Keys } from '../../../tc-core/replication/keys.ts'
+import { answerProbes } from '../../../tc-core/replication/liveness-probe.ts'
 import { type Storage, StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
+import { putRecord } from '../../sim/peers/age.ts'
 import { TestClock } from '../../support/clock.ts'
 import type { TestContext } from '../../support/context.ts'
 import { NodeHarness } from '../../support/coordinator.ts'
@@ -147,6 +149,7 @@ test('occasional failures of the store do not keep a dead process in the lead', 
 slowTest('a cluster on the same store keeps the lead, although it does not know the process and is idle', async (t) => {
   const cluster = new TestCluster(t, { fragments: 1, lockParts: 1, replicas: 2 })
   const { clock, node } = world(t, cluster.clock)
+  putRecord(cluster.data.values, 'test', 1, initialLayout({ fragments: 1, lockParts: 1 }))
   const alone = node(openMemory(cluster.data))
   await alone.node.start()
   for (const name of ['n1', 'n2']) await cluster.node(name)

@@ -65,7 +65,7 @@ test('safety rule 3: no replica applies a late record of a deposed leader', asyn
   const index = (await write(leader, ['one'])) + 2
   const late = { kind: RecordKind.Data, index, term: 1, writer: leader.writer, node: 'a', payload: Buffer.from('late') }
   data.values.set(keys.entry(index), encodeRecord(late))
-  const successor = replica(data, 'b')
+  const successor = Object.assign(replica(data, 'b'), { inflight: 2 })
   await catchUp(successor)
   t.true(await claim(successor))
   await write(successor, ['two'])

@@ -3,11 +3,8 @@
 import { randomUUID } from 'node:crypto'
 import test from 'ava'
 import { packTransactions, unpackTransactions } from '../../../tc-core/cluster/metadata/halt.ts'
-import { Appender } from '../../../tc-core/replication/append.ts'
-import { type LogContext, startPosition } from '../../../tc-core/replication/context.ts'
 import { backFrom, EVIDENCE_BYTES, JOURNAL_BYTES, JOURNAL_MS, Journal } from '../../../tc-core/replication/journal.ts'
 import { Keys } from '../../../tc-core/replication/keys.ts'
-import { RecordKind } from '../../../tc-core/replication/record.ts'
 import type { Primary } from '../../../tc-core/storage/common/port.ts'
 
 const KEYS = new Keys('c', 0)
@@ -38,15 +35,4 @@ test('limit: a report has the newest transactions that fit, and says where they 
   const packed = packTransactions(all, 1, 1_000)
   t.true(packed.recent!.length <= 1_000 && packed.recentFrom! < 190)
   t.deepEqual(unpackTransactions({ fragment: 0, index: 200, xids: [], ...packed }), all.slice(packed.recentFrom! - 1))
-})
-
-test('a written record is in the journal before its leader waits for any further call', async (t) => {
-  const journal = new Journal({ steady: () => 0 }, {})
-  const reading = Promise.withResolvers<void>()
-  const lane = { setIfAbsent: async () => true, getMany: () => new Promise(() => reading.resolve()) }
-  const position = { ...startPosition(), index: 5, mayHaveRetried: true }
-  const log = { lane, journal, position, keys: KEYS, node: 'n', writer: 1n, window: 2, onTrouble() {} }
-  void new Appender(log as unknown as LogContext, () => {}).append(RecordKind.Data, Buffer.alloc(0))
-  await reading.promise
-  t.like(journal.ends, [{ n: 6 }])
 })

@@ -65,6 +65,8 @@ for (const part of ['manifest', 'last chunk'])
     await catchUp(log)
     const key = part === 'manifest' ? keys.manifest(1) : keys.chunk(index, log.position.chunks - 1)
     data.values.delete(key)
+    // The trim came later, so it is lost too.
+    data.values.set(keys.entry(index), data.deleted.get(keys.entry(index))!)
     await t.throwsAsync(claim(log), GIVES_UP)
     t.deepEqual(log.losses, [key])
   })

@@ -2,9 +2,10 @@
 import { claim } from '../../../tc-core/replication/claim.ts'
 import type { LogContext } from '../../../tc-core/replication/context.ts'
 import { Journal } from '../../../tc-core/replication/journal.ts'
+import { indexOf } from '../../../tc-core/replication/record.ts'
 import type { Primary } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, MemoryLane } from '../../../tc-core/storage/memory.ts'
-import { replica } from './replicas.ts'
+import { keys, replica } from './replicas.ts'
 
 const MAX_FAILURES = 15
 
@@ -13,10 +14,12 @@ export function watched(data: MemoryData, name: string, kind: Partial<LogContext
   const storage = { linearizableReads: true, embedded: false, ...kind }
   const losses: string[] = []
   let failures = 0
+  const journal = new Journal({ steady: () => 0 }, storage)
   return Object.assign(replica(data, name), {
     storage,
     losses,
-    journal: new Journal({ steady: () => 0 }, storage),
+    journal,
+    confirmed: (bytes: Buffer) => journal.keep('record', keys, indexOf(bytes), bytes),
     onLoss: (error: Error) => void losses.push(/(\S+) (is missing|lacks)/.exec(error.message)?.[1] ?? error.message),
     onTrouble: (error: Error | null) => void (error && failures++),
     abandoned: () => losses.length > 0 || failures > MAX_FAILURES

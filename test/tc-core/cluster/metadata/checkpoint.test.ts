@@ -42,7 +42,15 @@ function oldStore() {
       return getMany.call(lane, names)
     }
     const idle = { now: () => 0, sleep: async () => {}, onTrouble: () => {}, abandoned: () => false }
-    const log = new ClusterLog({ lane, cluster: 'test', node: 'n1', writer: 1n, ...idle, ...more })
+    const log = new ClusterLog({
+      lane,
+      storage: openMemory(data),
+      cluster: 'test',
+      node: 'n1',
+      writer: 1n,
+      ...idle,
+      ...more
+    })
     await log.readOn()
     return { log, reads }
   }

@@ -27,6 +27,7 @@ function metaLog(
 ): ClusterLog {
   return new ClusterLog({
     lane: storage.lane(node),
+    storage: { linearizableReads: false, firstKey: storage.firstKey },
     cluster: 'test',
     node,
     writer: BigInt(node.charCodeAt(1)),

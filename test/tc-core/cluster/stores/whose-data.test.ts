@@ -1,13 +1,14 @@
 // Stores of different generations and ages, and losses that outlast a restart.
 
 import test, { type ExecutionContext } from 'ava'
-import { acceptLoss } from '../../../../tc-core/backup/accept-loss.ts'
+import { acceptLoss } from '../../../../tc-core/backup/loss/accept-loss.ts'
 import { StoreCalls } from '../../../../tc-core/backup/store-calls.ts'
 import { bootstrap } from '../../../../tc-core/cluster/metadata/bootstrap.ts'
 import { SettingChanged } from '../../../../tc-core/cluster/metadata/cluster-state.ts'
 import { addReport, MAX_REPORTS, reportsIn } from '../../../../tc-core/cluster/metadata/halt.ts'
 import { MoveBegun } from '../../../../tc-core/cluster/metadata/table-placement.ts'
 import { MAX_XIDS } from '../../../../tc-core/node/loss-recorder.ts'
+import { Keys } from '../../../../tc-core/replication/keys.ts'
 import type { Client } from '../../../gateway/java/world.ts'
 import { slowTest } from '../../../support/slow-test.ts'
 import { controlled } from '../../../support/storage.ts'
@@ -195,7 +196,7 @@ test('reports about other data stop nobody else, and only some are kept', async 
     await cluster.settle(addReport(cluster.storage('A').lane('meta'), 'test', { ...report, at }))
   await cluster.advance(2_000)
   t.is(await committed(), 12)
-  t.is(reportsIn(cluster.values('A').get(HALT)).length, MAX_REPORTS)
+  t.is(reportsIn(cluster.values('A').get(HALT), new Keys('test', 'meta')).length, MAX_REPORTS)
 })
 
 for (const linearizableReads of [true, false])

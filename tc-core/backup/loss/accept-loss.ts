@@ -1,25 +1,26 @@
-// Finds out what halted stores are known to lack, and lets processes use them again. If the first store is older than the others, its cluster log is
-// completed from their copies, so that their fragments and the homes of their locks are found again.
+// Finds out what halted or damaged stores are known to lack, and lets processes use them again.
 
-import { SeataError } from '../base/errors.ts'
-import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
-import { EventNoted } from '../cluster/metadata/cluster-state.ts'
-import type { HaltReport } from '../cluster/metadata/halt.ts'
-import { MoveEnded } from '../cluster/metadata/table-placement.ts'
-import { findStores } from '../cluster/stores/identity.ts'
-import { readSeen } from '../cluster/stores/witness.ts'
-import { AUTOMATION_PROTOCOL } from '../link/protocol.ts'
-import { readAll, retry, writeSlot } from '../replication/slot.ts'
-import { chunked, type Storage } from '../storage/common/port.ts'
-import { MemoryData, openMemory } from '../storage/memory.ts'
-import type { BackupOptions } from './backup.ts'
+import { SeataError } from '../../base/errors.ts'
+import type { ClusterLog } from '../../cluster/metadata/cluster-log.ts'
+import { EventNoted } from '../../cluster/metadata/cluster-state.ts'
+import { addReport, HALT_MS, type HaltReport, isAbout } from '../../cluster/metadata/halt.ts'
+import { MoveEnded } from '../../cluster/metadata/table-placement.ts'
+import { findStores } from '../../cluster/stores/identity.ts'
+import { readSeen } from '../../cluster/stores/witness.ts'
+import { AUTOMATION_PROTOCOL } from '../../link/protocol.ts'
+import { retry } from '../../replication/slot.ts'
+import type { Storage } from '../../storage/common/port.ts'
+import type { BackupOptions } from '../backup.ts'
+import { findOpenCall } from '../open-call.ts'
+import { type Access, StoreCalls } from '../store-calls.ts'
+import { type FragmentDamage, inspectFragment } from './damaged-fragment.ts'
 import { type Harmed, harmedIn } from './harmed.ts'
-import { removeLateClusterRecords, removeLateRecords } from './late-records.ts'
-import { findOpenCall } from './open-call.ts'
-import { type Access, StoreCalls } from './store-calls.ts'
-import { readState } from './stored-state.ts'
+import { removeLateRecords } from './late-records.ts'
+import { mendGroupLog, writeSubstitutes } from './substitutes.ts'
+import { type ClusterLogSources, wholeClusterLog } from './whole-cluster-log.ts'
 
-const BATCH = 30
+/** The node in the reports of damage that this command finds itself. */
+const ACCEPTOR = 'accept-loss'
 
 export interface Gap {
   readonly fragment: number
@@ -40,6 +41,8 @@ export interface Loss {
   readonly recovered: number
   /** Further stores that the nodes had, and that the cluster log does not name. Their fragments are given up. */
   readonly forgottenStores: number
+  /** The id that the store will have, if damage may have changed it. */
+  readonly newStoreId: string | null
   /** Nothing is left, so a new cluster will begin. */
   readonly isEmpty: boolean
   /** No process has halted, but a repair waits for answers. */
@@ -48,20 +51,21 @@ export interface Loss {
   readonly isReplicating: boolean
 }
 
-export interface AcceptOptions extends Pick<BackupOptions, 'cluster' | 'first' | 'further' | 'clock'> {
+export interface AcceptOptions extends ClusterLogSources, Pick<BackupOptions, 'cluster' | 'clock'> {
+  /** What the store's engine has found of a loss. */
+  readonly evidence?: string | undefined
   readonly by: string
-  /** Nothing is written before this resolves. */
+  /** No data is changed before this resolves. */
   agree(loss: Loss): Promise<void>
 }
 
-/** Resolves with false if no loss is recorded. Rejects with SEATA_ACCEPT_FAILED, or because a store is missing or damaged. */
+/** Resolves with false if no loss is recorded or found. Rejects with SEATA_ACCEPT_FAILED, or because a store is missing. */
 export function acceptLoss(options: AcceptOptions): Promise<boolean> {
   const { cluster, first, further, clock, agree } = options
   const calls = new StoreCalls(cluster, clock)
   return calls.run('SEATA_ACCEPT_FAILED', async () => {
     const log = calls.clusterLog(first, 'accept-loss')
-    await log.readToEnd()
-    const { whole, missing } = await completeLog(log, options, calls)
+    const { whole, recovered, lost, write } = await wholeClusterLog(log, options, calls)
     const stores = await findStores(whole, first, await further(whole.state.stores), calls.identityOf)
     const reportsOf = async (storage: Storage) =>
       (await calls.identityOf(storage)).reports.map((report) => ({ ...report, url: storage.url }))
@@ -70,10 +74,21 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
       const call = halts.length > 0 ? null : await findOpenCall(calls.access(first, 'meta'), whole.fullId)
       return { call, reports: call ? [{ ...call.report, url: first.url }] : halts }
     }
-    const { call, reports } = await readReports()
+    const { call, reports: recorded } = await readReports()
+    const own = recorded.filter((report) => whole.version === 0 || isAbout(report, whole.fullId))
+    const isHalted = own.some(({ node }) => node !== ACCEPTOR)
+    const { gaps, harmed, fence, damages } = await findGaps(whole, stores, recorded, calls, isHalted)
+    const groupLog = calls.access(first, 'groups')
+    const groups = await mendGroupLog(groupLog)
+    const reportOf = (evidence: string, { url } = first) =>
+      ({ kind: 'lost', id: whole.fullId, node: ACCEPTOR, at: clock.now(), evidence, fragments: [], url }) as const
+    const found = [
+      ...[options.evidence ?? [], lostRecords(lost), lostRecords(groups.lost)].flat().map((text) => reportOf(text)),
+      ...damages.map(({ evidence, known }) => reportOf(evidence, stores[whole.state.stores.of(known.fragment)]))
+    ]
+    const reports = [...recorded, ...found]
     if (reports.length === 0) return false
-    const { gaps, harmed, fence } = await findGaps(whole, stores, reports, calls)
-    const own = reports.filter(({ id }) => whole.version === 0 || id === whole.fullId)
+    await Promise.all(damages.map((damage) => damage.refuseIfLed()))
     const forgottenStores = Math.max(0, ...own.map((report) => (report.stores ?? 0) - stores.length))
     const replicationOf = (storage: Storage) =>
       retry(calls.access(storage, 'meta'), async () => storage.primary?.replication())
@@ -82,24 +97,31 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
       gaps,
       harmed,
       forgottenStores,
-      recovered: missing.length,
+      recovered,
+      newStoreId: lost.length > 0 && whole.fullId !== log.fullId ? whole.fullId : null,
       isEmpty: whole.version === 0,
       isRepairing: call !== null,
       isReplicating: (await Promise.all(stores.map(replicationOf))).includes('running')
     })
     // The question may have been open for long. Further nodes may have reported the same loss meanwhile.
     const present = new Set((await readReports()).reports.map(nameOf))
-    if (!reports.some((report) => present.has(nameOf(report))))
+    if (recorded.length > 0 && !recorded.some((report) => present.has(nameOf(report))))
       throw new SeataError('SEATA_ACCEPT_FAILED', ['this loss is no longer the recorded one: repeat the command'])
 
-    for (const { fragment, has, had } of own.length > 0 ? gaps : [])
-      await removeLateRecords(calls.access(stores[whole.state.stores.of(fragment)]!, fragment), fragment, has, had)
     const metas = stores.map((storage) => calls.access(storage, 'meta'))
-    if (own.length > 0) await removeLateClusterRecords(metas[0]!, log)
-    // The first one goes last. A part of the log might lack the generation, by which a repeated command recognizes the further stores.
-    for (const [key, bytes] of missing.toReversed())
-      if ((await writeSlot(metas[0]!, key, bytes)).kind !== 'written')
-        throw new SeataError('SEATA_ACCEPT_FAILED', ['the cluster log has changed meanwhile: repeat the command'])
+    if (found[0]) {
+      // Processes that wait for a repair would otherwise serve at once, before the operator has kept the services out.
+      await retry(metas[0]!, () => addReport(metas[0]!.lane, cluster, found[0]!))
+      await clock.sleep(HALT_MS)
+    }
+    const shortened = gaps.filter(
+      ({ fragment }) => isHalted && !damages.some(({ known }) => known.fragment === fragment)
+    )
+    for (const { fragment, has, had } of shortened)
+      await removeLateRecords(calls.access(stores[whole.state.stores.of(fragment)]!, fragment), fragment, has, had)
+    await write(isHalted)
+    await writeSubstitutes(groupLog, groups)
+    for (const damage of damages) await damage.accept()
     await log.change(({ layout, protocol }) => {
       // The end of a move that does not exist only raises the version of the layout, past the fences of lost moves.
       const ends = Array.from({ length: fence - layout.version }, () => ({ type: MoveEnded.code, version: 0 }) as const)
@@ -112,7 +134,7 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
       }
       return protocol < AUTOMATION_PROTOCOL ? [] : [...ends, { type: EventNoted.code, ...event }]
     })
-    if (call) {
+    if (call && found.length === 0) {
       await call.end()
       return true
     }
@@ -125,41 +147,21 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
 
 const nameOf = ({ node, at }: HaltReport) => `${node} ${at}`
 
-/** The cluster log with the records that only a further store has, and these by their keys. */
-async function completeLog(log: ClusterLog, { first, further }: AcceptOptions, calls: StoreCalls) {
-  const meta = calls.access(first, 'meta')
-  const id = log.fullId || (await calls.identityOf(first)).reports[0]?.id
-  const [last] = await readAll(meta, [meta.keys.entry(log.version)])
-  let longest: Buffer[] = []
-  for (const storage of await further(log.state.stores)) {
-    if ((await calls.identityOf(storage)).owner !== id) continue
-    const copy = await readCopy(calls.access(storage, 'meta'))
-    // The log may have gone another way since.
-    if (copy.length > longest.length && (!last || copy[log.version - 1]?.equals(last))) longest = copy
-  }
-  if (longest.length <= log.version) return { whole: log, missing: [] }
-  const data = new MemoryData()
-  for (const [i, bytes] of longest.entries()) data.values.set(meta.keys.entry(i + 1), bytes)
-  const whole = calls.clusterLog(openMemory(data), 'accept-loss')
-  await whole.readOn()
-  return { whole, missing: [...data.values].slice(log.version) }
+function lostRecords([first, ...more]: readonly string[]): string[] {
+  return first
+    ? [`${first}${more.length > 0 ? ` and ${more.length} later records are` : ' is'} missing or damaged`]
+    : []
 }
 
 const seenIn = (access: Access) => retry(access, () => readSeen(access.lane, access.keys))
-
-async function readCopy(access: Access): Promise<Buffer[]> {
-  const keys = Array.from({ length: (await seenIn(access)).copied }, (_, i) => access.keys.copy(i + 1))
-  const records: (Buffer | null)[] = []
-  for (const some of chunked(keys, BATCH)) records.push(...(await readAll(access, some)))
-  return records.every((bytes) => bytes !== null) ? records : []
-}
 
 /** Also finds the newest layout that a fragment knows of. */
 async function findGaps(
   log: ClusterLog,
   stores: readonly Storage[],
   reports: readonly HaltReport[],
-  calls: StoreCalls
+  calls: StoreCalls,
+  isHalted: boolean
 ) {
   const layout = log.state.stores
   const seen = await Promise.all(stores.map((storage) => seenIn(calls.access(storage, 'meta'))))
@@ -170,10 +172,17 @@ async function findGaps(
   const last = Math.max(layout.known - 1, ...known.keys())
   const gaps: Gap[] = []
   const harmed: Harmed[][] = []
+  const damages: FragmentDamage[] = []
   let fence = 0
   for (let fragment = 0; fragment <= last; fragment++) {
-    const { state, index: has } = await readState(calls.access(stores[layout.of(fragment)]!, fragment), fragment)
-    const told = known.get(fragment) ?? []
+    const { stored, damage } = await inspectFragment(
+      calls.access(stores[layout.of(fragment)]!, fragment),
+      fragment,
+      isHalted
+    )
+    const { state, index: has } = stored
+    if (damage) damages.push(damage)
+    const told = [known.get(fragment) ?? [], damage?.known ?? []].flat()
     const had = Math.max(...told.map(({ index }) => index), ...seen.map(({ ends }) => ends[fragment] ?? 0))
     const xids = [...new Set(told.flatMap(({ xids }) => xids))].filter(
       (xid) => !state.sessions.get(xid) && !state.outcomes.get(xid)
@@ -183,5 +192,5 @@ async function findGaps(
     if (had > has || xids.length > 0) gaps.push({ fragment, has, had, xids, forgotten })
     fence = Math.max(fence, state.fence)
   }
-  return { gaps, harmed: harmed.flat(), fence }
+  return { gaps, harmed: harmed.flat(), fence, damages }
 }

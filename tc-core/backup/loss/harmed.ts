@@ -1,9 +1,9 @@
 // Decides which transactions a loss may have harmed, from the store and from what the halted processes remembered.
 
-import { type KnownFragment, unpackTransactions } from '../cluster/metadata/halt.ts'
-import type { State } from '../core/state/state.ts'
-import { GlobalStatus } from '../wire/messages/codes.ts'
-import { fragmentOf } from '../wire/xid.ts'
+import { type KnownFragment, unpackTransactions } from '../../cluster/metadata/halt.ts'
+import type { State } from '../../core/state/state.ts'
+import { GlobalStatus } from '../../wire/messages/codes.ts'
+import { fragmentOf } from '../../wire/xid.ts'
 
 type Decision = 'commit' | 'rollback'
 

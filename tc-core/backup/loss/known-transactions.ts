@@ -1,4 +1,4 @@
-// Finds the transactions that the records of a journal have changed.
+// Finds the transactions that some records of a log have changed.
 import { Reader } from '../../base/bytes.ts'
 import type { KnownTransaction } from '../../cluster/metadata/halt.ts'
 import { readEffect, SessionEnded, StatusChanged } from '../../core/model/effects.ts'
@@ -8,10 +8,10 @@ import { decodeRecord, type Record } from '../../replication/record.ts'
 export const recordOf = (entry: Entry): Record => decodeRecord(entry.bytes, entry.n, keyOf(entry))
 
 /** @param records of one fragment, the oldest first. The result is in the order of the last changes */
-export function transactionsIn(records: readonly Entry[]): KnownTransaction[] {
+export function transactionsIn(records: readonly Record[]): KnownTransaction[] {
   const known = new Map<string, KnownTransaction>()
   let newestTerm = 0
-  for (const { index, term, payload } of records.map(recordOf)) {
+  for (const { index, term, payload } of records) {
     if (term < newestTerm) continue
     newestTerm = term
     try {

@@ -1,0 +1,47 @@
+// Damaged or missing data never changes a decision. SEED=N draws other cases.
+import { readFileSync } from 'node:fs'
+import test from 'ava'
+import { Keys } from '../../../tc-core/replication/keys.ts'
+import { IS_LONG, runs } from '../../support/runs.ts'
+import { type Case, judge } from './judge.ts'
+import { HARMS, KINDS } from './kinds.ts'
+
+const FIRST_SEED = Number(process.env.SEED ?? 1)
+
+/** The quick run tries both restarts only for the keys on which the state depends. */
+function* casesOf(kind: string): Generator<Case> {
+  const { costs } = KINDS[kind]!
+  let seed = FIRST_SEED + 101 * Object.keys(KINDS).indexOf(kind)
+  for (let round = 0; round < runs(1, costs === 'nothing' ? 2 : 10); round++, seed++)
+    for (const [n, harm] of HARMS.entries())
+      for (const [m, restart] of (['rolling', 'all'] as const).entries())
+        if (IS_LONG || costs === 'repair' || n % 2 === m) yield { seed: seed++, kind, harm, restart }
+}
+
+for (const kind of Object.keys(KINDS))
+  test.serial(`damage to a key of the kind ${kind} is harmless, repaired or refused`, async (t) => {
+    for (const one of casesOf(kind)) await t.notThrowsAsync(judge(one), JSON.stringify(one))
+  })
+
+test('every kind of key is covered', (t) => {
+  const isCovered = (key: string) => Object.values(KINDS).some(({ pattern }) => pattern.test(key))
+  for (const name of Object.getOwnPropertyNames(Keys.prototype).slice(1)) {
+    const keyIn = (keys: any) => (typeof keys[name] === 'function' ? keys[name](1, 1) : keys[name])
+    t.true([new Keys('sim', 0), new Keys('sim', 'meta')].map(keyIn).some(isCovered), name)
+  }
+  // Some keys are built elsewhere, and only listed there.
+  const source = readFileSync(new URL('../../../tc-core/replication/keys.ts', import.meta.url), 'utf8')
+  for (const key of source.match(/\{cluster:\w+}:[^\s…]+/g)!)
+    t.true(isCovered(key.replace('fragment', '0').replaceAll(/<\w+>/g, '1')), key)
+})
+
+for (const [without, restart, breach] of [
+  ['no-gap', 'all', /another state is served/],
+  ['repairs-store', 'rolling', /refuse without need/]
+] as const)
+  test.serial(`the judge notices servers without the rule ${without}`, async (t) => {
+    let found = ''
+    for (let seed = 1; seed <= 40 && !breach.test(found); seed++)
+      found = await judge({ seed, kind: 'record', harm: 'delete', restart, without }).catch(({ message }) => message)
+    t.regex(found, breach)
+  })
