@@ -6,6 +6,7 @@ package fastifyseata;
 
 import java.util.concurrent.TimeoutException;
 import java.util.logging.Logger;
+import java.util.regex.Pattern;
 import org.apache.seata.common.loader.LoadLevel;
 import org.apache.seata.core.exception.TransactionException;
 import org.apache.seata.core.exception.TransactionExceptionCode;
@@ -22,6 +23,8 @@ public class RepeatingTransactionManager extends DefaultTransactionManager {
     private static final int BEGIN_MS = Integer.getInteger("repeatingTransactionManager.beginMs", 20_000);
     private static final int REPORT_MS = Integer.getInteger("repeatingTransactionManager.reportMs", 60_000);
     private static final int PAUSE_MS = 250;
+    // What a server answers when it stops or is cut off. Seata gives every failed begin the same code, BeginFailed.
+    private static final Pattern FAILOVER = Pattern.compile("is shutting down|no leader serves|the store does not answer");
 
     private interface Attempt<T> {
         T make(long elapsedMs) throws TransactionException;
@@ -75,14 +78,15 @@ public class RepeatingTransactionManager extends DefaultTransactionManager {
         }
     }
 
-    /** False for deliberate refusals. Seata gives every refused begin the code BeginFailed. */
+    /** False for deliberate refusals. */
     private static boolean isLost(Exception e) {
+        String text = String.valueOf(e.getMessage());
         if (e instanceof TransactionException) {
             TransactionExceptionCode code = ((TransactionException) e).getCode();
+            if (code == TransactionExceptionCode.BeginFailed) return FAILOVER.matcher(text).find();
             return code == TransactionExceptionCode.IO || code == TransactionExceptionCode.FailedStore;
         }
         // Only the text tells a refused client from a failed connection.
-        String text = String.valueOf(e.getMessage());
         boolean isRefused = text.contains("the registration is refused") && !text.contains("takes no clients now");
         return !isRefused && !(e.getCause() instanceof InterruptedException);
     }

@@ -107,7 +107,10 @@ test.serial('a successful saga stays so if a request or an answer is lost, and r
     [[m.GlobalReport, 'SEATA_STORE_UNAVAILABLE']],
     [
       [m.GlobalBegin, 'close'],
-      [m.GlobalBeginResult, 'close']
+      [m.GlobalBeginResult, 'close'],
+      [m.GlobalBegin, 'SEATA_SHUTTING_DOWN'],
+      [m.GlobalBegin, 'SEATA_UNAVAILABLE'],
+      [m.GlobalBegin, 'SEATA_STORE_UNAVAILABLE']
     ]
   ]
   for (const faults of losses) {
