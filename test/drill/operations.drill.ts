@@ -174,6 +174,16 @@ class Drill {
     return this.#aim()
   }
 
+  wrongCalls(): string[] {
+    return this.events.flatMap(({ name, calls, isRight }) =>
+      [...calls].flatMap(([caller, some]) =>
+        some
+          .filter((call) => !isRight(call, caller))
+          .map(({ n, xid, result }) => `${name}: ${caller.name}: ${n} ${xid} ${result}`)
+      )
+    )
+  }
+
   table(counts: (call: Call) => boolean): string {
     const cells = (caller: Caller) => this.events.map(({ calls }) => calls.get(caller)!.filter(counts).length)
     const head = ['client', ...this.events.map(({ name }) => name)]
@@ -193,6 +203,7 @@ declare('callers are told the truth, and do not notice routine operations', asyn
   const drill = new Drill(site, callers)
   t.teardown(() => console.log(`Failed calls:\n${drill.table(hasFailed)}`))
   t.teardown(() => {
+    if (!t.passed) console.log(drill.wrongCalls().join('\n'))
     if (!t.passed)
       for (const { output } of [site.database, ...site.servers.map(({ program }) => program)])
         console.log(output.slice(-20_000))
@@ -231,13 +242,5 @@ declare('callers are told the truth, and do not notice routine operations', asyn
   await eventually(() => judged.every((call) => call.result && !isUntrue(call)), 'it', RECOVERY_MS / 2).catch(() => {})
   console.log(`Decisions that were confirmed and not carried out, of ${all.length} calls:\n${drill.table(isUntrue)}`)
   if (!ARE_PEERS) return t.pass()
-  t.deepEqual(judged.filter(isUntrue), [])
-  const wrong = drill.events.flatMap(({ name, calls, isRight }) =>
-    [...calls].flatMap(([caller, some]) =>
-      some
-        .filter((call) => !isRight(call, caller))
-        .map(({ n, xid, result }) => `${name}: ${caller.name}: ${n} ${xid} ${result}`)
-    )
-  )
-  t.deepEqual(wrong, [])
+  t.deepEqual({ untrue: judged.filter(isUntrue), wrong: drill.wrongCalls() }, { untrue: [], wrong: [] })
 })
