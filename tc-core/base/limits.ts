@@ -65,6 +65,10 @@ export const MAX_CALLS_IN_LINE = 10_000
 export function maxCallersInLine({ maxWaiting }: Pick<Limits, 'maxWaiting'>): number {
   return Math.max(MAX_CALLS_PER_RESOURCE, 0.8 * maxWaiting)
 }
+/** With so many branches being retried, it gets no trials either, so that it leaves room for others' transactions. */
+export function maxRetried({ maxTransactions }: Pick<Limits, 'maxTransactions'>): number {
+  return Math.max(2 * MAX_CALLS_IN_LINE, maxTransactions / 2)
+}
 /** Requests of a fragment that wait for the homes of their rows. Further requests are refused. */
 export const MAX_WAITING_FOR_HOMES = 20_000
 /** Bytes of answers in a client's socket above which the gateway stops reading from that client. */

@@ -27,6 +27,7 @@ const ROWS: Record<string, Row> = {
   'a service fails': [troubles.failingService, 1, 'cluster', 'peers'],
   'a service is repaired': [troubles.repairedService('AT'), 1, 'cluster', 'peers'],
   'a service is repaired while its callers wait': [troubles.repairedService('TCC'), 1, 'peers'],
+  'the old calls of a service hang': [troubles.oldCallsHang, 1, 'peers'],
   'a service is half repaired': [troubles.halfRepairedService, 1, 'peers'],
   'an idle service has long calls': [troubles.longCalls, 1, 'peers', 'one peer'],
   'a few drawn cases': [drawnCases(1, 4), 1, 'peers'],
@@ -61,6 +62,7 @@ const ROWS: Record<string, Row> = {
 const QUICK = [
   'peers: a service is slow',
   'peers: a service is repaired while its callers wait',
+  'peers: the old calls of a service hang',
   'peers: a few drawn cases',
   'cluster: a service hangs',
   'peers: a service returns to commits',

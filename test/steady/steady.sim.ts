@@ -72,12 +72,7 @@ const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: s
     'a repaired service is served again'
   ],
   'new failures prove nothing': [
-    () => {
-      const { admit } = Probation.prototype
-      mock.method(Probation.prototype, 'admit', function (this: Probation, xid: string, _: number, now: number) {
-        return admit.call(this, xid, 0, now)
-      })
-    },
+    () => mock.method(Probation.prototype, 'failed', () => {}),
     'peers: a service is half repaired',
     'the backlog is bounded'
   ],

@@ -2,6 +2,7 @@
 import { DEFAULT_SNAPSHOTS } from '../../tc-core/base/defaults.ts'
 import { DEFAULT_LIMITS, MAX_CALLS_IN_LINE } from '../../tc-core/base/limits.ts'
 import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
+import { GlobalCommit } from '../../tc-core/wire/messages/index.ts'
 import { type Cores, OWN_CORE } from '../bench/scale/cores.ts'
 import { type Setup, Site } from './site.ts'
 import type { Verdict } from './verdict.ts'
@@ -91,6 +92,25 @@ export const repairedService =
       verdict.none('nobody fails', [...shop.errors])
       verdict.atLeast('the old failures are still there', shop.owed, MAX_CALLS_IN_LINE)
     })
+
+/** The calls for a whole queue of old orders are never answered. */
+export const oldCallsHang: Trouble = (setup, verdict) =>
+  Site.run(setup, async (site) => {
+    const { shop } = site
+    const old = new Set<string | null>()
+    shop.mode = 'TCC'
+    shop.serve = (answer, xid) => void (old.has(xid) || answer())
+    for (let n = 1; n <= 5_000; n++) {
+      void shop.begin().then((xid) => void (xid && old.add(xid) && shop.end(xid, GlobalCommit.code)))
+      if (n % 100 === 0) await site.pass(0.1)
+    }
+    shop.rate = 50
+    await site.pass(55)
+    const before = shop.owed
+    verdict.atLeast('a repaired service is served again', (await site.rate(5)) / shop.rate, 0.95)
+    verdict.atLeast('the old failures are still there', before, 4_000)
+    verdict.none("a service's trouble stays with its callers", [...site.bystander.errors])
+  })
 
 export const halfRepairedService = ofService(async (site) => {
   await leaveFailures(site, 3)

@@ -1,9 +1,12 @@
 // The queue of phase-two calls to one resource of one application. A slow RM fills its own queue and delays no other RM.
 import { MAX_CALLS_PER_RESOURCE } from '../../base/limits.ts'
 
+/** A service has up to three queues, so that new calls wait neither behind retries nor behind calls that hang. */
+export type QueueKind = 'new' | 'stalled' | 'retries'
+
 export interface CallQueue<Call> {
   readonly key: string
-  readonly isForRetries: boolean
+  readonly kind: QueueKind
   /** Calls in flight. */
   inFlight: number
   /** Maximum calls in flight. It grows with the RM's throughput, so a long round trip does not limit it. */
@@ -29,11 +32,11 @@ const INTERVAL_MS = 1_000
  */
 const OVERLOAD = { seconds: 4, calls: 4_096 }
 
-export function newCallQueue<Call>(key: string, isForRetries: boolean, now: number): CallQueue<Call> {
+export function newCallQueue<Call>(key: string, kind: QueueKind, now: number): CallQueue<Call> {
   const window = MAX_CALLS_PER_RESOURCE
   return {
     key,
-    isForRetries,
+    kind,
     inFlight: 0,
     window,
     answers: 0,
@@ -48,6 +51,32 @@ export function newCallQueue<Call>(key: string, isForRetries: boolean, now: numb
 
 export function waitingCalls({ waiting, head }: CallQueue<unknown>): number {
   return waiting.length - head
+}
+
+/** The calls that count towards the limit. The extra window of a stalled queue must not raise that limit. */
+export function callsInLine(queue: CallQueue<unknown> | undefined): number {
+  if (!queue) return 0
+  return waitingCalls(queue) - (queue.stopped?.size ?? 0) + (queue.kind === 'stalled' ? queue.inFlight : 0)
+}
+
+/** The same for the callers who wait for these calls. */
+export function callersInLine(queue: CallQueue<unknown> | undefined): number {
+  if (!queue?.callers) return 0
+  return queue.callers.size + (queue.kind === 'stalled' ? Math.min(queue.inFlight, MAX_CALLS_PER_RESOURCE) : 0)
+}
+
+export function moveWaiting<Call extends { queue: CallQueue<Call> | null }>(
+  from: CallQueue<Call>,
+  to: CallQueue<Call>
+): void {
+  while (waitingCalls(from) > 0) {
+    const call = dequeue(from)
+    call.queue = to
+    to.waiting.push(call)
+  }
+  for (const caller of from.callers ?? []) (to.callers ??= new Set()).add(caller)
+  for (const call of from.stopped ?? []) (to.stopped ??= new Set()).add(call)
+  from.callers = from.stopped = null
 }
 
 /** Removes and returns the first waiting call. There must be one. */

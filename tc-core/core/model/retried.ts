@@ -22,23 +22,25 @@ export class Retried {
   }
 
   /** Whether the transaction may bring new work to this queue's service. */
-  admit(key: string, xid: string, now: number): boolean {
+  admit(key: string, xid: string, now: number, maxRetried: number): boolean {
     const count = this.#tallies.get(key)?.count ?? 0
     if (count < MAX_CALLS_IN_LINE) return true
+    if (count >= maxRetried) return false
     let probation = this.#probations.get(key)
     if (!probation) this.#probations.set(key, (probation = new Probation()))
-    return probation.admit(xid, count, now)
+    return probation.admit(xid, now)
   }
 
   ended(xid: string, isCommitted: boolean): void {
     if (this.#probations.size > 0) for (const probation of this.#probations.values()) probation.ended(xid, isCommitted)
   }
 
-  add(branch: object, key: string): void {
+  add(branch: object, key: string, xid: string): void {
     if (this.#branches.has(branch)) return
     let tally = this.#tallies.get(key)
     if (!tally) this.#tallies.set(key, (tally = { key, count: 0 }))
     tally.count++
+    this.#probations.get(key)?.failed(xid)
     this.#branches.set(branch, tally)
   }
 

@@ -1,11 +1,21 @@
 // Phase-two calls to RMs: how many are in flight, how long each may take, and which transactions wait for an RM to register.
 // phase-two.ts decides what is called, call-results.ts what an answer leads to.
 import { SlotMap } from '../../base/collections.ts'
-import { MAX_CALLS_IN_LINE, MAX_CALLS_PER_RESOURCE, maxCallersInLine } from '../../base/limits.ts'
+import { MAX_CALLS_IN_LINE, MAX_CALLS_PER_RESOURCE, maxCallersInLine, maxRetried } from '../../base/limits.ts'
 import type { BranchCall, CallFailure } from '../../link/contract.ts'
 import { parseClientId } from '../../wire/client-id.ts'
 import { GlobalStatus } from '../../wire/messages/codes.ts'
-import { type CallQueue, dequeue, newCallQueue, recordAnswer, waitingCalls } from '../model/call-queue.ts'
+import {
+  type CallQueue,
+  callersInLine,
+  callsInLine,
+  dequeue,
+  moveWaiting,
+  newCallQueue,
+  type QueueKind,
+  recordAnswer,
+  waitingCalls
+} from '../model/call-queue.ts'
 import { type Branch, Call, type Direction, type Pass, type Session } from '../model/global-session.ts'
 import type { MemoryBudget } from '../model/memory-budget.ts'
 import type { Release } from '../model/release.ts'
@@ -43,9 +53,11 @@ export class Calls {
   readonly #f: Caller
   /** All calls that an RM may still answer, by id. */
   readonly #calls = new SlotMap<number, Call>()
-  readonly #queues = new SlotMap<string, CallQueue<Call>>()
-  /** Retries have their own queues, so that new work does not wait behind old failures. */
-  readonly #retryQueues = new SlotMap<string, CallQueue<Call>>()
+  readonly #queues: Record<QueueKind, SlotMap<string, CallQueue<Call>>> = {
+    new: new SlotMap(),
+    stalled: new SlotMap(),
+    retries: new SlotMap()
+  }
   /** Sessions whose last pass found no connected RM, by resource. */
   readonly #blocked = new Map<string, Set<Session>>()
   readonly #retried = new Retried()
@@ -61,10 +73,12 @@ export class Calls {
   admit(resourceId: string, applicationId: string, xid: string): boolean {
     if (this.size + this.#retried.size <= MAX_CALLS_PER_RESOURCE) return true
     const key = keyOf(resourceId, applicationId)
-    const queue = this.#queues.get(key)
-    if (queue && waitingCalls(queue) - (queue.stopped?.size ?? 0) >= MAX_CALLS_IN_LINE) return false
-    if (queue?.callers && queue.callers.size >= maxCallersInLine(this.#f.settings.limits)) return false
-    return this.#retried.admit(key, xid, this.#f.now)
+    const { limits } = this.#f.settings
+    const queue = this.#queues.new.get(key)
+    const stalled = this.#queues.stalled.get(key)
+    if (callsInLine(queue) + callsInLine(stalled) >= MAX_CALLS_IN_LINE) return false
+    if (callersInLine(queue) + callersInLine(stalled) >= maxCallersInLine(limits)) return false
+    return this.#retried.admit(key, xid, this.#f.now, maxRetried(limits))
   }
 
   /** The end of a transaction may show that its services are well again. */
@@ -75,7 +89,7 @@ export class Calls {
   /** The call has failed. Its branch counts towards the backlog until it is done. */
   willRetry({ branch, session, queue, pass }: Call): void {
     if (queue && pass && session.pass === pass && !this.#f.memory.isShort)
-      this.#retried.add(branch ?? session, queue.key)
+      this.#retried.add(branch ?? session, queue.key, session.xid)
   }
 
   /** Only an operator can end the transaction, so it is no work that its services could catch up on. */
@@ -135,13 +149,17 @@ export class Calls {
     this.#enqueue(call)
   }
 
+  #queueOf(key: string, kind: QueueKind): CallQueue<Call> {
+    let queue = this.#queues[kind].get(key)
+    if (!queue) this.#queues[kind].set(key, (queue = newCallQueue(key, kind, this.#f.now)))
+    return queue
+  }
+
   #enqueue(call: Call): void {
     const { resourceId, clientId } = call.request
     const key = keyOf(resourceId, parseClientId(clientId).applicationId)
     const isRetry = this.#retried.has(call.branch ?? call.session) || RETRYING.includes(call.session.status)
-    const queues = isRetry ? this.#retryQueues : this.#queues
-    let queue = queues.get(key)
-    if (!queue) queues.set(key, (queue = newCallQueue(key, isRetry, this.#f.now)))
+    const queue = this.#queueOf(key, isRetry ? 'retries' : 'new')
     call.queue = queue
     if (isRetry) this.willRetry(call)
     this.size++
@@ -196,7 +214,18 @@ export class Calls {
 
   /** No answer came in time. A late one still counts, because the RM may be at work. Returns whether a pass waits for the answer. */
   expire(call: Call): boolean {
+    if (call.queue?.kind === 'new') this.#setAsideIfStalled(call.queue)
     return this.#leave(call, false)
+  }
+
+  /** If the waiting calls hang too, each window of them takes a whole timeout, and new calls would wait for minutes. */
+  #setAsideIfStalled(queue: CallQueue<Call>): void {
+    const { now, settings } = this.#f
+    const oldest = queue.waiting[queue.head]
+    if (!oldest || waitingCalls(queue) < queue.window || now - oldest.sentAt < settings.rpcTcRequestTimeout) return
+    const stalled = this.#queueOf(queue.key, 'stalled')
+    moveWaiting(queue, stalled)
+    this.#sendNext(stalled)
   }
 
   #remove(call: Call): void {
@@ -217,7 +246,6 @@ export class Calls {
       queue.inFlight--
       if (isDone) recordAnswer(queue, this.#f.now, Math.max(0, this.#f.now - call.sentAt), pass?.parallel === true)
       this.#sendNext(queue)
-      if (queue.inFlight === 0) (queue.isForRetries ? this.#retryQueues : this.#queues).delete(queue.key)
     }
     return pass !== null && call.session.pass === pass
   }
@@ -234,6 +262,7 @@ export class Calls {
         this.size--
       }
     }
+    if (queue.inFlight === 0) this.#queues[queue.kind].delete(queue.key)
   }
 
   #block({ session, request }: Call): void {
