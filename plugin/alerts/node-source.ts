@@ -7,9 +7,9 @@ import type { GatewaysSeen } from '../../tc-core/cluster/peers/departures.ts'
 import type { ClusterNode, ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
 import type { DatabaseUse } from '../../tc-core/replica/common/database-uses.ts'
 import type { Sentence } from '../problems/advice.ts'
-import { distinct, type Finding, readFindings } from '../problems/finding.ts'
+import { type AtGateway, distinct, type Finding, readFindings } from '../problems/finding.ts'
 import { isKind } from '../problems/kinds.ts'
-import { judgeRollbacks } from '../problems/rollbacks.ts'
+import { isRefusal, judgeRollbacks } from '../problems/rollbacks.ts'
 import { areLedWithout, type Facts, findProblems, unlessRoom } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
 import type { ReportedProblem } from './problems.ts'
@@ -25,6 +25,8 @@ export interface NodeSourceOptions extends Watched {
   readonly sends: boolean
   /** What else only this node knows. */
   readonly facts?: () => Facts
+  /** The findings of a gateway in the same process. */
+  readonly atGateway?: AtGateway | undefined
   /** Only for tests. Default: START_MS. */
   readonly startMs?: number
 }
@@ -39,6 +41,8 @@ interface Shared {
   /** These can be judged only together with those of the other nodes. */
   readonly gateways: GatewaysSeen
   readonly databases: readonly DatabaseUse[]
+  /** A refusal that its own gateway reports, which may explain rollbacks at any node. Since 0.11. */
+  readonly refusals: readonly Finding[]
 }
 
 export class NodeSource implements AlertSource {
@@ -57,7 +61,7 @@ export class NodeSource implements AlertSource {
   }
 
   observe() {
-    const { node, store, transactions, resources, databases, facts } = this.#options
+    const { node, store, transactions, resources, databases, facts, atGateway } = this.#options
     // Both take milliseconds if there are many fragments.
     const { health, status } = node
     const { name, trouble, fragments: replicas } = health
@@ -74,6 +78,7 @@ export class NodeSource implements AlertSource {
         ...findProblems({ ...stores, nodes, clocks, loads: [{ name, ...resources.load }], ...facts?.() }),
         ...transactions.findings
       ],
+      refusals: atGateway?.findings().filter(isRefusal).slice(0, 1) ?? [],
       gateways: node.gatewaysSeen,
       databases: databases.recent(performance.now())
     }
@@ -91,10 +96,11 @@ export class NodeSource implements AlertSource {
       databases: all.flatMap((shared) => shared.databases)
     })
     const findings = [...all.flatMap((shared) => shared.findings), ...together]
+    const refusals = all.flatMap((shared) => shared.refusals)
     const others = new Map([...heard].map(([other, { told }]) => [other, told]))
     const open = status.fragments.filter(({ closed }) => !closed).length
     return {
-      findings: unlessRoom(distinct(judgeRollbacks(findings)), open),
+      findings: unlessRoom(distinct(judgeRollbacks(findings, refusals)), open),
       isReporter: this.#isReporter(name, heard),
       others
     }
@@ -148,10 +154,11 @@ function itemsOf<Item>(list: readonly Item[] | undefined): Item[] {
 
 /** Another version may send something else: what is not understood is left out. */
 function read(json: string): Shared {
-  const { sends, findings, told, gateways, databases } = fieldsOf<Shared>(json)
+  const { sends, findings, told, gateways, databases, refusals } = fieldsOf<Shared>(json)
   return {
     sends: sends === true,
     findings: readFindings(findings),
+    refusals: readFindings(refusals),
     gateways: { lost: itemsOf(gateways?.lost), fine: itemsOf(gateways?.fine) },
     databases: itemsOf(databases),
     told: itemsOf(told).flatMap(({ kind, subjects, age }) => {

@@ -14,7 +14,7 @@ import type { Change } from '../backend/change.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
 import { folderOf } from '../config/options/values.ts'
-import type { Finding } from '../problems/finding.ts'
+import type { AtGateway, Finding } from '../problems/finding.ts'
 import type { Facts } from '../problems/rules.ts'
 import type { Tls } from '../security/tls/tls.ts'
 import { httpUsageOf } from '../system/open-files.ts'
@@ -43,14 +43,14 @@ interface AlertsContext extends CertificateContext {
   readonly shutdown: Shutdown
   readonly eventLog: { add(change: Change): void }
   readonly openAlerts: OpenAlerts
+  /** Only if this process has a gateway and a node. The gateway then reports what they share. */
+  readonly atGateway?: AtGateway | undefined
 }
 
 interface NodeContext extends AlertsContext {
   readonly node: NodeSourceOptions['node']
   readonly attempts: EndedAttempts
   readonly databases: DatabaseUses
-  /** A gateway in the same process reports what they share. */
-  readonly hasGateway: boolean
 }
 
 interface GatewayContext extends AlertsContext {
@@ -64,18 +64,18 @@ interface GatewayContext extends AlertsContext {
 }
 
 export async function nodeAlerts(scope: FastifyInstance, context: NodeContext): Promise<void> {
-  const { name, node, databases, config } = context
+  const { name, node, databases, config, atGateway } = context
   const { NodeSource } = await import('./node-source.ts')
   // A node whose key is refused has read the store.
   const starting = () =>
     node.linkTrouble !== null || node.health.members.some((member) => member.name === name) ? null : node.health.trouble
   const store = { starting, since: performance.now() }
-  const certificate = context.hasGateway ? null : await watchCertificates(context)
+  const certificate = atGateway ? null : await watchCertificates(context)
   const resources = watchResources(context, () => node.health.stores)
   const watchers = [
     watchCallers(context, context.attempts),
     watchCallers(context, context.attempts.byName),
-    ...(context.hasGateway ? [] : watchFiles(scope, name, resources))
+    ...(atGateway ? [] : watchFiles(scope, name, resources))
   ]
   const source = new NodeSource({
     node,
@@ -85,9 +85,10 @@ export async function nodeAlerts(scope: FastifyInstance, context: NodeContext): 
     resources,
     facts: () => ({
       ...certificate?.(),
-      ...(context.hasGateway && { loads: [] }),
+      ...(atGateway && { loads: [] }),
       findings: watchers.flatMap(({ findings }) => findings)
     }),
+    atGateway,
     sends: config.alertUrl !== ''
   })
   await startAlerts(context, source, () => '')
@@ -100,8 +101,10 @@ export async function gatewayAlerts(scope: FastifyInstance, context: GatewayCont
   const unsharedFolder = context.config.needsSharedStore ? folderOf(context.config.kv) : null
   const certificate = await watchCertificates(context)
   const watchers = [...(await watchAtGateway(context)), ...watchFiles(scope, name, resources)]
+  const findings = () => watchers.flatMap((watcher) => watcher.findings)
+  if (context.atGateway) context.atGateway.findings = findings
   const facts = () => ({
-    findings: watchers.flatMap(({ findings }) => findings),
+    findings: findings(),
     ...certificate(),
     unsharedFolder,
     loads: [{ name, ...resources.load }],

@@ -19,6 +19,7 @@ import type { EndedAttempts } from '../../tc-core/telemetry/ended-attempts.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { Config } from '../config/config.ts'
 import type { HttpAddress } from '../http/http-address.ts'
+import type { AtGateway } from '../problems/finding.ts'
 import type { RouteRecorders } from './change.ts'
 
 /** The health of a gateway's links to nodes. */
@@ -51,6 +52,8 @@ export interface BackendOptions {
 }
 
 export interface Backend {
+  /** Only in a peer. */
+  readonly atGateway?: AtGateway
   /** Only of a peer. */
   readonly createGateway?: ((options: GatewayOptions) => Gateway) | undefined
   /** The name of this gateway. */

@@ -11,6 +11,11 @@ export interface Finding {
   readonly detail: string
 }
 
+/** What a gateway has found out about its callers. Its alerts set this, and those of the node beside it call it. */
+export interface AtGateway {
+  findings: () => readonly Finding[]
+}
+
 export function found(kind: Kind, subject: string, values: Values = {}): Finding {
   return { kind, subject, values, detail: describe(kind).detail(values) }
 }

@@ -11,6 +11,8 @@ const REFUSALS: readonly Kind[] = ['backlog', 'refusals', 'request-limit', 'limi
 /** How a request that the coordinator has refused shows in a reason. Java services give none, or answer with a 5xx. */
 const MAY_BE_REFUSAL = /^$|SEATA_(?!CALL_FAILED)|(?:HTTP|answered) 5\d\d/
 
+export const isRefusal = ({ kind }: Finding): boolean => REFUSALS.includes(kind)
+
 export interface Rollbacks {
   count: number
   total: number
@@ -22,8 +24,11 @@ export function foundRollbacks(application: string, name: string, { count, total
   return found('rollbacks', `"${name}" of ${application}`, { application, name, count, total, reason, times })
 }
 
-/** Adds up the findings of each name, and keeps those that are a problem of their own. */
-export function judgeRollbacks(findings: readonly Finding[]): Finding[] {
+/**
+ * Adds up the findings of each name, and keeps those that are a problem of their own.
+ * @param elsewhere findings that others report
+ */
+export function judgeRollbacks(findings: readonly Finding[], elsewhere: readonly Finding[] = []): Finding[] {
   const parts = findings.filter(({ kind, values }) => kind === 'rollbacks' && values)
   const sums = [...Map.groupBy(parts, ({ subject }) => subject).values()].flatMap((same) => {
     const sum: Rollbacks = { count: 0, total: 0, reasons: new Map() }
@@ -35,12 +40,13 @@ export function judgeRollbacks(findings: readonly Finding[]): Finding[] {
     const { application, name } = same[0]!.values!
     return sum.count >= MIN_ROLLBACKS ? foundRollbacks(String(application), String(name), sum) : []
   })
-  return withoutExplained([...findings.filter(({ kind }) => kind !== 'rollbacks'), ...sums])
+  return withoutExplained([...findings.filter(({ kind }) => kind !== 'rollbacks'), ...sums], elsewhere)
 }
 
 /** Leaves out the rollbacks whose cause another finding names. */
-export function withoutExplained(findings: readonly Finding[]): Finding[] {
-  return findings.filter((one) => one.kind !== 'rollbacks' || !findings.some((other) => explains(other, one)))
+export function withoutExplained(findings: readonly Finding[], elsewhere: readonly Finding[] = []): Finding[] {
+  const causes = [...findings, ...elsewhere]
+  return findings.filter((one) => one.kind !== 'rollbacks' || !causes.some((other) => explains(other, one)))
 }
 
 function explains(other: Finding, { values = {} }: Finding): boolean {
@@ -48,7 +54,7 @@ function explains(other: Finding, { values = {} }: Finding): boolean {
   const reason = String(values.reason)
   if (kind === 'blocking') return reason === OWN_REASONS['lock-conflicts']
   if (kind !== 'timeouts' && kind !== 'lock-conflicts')
-    return hidesOthers(other) || (REFUSALS.includes(kind) && MAY_BE_REFUSAL.test(reason))
+    return hidesOthers(other) || (isRefusal(other) && MAY_BE_REFUSAL.test(reason))
   const isSameCause = reason === OWN_REASONS[kind] || (kind === 'lock-conflicts' && isDatabaseLock(reason))
   return isSameCause && subject === `application ${values.application}`
 }

@@ -74,7 +74,12 @@ export async function mount(
     memory.guests++
     context.shutdown.add('store', () => memory.guests--)
   }
-  registerFeatures(server, context, await featuresOf(context), registerOptions)
+  registerFeatures(
+    server,
+    { ...context, atGateway: (wiring ?? backend).atGateway },
+    await featuresOf(context),
+    registerOptions
+  )
   const ownHost = server === app ? null : await listenOnOwnPort(context, options.prefix)
   if (served.has('api')) warnIfOpen(context, isCommand ? config.host : ownHost)
   if (java) context.shutdown.add('drain', () => java.stop())

@@ -190,7 +190,7 @@ export async function openNode(
     node,
     health,
     led,
-    hasGateway: wiring !== undefined,
+    atGateway: wiring?.atGateway,
     attempts: metrics.attempts,
     databases: metrics.databases
   }

@@ -76,6 +76,7 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
   return {
     ...cluster,
     store: storage.url,
+    atGateway: wiring.atGateway,
     families: [...cluster.families, ...opened.families],
     seataServer: tunnels.seataServer,
     gateways: () => cluster.gateways().map((gateway) => atHostOfTunnel(gateway, tunnels)),

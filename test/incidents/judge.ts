@@ -50,6 +50,13 @@ function* namesTheCause(recording: Recording): Iterable<string> {
     yield `no alert for ${code}`
 }
 
+function* alertsOnlyTheCause(recording: Recording): Iterable<string> {
+  const { deployment, alerts } = recording.site
+  // Nodes do not hear the findings of gateways in other processes.
+  if (deployment === 'cluster' || expectedOf(recording)?.source.startsWith('^rollbacks')) return
+  for (const { kind, alert } of alerts) if (kind === 'rollbacks') yield `an alert for an effect: ${alert.title}`
+}
+
 function* namesTheLimit(recording: Recording): Iterable<string> {
   const { limits = [], severity } = recording.incident
   const { status, screen } = looksDuring(recording).at(-1)!
@@ -163,6 +170,7 @@ function* endsInTime(recording: Recording): Iterable<string> {
 export function violationsIn(recording: Recording): string[] {
   const demands = [
     namesTheCause,
+    alertsOnlyTheCause,
     namesTheLimit,
     fitsTheDeployment,
     blamesNoNode,
