@@ -33,6 +33,7 @@ export async function searchAll(
   const found = page([...history.answers, { items: stillOpen, more: open.next !== null, next: open.next }], limit)
   const reasons = [...new Set([...(live?.reasons ?? []), ...(history.reasons ?? [])])]
   const parts = history.answers.map(({ searched = NO_HISTORY }) => searched)
+  if (live?.answers.some(({ hasShortened }) => hasShortened)) parts.push({ since: null, gaps: [{ kind: 'shortened' }] })
   return {
     ...found,
     matches: null,

@@ -46,6 +46,15 @@ export function traceIdOf(xid: string): string {
   return id === NO_TRACE ? `${'0'.repeat(31)}1` : id
 }
 
+/** Tests whether an XID has this trace id. It rules out nearly all without making their ids. */
+export function hasTraceId(id: string): (xid: string) => boolean {
+  const first = Number.parseInt(id.slice(0, 8), 16) | 0
+  return (xid) => {
+    hash(xid)
+    return lanes[0] === first && traceIdOf(xid) === id
+  }
+}
+
 /** A number from 0 to 1, equally distributed over all XIDs. */
 export function rankOf(xid: string): number {
   hash(xid)

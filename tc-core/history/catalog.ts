@@ -22,6 +22,8 @@ export interface Row {
   readonly isTight?: boolean
   /** Its writer has noted in the catalog what it left out. Versions before 0.11 did not. */
   readonly notesGaps?: boolean
+  /** Some of its transactions lack rows or arguments. */
+  readonly hasShortened?: boolean
   /** Its size in the store, and unpacked, in bytes. */
   readonly bytes: number
   readonly unpacked: number

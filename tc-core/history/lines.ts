@@ -1,5 +1,6 @@
 // A transaction as a line of JSON, without what is empty: most fields of most transactions are.
 import type { BranchDetail, TransactionDetail } from '../link/operator.ts'
+import { isShortened } from '../link/text-search.ts'
 
 /** Fields that are left out if they have this value, and get it again when the line is read. */
 const EMPTY_TRANSACTION = {
@@ -34,8 +35,9 @@ const FEW_BRANCHES = 40
 const FEW_ROWS = 10
 const FEW_EVENTS = 100
 
-export function lineOf(detail: TransactionDetail): string {
+export function lineOf(detail: TransactionDetail, onShortened?: () => void): string {
   const line = write(detail)
+  if (line.length > MAX_LINE || isShortened(detail)) onShortened?.()
   if (line.length <= MAX_LINE) return line
   const { branchList, events } = detail
   const few = (branch: BranchDetail) => ({ ...branch, rows: branch.rows.slice(0, FEW_ROWS), applicationData: '' })

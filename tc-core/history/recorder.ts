@@ -228,11 +228,16 @@ export class Recorder {
     const most = Math.max(1, Math.min(limit, MAX_ITEMS))
     const wanted = { ...filter, withTimeouts, cause }
     if (sampledSegments) return this.#sample(wanted, most, sampledSegments)
-    if (timelines) return this.#search(wanted, most, after, timelineIn, TIMELINE_BYTES)
-    const found = await this.#search(wanted, most, after, summaryIn)
-    if (filter.search === undefined || this.#isOff) return found
+    if (timelines) return this.#search(wanted, most, after, timelineIn, { maxBytes: TIMELINE_BYTES })
+    const textSearch = filter.search === undefined ? undefined : new TextSearch(filter.search)
+    const found = await this.#search(wanted, most, after, summaryIn, { textSearch })
+    if (!textSearch || this.#isOff) return found
     const { ended } = this.#options
-    const unwritten = { periods: ended.omissions.periods, begins: [...ended].map(({ session }) => session.beginTime) }
+    const unwritten = {
+      periods: ended.omissions.periods,
+      begins: [...ended].map(({ session }) => session.beginTime),
+      hasShortened: textSearch.hasShortened
+    }
     return { ...found, searched: coverageOf(this.#segments.catalog, unwritten, (row) => this.#unread.has(row)) }
   }
 
@@ -254,10 +259,9 @@ export class Recorder {
     limit: number,
     after: Cursor | undefined,
     view: (detail: TransactionDetail) => T,
-    maxBytes = Number.POSITIVE_INFINITY
+    { textSearch, maxBytes = Number.POSITIVE_INFINITY }: { textSearch?: TextSearch | undefined; maxBytes?: number } = {}
   ): Promise<Found<T>> {
     const { clock } = this.#options
-    const textSearch = filter.search === undefined ? undefined : new TextSearch(filter.search)
     return this.#inTurn(async (deadline) => {
       const until = deadline - (textSearch ? TEXT_MARGIN_MS : 0)
       const { recent, rest } = await this.#recent(filter, textSearch, limit, after, until)
@@ -290,7 +294,8 @@ export class Recorder {
           maxBytes
         })
         // Segments may have been merged and deleted meanwhile. Then a newer one has their transactions.
-        if (isAgain || !isGone || rows === this.#segments.catalog.rows)
+        // One merge can lead to the next, and a search for a text must not skip a segment in silence.
+        if ((isAgain && !textSearch) || !isGone || rows === this.#segments.catalog.rows)
           return rest && !result.more ? { ...result, more: true, next: rest } : result
       }
     })

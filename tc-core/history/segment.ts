@@ -76,11 +76,35 @@ function endOfCatalog(bytes: Buffer): number {
   return end
 }
 
-function numbersOf({ n, kind, level, count, from, to, bytes, unpacked, isTight, notesGaps }: Row): Numbers {
-  return [n, kind, level, count, from, to - from, bytes, unpacked, isTight ? 1 : 0, notesGaps ? 1 : 0]
+function numbersOf({
+  n,
+  kind,
+  level,
+  count,
+  from,
+  to,
+  bytes,
+  unpacked,
+  isTight,
+  notesGaps,
+  hasShortened
+}: Row): Numbers {
+  return [
+    n,
+    kind,
+    level,
+    count,
+    from,
+    to - from,
+    bytes,
+    unpacked,
+    isTight ? 1 : 0,
+    notesGaps ? 1 : 0,
+    hasShortened ? 1 : 0
+  ]
 }
 
-function rowOf([n, kind, level, count, from, length, bytes, unpacked, tight, gaps]: Numbers): Row {
+function rowOf([n, kind, level, count, from, length, bytes, unpacked, tight, gaps, shortened]: Numbers): Row {
   return {
     n: n!,
     kind: kind as Kind,
@@ -91,6 +115,7 @@ function rowOf([n, kind, level, count, from, length, bytes, unpacked, tight, gap
     bytes: bytes!,
     unpacked: unpacked!,
     ...(tight === 1 && { isTight: true }),
-    ...(gaps === 1 && { notesGaps: true })
+    ...(gaps === 1 && { notesGaps: true }),
+    ...(shortened === 1 && { hasShortened: true })
   }
 }

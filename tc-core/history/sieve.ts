@@ -1,7 +1,7 @@
 // Picks the lines of a segment that may have the text of a search, so that only few are read as JSON. It must pass
 // every line in which TextSearch would find the text. It reads bytes as Latin-1, which needs no decoding.
 
-import { traceIdOf } from '../base/trace-context.ts'
+import { hasTraceId } from '../base/trace-context.ts'
 import type { TextSearch } from '../link/text-search.ts'
 
 const NEWLINE = 0x0a
@@ -26,7 +26,8 @@ function patternOfWord(word: string): RegExp {
 }
 
 export class Sieve {
-  readonly #traceId: string
+  /** Null unless the text is a trace id. */
+  readonly #isOfTrace: ((xid: string) => boolean) | null
   /** A line needs all of these. The first is likely the rarest. */
   readonly #words: readonly RegExp[]
   /** Digits have only one spelling, so bytes without them need not even become a string. */
@@ -34,7 +35,7 @@ export class Sieve {
 
   constructor({ text, traceId }: TextSearch) {
     const words = ((traceId || text).match(/[\p{L}\p{N}]+/gu) ?? ['']).reverse()
-    this.#traceId = traceId
+    this.#isOfTrace = traceId === '' ? null : hasTraceId(traceId)
     const numbers = (traceId === '' && text.match(/\d+/g)) || ['']
     this.#digits = Buffer.from(numbers.findLast(({ length }) => length > 3) ?? numbers[0]!)
     this.#words = words.sort((a, b) => Number(/\d/.test(b)) - Number(/\d/.test(a))).map(patternOfWord)
@@ -60,23 +61,24 @@ export class Sieve {
 
   *#pick(text: string): Generator<string> {
     const first = this.#words[0]!
+    const mayHaveWords = !this.#isOfTrace || text.search(first) >= 0
     for (let start = 0; start < text.length; ) {
-      if (this.#traceId === '') {
+      if (!this.#isOfTrace) {
         first.lastIndex = start
         const found = first.exec(text)
         if (!found) return
         start = text.lastIndexOf('\n', found.index) + 1
       }
       const line = text.slice(start, text.indexOf('\n', start))
-      if (this.#words.every((word) => line.search(word) >= 0) || this.#hasTrace(line)) yield line
+      if ((mayHaveWords && this.#words.every((word) => line.search(word) >= 0)) || this.#hasTrace(line)) yield line
       start += line.length + 1
     }
   }
 
   /** Without a traceparent from the client, the trace id follows from the XID, and is not in the line. */
   #hasTrace(line: string): boolean {
-    if (this.#traceId === '') return false
+    if (!this.#isOfTrace) return false
     const start = line.indexOf(XID) + XID.length
-    return traceIdOf(line.slice(start, line.indexOf('"', start))) === this.#traceId
+    return this.#isOfTrace(line.slice(start, line.indexOf('"', start)))
   }
 }

@@ -28,8 +28,10 @@ const SLICE_CHARACTERS = 64 * 1024
 
 const NEW_ROW = { level: 0, isTight: true, notesGaps: true }
 
+type Extent = Pick<Row, 'count' | 'from' | 'to' | 'hasShortened'>
+
 /** A part of a segment: one line for each ended transaction. */
-interface Piece extends Pick<Row, 'count' | 'from' | 'to'> {
+interface Piece extends Extent {
   readonly text: Buffer
 }
 
@@ -128,12 +130,19 @@ export class Writer {
     const pieces: Piece[] = []
     let text = ''
     let first = 0
+    let hasShortened = false
     for (const [i, one] of some.entries()) {
-      text += `${lineOf(await this.describe(one))}\n`
+      text += `${lineOf(await this.describe(one), () => (hasShortened = true))}\n`
       const isLast = i === some.length - 1
       if (!isLast && i - first < SLICE && text.length < SLICE_CHARACTERS) continue
       const times = some.slice(first, i + 1).flatMap(({ session }) => timesOf(session))
-      pieces.push({ text: Buffer.from(text), count: i + 1 - first, from: Math.min(...times), to: Math.max(...times) })
+      pieces.push({
+        text: Buffer.from(text),
+        count: i + 1 - first,
+        from: Math.min(...times),
+        to: Math.max(...times),
+        hasShortened
+      })
       text = ''
       first = i + 1
       await this.#pause()
@@ -176,10 +185,11 @@ export class Writer {
   }
 }
 
-function extent(parts: readonly Pick<Row, 'count' | 'from' | 'to'>[]): Pick<Row, 'count' | 'from' | 'to'> {
+function extent(parts: readonly Extent[]): Extent {
   return {
     count: parts.reduce((sum, { count }) => sum + count, 0),
     from: Math.min(...parts.map(({ from }) => from)),
-    to: Math.max(...parts.map(({ to }) => to))
+    to: Math.max(...parts.map(({ to }) => to)),
+    ...(parts.some(({ hasShortened }) => hasShortened) && { hasShortened: true })
   }
 }

@@ -1,7 +1,8 @@
 // The values in the application data of a branch, which has the arguments of a TCC action or saga step as JSON.
 // JSON.parse would not do: the text may be cut off, and Java's ids have more digits than a number keeps.
 
-const TOKEN = /"((?:[^"\\]|\\.)*)"?(\s*:)?|-?\d[\d.eE+…-]*/gs
+/** A string, or what stands between strings: a text such as `[1] tea` only begins like JSON. */
+const TOKEN = /"((?:[^"\\]|\\.)*)"?(\s*:)?|[^\s"{}[\],:][^"{}[\],:]*/gs
 const ESCAPE = /\\(?:u([\da-f]{4})|(.))/gis
 const IS_JSON = /^\s*(?:\{\s*"|\[\s*["{[\d-]|")/
 /** How often JSON may be nested in a string. */
@@ -15,12 +16,12 @@ function unescaped(text: string): string {
   )
 }
 
-/** Each string and number, with the last name before it. */
+/** Each value, with the last name before it. */
 export function* argumentsIn(data: string, outerName = '', depth = 0): Generator<[name: string, value: string]> {
   if (depth > MAX_DEPTH || !IS_JSON.test(data)) return yield [outerName, data]
   let name = outerName
   for (const [token, string, colon] of data.matchAll(TOKEN)) {
-    const text = string === undefined ? token : unescaped(string)
+    const text = string === undefined ? token.trimEnd() : unescaped(string)
     // A map may have ids as its keys.
     if (colon && /\d/.test(text)) yield ['', text]
     if (colon) name = text

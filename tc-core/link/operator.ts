@@ -124,8 +124,8 @@ export type Match = TypeOf<typeof MATCH>
 const GAP = object(
   {
     kind: oneOf(
-      ['commits-left-out', 'left-out', 'commits-deleted', 'deleted', 'unknown', 'no-history', 'java'],
-      'left-out: the history could not record all. deleted: it has no room for them any more. With commits-, that concerns only ordinary commits. unknown: a release before 0.11 has written it, and did not note what it left out. no-history: it is off. java: of Java servers, only open transactions and the traces in memory are known'
+      ['commits-left-out', 'left-out', 'commits-deleted', 'deleted', 'shortened', 'unknown', 'no-history', 'java'],
+      'left-out: the history could not record all. deleted: it has no room for them any more. With commits-, that concerns only ordinary commits. shortened: some have more rows or longer arguments than are searched; a later page may not repeat this. unknown: a release before 0.11 has written it, kept no labels, and did not note what it left out. no-history: it is off. java: of Java servers, only open transactions and the traces in memory are known'
     )
   },
   'Transactions that a search cannot find',
@@ -418,6 +418,8 @@ export interface FragmentAnswers {
     readonly isPartial?: true
     /** Where the search for a text continues. */
     readonly next?: Cursor
+    /** That search has seen only a part of some transaction. */
+    readonly hasShortened?: boolean
   }
   readonly decided: { readonly xids: readonly string[] }
   readonly transaction: { readonly transaction: TransactionDetail | null }

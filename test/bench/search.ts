@@ -64,7 +64,13 @@ async function load(server: Server, rate?: number, searches = false): Promise<nu
   let last = {} as LoadResult & { event?: string }
   let searching: Promise<void> | undefined
   const keepSearching = async () => {
-    while (last.event === 'begin') times.push((await find(server, WANTED)).seconds)
+    try {
+      while (last.event === 'begin') times.push((await find(server, WANTED)).seconds)
+    } catch (error) {
+      // The remaining figures are still of use.
+      console.log(`  a search under the load has failed: ${error}`)
+      process.exitCode = 1
+    }
   }
   for await (const line of createInterface(child.stdout)) {
     last = JSON.parse(line)

@@ -1,4 +1,5 @@
 // A support engineer knows only the number of an order. SCREENSHOTS=1 also takes the picture of the README.
+import { readFile } from 'node:fs/promises'
 import test from 'ava'
 import Fastify from 'fastify'
 import pg from 'pg'
@@ -65,6 +66,10 @@ test.serial('order 4711 and its cause are found in XA and TCC, after both peers 
   t.deepEqual(await violations(page), [])
   await picture(page, 'search')
 
+  const csv = page.getByRole('button', { name: 'Export as CSV' })
+  const [file] = await Promise.all([page.waitForEvent('download'), csv.click()])
+  t.regex(await readFile(await file.path(), 'utf8'), /,labels\r\n.*,"order=4711\ncustomer=C-208"\r\n/)
+
   t.true(page.url().endsWith('#/search?q=4711'))
   await page.reload()
   await page.getByRole('row', { name: 'CARD_DECLINED' }).locator('.xid').click()
@@ -99,4 +104,24 @@ test.serial('a refresh that moves or removes a row keeps the focus, and what is 
   await refresh()
   await page.getByText('stock:3').waitFor({ state: 'detached' })
   t.is(await page.evaluate('document.activeElement.tagName'), 'TBODY')
+})
+
+test.serial('other pages keep the focus too, when new data arrives', async (t) => {
+  const { client, url } = await startCoordinator(t)
+  await client.begin('order', 600_000)
+  const { page } = await open(t, url)
+  for (const name of ['overview', 'transactions', 'traces', 'applications']) {
+    await page.goto(`${url}#/${name}`)
+    await page.reload()
+    const content = name === 'applications' ? 'main tbody' : 'main .xid'
+    await client.rollback((await client.begin('order')).xid)
+    await page.locator(content).first().waitFor()
+    await page.locator('main :is(a[href], button, input):visible').last().focus()
+    await page.evaluate(`void (window.changed = new Promise((resolve) =>
+      new MutationObserver(() => resolve()).observe(document.querySelector('main'), { subtree: true, childList: true, characterData: true })))`)
+    await client.begin(name, 600_000)
+    await client.rollback((await client.begin(name)).xid)
+    await page.evaluate('document.dispatchEvent(new Event("visibilitychange")), window.changed')
+    t.true(await page.evaluate('document.activeElement.matches("main *")'), name)
+  }
 })

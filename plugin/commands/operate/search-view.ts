@@ -7,14 +7,22 @@ const GAPS: Readonly<Record<Gap['kind'], (from: string, to: string) => string>> 
   'left-out': (from, to) => `The history may lack transactions of any outcome from ${from} to ${to}.`,
   'commits-deleted': (_, to) => `The history has deleted ordinary commits up to ${to}.`,
   deleted: (_, to) => `The history has deleted rollbacks and other unusual transactions up to ${to}.`,
-  unknown: (from, to) => `From ${from} to ${to}, an earlier release did not note whether it left out transactions.`,
+  shortened: () =>
+    'Some large transactions were searched only in part: at most 100 rows and 1,000 characters of arguments per branch.',
+  unknown: (from, to) =>
+    `From ${from} to ${to}, an earlier release kept no labels, and did not note whether it left out transactions.`,
   'no-history': () => 'The history is off, so ended transactions cannot be found.',
   java: () =>
     'Java servers keep no history. The search covers their open transactions without rows, and the traces that gateways still have in memory.'
 }
 
-export const SEARCH_HINT =
-  'The search finds whole words. Of each branch, it sees the first 100 rows and 1,000 characters of the arguments. XA needs a label.'
+export const SEARCH_HINT = 'The search finds whole words. XA needs a label.'
+
+/** A later page does not read the same transactions again, so it may not know that one of them was shortened. */
+export function withEarlierGaps({ since, gaps }: Searched, before?: Searched): Searched {
+  const earlier = before?.gaps.filter(({ kind }) => !gaps.some((gap) => gap.kind === kind)) ?? []
+  return { since, gaps: [...gaps, ...earlier] }
+}
 
 /** @param isComplete all fragments have answered */
 export function searchedText({ since, gaps }: Searched, isComplete: boolean): string[] {

@@ -10,7 +10,7 @@ import { act, type Call } from './act.ts'
 import { callsApi } from './api-command.ts'
 import { withActor } from './common-options.ts'
 import { filterOf, ms, withFilters } from './filters.ts'
-import { SEARCH_HINT, searchedText } from './search-view.ts'
+import { SEARCH_HINT, searchedText, withEarlierGaps } from './search-view.ts'
 import { traceText } from './trace-view.ts'
 import {
   clientTable,
@@ -144,24 +144,26 @@ async function list(call: Call): Promise<void> {
   const reasons = new Set<string>()
   let page: Omit<TransactionPage, 'next'> & { next: string | null }
   let next: string | null = null
+  let searched: TransactionPage['searched']
   do {
     const more = { limit: Math.min(500, limit - items.length), ...(next && { after: next }) }
     page = await client.get('/transactions', { ...query, ...more })
     items.push(...page.items)
     for (const fragment of page.unavailable) unavailable.add(fragment)
     for (const reason of page.reasons ?? []) reasons.add(reason)
+    searched = page.searched && withEarlierGaps(page.searched, searched)
     next = page.next
   } while (next !== null && items.length < limit)
   const missing = { unavailable: [...unavailable], ...(reasons.size > 0 && { reasons: [...reasons] }) }
-  if (values.json) return terminal.print(JSON.stringify({ ...page, items, ...missing }))
+  if (values.json) return terminal.print(JSON.stringify({ ...page, items, searched, ...missing }))
   if (items.length === 0) terminal.print('No transaction fits.')
   else for (const line of transactionTable(items, Date.now())) terminal.print(line)
   if (next !== null)
     terminal.print(
       `These are the newest ${items.length}${page.matches === null ? '' : ` of ${page.matches}`}: see --limit.`
     )
-  if (page.searched) {
-    for (const line of searchedText(page.searched, unavailable.size === 0)) terminal.print(line)
+  if (searched) {
+    for (const line of searchedText(searched, unavailable.size === 0)) terminal.print(line)
     if (items.length === 0) terminal.print(SEARCH_HINT)
   }
   for (const line of missingText(missing)) terminal.print(line)

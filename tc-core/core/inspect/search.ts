@@ -56,5 +56,10 @@ export function* searchLive(
   }
   const items = found.sort(compareNewest).slice(0, most)
   const next = found.length > most ? items.at(-1) : border >= 0 && cursorAt(border)
-  return { items, matches: items.length, ...(next && { next: { begun: next.begun, xid: next.xid } }) }
+  return {
+    items,
+    matches: items.length,
+    ...(search.hasShortened && { hasShortened: true }),
+    ...(next && { next: { begun: next.begun, xid: next.xid } })
+  }
 }

@@ -35,10 +35,14 @@ const CASES: readonly (readonly [has: Partial<Wanted>, found: string, by: string
     'argument to=Ä "a/b" 4711',
     ['ä "a/b"', '4711']
   ],
+  [{ labels: '\nref=42:4711' }, 'label ref=42:4711', ['4711', '42:4711', '\u200e4711\u200b']],
+  [tcc('{"no":"shop1:4711","at":"12:47:11","to":"10.0.0.1:4712"}'), 'argument no=shop1:4711', ['4711'], ['47', '4712']],
+  [tcc('{"no":"주문4711번"}'), 'argument no=주문4711번', ['4711']],
+  [tcc('{"note":"[1] ref A4711"}'), 'argument note=ref A4711', ['A4711'], ['4711']],
   [tcc('{"byId":{"4711":true}}'), 'argument 4711', ['4711']],
   [tcc(`{"id":4711,"text":"${'x '.repeat(600)}"}`), 'argument id=4711', ['4711']],
   [
-    tcc('{"a":14711,"b":4711.5,"c":"12:00:00.4711","d":"tc:4711:12","action-start-time":4711}'),
+    tcc('{"a":14711,"b":4711.5,"c":"12:00:00.4711","d":"tc:4711:2612341069705662465","action-start-time":4711}'),
     'argument b=4711.5',
     ['4711.5'],
     ['4711']
@@ -123,6 +127,26 @@ test('says what was left out or is damaged, also after a snapshot and a restart'
   const key = world.keys.sort()[0]!
   world.kv.values.set(key, world.kv.values.get(key)!.subarray(0, -9))
   t.deepEqual((await searchedIn(world)).gaps, [gap, { kind: 'left-out', from: begun, to: begun }])
+})
+
+test('says that a large transaction was searched only in part, also after merges and a restart', async (t) => {
+  const rows = (length: number) => ({ lockKey: `t:${Array.from({ length }, (_, i) => i)}` })
+  const shortened = [{ kind: 'shortened' }]
+  for (const [has, gaps] of [
+    [rows(100), []],
+    [rows(101), shortened],
+    [tcc(`{"text":"${'x'.repeat(1_000)}","id":"none"}`), shortened]
+  ] as const) {
+    const world = new HistoryWorld(4)
+    for (let i = 0; i < 9; i++) {
+      world.end(0, 1, i === 1 ? has : {})
+      t.deepEqual<unknown, unknown>((await searchedIn(world)).gaps, i === 0 ? [] : gaps)
+      await world.pass(11_000)
+    }
+    await world.answer(world.snapshot())
+    for (const i of [1, 2, 0]) world.kill(i)
+    t.deepEqual<unknown, unknown>((await searchedIn(world)).gaps, gaps)
+  }
 })
 
 slowTest('through failovers and overload, each transaction is found or lies in a gap', async (t) => {

@@ -44,14 +44,17 @@ export function useSearch(text) {
 }
 
 /**
- * A later page does not make up for a fragment that was unavailable.
+ * A later page does not make up for a fragment that was unavailable, or a transaction that was searched only in part.
  * @param {Page} before
  * @param {Page} page
  * @returns {Page}
  */
 function joined(before, page) {
+  const { since = null, gaps = [] } = page.searched ?? {}
+  const earlier = before.searched?.gaps.filter(({ kind }) => !gaps.some((gap) => gap.kind === kind)) ?? []
   return {
     ...page,
+    searched: { since, gaps: [...gaps, ...earlier] },
     items: [...before.items, ...page.items],
     unavailable: [...new Set([...before.unavailable, ...page.unavailable])],
     reasons: [...new Set([...(before.reasons ?? []), ...(page.reasons ?? [])])]

@@ -11,7 +11,7 @@ export const search = {
   'search.empty': 'The history is empty.',
   'search.more': 'Search further back',
   'search.hint':
-    'The search finds an XID, a trace id, or whole words of a label, row key, argument, name or reason. Of each branch, it sees the first 100 rows and 1,000 characters of the arguments. XA needs a label.',
+    'The search finds an XID, a trace id, or whole words of a label, row key, argument, name or reason. XA needs a label.',
   'search.instead': 'Search for this text',
   'column.match': 'Found in',
   'column.labels': 'Labels',
@@ -26,7 +26,10 @@ export const search = {
   'gap.left-out': 'The history may lack transactions of any outcome from {from} to {to}.',
   'gap.commits-deleted': 'The history has deleted ordinary commits up to {to}.',
   'gap.deleted': 'The history has deleted rollbacks and other unusual transactions up to {to}.',
-  'gap.unknown': 'From {from} to {to}, an earlier release did not note whether it left out transactions.',
+  'gap.shortened':
+    'Some large transactions were searched only in part: at most 100 rows and 1,000 characters of arguments per branch.',
+  'gap.unknown':
+    'From {from} to {to}, an earlier release kept no labels, and did not note whether it left out transactions.',
   'gap.no-history': 'The history is off, so ended transactions cannot be found.',
   'gap.java':
     'Java servers keep no history. The search covers their open transactions without rows, and the traces that gateways still have in memory.'

@@ -12,8 +12,7 @@ export const search = {
   'search.whole': '这段时间的历史记录没有遗漏。',
   'search.empty': '历史记录为空。',
   'search.more': '继续向前搜索',
-  'search.hint':
-    '可以搜索 XID、Trace ID，或标签、行主键、参数、名称、原因中的完整单词。每个分支只搜索前 100 行和参数的前 1,000 个字符。XA 事务需要标签。',
+  'search.hint': '可以搜索 XID、Trace ID，或标签、行主键、参数、名称、原因中的完整单词。XA 事务需要标签。',
   'search.instead': '搜索该文本',
   'column.match': '匹配位置',
   'column.labels': '标签',
@@ -28,7 +27,8 @@ export const search = {
   'gap.left-out': '从 {from} 到 {to}，历史记录可能缺少任何结果的事务。',
   'gap.commits-deleted': '历史记录已删除 {to} 之前正常提交的事务。',
   'gap.deleted': '历史记录已删除 {to} 之前的回滚和其他异常事务。',
-  'gap.unknown': '从 {from} 到 {to}，旧版本没有记录是否略去了事务。',
+  'gap.shortened': '部分大事务只搜索了一部分：每个分支最多 100 行和参数的前 1,000 个字符。',
+  'gap.unknown': '从 {from} 到 {to}，旧版本没有保存标签，也没有记录是否略去了事务。',
   'gap.no-history': '历史记录已关闭，因此找不到已结束的事务。',
   'gap.java': 'Java 服务器不保存历史记录。搜索范围是其未结束的事务（不含行），以及网关内存中仍保留的链路。'
 }

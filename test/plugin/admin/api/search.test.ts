@@ -13,6 +13,7 @@ import { runCommand } from '../../../support/command.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { startJava } from '../../backend/java-server.ts'
+import { accessFile, bearer, TOKENS } from '../../security/access-files.ts'
 
 async function start(t: ExecutionContext, options: SeataOptions = {}) {
   const { app, port, client } = await startApp(t, options)
@@ -173,6 +174,26 @@ test('before Java servers, the search covers what the gateway has, and says so',
     items: [{ status: 'Committed', labels: { cart: '7' } }],
     searched: { gaps: [{ kind: 'java' }] }
   })
+})
+
+test('a viewer finds only what the details show, and learns that there is more', async (t) => {
+  const { app, client } = await start(t, { access: accessFile(t) })
+  const java = await client()
+  const resource = 'jdbc:mysql://db/shop?password=hunter2'
+  await java.registerTM()
+  await java.registerRM(resource)
+  const { xid } = await java.begin('import')
+  await java.register(xid, resource, BranchType.AT, `t:${Array.from({ length: 101 }, (_, i) => 4611 + i)}`)
+  const search = (text: string, headers: Record<string, string> = bearer(TOKENS.viewer)) =>
+    app.inject({ url: `/api/v1/transactions?search=${text}`, headers })
+  t.is((await search('4710', {})).statusCode, 401)
+  const found = await search('4710')
+  t.like(found.json().items, [{ xid }])
+  t.notRegex(found.body, /hunter2/)
+  for (const text of ['hunter2', '4711']) {
+    const { items, searched } = (await search(text)).json()
+    t.deepEqual([items, searched.gaps], [[], [{ kind: 'shortened' }]])
+  }
 })
 
 test('a transaction that has ended no longer waits for a row', async (t) => {
