@@ -30,6 +30,8 @@ export interface Incident {
   readonly losesLeader?: boolean
   /** A rollback has failed before, and must never seem to be solved. */
   readonly hidesFailure?: boolean
+  /** All orders roll back, and the first problem says why. So they get no alert of their own. */
+  readonly explainsRollbacks?: boolean
   /** The options that run out. The first problem must name them. */
   readonly limits?: readonly string[]
   /** Default: any. With `warning`, nothing may be critical. */

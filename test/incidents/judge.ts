@@ -50,11 +50,9 @@ function* namesTheCause(recording: Recording): Iterable<string> {
     yield `no alert for ${code}`
 }
 
-function* alertsOnlyTheCause(recording: Recording): Iterable<string> {
-  const { deployment, alerts } = recording.site
-  // Nodes do not hear the findings of gateways in other processes.
-  if (deployment === 'cluster' || expectedOf(recording)?.source.startsWith('^rollbacks')) return
-  for (const { kind, alert } of alerts) if (kind === 'rollbacks') yield `an alert for an effect: ${alert.title}`
+function* alertsOnlyTheCause({ incident, site }: Recording): Iterable<string> {
+  if (!incident.explainsRollbacks) return
+  for (const { kind, alert } of site.alerts) if (kind === 'rollbacks') yield `an alert for an effect: ${alert.title}`
 }
 
 function* namesTheLimit(recording: Recording): Iterable<string> {

@@ -64,7 +64,7 @@ const OF_REQUESTS = Object.entries({
   ([option, load]): Incident => ({
     ...RESTARTED,
     title: `requests exceed ${option}`,
-    on: [option === 'maxBranches' ? 'peers' : 'single'],
+    ...(option === 'maxBranches' && { on: ['peers'], explainsRollbacks: true }),
     fails: true,
     limits: [option],
     cause: both(doorsWith({ [option]: 1 }), load),

@@ -305,6 +305,7 @@ const OF_SERVICES: readonly Incident[] = [
   },
   {
     title: 'many transactions time out',
+    explainsRollbacks: true,
     fails: true,
     cause: callers({ timeout: 1_000, workMs: 4_000 }),
     first: /^timeouts.*orders/
