@@ -53,7 +53,7 @@ export interface BackendOptions {
 
 export interface Backend {
   /** Only in a peer. */
-  readonly atGateway?: AtGateway
+  readonly atGateway?: AtGateway | undefined
   /** Only of a peer. */
   readonly createGateway?: ((options: GatewayOptions) => Gateway) | undefined
   /** The name of this gateway. */

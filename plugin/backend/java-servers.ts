@@ -63,6 +63,7 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     whyNoClients: () => (upstreams.javaInUse.length > 0 ? null : (own?.whyNoClients?.() ?? null)),
     createGateway: own?.createGateway,
     seataServer: own?.seataServer,
+    atGateway: own?.atGateway,
     nodes: () => own?.nodes() ?? [],
     leaders: () => own?.leaders() ?? [],
     protocol: () => own?.protocol() ?? null,

@@ -105,23 +105,3 @@ test.serial('a refresh that moves or removes a row keeps the focus, and what is 
   await page.getByText('stock:3').waitFor({ state: 'detached' })
   t.is(await page.evaluate('document.activeElement.tagName'), 'TBODY')
 })
-
-test.serial('other pages keep the focus too, when new data arrives', async (t) => {
-  const { client, url } = await startCoordinator(t)
-  await client.begin('order', 600_000)
-  const { page } = await open(t, url)
-  for (const name of ['overview', 'transactions', 'traces', 'applications']) {
-    await page.goto(`${url}#/${name}`)
-    await page.reload()
-    const content = name === 'applications' ? 'main tbody' : 'main .xid'
-    await client.rollback((await client.begin('order')).xid)
-    await page.locator(content).first().waitFor()
-    await page.locator('main :is(a[href], button, input):visible').last().focus()
-    await page.evaluate(`void (window.changed = new Promise((resolve) =>
-      new MutationObserver(() => resolve()).observe(document.querySelector('main'), { subtree: true, childList: true, characterData: true })))`)
-    await client.begin(name, 600_000)
-    await client.rollback((await client.begin(name)).xid)
-    await page.evaluate('document.dispatchEvent(new Event("visibilitychange")), window.changed')
-    t.true(await page.evaluate('document.activeElement.matches("main *")'), name)
-  }
-})
