@@ -105,3 +105,26 @@ test.serial('a refresh that moves or removes a row keeps the focus, and what is 
   await page.getByText('stock:3').waitFor({ state: 'detached' })
   t.is(await page.evaluate('document.activeElement.tagName'), 'TBODY')
 })
+
+test.serial('other pages keep the focus too, when new data arrives', async (t) => {
+  const { client, url } = await startCoordinator(t)
+  await client.begin('order', 600_000)
+  const { page } = await open(t, url)
+  for (const name of ['overview', 'transactions', 'traces']) {
+    await page.goto(`${url}#/${name}`)
+    await page.reload()
+    await client.rollback((await client.begin('order')).xid)
+    await page
+      .locator(name === 'transactions' ? 'main .xid' : 'main a:visible')
+      .first()
+      .waitFor()
+    // Lists pause while the focus is in them, so it goes to a control above.
+    await page.locator('main :is(a[href], button, input):visible').first().focus()
+    await page.evaluate(`void (window.changed = new Promise((resolve) =>
+      new MutationObserver(() => resolve()).observe(document.querySelector('main'), { subtree: true, childList: true, characterData: true })))`)
+    await client.begin(name, 600_000)
+    await client.rollback((await client.begin(name)).xid)
+    await page.evaluate('document.dispatchEvent(new Event("visibilitychange")), window.changed')
+    t.true(await page.evaluate('document.activeElement.matches("main *")'), name)
+  }
+})
