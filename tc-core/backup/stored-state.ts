@@ -6,7 +6,7 @@ import { DEFAULT_LIMITS } from '../base/limits.ts'
 import { readEffect } from '../core/model/effects.ts'
 import { Restoration } from '../core/snapshot/restoration.ts'
 import { State } from '../core/state/state.ts'
-import { type LogAccess, type LogContext, type Machine, startPosition } from '../replication/context.ts'
+import { type LogAccess, type LogContext, type Machine, startPosition, WINDOW } from '../replication/context.ts'
 import { damageIn } from '../replication/damage.ts'
 import { catchUp } from '../replication/follow.ts'
 
@@ -37,5 +37,5 @@ export async function readState(access: LogAccess, fragment: number, stopsAtGap 
 }
 
 export function toolLog(access: LogAccess, machine: Machine): LogContext {
-  return { ...access, node: '', writer: 0n, window: 1, inflight: 1, machine, position: startPosition() }
+  return { ...access, node: '', writer: 0n, window: WINDOW, inflight: 1, machine, position: startPosition() }
 }

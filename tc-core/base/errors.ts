@@ -31,7 +31,7 @@ export const EXCEPTIONS = [
 export type ExceptionName = (typeof EXCEPTIONS)[number]
 
 export const AFTER_DAMAGE =
-  'Keep healthy processes running, because they still have the data. If this lasts, restore a backup or run fastify-seata accept-loss: see docs/guides/operate/damage.md'
+  'Keep healthy processes running, because they still have the data. If this lasts, read docs/guides/operate/damage.md, and restore a backup or run fastify-seata accept-loss'
 
 interface Answer {
   /** The client receives resultCode Failed with this exception code. The name is mapped to a number for the client's version. */

@@ -16,6 +16,7 @@ import { LockLayout } from '../link/lock-layout.ts'
 import type { NodeMetrics } from '../replica/common/metrics.ts'
 import type { ReplicaOptions, SnapshotPolicy } from '../replica/common/replica-options.ts'
 import { DataLost } from '../replication/anchor.ts'
+import { WINDOW } from '../replication/context.ts'
 import { Journal } from '../replication/journal.ts'
 import type { Storage, StorageError } from '../storage/common/port.ts'
 import { FencedStorage } from '../storage/fenced.ts'
@@ -25,9 +26,7 @@ import { type SpaceSettings, spacePlan } from './space-plan.ts'
 import { CheckedStorage } from './store-repair/checked-storage.ts'
 import { StoreRepair } from './store-repair/store-repair.ts'
 
-/** Appends that any leader may have in flight. No record contains this number, so it must stay the same in every version. */
-const WINDOW = 2
-/** Appends in flight to the store. A second one would only make records smaller. */
+/** Appends in flight to the store. A second one would only make records smaller, and its hole would look like a gap. */
 const INFLIGHT = 1
 /** How long a stop waits for a repair of the store, and for the report of a loss (ms). */
 const REPAIR_MS = 3_000

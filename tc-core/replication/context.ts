@@ -10,6 +10,8 @@ import type { SlotOptions } from './slot.ts'
 
 /** Maximum number of records in one read. Together with the anchor and a manifest, this is the number of keys that etcd reads at once. */
 export const MAX_BATCH = 30
+/** Appends that any leader may have in flight. No record contains this number, so it must stay the same in every version. */
+export const WINDOW = 2
 
 /** The state that the records produce. */
 export interface Machine {

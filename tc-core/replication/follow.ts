@@ -5,7 +5,7 @@ import { lastingCopy } from '../base/lasting-copy.ts'
 import { isExpected } from '../storage/common/port.ts'
 import { anchorOf, explainMissing, reportLoss } from './anchor.ts'
 import { type LogContext, MAX_BATCH, type Position } from './context.ts'
-import { keysBeyond, proveGap } from './gaps.ts'
+import { keysBeyond, proveGap, refuseHiddenGap } from './gaps.ts'
 import { loadSnapshot } from './load-snapshot.ts'
 import { decodeRecord, type Record, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
@@ -108,6 +108,7 @@ export async function readOn(log: LogContext): Promise<boolean> {
       if (!bytes && keeps(log, 'stop-at-hole')) break
       if (!bytes) continue
       const record = decodeRecord(bytes, first + i, names[i]!)
+      refuseHiddenGap(log, record)
       log.journal?.keep('record', keys, record.index, lastingCopy(bytes))
       if (passRecord(log, record)) records.push(record)
       read++

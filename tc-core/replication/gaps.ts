@@ -1,16 +1,53 @@
 // Tells a gap in a log from its end. A record is written only after the one before it is confirmed, and deleted only
 // after a manifest covers it. So a later record proves that a missing one is lost, unless there is such a manifest.
+
 import { SeataError } from '../base/errors.ts'
-import type { LogAccess } from './context.ts'
+import type { LogAccess, LogContext } from './context.ts'
+import { unlessDamaged } from './damage.ts'
 import type { Keys } from './keys.ts'
 import { findNext } from './last-key.ts'
+import { decodeRecord, indexOf, MIN_BYTES, type Record } from './record.ts'
 import { readAll, retry, type SlotOptions } from './slot.ts'
 import { intactManifest } from './snapshots.ts'
 
 /** The key of some record behind the free index after `end`; none if the log seems to end there. */
 export async function keysBeyond(log: LogAccess & { readonly inflight?: number }, end: number): Promise<string[]> {
-  const next = await findNext(log, (n) => log.keys.entry(n), end + (log.inflight ?? 1))
-  return next === null ? [] : [log.keys.entry(next)]
+  const { later, misplaced } = await search(log, end, end + (log.inflight ?? 1))
+  if (misplaced.length > 0 && log.position) log.position.needsRepair = true
+  return later
+}
+
+/** Deletes old records that a damaged key has moved behind the end of the log, before an append meets them. */
+export async function deleteMisplaced(log: LogContext): Promise<void> {
+  const { snapshot, index } = log.position
+  const { misplaced } = await search(log, snapshot, index + log.window)
+  if (misplaced.length > 0) await retry(log, () => log.lane.delete(misplaced))
+}
+
+/** Passes over the keys after `from` that hold a record up to `known`, because they prove nothing. */
+async function search(log: LogAccess, known: number, from: number): Promise<{ later: string[]; misplaced: string[] }> {
+  const entry = (n: number) => log.keys.entry(n)
+  const misplaced: string[] = []
+  for (let next = await findNext(log, entry, from); next !== null; next = await findNext(log, entry, next)) {
+    // If the very next key exists, a leader is usually appending, and that shall cost no further read.
+    const [bytes] = next > from + 1 ? await readAll(log, [entry(next)]) : []
+    const record = bytes && bytes.length > MIN_BYTES && unlessDamaged(() => decodeRecord(bytes, indexOf(bytes), ''))
+    if (!record || record.index > known) return { later: [entry(next)], misplaced }
+    misplaced.push(entry(next))
+  }
+  return { later: [], misplaced }
+}
+
+/**
+ * Versions before 0.11 take a gap for the end, and claim the lead there. Then a deposed leader seems to have written more
+ * than can have been in flight.
+ */
+export function refuseHiddenGap({ position, window, keys }: LogContext, record: Record): void {
+  const lead = position.terms.at(-1)
+  if (lead && record.term < lead.term && record.index >= lead.index + window) {
+    const why = `it has replaced a missing record, because the older ${keys.entry(record.index)} follows it`
+    throw new SeataError('SEATA_RECORD_CORRUPT', [keys.entry(lead.index), why])
+  }
 }
 
 /**

@@ -123,6 +123,8 @@ export const isTrimmableKey = (key: string): boolean => /\}:[echn]:[\d:]+$/.test
 const DIGITS = 14
 export const MAX_NUMBER = 10 ** DIGITS - 1
 
+export const isNumbered = (key: string): boolean => /:\d{14}$/.test(key)
+
 /** The number at the end of a key. */
 export const numberIn = (key: string): number => Number(key.slice(-DIGITS))
 

@@ -26,6 +26,8 @@ export interface Record {
 }
 
 const FORMAT = 1
+/** Without the checksum. */
+export const MIN_BYTES = 24
 const scratch = new Writer(64 * 1024)
 
 /** Identifies a record: no two records of any log have the same header. */
@@ -64,7 +66,7 @@ export function indexOf(bytes: Buffer): number {
 export function decodeRecord(bytes: Buffer, index: number, key: string): Record {
   const corrupt = (why: string) => new SeataError('SEATA_RECORD_CORRUPT', [key, why])
   const end = bytes.length - 4
-  if (end < 24) throw corrupt(`it has only ${bytes.length} bytes`)
+  if (end < MIN_BYTES) throw corrupt(`it has only ${bytes.length} bytes`)
   if (bytes.readUInt32BE(end) !== crc32(bytes.subarray(0, end))) throw corrupt('the checksum does not match')
   const r = new Reader(bytes, 0, end)
   const format = r.u8()

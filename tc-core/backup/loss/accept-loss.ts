@@ -15,12 +15,9 @@ import { findOpenCall } from '../open-call.ts'
 import { type Access, StoreCalls } from '../store-calls.ts'
 import { type FragmentDamage, inspectFragment } from './damaged-fragment.ts'
 import { type Harmed, harmedIn } from './harmed.ts'
-import { removeLateRecords } from './late-records.ts'
+import { ACCEPTOR, mayHaveLateRecords, removeLateRecords } from './late-records.ts'
 import { mendGroupLog, writeSubstitutes } from './substitutes.ts'
 import { type ClusterLogSources, wholeClusterLog } from './whole-cluster-log.ts'
-
-/** The node in the reports of damage that this command finds itself. */
-const ACCEPTOR = 'accept-loss'
 
 export interface Gap {
   readonly fragment: number
@@ -76,7 +73,7 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
     }
     const { call, reports: recorded } = await readReports()
     const own = recorded.filter((report) => whole.version === 0 || isAbout(report, whole.fullId))
-    const isHalted = own.some(({ node }) => node !== ACCEPTOR)
+    const isHalted = mayHaveLateRecords(own)
     const { gaps, harmed, fence, damages } = await findGaps(whole, stores, recorded, calls, isHalted)
     const groupLog = calls.access(first, 'groups')
     const groups = await mendGroupLog(groupLog)

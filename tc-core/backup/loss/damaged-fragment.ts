@@ -6,10 +6,10 @@ import { type KnownFragment, packTransactions } from '../../cluster/metadata/hal
 import { Snapshot } from '../../core/snapshot/snapshot.ts'
 import { saveSnapshot } from '../../replication/barrier.ts'
 import type { LogAccess, Machine } from '../../replication/context.ts'
-import { evidenceOf } from '../../replication/damage.ts'
+import { evidenceOf, unlessDamaged } from '../../replication/damage.ts'
 import { findLastAcrossGaps } from '../../replication/last-key.ts'
 import { probe } from '../../replication/liveness-probe.ts'
-import { encodeRecord, RecordKind } from '../../replication/record.ts'
+import { decodeRecord, encodeRecord, type Record, RecordKind } from '../../replication/record.ts'
 import { readAll, retry, writeSlot } from '../../replication/slot.ts'
 import { encodeHint, intactManifest, readHint, readSwept } from '../../replication/snapshots.ts'
 import { readState, type StoredState, toolLog } from '../stored-state.ts'
@@ -56,7 +56,11 @@ export async function inspectFragment(
     (highest, { term }) => Math.max(highest, term),
     Math.max(stored.term, manifest?.term ?? 0)
   )
-  const recent = packTransactions(transactionsIn(records), unreadable + 1, Number.POSITIVE_INFINITY)
+  const recent = packTransactions(
+    transactionsIn([...(await skippedLast(log, stored)), ...records]),
+    unreadable + 1,
+    Number.POSITIVE_INFINITY
+  )
   const damage: FragmentDamage = {
     evidence: evidenceOf(whole.damage),
     known: { fragment, index: end, xids: [], ...recent },
@@ -73,6 +77,13 @@ export async function inspectFragment(
     }
   }
   return { stored, damage }
+}
+
+/** If an earlier version has claimed the lead in a gap, the last record that was read was skipped, although it counts. */
+async function skippedLast(log: LogAccess, { index, term }: StoredState): Promise<Record[]> {
+  const [bytes] = await readAll(log, [log.keys.entry(index)])
+  const record = bytes && unlessDamaged(() => decodeRecord(bytes, index, ''))
+  return record && record.term < term ? [record] : []
 }
 
 /** The hints have no checksum, so they count only if something is where they point. */

@@ -2,6 +2,7 @@
 // the time. Otherwise the log would grow toward them, and take them for its own. Late chunks are harmless, because a snapshot overwrites them.
 
 import type { ClusterLog } from '../../cluster/metadata/cluster-log.ts'
+import type { HaltReport } from '../../cluster/metadata/halt.ts'
 import type { LogAccess } from '../../replication/context.ts'
 import { damageIn } from '../../replication/damage.ts'
 import { readAll, retry } from '../../replication/slot.ts'
@@ -43,4 +44,13 @@ async function existing(log: LogAccess, key: (n: number) => string, first: numbe
     found.push(...some.filter((_, i) => values[i]))
   }
   return found
+}
+
+/** The node in the reports of damage that `accept-loss` finds itself. */
+export const ACCEPTOR = 'accept-loss'
+
+/** Whether processes have seen the store lose its newest writes. They also repeat the report of an interrupted command. */
+export function mayHaveLateRecords(reports: readonly HaltReport[]): boolean {
+  const found = reports.flatMap(({ node, evidence }) => (node === ACCEPTOR ? evidence : []))
+  return reports.some(({ kind, evidence }) => kind === 'lost' && !found.includes(evidence))
 }

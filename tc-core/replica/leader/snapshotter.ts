@@ -11,6 +11,7 @@ import { BATCH_DELAY_MS, DELTA_PROTOCOL, type Protocol, recordDelay } from '../.
 import { findLeads, learnManifests, type SnapshotSource, saveSnapshot, trim } from '../../replication/barrier.ts'
 import { searchLeftovers } from '../../replication/chunk-sweep.ts'
 import type { LogContext } from '../../replication/context.ts'
+import { deleteMisplaced } from '../../replication/gaps.ts'
 import { mendManifest } from '../../replication/known-snapshot.ts'
 import type { Pace } from '../../replication/pace.ts'
 import { keeps } from '../../replication/rules.ts'
@@ -190,6 +191,7 @@ export class Snapshotter {
       }
       const manifest = await saveSnapshot(log, index, term, source, this.#paceOfChunks(snapshot))
       if (isRepair) {
+        await deleteMisplaced(log)
         this.#repair.savedAt = clock.steady()
         log.position.needsRepair = false
       }

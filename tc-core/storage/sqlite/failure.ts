@@ -4,7 +4,7 @@ import { dirname } from 'node:path'
 import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
 import { kindOfSystemCode } from '../../base/system-errors.ts'
 
-const Code = {
+export const Code = {
   Busy: 5,
   Locked: 6,
   ReadOnly: 8,

@@ -1,6 +1,7 @@
 // The tables of the SQLite engine. Log records have integer keys: a table with text keys needs an additional index, so an append would change two
 // pages instead of one. All other values have text keys.
 import { DatabaseSync } from 'node:sqlite'
+import { Code } from './failure.ts'
 
 /** Version of the table layout, stored in the database. A database with a newer layout is refused. */
 const LAYOUT = 2
@@ -30,7 +31,11 @@ export function openDatabase(path: string): DatabaseSync {
   // run beside the writes.
   db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA wal_autocheckpoint = 0')
   if (layoutOf(db) !== LAYOUT) makeTables(db)
-  return db
+  // If the name of a log cannot be looked up, the whole log seems empty.
+  const { integrity_check: found } = db.prepare('PRAGMA integrity_check(logs)').get()!
+  if (found === 'ok') return db
+  db.close()
+  throw Object.assign(new Error(`database disk image is malformed (${found})`), { errcode: Code.Corrupt })
 }
 
 /** Commits a page without changing any data. */

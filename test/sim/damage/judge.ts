@@ -1,11 +1,13 @@
 // One case of damage. It builds a store, damages a key, and restarts servers. These must then serve the same state, or
 // refuse with the key and the way out. After a refusal, that way must work.
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { backUp } from '../../../tc-core/backup/backup.ts'
 import { BackupWriter } from '../../../tc-core/backup/file.ts'
 import { acceptLoss, type Loss } from '../../../tc-core/backup/loss/accept-loss.ts'
+import { HALT_MS } from '../../../tc-core/cluster/metadata/halt.ts'
 import { NO_CHANGE } from '../../../tc-core/link/group-state.ts'
 import { numberIn } from '../../../tc-core/replication/keys.ts'
 import { syncPacker } from '../../support/sync-packer.ts'
@@ -212,6 +214,16 @@ class Run {
         if (order && told.some((it) => it !== order.decision)) throw new Breach(`accept-loss misreports ${xid}`)
       }
     }
+    // The first attempt is killed when it has halted the store.
+    const { outside, kv } = this.site
+    const sleep = (ms: number) =>
+      ms === HALT_MS && kv.values.has('{sim:meta}:halt') ? Promise.reject('killed') : outside.sleep(ms)
+    const clock = { now: () => outside.now(), steady: () => outside.steady(), sleep }
+    if (
+      this.#case.seed % 3 > 0 &&
+      (await acceptLoss({ ...this.#tool, clock, by: 'test', agree }).catch(String)) === true
+    )
+      return
     if (!(await acceptLoss({ ...this.#tool, by: 'test', agree }))) throw new Breach('accept-loss finds no loss')
   }
 }

@@ -1,7 +1,9 @@
 // A gap in a log is told from its end, and a healthy log is never taken for one with a gap.
+
 import test from 'ava'
 import { claim } from '../../../tc-core/replication/claim.ts'
 import { catchUp } from '../../../tc-core/replication/follow.ts'
+import { deleteMisplaced } from '../../../tc-core/replication/gaps.ts'
 import { findNext } from '../../../tc-core/replication/last-key.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { keys, readsAll, replica, snapshot, write } from './replicas.ts'
@@ -105,4 +107,28 @@ test('limit: the search costs a start and a claim one call each, and records non
     (await callsOf()).map((calls, i) => calls - before[i]!),
     [1, 1, 0, 0]
   )
+})
+
+test('a gap is still refused after an earlier version has claimed the lead in it', async (t) => {
+  const { data, leader } = await newLog()
+  await write(leader, texts(5))
+  data.values.delete(keys.entry(4))
+  const earlier = Object.assign(replica(data, 'c'), { without: 'no-gap' as const })
+  await catchUp(earlier)
+  t.true(await claim(earlier))
+  await t.throwsAsync(catchUp(searching(data)), { message: /e:0+4 is damaged: it has replaced a missing record/ })
+})
+
+test('records with damaged keys keep no healthy replica from leading, and no append meets them', async (t) => {
+  const { data, leader } = await newLog()
+  await write(leader, texts(5))
+  const log = searching(data)
+  await catchUp(log)
+  for (const key of [keys.entry(54), keys.entry(1_004).replace('1004', 'p004')])
+    data.values.set(key, data.values.get(keys.entry(4))!)
+  t.deepEqual([await claim(log), log.position.needsRepair], [true, true])
+  await snapshot(log, ['repair'])
+  await deleteMisplaced(log)
+  await write(log, texts(60))
+  t.true(await readsAll(data, log.history))
 })

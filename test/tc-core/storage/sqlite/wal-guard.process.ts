@@ -15,6 +15,7 @@ async function killed(t: ExecutionContext, isIdle = false): Promise<string> {
   const program = `
     const storage = await (await import('./tc-core/storage/sqlite/sqlite.ts')).openSqlite(process.argv[1])
     for (let n = 1; n <= 40; n++) await storage.lane('0').set('k', Buffer.from(String(n)))
+    await storage.lane('0').set('log:e:00000000000001', Buffer.of(1))
     if (${!isIdle}) process.kill(process.pid, 'SIGKILL')
     console.log('written')`
   const writer = new NodeProgram(t, ['--input-type=module', '-e', program, folder])
@@ -59,6 +60,8 @@ function useOtherTool(wal: string): void {
 const HARMS = [
   (wal: string) => rmSync(wal),
   (wal: string) => truncateSync(wal),
+  (wal: string) => truncateSync(wal, 4_096),
+  (wal: string) => truncateSync(wal, 50_000),
   flip(20),
   flip(30_000),
   (wal: string) => {
@@ -99,6 +102,9 @@ test('an idle store does not need its write-ahead log', async (t) => {
 
 test('a malformed file is named with the next step', async (t) => {
   const folder = copyOf(t, await killed(t), useOtherTool)
-  flip(100)(join(folder, 'seata.db'))
-  await t.throwsAsync(valueIn(folder), { message: /malformed.*seata.db is damaged.*restore a backup/ })
+  // The second place is in the index of the logs' names.
+  for (const at of [100, readFileSync(join(folder, 'seata.db')).lastIndexOf('log:e:')]) {
+    const copy = copyOf(t, folder, (wal) => flip(at)(wal.replace(/-wal$/, '')))
+    await t.throwsAsync(valueIn(copy), { message: /malformed.*seata.db is damaged.*restore a backup/ })
+  }
 })
