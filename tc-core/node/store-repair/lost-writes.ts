@@ -70,7 +70,8 @@ export class LostWrites {
         (end) => end.keys.prefix === keys.prefix && (end.kind !== 'chunk' || end.snapshot >= index)
       )
       const wrong = own.filter((end) => !hasHead(end, heads[ends.indexOf(end)]))
-      const record = own.find((end) => end.kind === 'record')
+      // An earlier record does not show that the store has ever got as far as the snapshot.
+      const record = own.find((end) => end.kind === 'record' && end.n >= index)
       if (!record || wrong.length === 0 || wrong.includes(record) || own.some((end) => end.snapshot > index)) continue
       const names = [keyOf(record), keys.entry(index), keys.manifest(n)]
       const [end, barrier, manifest] = await this.#primary.read(names, HEAD_BYTES)
