@@ -9,6 +9,7 @@ import type { Handler, ManagedTransaction, Transactions } from '../transactions/
 import { inviteRetry, isPermanent, isTemporary } from './busy.ts'
 import { Checkpoint } from './checkpoint.ts'
 import { type AnswerOptions, readBody, type UpstreamAnswer } from './commit-if.ts'
+import { isHandlerTimeout, watchTimeout } from './handler-timeout.ts'
 import { setReport } from './report.ts'
 import {
   checkSendable,
@@ -102,7 +103,12 @@ export class Exchange implements Handler {
     const reply = this.#reply
     const { send, header, callNotFound, hijack, then } = reply
     reply.header = (name: string, value: unknown) => (this.#isLate ? reply : header.call(reply, name, value))
+    const undoTimeout = watchTimeout(reply)
     reply.send = (...args) => {
+      if (this.#phase === 'deciding' && isHandlerTimeout(args[0])) {
+        undoTimeout()
+        return reply
+      }
       if ((this.#isAbandoned || this.#hasResolvedEarly) && this.#phase === 'deciding') {
         discard(args[0])
         return reply
@@ -293,7 +299,7 @@ export class Exchange implements Handler {
     }
     this.#phase = 'decided'
     if (reply.raw.headersSent) return discard(body)
-    // A second response, such as that of Fastify's handlerTimeout, may have changed the head in the meantime.
+    // A second response may have changed the head in the meantime.
     restoreHead(reply, head)
     if (body !== given) removeHeader(reply, 'transfer-encoding')
     this.#correctHead()
