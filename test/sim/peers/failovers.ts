@@ -122,8 +122,12 @@ async function lateSurvivor(site: Site): Promise<void> {
   const heal = separate(site, late.machine.host, [KV_HOST, ...others], false)
   await outage(site, promote)
   await world.pause(random.pick([40_000, 70_000, 180_000]))
-  if (!othersThan(late, site).some(({ node }) => node.health.stores[0]!.trouble?.includes(late.node.health.name)))
-    throw new Breach(`nobody says that ${late.name} is missing`)
+  // For a moment, an injected error of the store can take the place of that text.
+  await world.within(1_000, 'during a roll call', () =>
+    othersThan(late, site).some(({ node }) => node.health.stores[0]!.trouble?.includes(late.node.health.name))
+      ? []
+      : [`nobody says that ${late.name} is missing`]
+  )
   heal()
   await site.serves('after a failover', 10_000)
   await world.within(5_000, 'after a failover', () => replication.missing().map((key) => `${key} stays lost`))
