@@ -15,3 +15,7 @@ export const DEFAULT_POLICY = {
 }
 
 export const DEFAULT_SNAPSHOTS = { records: 200_000, bytes: 64 * 1024 * 1024, ms: 600_000 }
+
+/** How many names of transactions are counted separately. */
+export const DEFAULT_NAMES = 100
+export const MAX_NAMES = 250

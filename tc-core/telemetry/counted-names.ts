@@ -1,12 +1,11 @@
 // The transaction names that a process counts separately, and their metrics. Some applications put an id into each
 // name, so the number of names is limited.
 
+import { DEFAULT_NAMES } from '../base/defaults.ts'
 import { HOUR_MS, type Key, MAX_EXAMPLES, type Outcome, REST, startOf } from '../counts/tally.ts'
 import { counter, type Family, Histogram, histogram } from './metrics.ts'
 import { MAX_NAME, shortened } from './trace-head.ts'
 
-export const DEFAULT_NAMES = 100
-export const MAX_NAMES = 250
 /** An application leaves one place free for every four that it has, so it cannot take those of all others. */
 const OWN_PER_FREE = 4
 const SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60]

@@ -1,12 +1,11 @@
 // The option table: flag, environment variable, YAML and plugin key, default, limits and description of every option. `Config`, the checks and --help
 // are derived from it. `npm run docs` writes docs/reference/configuration.md and ../plugin-options.ts from it.
 
-import { DEFAULT_POLICY, DEFAULT_SNAPSHOTS } from '../../../tc-core/base/defaults.ts'
+import { DEFAULT_NAMES, DEFAULT_POLICY, DEFAULT_SNAPSHOTS, MAX_NAMES } from '../../../tc-core/base/defaults.ts'
 import { DEFAULT_LIMITS, MAX_LOCK_PARTS } from '../../../tc-core/base/limits.ts'
 import { STORE_FORMS, storePattern } from '../../../tc-core/base/store-kinds.ts'
 import { DEFAULT_HISTORY } from '../../../tc-core/history/settings.ts'
 import { DECISION_MS, OUTAGE_WAIT_MS } from '../../../tc-core/link/failover-times.ts'
-import { DEFAULT_NAMES, MAX_NAMES } from '../../../tc-core/telemetry/counted-names.ts'
 import { MAX_XID_BYTES } from '../../../tc-core/wire/xid.ts'
 import { type Command, hasOption, type Option } from './option.ts'
 import { ROUTES_OPTION } from './routes.ts'
