@@ -158,7 +158,7 @@ test('routes and proxies derive labels from the request, and log the XID', async
     ['placing', 'request completed']
   )
   t.deepEqual((await search('secret')).items, [])
-  const headers = { order: '4712', expect: '100-continue', 'content-type': 'application/json' }
+  const headers = { order: '4712', 'content-type': 'application/json' }
   await new Promise((resolve) => httpRequest(`${url}/api/`, { method: 'POST', headers }, resolve).end('{}'))
   t.like((await search('4712')).items, [{ status: 'Committed' }])
 })
