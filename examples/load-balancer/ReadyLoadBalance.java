@@ -1,4 +1,4 @@
-// A load balancer for Seata's Java client that avoids the servers of fastify-seata which are dead or not ready.
+// A load balancer for Seata's Java client. It avoids servers of fastify-seata that are dead, stopping or not ready.
 // Copy this file into your service. It needs Java 8. Before Seata 2.1, the imports begin with io.seata. Then:
 //   1. Write this class's full name into META-INF/services/org.apache.seata.discovery.loadbalance.LoadBalance.
 //   2. Set client.loadBalance.type to ReadyLoadBalance.
@@ -130,11 +130,12 @@ public class ReadyLoadBalance implements LoadBalance {
             try {
                 int status = http.getResponseCode();
                 boolean isOurs = "fastify-seata".equals(http.getHeaderField("x-coordinator"));
+                boolean isLeaving = isOurs && http.getHeaderField("x-leaving") != null;
                 // Closing the body keeps the connection for the next probe.
                 InputStream body = status < 400 ? http.getInputStream() : http.getErrorStream();
                 if (body != null) body.close();
                 if (isOurs) oursUntil = now() + 2L * FORGET_MS;
-                if (status == 200) return isOurs ? State.READY : State.UNKNOWN;
+                if (status == 200 && !isLeaving) return isOurs ? State.READY : State.UNKNOWN;
             } catch (IOException e) {
                 http.disconnect();
             }

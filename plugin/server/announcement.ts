@@ -20,7 +20,7 @@ export interface Announcement {
 }
 
 export async function announcementOf(context: GatewayContext): Promise<Announcement> {
-  const { config, gateway, backend, metadata, worker, server, served, routesAddress, shutdown } = context
+  const { config, gateway, backend, metadata, worker, server, served, routesAddress, presence, shutdown } = context
   const registries = await registriesOf(context)
   context.families.push(registeredFamily(() => registries?.health ?? []))
   worker.setClientHealth(() => ({
@@ -30,10 +30,9 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
   }))
 
   let state: 'waiting' | 'starting' | 'serving' = 'waiting'
-  // Fastify runs the hooks of `close` and of `ready` at the same time if an app is closed while it starts.
-  let isStopping = false
   let stopLooking: (() => void) | undefined
-  shutdown.add('background', () => (isStopping = true))
+  // Fastify runs the hooks of `close` and of `ready` at the same time if an app is closed while it starts.
+  shutdown.add('background', () => (presence.isLeaving = true))
   const join = () => {
     // Other gateways ask this worker, and not any.
     const url = worker.control && `http://${worker.control}`
@@ -47,7 +46,7 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
     else registries?.pause()
   }
   const announce = () => {
-    if (isStopping || state !== 'serving' || !server.server.listening) return
+    if (presence.isLeaving || state !== 'serving' || !server.server.listening) return
     const direct = served.has('api') ? routesAddress.direct : routesAddress.withoutApi
     const control = worker.control || routesAddress.control
     backend.announce(gateway.advertised, control, worker.control ? '' : direct, config.externalAddresses)
@@ -60,7 +59,7 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
   })
 
   const leave = async () => {
-    isStopping = true
+    presence.isLeaving = true
     stopLooking?.()
     backend.withdraw()
     await registries?.withdraw()
@@ -75,7 +74,7 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
     withdraw,
     mustLinger: () => !lingered && hasSuccessor(context) && hasSlowClients(context),
     async start() {
-      if (isStopping) return
+      if (presence.isLeaving) return
       state = 'starting'
       join()
       await backend.start()

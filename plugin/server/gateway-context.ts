@@ -76,10 +76,12 @@ export async function openGateway(
   )
 
   const state = () => ({ ...backend.health(), ...worker.clients })
+  const presence = { isLeaving: false }
   const health = {
     troubles: () =>
       [...(backend.isDegraded?.() ? [] : backend.troubles()), ...worker.troubles].concat(whyNoBegins() ?? []),
     whyNoClients: backend.whyNoClients,
+    isLeaving: () => presence.isLeaving,
     servesAnyway: () => metadata.open && backend.servesAnyway?.() === true,
     detail: () => ({ version: VERSION, ...state(), ...security.health() })
   }
@@ -106,6 +108,7 @@ export async function openGateway(
     ...common,
     ...parts,
     deployment,
+    presence,
     tracing,
     eventLog,
     served,

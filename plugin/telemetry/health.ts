@@ -13,6 +13,8 @@ export interface HealthSource {
   servesAnyway?(): boolean
   /** Null while it takes clients. */
   readonly whyNoClients?: (() => string | null) | undefined
+  /** Whether it is about to stop, and only serves until its clients have found other servers. */
+  isLeaving?(): boolean
   /** The state of the process, for people and tools. */
   detail(): object
 }
@@ -48,6 +50,8 @@ export async function healthRoutes(scope: FastifyInstance, { health }: { health:
   scope.get<{ Querystring: { probe?: string } }>(route.url, route, ({ query: { probe } }, reply) => {
     // examples/load-balancer must tell us from Seata's server, whose answer is the same.
     reply.header('x-coordinator', 'fastify-seata')
+    // Not a 503, at which a load balancer would cut the connections that are still being served.
+    if (health.isLeaving?.()) reply.header('x-leaving', 'true')
     const refusal = probe === 'ready' ? health.whyNoClients?.() : null
     const isEnough = probe === 'live' || (probe === 'ready' && !refusal && health.servesAnyway?.())
     const reasons = isEnough ? [] : [...new Set([health.troubles(), refusal ?? []].flat())]

@@ -16,9 +16,14 @@ const LONG_MS = 60_000
 /** `seata` answers as Seata's server does from 2.5 on. */
 async function httpServer(t: ExecutionContext, kind: 'ours' | 'seata') {
   const app = Fastify({ forceCloseConnections: true })
-  const server = { port: 0, refusal: null as string | null, probes: 0, close: () => app.close() }
+  const server = { port: 0, refusal: null as string | null, isLeaving: false, probes: 0, close: () => app.close() }
   app.addHook('onResponse', async () => void server.probes++)
-  const health = { troubles: () => [], whyNoClients: () => server.refusal, detail: () => ({}) }
+  const health = {
+    troubles: () => [],
+    whyNoClients: () => server.refusal,
+    isLeaving: () => server.isLeaving,
+    detail: () => ({})
+  }
   if (kind === 'ours') app.register(healthRoutes, { health })
   else app.get('/health', (_, reply) => reply.code(server.refusal ? 503 : 200).send('"ok"'))
   server.port = Number(new URL(await app.listen({ port: 0, host: '127.0.0.1' })).port)
@@ -69,6 +74,9 @@ for (const version of firstOrAll(ALL_VERSIONS.toReversed()))
     a.refusal = null
     await chooses([a, b])
     await chooses(version === '1.4.2' ? [a, b] : [b], xidOfB)
+    a.isLeaving = true
+    await chooses([b])
+    a.isLeaving = false
     await b.close()
     await chooses([a], xidOfB)
 
