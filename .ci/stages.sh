@@ -8,6 +8,8 @@ trap 'kill -- "${lanes[@]/#/-}" 2> /dev/null; rm -rf "$work"' EXIT
 touch "$work/times" "$work/counts" "$work/failures" "$work/all.log"
 export FORCE_COLOR=0 SHARED_BUILDS=$work/builds
 export PATH=$PATH:$work/consul/bin:$work/helm/bin:$work/kubernetes/bin:$work/compose/bin:$work/actionlint/bin
+# Maven ends before Java's optimizing compiler pays.
+export MAVEN_OPTS="-XX:TieredStopAtLevel=1 ${MAVEN_OPTS-}"
 STAGE_SECONDS=3600
 # A test that test/support/skip.ts has skipped for this reason counts as failed.
 MISSING='skipped: missing program'

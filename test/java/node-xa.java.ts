@@ -1,14 +1,15 @@
 // One transaction with an XA branch in Node and an AT branch in Java, on our coordinator and on Java's server.
+
 import { findTool } from '../interop/processes.ts'
 import { add, BROKEN, take, xaTest } from '../plugin/client/xa/harness.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { longUnless } from '../support/long-test.ts'
 import { declareResource } from '../support/node-client.ts'
-import { firstOrAll } from '../support/runs.ts'
 import { buildJavaClient, Dialogue } from './java-client.ts'
 import { startJavaServers } from './java-servers.ts'
 
-for (const server of firstOrAll(["Java's server", 'our coordinator']))
+for (const server of ["Java's server", 'our coordinator'])
   xaTest(
     `${server}: either side launches, and a failing step holds no rows`,
     async (t, database) => {
@@ -58,5 +59,6 @@ for (const server of firstOrAll(["Java's server", 'our coordinator']))
       await eventually(async () => (await node.xaPools.scan().then(database.prepared)) === 0, 'the rollback')
       t.deepEqual(await database.entries(), [2, 4])
     },
-    'postgres'
+    'postgres',
+    longUnless(server === 'our coordinator')
   )

@@ -1,4 +1,5 @@
 // The commands `backup` and `restore` with real stores and processes. The judge follows one load from store to store.
+
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, truncateSync, writeFileSync } from 'node:fs'
@@ -134,7 +135,7 @@ class Journey {
   }
 }
 
-test.serial('open transactions, locks and the history move from SQLite to etcd, Redis and LMDB', async (t) => {
+longTest('open transactions, locks and the history move from SQLite to etcd, Redis and LMDB', async (t) => {
   const folder = temporaryDirectory(t)
   const stores = [`sqlite:${folder}/sqlite`, await startEtcd(t), await startRedis(t), `lmdb:${folder}/lmdb`]
   const journey = await new Journey(t, await single(t, stores[0]!)).begin()

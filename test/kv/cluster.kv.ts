@@ -11,6 +11,7 @@ import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { stopwatch } from '../support/measuring.ts'
 import { connect } from '../support/processes.ts'
+import { runs } from '../support/runs.ts'
 import { EtcdServers } from './etcd.ts'
 
 /** Additional time for a busy machine (ms). */
@@ -29,7 +30,8 @@ async function started(t: ExecutionContext) {
 test.serial('nodes are killed, paused and stopped under load, and nothing is lost', async (t) => {
   const etcd = await EtcdServers.start()
   t.teardown(() => etcd.stop())
-  await judged(t, new Cluster(t, etcd.url), ['SIGKILL', 'SIGSTOP', 'SIGTERM', 'SIGSTOP'])
+  const signals = ['SIGKILL', 'SIGSTOP', 'SIGTERM', 'SIGSTOP'] as const
+  await judged(t, new Cluster(t, etcd.url), signals.slice(0, runs(3, 4)))
 })
 
 longTest('the leader of etcd is killed under load, and no request fails', async (t) => {

@@ -1,4 +1,5 @@
 // The gateway in a real Consul, a real Eureka, and the hash of a real Redis: it calls itself registered only while clients can find it.
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -56,23 +57,26 @@ withConsul('Consul: clients find gateways, but not one that has stopped or was k
   t.regex(String(await objectionsOf([env.SEATA_REGISTRY], () => [])), /does not even list.*node:read/)
 })
 
-withConsul('Consul: an agent that has forgotten the gateway, maintenance, and a token without the right', async (t) => {
-  const consul = await consulServer()
-  const address = await silentServer(t)
-  const url = `consul://127.0.0.1:${consul.port}?token=${await consul.tokenFor('c1', 'node_prefix "" { policy = "read" }')}`
-  const registry = open(`${url}&cluster=c1`, openConsul, entryAt(portOf(address)))
-  await registry.keep()
-  await consul.restartEmpty()
-  await registry.keep()
-  await eventually(async () => (await consul.find('c1')).includes(address), 'the entry')
-  t.deepEqual(await objectionsOf([`${url}&cluster=c1`], () => [address]), [])
-  await consul.ask('PUT', `agent/service/maintenance/c1-${address}?enable=true`)
-  await t.throwsAsync(() => registry.keep(), { message: /does not give the address to clients: .*Maintenance/ })
-  const stranger = open(`${url}&cluster=c2`, openConsul, entryAt(portOf(address)))
-  await t.throwsAsync(() => stranger.keep(), { message: /HTTP 403/ })
-})
+withPrograms(['consul'])(
+  'Consul: an agent that has forgotten the gateway, maintenance, and a token without the right',
+  async (t) => {
+    const consul = await consulServer()
+    const address = await silentServer(t)
+    const url = `consul://127.0.0.1:${consul.port}?token=${await consul.tokenFor('c1', 'node_prefix "" { policy = "read" }')}`
+    const registry = open(`${url}&cluster=c1`, openConsul, entryAt(portOf(address)))
+    await registry.keep()
+    await consul.restartEmpty()
+    await registry.keep()
+    await eventually(async () => (await consul.find('c1')).includes(address), 'the entry')
+    t.deepEqual(await objectionsOf([`${url}&cluster=c1`], () => [address]), [])
+    await consul.ask('PUT', `agent/service/maintenance/c1-${address}?enable=true`)
+    await t.throwsAsync(() => registry.keep(), { message: /does not give the address to clients: .*Maintenance/ })
+    const stranger = open(`${url}&cluster=c2`, openConsul, entryAt(portOf(address)))
+    await t.throwsAsync(() => stranger.keep(), { message: /HTTP 403/ })
+  }
+)
 
-withEureka('Eureka: clients find a gateway until it stops', async (t) => {
+withPrograms(['mvn'])('Eureka: clients find a gateway until it stops', async (t) => {
   const eureka = await eurekaServer()
   const [gateway, address] = await startGateway(t, {
     SEATA_REGISTRY: `eureka://${EUREKA_LOGIN}@127.0.0.1:${eureka.port}`

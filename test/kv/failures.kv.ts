@@ -1,5 +1,6 @@
 // Provokes each kind of failure on each real engine that can have it, and checks the title and the advice.
 // tls.kv.ts has the certificates of etcd and Redis, and full-disk.process.ts the disks of the embedded engines.
+
 import { execFileSync } from 'node:child_process'
 import { randomBytes, randomUUID } from 'node:crypto'
 import { connect } from 'node:net'
@@ -15,6 +16,7 @@ import { openStorage } from '../../tc-core/storage/open.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
+import { longUnless } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { runSql, SqlServer } from '../support/sql-server.ts'
 import { TOLD, toldOf } from '../tc-core/storage/told.ts'
@@ -165,7 +167,7 @@ test('SQLite: locked', async (t) => {
 })
 
 for (const flags of [[], ['--peers']])
-  test(`start ${flags}: the first problem says why the store cannot be opened`, async (t) => {
+  longUnless(flags.length > 0)(`start ${flags}: the first problem says why the store cannot be opened`, async (t) => {
     const redis = await RedisServer.start(['--maxmemory', '1'])
     t.teardown(() => redis.end())
     const server = new ServerProcess(t, [

@@ -1,8 +1,9 @@
 // Nodes with their own etcd (`--kv etcd:DIR`): how the cluster begins, and what happens when nodes, members and disks are lost, added and removed.
 // A cluster needs time to begin, so each one serves several cases, and the long tests run side by side.
+
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ExecutionContext } from 'ava'
+import test, { type ExecutionContext } from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { connect } from '../support/app.ts'
@@ -133,7 +134,7 @@ longTest(
   }
 )
 
-longTest('with a certificate, etcd is encrypted and lets in only those who have one', async (t) => {
+test.serial('with a certificate, etcd is encrypted and lets in only those who have one', async (t) => {
   const nodes = await ManagedNodes.prepare(t, ALL)
   const authority = createCertificate({ name: 'authority', names: [] })
   const { cert, key } = createCertificate({ by: authority })

@@ -5,6 +5,7 @@ import { isDecision } from '../../gateway/clients/treatment.ts'
 import { OUTAGE_WAIT_MS } from '../../tc-core/link/failover-times.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister, GlobalBegin, GlobalRollback } from '../../tc-core/wire/messages/index.ts'
+import { longUnless } from '../support/long-test.ts'
 import { runs } from '../support/runs.ts'
 import type { Message } from './client.ts'
 import { PLAIN } from './names.ts'
@@ -24,27 +25,30 @@ const CLEAR =
 const OUTAGES = { 'is silent': { silent: true }, 'refuses all calls': { lost: 1 }, 'loses its answers': { applied: 1 } }
 
 for (const [how, conditions] of Object.entries(OUTAGES))
-  test(`no call fails while the store ${how} for 10 s, and none is executed twice`, async (t) => {
-    for (let seed = 1; seed <= 2 * SEEDS; seed++) {
-      const steady = new Steady(seed, FRAGMENTS, { locks: seed % 2 === 0 })
-      const { kv, time, calls, open } = steady
-      await steady.settled()
-      await steady.advance(6_000)
-      steady.load(PACE_MS)
-      await steady.advance(400)
-      const fair = kv.conditions
-      kv.conditions = { ...fair, ...conditions }
-      await steady.advance(10_000)
-      kv.conditions = fair
-      await steady.advance(4_000)
-      t.deepEqual(steady.failures.slice(0, 3), [])
-      t.true(steady.longest(0) > 9_900)
-      t.true([...open.values()].every((since) => time.now - since < 1_000))
-      const count = (field: string) => new Set(calls.map((call) => call.xid + call[field])).size
-      t.true(count('xid') > 10_000 / PACE_MS)
-      t.is(count('branchId'), count('xid'))
+  longUnless(how === 'loses its answers')(
+    `no call fails while the store ${how} for 10 s, and none is executed twice`,
+    async (t) => {
+      for (let seed = 1; seed <= 2 * SEEDS; seed++) {
+        const steady = new Steady(seed, FRAGMENTS, { locks: seed % 2 === 0 })
+        const { kv, time, calls, open } = steady
+        await steady.settled()
+        await steady.advance(6_000)
+        steady.load(PACE_MS)
+        await steady.advance(400)
+        const fair = kv.conditions
+        kv.conditions = { ...fair, ...conditions }
+        await steady.advance(10_000)
+        kv.conditions = fair
+        await steady.advance(4_000)
+        t.deepEqual(steady.failures.slice(0, 3), [])
+        t.true(steady.longest(0) > 9_900)
+        t.true([...open.values()].every((since) => time.now - since < 1_000))
+        const count = (field: string) => new Set(calls.map((call) => call.xid + call[field])).size
+        t.true(count('xid') > 10_000 / PACE_MS)
+        t.is(count('branchId'), count('xid'))
+      }
     }
-  })
+  )
 
 test('no call fails at one or two peers while their database is away for 10 s', async (t) => {
   for (const [i, conditions] of Object.values(OUTAGES).entries())

@@ -68,11 +68,8 @@ const QUICK = [
   'peers: a service returns to commits',
   'cluster: all callers of a service roll back at once',
   'cluster: other programs take the cores',
-  'cluster: one path to the store is slow',
   'peers: the only fragment is saturated',
   'peers: a fivefold burst on shared cores',
-  'cluster: a fivefold burst on shared cores',
-  'cluster: snapshots are due',
   'one fragment: the quota is small'
 ]
 

@@ -1,11 +1,12 @@
 // What a released version stored opens completely: live and ended transactions, row locks, and phase two that is not done.
+// For every change, data-sets.upgrade.ts opens stored copies of such data.
 
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { EtcdServers } from '../kv/etcd.ts'
 import { RedisServer } from '../kv/redis-server.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { longTest } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
-import { firstOrAll } from '../support/runs.ts'
 import { SqlServer } from '../support/sql-server.ts'
 import { countsAt, expectAll, fill } from './contents.ts'
 import { checkout, TESTED, WITH_PEERS } from './released.ts'
@@ -33,15 +34,14 @@ const STORES: Readonly<Record<string, Store>> = {
 }
 
 for (const commit of TESTED) {
-  const folder = checkout(commit)
-  for (const [name, open] of firstOrAll(Object.entries(STORES))) {
+  for (const [name, open] of Object.entries(STORES)) {
     if (/postgres|mysql/.test(name) && !WITH_PEERS.includes(commit)) continue
-    test(`what ${commit} stored in ${name} opens completely`, async (t) => {
+    longTest(`what ${commit} stored in ${name} opens completely`, async (t) => {
       // Small snapshots, so that the data is spread over snapshots and records.
       const small = ['--snapshot-records', '200', '--log-level', 'warn']
       const args = ['start', '--port', '0', '--http-port', '0', '--kv', await open(t), ...small]
       if (WITH_PEERS.includes(commit)) args.push('--peers=false')
-      const old = new ServerProcess(t, args, {}, undefined, folder)
+      const old = new ServerProcess(t, args, {}, undefined, checkout(commit))
       const there = await old.ready()
       const contents = await fill(t, there.port, () => countsAt(there.httpPort), ENDED)
       await old.kill('SIGKILL')

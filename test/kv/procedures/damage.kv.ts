@@ -1,7 +1,8 @@
 // Records are deleted from real stores. Then come the steps of docs/guides/operate/damage.md.
+
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { Keys } from '../../../tc-core/replication/keys.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
 import { BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
@@ -87,16 +88,19 @@ for (const [name, create] of Object.entries(STORES))
   })
 
 for (const name of ['MariaDB', 'PostgreSQL'])
-  test.serial(`${name}: a new peer is ready only when an idle one has repaired the store`, async (t) => {
-    const kv = await STORES[name]!(t)
-    const peers = new Peers(t, kv)
-    const healthy = await peers.start()
-    const xid = await damage(t, kv, healthy)
-    const next = await peers.start()
-    await eventually(async () => (await peers.get('/health?probe=ready', next)) === 'ok', 'the repair')
-    await peers.end('SIGKILL', healthy)
-    await eventually(async () => (await peers.leader()) === next)
-    const { globalStatus } = await (await serviceAt(t, next)).rollback(xid)
-    t.regex(Object.entries(GlobalStatus).find(([, code]) => code === globalStatus)![0], /Commit/)
-    await runCommand(['backup', join(temporaryDirectory(t), 'file'), '--kv', kv])
-  })
+  longUnless(name === 'MariaDB')(
+    `${name}: a new peer is ready only when an idle one has repaired the store`,
+    async (t) => {
+      const kv = await STORES[name]!(t)
+      const peers = new Peers(t, kv)
+      const healthy = await peers.start()
+      const xid = await damage(t, kv, healthy)
+      const next = await peers.start()
+      await eventually(async () => (await peers.get('/health?probe=ready', next)) === 'ok', 'the repair')
+      await peers.end('SIGKILL', healthy)
+      await eventually(async () => (await peers.leader()) === next)
+      const { globalStatus } = await (await serviceAt(t, next)).rollback(xid)
+      t.regex(Object.entries(GlobalStatus).find(([, code]) => code === globalStatus)![0], /Commit/)
+      await runCommand(['backup', join(temporaryDirectory(t), 'file'), '--kv', kv])
+    }
+  )

@@ -1,16 +1,17 @@
 // A certificate that will soon expire is an alert and a metric of each kind of process, until its file is replaced.
+
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import test from 'ava'
 import { RedisServer } from '../../kv/redis-server.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
+import { longUnless } from '../../support/long-test.ts'
 import { ServerProcess } from '../../support/processes.ts'
 import { createCertificate } from '../security/tls/certificates.ts'
 import { Receiver } from './receiver.ts'
 
 for (const command of ['start --port 0', 'start --port 0 --peers', 'node --link 127.0.0.1:0'])
-  test(`${command} reports its certificate once`, async (t) => {
+  longUnless(command.endsWith('--peers'))(`${command} reports its certificate once`, async (t) => {
     const [folder, receiver] = [temporaryDirectory(t), await Receiver.start(t)]
     const redis = await RedisServer.start()
     t.teardown(() => redis.end())

@@ -1,10 +1,12 @@
 // The version is shown by the command, in health checks and metrics, and in the first log line of every kind of process.
+
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import Fastify from 'fastify'
 import seata from '../../../plugin/index.ts'
 import { Cluster } from '../../e2e/cluster.ts'
+import { longTest } from '../../support/long-test.ts'
 import { ServerProcess } from '../../support/processes.ts'
 import { parseMetrics, sampleOf } from '../../tracing/prometheus-text.ts'
 
@@ -25,7 +27,7 @@ test('--version, and the help text that names it', async (t) => {
   t.regex(help.stdout, /^fastify-seata --version /m)
 })
 
-test('a coordinator, a node and a gateway', async (t) => {
+longTest('a coordinator, a node and a gateway', async (t) => {
   const cluster = new Cluster(t)
   const node = await cluster.node('n1')
   const gateway = await cluster.gateway()

@@ -1,4 +1,5 @@
 // The shop's Python service, which checks signatures with the library `standardwebhooks`, behind gateways that are real processes.
+
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
@@ -10,6 +11,7 @@ import test, { type ExecutionContext } from 'ava'
 import { createToken, hashToken } from '../../../plugin/security/access/tokens.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
+import { longTest } from '../../support/long-test.ts'
 import { ServerProcess } from '../../support/processes.ts'
 import { accessFile, bearer } from '../security/access-files.ts'
 import { newSecret, participantsFile, replaceFile, serviceAt } from './services.ts'
@@ -121,7 +123,7 @@ test.serial('with workers: commits, rollbacks, calls in the wrong order, and a c
   t.is((await coordinator.kill('SIGTERM')).code, 0)
 })
 
-test.serial('when a gateway is killed during a callback, another one repeats it and tells the outcome', async (t) => {
+longTest('when a gateway is killed during a callback, another one repeats it and tells the outcome', async (t) => {
   const { relay, ship, shipments, args } = await prepare(t)
   const env = { SEATA_CLUSTER_KEY: createToken() }
   const node = new ServerProcess(t, ['node', '--kv', 'memory:', '--link', '127.0.0.1:0', '--http-port', '0'], env)

@@ -1,9 +1,11 @@
 // Stores on a full disk, and after there is space again.
+
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
+import { longUnless } from '../../support/long-test.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { TOLD } from './told.ts'
 
@@ -18,7 +20,9 @@ function onDisk(...command: string[]) {
   })
 }
 
-const mounted = skipUnless(onDisk('true').status === 0, 'needs the right to mount')
+const NO_MOUNT = 'needs the right to mount'
+const canMount = onDisk('true').status === 0
+const mounted = skipUnless(canMount, NO_MOUNT)
 const FULL = { sqlite: 'database or disk is full', lmdb: 'the disk is full: LMDB needs 16 MiB of free space' }
 
 for (const [scheme, words] of Object.entries(FULL)) {
@@ -28,7 +32,8 @@ for (const [scheme, words] of Object.entries(FULL)) {
     t.deepEqual(JSON.parse(run.stdout || run.stderr), ['written', `StorageError, full: ${words}`])
   })
 
-  mounted(`${scheme}: a start on a full disk raises the alert and solves it, and a read-only disk is named`, (t) => {
+  const declare = skipUnless(canMount, NO_MOUNT, longUnless(scheme === 'sqlite'))
+  declare(`${scheme}: a start on a full disk raises the alert and solves it, and a read-only disk is named`, (t) => {
     const run = onDisk(process.execPath, join(import.meta.dirname, 'disk-at-start.ts'), scheme, disk)
     t.is(run.status, 0, run.stderr)
     const [opened, solved, readOnly] = JSON.parse(run.stdout)

@@ -1,9 +1,11 @@
 // The judge of traces in incidents: a stalled store and a timeout blame no innocent service, with and without spans.
+
 import { join } from 'node:path'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { TcpProxy } from '../../e2e/proxy.ts'
 import { RedisServer } from '../../kv/redis-server.ts'
 import { eventually, realSleep } from '../../support/eventually.ts'
+import { longUnless } from '../../support/long-test.ts'
 import { freePort } from '../../support/ports.ts'
 import { NodeProgram, ServerProcess } from '../../support/processes.ts'
 import { SqlServer } from '../../support/sql-server.ts'
@@ -42,7 +44,7 @@ async function startChain(t: ExecutionContext, flags: readonly string[]) {
 }
 
 for (const hasSpans of [true, false])
-  test.serial(
+  longUnless(hasSpans)(
     `${hasSpans ? 'with' : 'without'} spans, a stalled store and a timeout blame no innocent service`,
     async (t) => {
       const { store, origins, post, place, seen, trace } = await startChain(

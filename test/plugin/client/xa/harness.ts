@@ -1,9 +1,11 @@
 // Clients in XA mode, on PostgreSQL, and on MySQL if MYSQLD is the path of its server.
+
 import type { ExecutionContext } from 'ava'
 import type { Branch, Resource } from '../../../../plugin/client/connection/resource.ts'
 import { migrate, type XaOptions } from '../../../../plugin/client/index.ts'
 import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
+import type { Declare } from '../../../support/skip.ts'
 import { type AtDatabase, atTest, serviceOf } from '../at/harness.ts'
 
 export const PREPARED = { postgres: 'SELECT gid FROM pg_prepared_xacts', mysql: 'XA RECOVER' }
@@ -66,7 +68,8 @@ export type XaDatabase = ReturnType<typeof extend>
 export function xaTest(
   title: string,
   run: (t: ExecutionContext, database: XaDatabase) => Promise<void>,
-  only?: 'postgres' | 'MySQL'
+  only?: 'postgres' | 'MySQL',
+  declare?: Declare
 ): void {
   async function prepareAndRun(t: ExecutionContext, plain: AtDatabase): Promise<void> {
     const database = extend(t, plain)
@@ -78,5 +81,5 @@ export function xaTest(
     await run(t, database)
     await eventually(async () => (await database.prepared()) === before, 'the end of all branches')
   }
-  for (const product of only ? [only] : (['postgres', 'MySQL'] as const)) atTest(title, prepareAndRun, product)
+  for (const product of only ? [only] : (['postgres', 'MySQL'] as const)) atTest(title, prepareAndRun, product, declare)
 }

@@ -1,4 +1,5 @@
 // XA on real databases. One file runs these tests, so that each database server starts once.
+import { longTest } from '../../../support/long-test.ts'
 import './setup-cases.ts'
 import './local-cases.ts'
 import './aside-cases.ts'
@@ -10,9 +11,8 @@ import './route-cases.ts'
 import './queue-cases.ts'
 import './orm-cases.ts'
 import './bank-cases.ts'
-import { longTest } from '../../../support/long-test.ts'
 import { atTest } from '../at/harness.ts'
 import { BUSY_HOUR, busyHour } from '../shop/shop-cases.ts'
 
-atTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'xa'), 'postgres')
+atTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'xa'), 'postgres', longTest)
 atTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'xa'), 'MySQL', longTest)

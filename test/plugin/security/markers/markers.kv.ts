@@ -1,4 +1,5 @@
 // No secret leaves a process, however it was given, and also after refused logins and bad values.
+
 import { hash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,6 +15,7 @@ import { RedisServer } from '../../../kv/redis-server.ts'
 import { runCommand } from '../../../support/command.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { longUnless } from '../../../support/long-test.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { silentServer } from '../../../support/ports.ts'
 import { ServerProcess } from '../../../support/processes.ts'
@@ -115,7 +117,7 @@ async function accessFile(t: ExecutionContext, issuer: string): Promise<string> 
 }
 
 for (const way of ['flags', 'variables', 'a file']) {
-  test.serial(`secrets in ${way} stay in the process`, async (t) => {
+  longUnless(way === 'flags')(`secrets in ${way} stay in the process`, async (t) => {
     const { collector, chat, refuser, urls, values, env } = await surroundings(t)
     const given = values.filter(([option]) => hasOption('start', option))
     const audit = fileWith(t, 'audit.log', '')
