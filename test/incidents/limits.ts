@@ -106,7 +106,14 @@ const ALL: readonly Incident[] = [
     seconds: 80,
     severity: 'critical',
     limits: ['maxClients'],
-    cause: doorsWith({ maxClients: 1 }),
+    // `stock` comes last. Otherwise each service could get the one connection of a different peer.
+    async cause(site) {
+      const startStock = callers({ stock: 'gone' })(site)
+      const repair = await doorsWith({ maxClients: 1 })(site)
+      while (site.shop.connections < site.doors.length) await site.operator.sleep(1_000)
+      startStock()
+      return repair
+    },
     first: /^limit-reached/,
     rules: ['SeataCallersFailing']
   },
