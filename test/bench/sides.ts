@@ -51,6 +51,6 @@ export const COMPARISONS = {
   db: { sides: 'peers,seata-db,gateway-db', only: 'at', seconds: '10' },
   raft: { sides: 'cluster,seata-raft,raftkv', only: 'at', seconds: '10' },
   sync: { sides: 'ours,seata-sync,seata-sync-other-batches', only: 'at,unmerged', seconds: '10' },
-  file: { sides: 'ours,seata-file', only: 'at,tcc', seconds: '10' },
+  file: { sides: 'ours,seata-file,seata-file-other-batches', only: 'at,tcc', seconds: '10' },
   gateway: { sides: 'gateway-file,seata-file', only: 'at', seconds: '10' }
 } as const
