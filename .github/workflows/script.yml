@@ -16,9 +16,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 360
     # The scripts install Debian's packages. The init process reaps the servers that tests kill.
+    # Without privileges, the tests that need a full disk or network namespaces would be skipped.
     container:
       image: node:24-bookworm
-      options: --init
+      options: --init --privileged
     steps:
       - uses: actions/checkout@v4
         with:

@@ -29,11 +29,14 @@ const OPTIONS = {
   typeRoots: [join(ROOT, 'node_modules/@types')]
 }
 
-const HELPERS = `type Keys<T> = T extends object ? keyof T : never
+const HELPERS = `type OwnKeys<T> = T extends object ? keyof T : never
+type Keys<T> = T extends object ? { [K in keyof T]-?: K | [K, OwnKeys<T[K]>] }[keyof T] : never
 // The compiler cannot compare two copies of a conditional type, so these methods lose their type parameters.
 type Generic = 'tcc' | 'step' | 'afterCommit'
 type Erased<F> = F extends (...args: infer A) => infer R ? (...args: A) => R : never
 type Plain<T> = T extends Record<Generic, unknown> ? Omit<T, Generic> & { [K in Generic]: Erased<T[K]> } : T
+// The compiler lets a method narrow its parameters, so these are also compared alone.
+type Inputs<T> = { [K in keyof T]-?: NonNullable<T[K]> extends (...args: infer A) => unknown ? (...args: A) => void : unknown }
 // A class with private members fits nothing but itself, so only the names of its public members are compared.
 type Members<T> = T extends abstract new (...args: never) => infer I ? Record<keyof I | keyof T, true>
   : T extends (...args: infer A) => Promise<infer R> ? (...args: A) => Promise<Plain<R>>
@@ -42,8 +45,15 @@ type Members<T> = T extends abstract new (...args: never) => infer I ? Record<ke
 function checksOfType(name: string): string[] {
   const [before, now] = ['before', 'now'].map((version) => `${version}.${name}${ARGUMENTS[name] ?? ''}`)
   const [from, to] = MAY_WIDEN.test(name) ? [before, now] : [now, before]
-  // An object still fits a type that has lost an optional member.
-  return [`(value: Plain<${from}>): Plain<${to}> => value`, `(key: Keys<${before}>): Keys<${now}> => key`]
+  const common = `keyof ${before} & keyof ${now}`
+  return [
+    `(value: Plain<${from}>): Plain<${to}> => value`,
+    `(value: Inputs<Pick<${from}, ${common}>>): Inputs<Pick<${to}, ${common}>> => value`,
+    // An object still fits a type that has lost an optional member.
+    `(key: Keys<${before}>): Keys<${now}> => key`,
+    // A program that compares with a word no longer compiles if the type has lost that word.
+    `(word: Extract<${before}, string>): Extract<${now}, string> => word`
+  ]
 }
 
 const checkOfValue = (name: string) => `(value: Members<typeof now.${name}>): Members<typeof before.${name}> => value`
