@@ -1,4 +1,5 @@
 // Copies of the folder of a killed server: those that have lost commits are refused, and whole ones open.
+
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
@@ -7,6 +8,7 @@ import { openSqlite } from '../../../../tc-core/storage/sqlite/sqlite.ts'
 import { runCommand } from '../../../support/command.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { longTest } from '../../../support/long-test.ts'
 import { NodeProgram } from '../../../support/processes.ts'
 
 /** A folder whose last 40 commits are only in the write-ahead log, unless its process was idle before the kill. */
@@ -93,6 +95,10 @@ test('after a kill, the folder opens again and again, also if another tool has o
   const closed = copyOf(t, folder, useOtherTool)
   t.deepEqual(readdirSync(closed), ['seata.db'])
   for (const whole of [closed, closed, folder, folder]) t.is(await valueIn(whole), '40')
+})
+
+longTest('a write-ahead log of more than 2 GiB opens', async (t) => {
+  t.is(await valueIn(copyOf(t, await killed(t), (wal) => truncateSync(wal, 2 ** 31 + 4_096))), '40')
 })
 
 test('an idle store does not need its write-ahead log', async (t) => {
