@@ -57,6 +57,8 @@ export class Exchange implements Handler {
   #commitError: HttpError | undefined
   /** An error handler may answer 200, so the status does not show every failure. */
   #failure: { readonly cause: unknown } | undefined
+  /** The failure came when a response was already on its way, so that response does not tell of it. */
+  #hasFailedLate = false
   /** Set by the proxy, from its request until it has the answer. */
   awaitsUpstream = false
   isRunning = true
@@ -116,7 +118,7 @@ export class Exchange implements Handler {
       const wasSent = this.#wasSent
       this.#wasSent = true
       // Our onError hook is not enough: Fastify skips it if an earlier one fails.
-      if (args[0] instanceof Error) this.fail(args[0])
+      if (args[0] instanceof Error) this.#failByReply(args[0], wasSent)
       try {
         this.#checkpoint.beforeHooks()
         if (this.#error) return this.#transactions.outside(() => send.apply(reply, args))
@@ -144,7 +146,7 @@ export class Exchange implements Handler {
       promise.then(fulfilled, rejected ?? ((err) => reply.log.warn({ err }, 'an awaited reply has failed')))
     }
     reply.callNotFound = () => {
-      this.fail(withReason(new Error('the route called the not-found handler'), 'HTTP 404'))
+      this.#failByReply(withReason(new Error('the route called the not-found handler'), 'HTTP 404'), this.#wasSent)
       return callNotFound.call(reply)
     }
     reply.hijack = () => {
@@ -221,6 +223,11 @@ export class Exchange implements Handler {
   fail(cause: unknown): void {
     if (!this.#failure && cause && cause === this.#commitError) this.#checkpoint.restore(this.#commitError.statusCode)
     this.#failure ??= { cause }
+  }
+
+  #failByReply(cause: Error, wasSent: boolean): void {
+    if (wasSent && !this.#failure) this.#hasFailedLate = true
+    this.fail(cause)
   }
 
   /** Fastify sends what an async handler returns, even while an earlier response waits for the commit. This keeps it from doing so. */
@@ -383,7 +390,8 @@ export class Exchange implements Handler {
     } catch (error) {
       // The route's own failure stands for a rollback, but not for one that is stuck.
       const isTold = !transaction.isLauncher || hasCode(error, 'SEATA_ROLLED_BACK') || error === this.#commitError
-      return failure && isTold ? undefined : toHttp(error as Error)
+      const claimsSuccess = this.#hasFailedLate && status < 400
+      return failure && isTold && !claimsSuccess ? undefined : toHttp(error as Error)
     }
   }
 

@@ -169,7 +169,8 @@ function addHooks(
     if (!transaction) return transactions.outside(done)
     if (reply.sent || (isCallerGone(reply) && !answerOptions.outlivesCaller))
       return void transaction.rollback(withReason(new Error('the request ended early')))
-    request.log = reply.log = request.log.child({ xid: transaction.xid })
+    // An app may have set loggers of its own, which need not have `child`.
+    for (const owner of [request, reply]) owner.log = owner.log.child?.({ xid: transaction.xid }) ?? owner.log
     const exchange = new Exchange(reply, transaction, transactions, answerOptions)
     exchanges.set(request, exchange)
     if (forwards) forwardInTransaction({ reply, exchange, options, isProxy }, services)

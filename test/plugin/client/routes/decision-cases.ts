@@ -304,6 +304,42 @@ export const DECISION_CASES: Record<string, Case> = {
     t.is(await service.fate(), 'committed')
   },
 
+  async 'an error that is sent while commitIf is asked replaces the success'(t, server) {
+    const service = await createService(t, server)
+    let sendError = () => {}
+    const commitIf = async () => {
+      sendError()
+      return true
+    }
+    service.app.post('/', { config: { transaction: { commitIf } } }, async (_request, reply) => {
+      await service.work()
+      sendError = () => void reply.send(new Error('a deadline of the app'))
+      return 'success'
+    })
+    t.deepEqual([(await post(service)).status, await service.fate()], [503, 'rolled back'])
+  },
+
+  async 'a success that waits in a hook does not overtake a slow error handler'(t, server) {
+    const service = await createService(t, server)
+    service.app.addHook('onSend', () => turns())
+    service.app.setErrorHandler(() => new Promise(() => {}))
+    route(service, (_request, reply) => reply.send('success').send(new Error('a deadline of the app')))
+    t.deepEqual([(await post(service)).status, await service.fate()], [503, 'rolled back'])
+  },
+
+  async 'the loggers that an app has set keep working, with the XID where they can take it'(t, server) {
+    const service = await createService(t, server)
+    service.app.addHook('onRequest', async (request, reply) => {
+      request.log = console as any
+      reply.log = Object.create(reply.log, { child: { value: (more: object) => Object.assign(reply.log, more) } })
+    })
+    route(service, ({ log, transaction }, reply) => [
+      Object.is(log, console),
+      Reflect.get(reply.log, 'xid') === transaction.xid
+    ])
+    t.deepEqual(await (await post(service)).json(), [true, true])
+  },
+
   async 'an error that the error handler answers with 200 rolls back'(t, server) {
     const service = await createService(t, server)
     service.app.setErrorHandler((_error, _request, reply) => reply.code(200).send('sorry'))
