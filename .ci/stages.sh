@@ -99,7 +99,7 @@ stage() { # command
   bad=$(($(counted failed "$log") + $(grep -c "$MISSING" "$log")))
   [ "$code" = 0 ] || [ "$bad" -gt 0 ] || bad=1
   echo "$(counted passed "$log") $bad $(counted skipped "$log")" >> "$work/counts"
-  echo "$(awk 'END { printf "%6d s %6d s", $1, $2 + $3 }' "$log.time")  $*" >> "$work/times"
+  echo "$(awk 'END { printf "%6d s %6d s", $1, $2 + $3 }' "$log.time") $(printf '%5d %3d' "$(counted passed "$log")" "$bad")  $*" >> "$work/times"
   cat "$log" >> "$work/all.log"
   if [ "$bad" -gt 0 ]; then
     # Ava's closing lines are left out, so that only the summary has totals.
@@ -138,7 +138,7 @@ summary() {
   cat "$work"/lane*.unfinished 2> /dev/null | tee -a "$work/failures" | sed 's/.*/0 1 0/' >> "$work/counts"
   local passed failed skipped
   read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$work/counts")
-  echo "=== Stages (elapsed time, CPU time)"
+  echo "=== Stages of $(git rev-parse --short HEAD) (elapsed time, CPU time, passes, failures)"
   cat "$work/times"
   awk -v elapsed="$SECONDS" '{ cpu += $3 } END { printf "%6d s %6d s  in all\n", elapsed, cpu }' "$work/times"
   echo "=== Skipped tests, by reason"
