@@ -28,7 +28,7 @@ import {
 
 type Done = (error: Error | null, payload?: unknown) => void
 
-/** Tells an error handler that answers for an abandoned handler from that handler, which still has the same reply. */
+/** Tells an error handler from a handler that is still running, and has the same reply. */
 const answering = new AsyncLocalStorage<Exchange>()
 const END_EVENTS: readonly unknown[] = ['finish', 'error', 'close']
 
@@ -57,8 +57,10 @@ export class Exchange implements Handler {
   #commitError: HttpError | undefined
   /** An error handler may answer 200, so the status does not show every failure. */
   #failure: { readonly cause: unknown } | undefined
-  /** The failure came when a response was already on its way, so that response does not tell of it. */
-  #hasFailedLate = false
+  /** An error has been sent, so only the error handler and its hooks should still use the reply. */
+  #isErrorSent = false
+  /** The handler's own response races with that to an error, so a successful status may know nothing of the error. */
+  #isRace = false
   /** Set by the proxy, from its request until it has the answer. */
   awaitsUpstream = false
   isRunning = true
@@ -103,8 +105,12 @@ export class Exchange implements Handler {
   #watchReply(): void {
     const { transaction } = this
     const reply = this.#reply
-    const { send, header, callNotFound, hijack, then } = reply
+    const { send, code, header, callNotFound, hijack, then } = reply
     reply.header = (name: string, value: unknown) => (this.#isLate ? reply : header.call(reply, name, value))
+    reply.code = reply.status = (status: number) => {
+      this.#noteRace()
+      return code.call(reply, status)
+    }
     const undoTimeout = watchTimeout(reply)
     reply.send = (...args) => {
       if (this.#phase === 'deciding' && isHandlerTimeout(args[0])) {
@@ -117,13 +123,18 @@ export class Exchange implements Handler {
       }
       const wasSent = this.#wasSent
       this.#wasSent = true
+      const isFirstError = args[0] instanceof Error && !this.#isErrorSent && !this.#isAbandoned
+      if (!(args[0] instanceof Error)) this.#noteRace()
       // Our onError hook is not enough: Fastify skips it if an earlier one fails.
       if (args[0] instanceof Error) this.#failByReply(args[0], wasSent)
       try {
         this.#checkpoint.beforeHooks()
         if (this.#error) return this.#transactions.outside(() => send.apply(reply, args))
         // A callback may answer from the context of another request, and hooks and streams would inherit that.
-        return transaction.enter(() => send.apply(reply, args))
+        const sendInside = () => transaction.enter(() => send.apply(reply, args))
+        if (!isFirstError) return sendInside()
+        this.#isErrorSent = true
+        return answering.run(this, sendInside)
       } catch (error) {
         // Fastify throws while onError hooks run. A handler cannot know that we have answered for it, so this must not crash its callback.
         if (this.#isAbandoned && (error as FastifyError).code === 'FST_ERR_SEND_INSIDE_ONERR') return reply
@@ -226,8 +237,12 @@ export class Exchange implements Handler {
   }
 
   #failByReply(cause: Error, wasSent: boolean): void {
-    if (wasSent && !this.#failure) this.#hasFailedLate = true
+    if (wasSent && !this.#failure) this.#isRace = true
     this.fail(cause)
+  }
+
+  #noteRace(): void {
+    if (this.#isErrorSent && this.isRunning && answering.getStore() !== this) this.#isRace = true
   }
 
   /** Fastify sends what an async handler returns, even while an earlier response waits for the commit. This keeps it from doing so. */
@@ -390,7 +405,7 @@ export class Exchange implements Handler {
     } catch (error) {
       // The route's own failure stands for a rollback, but not for one that is stuck.
       const isTold = !transaction.isLauncher || hasCode(error, 'SEATA_ROLLED_BACK') || error === this.#commitError
-      const claimsSuccess = this.#hasFailedLate && status < 400
+      const claimsSuccess = this.#isRace && status < 400
       return failure && isTold && !claimsSuccess ? undefined : toHttp(error as Error)
     }
   }
@@ -410,7 +425,8 @@ export class Exchange implements Handler {
       const isStuck = hasCode(this.#error ?? this.#commitError, 'SEATA_NEEDS_OPERATOR')
       if (statusCode === 503 && (outcome !== 'rolledBack' || isStuck)) this.#reply.code(500)
       // The handler still runs, and may set a status of its own.
-      if (statusCode < 400 && this.#isAbandoned) this.#reply.code(this.#error?.statusCode ?? 503)
+      if (statusCode < 400 && (this.#isAbandoned || (this.#isRace && this.#error)))
+        this.#reply.code(this.#error?.statusCode ?? 503)
       if (this.#reply.statusCode === 503) inviteRetry(this.#reply)
     } else if ((statusCode < 400 && this.#failure) || (statusCode < 500 && isRollbackOnly)) {
       // A launcher in Java reads only the status.

@@ -327,6 +327,30 @@ export const DECISION_CASES: Record<string, Case> = {
     t.deepEqual([(await post(service)).status, await service.fate()], [503, 'rolled back'])
   },
 
+  'a handler that answers after an error does not overtake a slow error handler': answers(
+    (_request, reply) => reply.send(new Error('a deadline of the app')).send('success'),
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler(() => new Promise(() => {}))
+  ),
+
+  'a handler cannot give its status to an error that waits in a hook': answers(
+    (_request, reply) => void reply.send(new Error('a deadline of the app')).status(201),
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    ({ app }) => app.addHook('onSend', () => turns())
+  ),
+
+  'a slow error handler may answer a sent error with 200': answers(
+    (_request, reply) => reply.send(new Error('failed')),
+    200,
+    /^sorry$/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler((_error, _request, reply) => turns().then(() => reply.code(200).send('sorry')))
+  ),
+
   async 'the loggers that an app has set keep working, with the XID where they can take it'(t, server) {
     const service = await createService(t, server)
     service.app.addHook('onRequest', async (request, reply) => {
