@@ -1,9 +1,11 @@
 // Runs the shell commands of a page as its reader would, in an empty folder and with addresses of this machine.
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import type { ExecutionContext } from 'ava'
+import { signal } from '../../plugin/managed-etcd/process.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { commandsOf, ROOT } from './markdown.ts'
 import { isElsewhere } from './snippets.ts'
@@ -66,7 +68,8 @@ export class Guide {
     let [stdout, stderr, isOver] = ['', '', false]
     const closed = once(child, 'close').finally(() => (isOver = true))
     this.#t.teardown(async () => {
-      if (!isOver) process.kill(-child.pid!, 'SIGKILL')
+      // The group may be gone although its pipes are not closed yet.
+      if (!isOver) signal(-child.pid!, 'SIGKILL')
       await closed
     })
     child.stderr.on('data', (chunk) => (stderr += chunk))
