@@ -23,7 +23,7 @@ checkout() {
 install_tools() {
   local tool missing=""
   for tool in java javac mvn mariadbd etcd etcdctl redis-server go prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl ip psql /usr/sbin/pgbouncer /usr/sbin/nginx /usr/sbin/nft /usr/sbin/haproxy pip3 /usr/share/zookeeper/bin/zkServer.sh \
-    podman crun /usr/lib/podman/{netavark,aardvark-dns} /usr/sbin/iptables catatonit busybox wget nc.openbsd systemd-analyze; do
+    podman crun /usr/lib/podman/{netavark,aardvark-dns} /usr/sbin/iptables catatonit busybox wget nc.openbsd systemd-analyze rsync pg_ctlcluster; do
     command -v "$tool" > /dev/null || missing+=" $tool"
   done
   [ -n "$missing" ] || return 0

@@ -16,6 +16,10 @@ updates:
     directory: /
     schedule:
       interval: monthly
+  - package-ecosystem: docker
+    directory: /examples/compose
+    schedule:
+      interval: monthly
   - package-ecosystem: gomod
     directory: /examples/raftkv
     schedule:

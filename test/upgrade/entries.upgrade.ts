@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { ROOT } from '../package/project.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { clientPackageOf, compile, manifestOf, packageOf, TYPE_CHECK, typesIn } from './packages.ts'
+import { checkTypes, clientPackageOf, compile, manifestOf, packageOf, TYPE_CHECK, typesIn } from './packages.ts'
 import { checkout, RELEASED } from './released.ts'
 
 /** Types of what programs give us, and lists that may grow. They may become wider, and all others only narrower. */
@@ -84,3 +84,12 @@ export default [${checks.join(',\n')}]`
       t.notThrows(() => compile(ROOT, '-p', folder, ...TYPE_CHECK))
     }
   })
+
+test.serial('a program for the client compiles with the last release, and with this version', (t) => {
+  const program = readFileSync(join(import.meta.dirname, 'client-program.ts'), 'utf8')
+  for (const made of [checkout(RELEASED.at(-1)!), ROOT].map(packageOf)) {
+    const file = join(made, 'user/client-program.ts')
+    writeFileSync(file, program.replace('../../plugin/client/index.ts', 'fastify-seata/client'))
+    t.notThrows(() => checkTypes(made, file))
+  }
+})
