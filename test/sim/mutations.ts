@@ -92,7 +92,8 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'stale-skipped': ASTRAY,
   'same-bytes': LOST,
   'chain-rises': /chunks are missing|is not the same on|SNAPSHOT/,
-  'manifest-first': ASTRAY,
+  // Readers refuse the gap that is left by a crash before the manifest.
+  'manifest-first': /it is missing, although the later/,
   'base-stays': /chunks are missing/,
   'reply-after-log': LOST,
   'prove-reads': /was said to be|were lockable/,
