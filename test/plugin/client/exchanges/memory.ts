@@ -30,6 +30,9 @@ export function createMemory(ledger: Ledger, current: Gateway, start: (add: AddC
     if (!isSuccess || succeeds(plain, seen) || !beginsTransaction(exchange)) return []
     // Whether the answer beats a hang-up or a timeout is a matter of timing.
     if (exchange.mishap && exchange.mishap.of !== 'service') return []
+    // A plain proxy can pass a broken-off answer on as a whole one. A release that did the same was not right.
+    const isCut = plain.hadMishap && plain.attempts.length === 1 && /afterHead|inBody/.test(exchange.mishap!.at)
+    if (isCut && exchange.answer.size > 0) return []
     const faults: string[] = []
     for (const version of VERSIONS.filter((one) => !isListed(one, exchange, seen))) {
       const old = (gateways[version] ??= await start(await clientOf(version)))
