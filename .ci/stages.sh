@@ -88,7 +88,7 @@ counted() { # result log
 # Runs a command once, and counts its tests. If it fails without a failed test, as types and lint do, that counts as one failure.
 stage() { # command
   echo "=== $*"
-  local log code bad TIMEFORMAT='%R %U %S'
+  local log code good bad TIMEFORMAT='%R %U %S'
   log=$(mktemp -p "$work")
   # In a subshell, because `time` would also count the lanes that end meanwhile.
   # Into a file, because a process that is left behind would keep a pipe open.
@@ -98,8 +98,11 @@ stage() { # command
   cat "$log"
   bad=$(($(counted failed "$log") + $(grep -c "$MISSING" "$log")))
   [ "$code" = 0 ] || [ "$bad" -gt 0 ] || bad=1
-  echo "$(counted passed "$log") $bad $(counted skipped "$log")" >> "$work/counts"
-  echo "$(awk 'END { printf "%6d s %6d s", $1, $2 + $3 }' "$log.time") $(printf '%5d %3d' "$(counted passed "$log")" "$bad")  $*" >> "$work/times"
+  good=$(counted passed "$log")
+  # After a failure, ava prints no total of the passes.
+  [ "$good" -gt 0 ] || good=$(grep -c '^  ✔' "$log")
+  echo "$good $bad $(counted skipped "$log")" >> "$work/counts"
+  echo "$(awk 'END { printf "%6d s %6d s", $1, $2 + $3 }' "$log.time") $(printf '%5d %3d' "$good" "$bad")  $*" >> "$work/times"
   cat "$log" >> "$work/all.log"
   if [ "$bad" -gt 0 ]; then
     # Ava's closing lines are left out, so that only the summary has totals.
