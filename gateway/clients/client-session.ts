@@ -388,9 +388,11 @@ export class ClientSession {
 
   destroy(resets = this.workarounds.needsReset): void {
     this.closed = true
-    if (resets && !this.#isGone && this.stream.resetAndDestroy && !('encrypted' in this.stream))
-      this.stream.resetAndDestroy()
-    else this.stream.destroy()
+    const { stream } = this
+    // A reset during a shutdown fails. Node.js then never closes the socket, and spins when the process should end.
+    const canReset = !this.#isGone && !stream.writableEnded && !('encrypted' in stream)
+    if (resets && canReset && stream.resetAndDestroy) stream.resetAndDestroy()
+    else stream.destroy()
   }
 
   /** The connection will be closed as soon as all requests are answered. */

@@ -35,6 +35,7 @@ export interface ByteStream {
   /** The connection that carries this stream, if it is not a connection itself. */
   readonly carrier?: ByteStream
   readonly writableLength: number
+  readonly writableEnded?: boolean
   write(bytes: Uint8Array): unknown
   end(): unknown
   destroy(error?: Error): unknown

@@ -1,6 +1,8 @@
 // A way to a real server that breaks at a chosen step of each new connection, as a full, restarting or frozen server does.
+
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { reset } from './reset.ts'
 
 /** `refuse` sends the server's own kind of error in place of an answer, and then closes. */
 export const BREAKS = ['refuse', 'close', 'reset', 'silence'] as const
@@ -47,7 +49,7 @@ export async function brokenLogin(
       way.broken++
       if (fault.how === 'refuse') near.end(refusal(bytes))
       if (fault.how === 'close') near.end()
-      if (fault.how === 'reset') near.resetAndDestroy()
+      if (fault.how === 'reset') reset(near)
     })
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')

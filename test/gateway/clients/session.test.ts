@@ -162,3 +162,14 @@ test('limit: unread requests count as waiting once they have stood for a second,
   t.is(owner.traffic.framesIn, 5_000 + Math.ceil(2 ** 21 / request.length), 'all is read before the session ends')
   t.deepEqual(owner.readAhead, { bytes: 0, requests: 0 })
 })
+
+test('a connection is not reset while it is shut down', (t) => {
+  const ways: string[] = []
+  for (const writableEnded of [false, true]) {
+    const { session } = start(() => {})
+    const [destroy, resetAndDestroy] = [() => ways.push('close'), () => ways.push('reset')]
+    Object.assign(session.stream, { writableEnded, destroy, resetAndDestroy })
+    session.destroy(true)
+  }
+  t.deepEqual(ways, ['reset', 'close'])
+})

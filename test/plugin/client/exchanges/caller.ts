@@ -1,9 +1,11 @@
 // Sends the request of an exchange on a connection of its own, and never repeats it.
+
 import { hash } from 'node:crypto'
 import { type IncomingHttpHeaders, type OutgoingHttpHeaders, request } from 'node:http'
 import { connect as connectHttp2 } from 'node:http2'
 import { connect, type Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
+import { reset } from '../../../support/reset.ts'
 import { type Break, type Exchange, halvesOf } from './exchange.ts'
 
 export interface Answer {
@@ -64,7 +66,7 @@ export class Caller {
   hangUp(how: Break): void {
     this.#end(false)
     if (how === 'cancel') this.#request.destroy(new Error('cancelled'))
-    else if (how === 'reset' && !this.#socket.destroyed) this.#socket.resetAndDestroy()
+    else if (how === 'reset') reset(this.#socket)
     else this.#socket.destroy()
   }
 

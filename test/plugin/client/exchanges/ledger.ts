@@ -1,4 +1,5 @@
 // The service behind both gateways. Like one in Java, it joins any XID that it gets. Without one, its work is final.
+
 import { hash } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type IncomingHttpHeaders, type IncomingMessage, type ServerResponse } from 'node:http'
@@ -6,6 +7,7 @@ import { createServer as createHttp2Server, type Http2ServerRequest } from 'node
 import type { AddressInfo, Server, Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import type { TestContext } from '../../../support/context.ts'
+import { reset } from '../../../support/reset.ts'
 import { createService, type Fate } from '../routes/service.ts'
 import { type Break, type Exchange, halvesOf, type Point, type Setup } from './exchange.ts'
 
@@ -64,7 +66,7 @@ export async function startLedger(t: TestContext, coordinator: string): Promise<
       // A reset without an error code shows only in the announced length.
       const isQuiet = response.headersSent && answer.framing === 'length'
       if (how === 'cancel' && stream) stream.destroy(isQuiet ? undefined : new Error('cancelled'))
-      else if (how === 'reset') socket.resetAndDestroy()
+      else if (how === 'reset') reset(socket)
       else if (how) socket.destroy()
       return !how
     }
