@@ -75,9 +75,12 @@ build_etcd() ( # version
   go mod init etcd && go get "go.etcd.io/etcd/server/v3@v$1" && go build -mod=mod -o etcd .
 )
 
+# A run without any test fails, so a linter that is a whole part counts as one.
+as_test() { "$@" && echo '1 passed, 0 failed'; }
+
 # Stages run in a shell of their own.
 export work
-export -f from_conda install_{tools,consul,helm,kubernetes,compose,actionlint,mysql} lint_packages on_oldest_node build_etcd
+export -f as_test from_conda install_{tools,consul,helm,kubernetes,compose,actionlint,mysql} lint_packages on_oldest_node build_etcd
 
 # The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".
 counted() { # result log
