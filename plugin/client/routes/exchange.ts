@@ -59,7 +59,7 @@ export class Exchange implements Handler {
   #failure: { readonly cause: unknown } | undefined
   /** An error has been sent, so only the error handler and its hooks should still use the reply. */
   #isErrorSent = false
-  /** The handler's own response races with that to an error, so a successful status may know nothing of the error. */
+  /** Both the handler and an error handler answer, so a successful status may hide the rollback. */
   #isRace = false
   /** Set by the proxy, from its request until it has the answer. */
   awaitsUpstream = false
@@ -124,9 +124,9 @@ export class Exchange implements Handler {
       const wasSent = this.#wasSent
       this.#wasSent = true
       const isFirstError = args[0] instanceof Error && !this.#isErrorSent && !this.#isAbandoned
-      if (!(args[0] instanceof Error)) this.#noteRace()
       // Our onError hook is not enough: Fastify skips it if an earlier one fails.
       if (args[0] instanceof Error) this.#failByReply(args[0], wasSent)
+      else this.#noteRace()
       try {
         this.#checkpoint.beforeHooks()
         if (this.#error) return this.#transactions.outside(() => send.apply(reply, args))
