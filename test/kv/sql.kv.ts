@@ -1,6 +1,7 @@
 // The SQL store on real servers: conformance, its table, privileges, TLS, and settings that can lose commits.
 
 import test, { type ExecutionContext } from 'ava'
+import pg from 'pg'
 import { kvCheck } from '../../plugin/commands/kv-check.ts'
 import { type Storage, StoreUnavailable } from '../../tc-core/storage/common/port.ts'
 import { KvCheck, openerOf } from '../../tc-core/storage/kv-check.ts'
@@ -54,6 +55,20 @@ for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
     )
     t.is(written.filter(Boolean).length, 2)
   })
+
+  if (isPostgres)
+    it('a session that waits for a row does not count as a lock of the table', async (t, server) => {
+      const url = await server.createDatabase()
+      await (await open(t, url)).lane('0').set('row', VALUE)
+      const [holder, waiter] = [new pg.Client(url), new pg.Client(url)]
+      for (const client of [holder, waiter]) await client.connect()
+      const update = `UPDATE fastify_seata.fastify_seata_log SET v = v WHERE k = 'row'`
+      await holder.query(`BEGIN; ${update}`)
+      const waiting = waiter.query(update)
+      t.teardown(() => Promise.all([holder.end(), waiting.then(() => waiter.end())]))
+      await eventually(async () => (await holder.query(`SELECT FROM pg_locks WHERE locktype = 'tuple'`)).rowCount === 1)
+      await t.notThrowsAsync(open(t, url))
+    })
 
   it('each write of a group has its own outcome', async (t, server) => {
     const store = await open(t, await server.createDatabase())

@@ -43,9 +43,12 @@ const KEEP_PLANS = `SELECT set_config('enable_seqscan', 'off', false),
   CASE WHEN current_setting('server_version_num')::int >= 110000 THEN set_config('jit', 'off', false) END
   WHERE pg_backend_pid() = $1::bigint`
 const DUPLICATE_KEY = '23505'
-/** A statement waits for these locks before it runs, and so before GUARDED has limited the wait. */
+/**
+ * A statement waits for these locks before it runs, and so before GUARDED has limited the wait. Ordinary writes hold
+ * other types of locks in the same modes, while they wait for a row or extend the table.
+ */
 const TABLE_LOCKS = `SELECT pid, mode FROM pg_locks l JOIN pg_class c ON c.oid = l.relation JOIN pg_database d ON d.oid = l.database
-  WHERE relname = '${TABLE}' AND datname = current_database()
+  WHERE locktype = 'relation' AND relname = '${TABLE}' AND datname = current_database()
   AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock') ORDER BY granted DESC`
 
 const SQL_STATES: readonly (readonly [StoreFailureKind, RegExp])[] = [
