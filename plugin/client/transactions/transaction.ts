@@ -29,8 +29,12 @@ export interface Transaction {
   readonly signal: AbortSignal
   /** The transaction will not commit. The first cause is kept. Operators see a string as the reason of the rollback. */
   setRollbackOnly(cause?: unknown): void
-  /** Adds labels, which reach the coordinator with the decision. It only works in the process that began the transaction. */
-  label(labels: Labels): void
+  /**
+   * `label(labels: Labels): void` adds labels, which reach the coordinator with the decision. It only works in the
+   * process that began the transaction.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: test doubles from 0.10 lack it, and only `any` is optional and callable
+  label?: any
   /** Commits before the work has returned. Only the launcher may. */
   commit(): Promise<void>
   /**
@@ -69,6 +73,7 @@ export interface Handler {
 
 /** The first call of `commit`, `complete` or `rollback` decides. A timeout or the signal of the options calls `rollback`. */
 export interface ManagedTransaction extends Transaction {
+  label(labels: Labels): void
   /** It is being decided, or has been. A participant's share has ended when its work has, and all that is tracked. */
   readonly isEnded: boolean
   /**
