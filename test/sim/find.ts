@@ -5,19 +5,30 @@ import { PEER_BUGS } from './peers/bugs.ts'
 import { type Job, runAll, seeds } from './pool.ts'
 import type { Outcome } from './world.ts'
 
-/** Returns the run that found this bug, or null. If several parallel runs found it, returns the one with the lowest seed. */
-export async function find(mutation: Mutation, first: number, runs: number, workers?: number): Promise<Outcome | null> {
-  let found: Outcome | null = null
+/**
+ * Returns a run for each bug that was found. The bugs take turns in the same processes, because a new process needs
+ * several runs to get fast.
+ */
+export async function find(
+  mutations: readonly Mutation[],
+  first: number,
+  runs: number,
+  { workers, onFound }: { workers?: number | undefined; onFound?: (outcome: Outcome) => void } = {}
+): Promise<Map<Mutation, Outcome>> {
+  const found = new Map<Mutation, Outcome>()
+  function* jobs(): Generator<Job> {
+    for (const { seed } of seeds(first, runs))
+      for (const aim of mutations) if (!found.has(aim)) yield { seed, aim, without: aim }
+  }
   await runAll(
-    seeds(first, runs, { without: mutation }),
+    jobs(),
     (outcome) => {
-      if (
-        outcome.breach !== null &&
-        BREACHES[mutation].test(outcome.breach) &&
-        (found === null || outcome.seed < found.seed)
-      )
-        found = outcome
-      return found === null
+      const mutation = outcome.aim!
+      if (outcome.breach !== null && BREACHES[mutation].test(outcome.breach) && !found.has(mutation)) {
+        found.set(mutation, outcome)
+        onFound?.(outcome)
+      }
+      return true
     },
     workers
   )
@@ -33,21 +44,15 @@ export async function findMutations(
 ): Promise<boolean> {
   const mutations = Object.keys(onlyPeers ? PEER_BUGS : MUTATIONS) as Mutation[]
   let missed = 0
-  const sound: Job[] = []
   const say = (isGood: boolean, text: string) => {
     if (!isGood) missed++
     console.log(`${isGood ? '✔' : '✘'} ${text}`)
   }
-  for (const mutation of mutations) {
-    const found = await find(mutation, first, runs, workers)
-    say(
-      found !== null,
-      `${mutation}: ${found ? `run ${found.seed - first + 1} | ${found.breach}` : `not in ${runs} runs`}`
-    )
-    if (found) sound.push({ seed: found.seed, aim: mutation })
-  }
+  const onFound = ({ aim, seed, breach }: Outcome) => say(true, `${aim}: run ${seed - first + 1} | ${breach}`)
+  const found = await find(mutations, first, runs, { workers, onFound })
+  for (const mutation of mutations) if (!found.has(mutation)) say(false, `${mutation}: not in ${runs} runs`)
   await runAll(
-    sound,
+    [...found].map(([aim, { seed }]) => ({ seed, aim })),
     ({ seed, aim, breach }) => {
       if (breach !== null)
         say(false, `${aim}: seed ${seed} finds something without the bug as well (--aim ${aim}): ${breach}`)

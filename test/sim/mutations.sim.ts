@@ -19,6 +19,6 @@ const QUICK: readonly Mutation[] = [
 
 for (const mutation of QUICK) {
   longTest(`the mutation ${mutation} is found within ${WITHIN} runs; the rule: ${MUTATIONS[mutation]}`, async (t) => {
-    t.truthy(await find(mutation, 1, WITHIN))
+    t.true((await find([mutation], 1, WITHIN)).has(mutation))
   })
 }
