@@ -40,14 +40,18 @@ const { removeFiles } = await import('./procedures.ts')
 
 test.after.always(removeFiles)
 
-/** Our own deployments share most of their code, so one is enough: the cheapest, unless leaders matter. */
+/**
+ * Our own deployments share most of their code, so one is enough: the cheapest, unless leaders matter. The gateway
+ * before a Java server gets its own incidents, and those that test a rule of Prometheus.
+ */
 function isSpared(
-  { on = DEPLOYMENTS, keepsLeaders, hidesFailure, first }: Incident,
+  { on = DEPLOYMENTS, keepsLeaders, hidesFailure, first, rules }: Incident,
   turn: number,
   deployment: Deployment
 ): boolean {
   const several = on.filter((one) => one === 'peers' || one === 'cluster')
-  if (deployment === 'java' || several.length === 0) return false
+  if (deployment === 'java') return on.length > 1 && !rules
+  if (several.length === 0) return false
   const isSingle = on.includes('single') && !(keepsLeaders && first) && !hidesFailure
   return deployment !== (isSingle ? 'single' : several[turn % several.length])
 }

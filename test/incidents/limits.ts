@@ -47,6 +47,7 @@ const OF_CERTIFICATES = Object.entries({
   ([option, options]): Incident => ({
     ...RISK,
     title: `a certificate in ${option} ends`,
+    isLong: option !== 'tlsCert',
     on: [option === 'stores' ? 'cluster' : 'single'],
     limits: [option],
     cause: ({ victim }) => restartWith(victim, options),
@@ -64,6 +65,7 @@ const OF_REQUESTS = Object.entries({
   ([option, load]): Incident => ({
     ...RESTARTED,
     title: `requests exceed ${option}`,
+    isLong: option !== 'maxBranches',
     ...(option === 'maxBranches' && { on: ['peers'], explainsRollbacks: true }),
     fails: true,
     limits: [option],

@@ -66,6 +66,7 @@ const OF_TLS: readonly Incident[] = [
   {
     ...LOST,
     title: 'a renewed certificate is from an unknown authority',
+    isLong: true,
     options: WITH_TLS,
     seconds: 20,
     cause: renewedWith(certified({ by: createCertificate({ name: 'other' }) })),
@@ -114,6 +115,7 @@ const OF_RESTORES: readonly Incident[] = [
   {
     ...OUTAGE,
     title: 'the gateways keep running during a restore',
+    isLong: true,
     on: ['cluster'],
     seconds: 40,
     cause: async (site) => {
@@ -218,6 +220,7 @@ const OF_MIGRATIONS: readonly Incident[] = [
     ...MIGRATION,
     ...OUTAGE,
     title: 'the Java server is stopped before its groups have moved',
+    isLong: true,
     on: ['single', 'peers', 'cluster'],
     cause: (site) => site.cut(JAVA_HOST),
     first: /^upstream/

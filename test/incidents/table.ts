@@ -105,6 +105,7 @@ const OF_CLOCKS = [5, -5].flatMap((minutes): Incident[] => {
     {
       ...common,
       title: `the clock of a node is ${way}`,
+      isLong: minutes < 0,
       on: SEVERAL,
       cause: clockOf(({ victim }) => victim, minutes),
       first: new RegExp(`^clocks: The clock of node \\S*[np]2\\S* differs.*300 s ${way}`)
@@ -112,6 +113,7 @@ const OF_CLOCKS = [5, -5].flatMap((minutes): Incident[] => {
     {
       ...common,
       title: `the clock of a gateway is ${way}`,
+      isLong: minutes > 0,
       on: ['cluster'],
       options: { node: { clusterKey: 'k'.repeat(32) }, door: { clusterKey: 'k'.repeat(32) } },
       cause: clockOf(({ doors }) => doors[0]!, minutes),

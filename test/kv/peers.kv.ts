@@ -208,7 +208,7 @@ test.serial('operators see all peers at each one, and processes without the key 
   t.regex((await peers.get('/health/detail', stranger)).trouble, /another cluster key/)
 })
 
-test.serial('a backup of running peers is restored in another kind of database', async (t) => {
+longTest('a backup of running peers is restored in another kind of database', async (t) => {
   const [from, to] = await Promise.all([database(t), database(t, 'MariaDB')])
   const { isHeldAt } = await holdRow(t, await new Peers(t, from.url).start())
   const file = join(temporaryDirectory(t), 'backup')

@@ -1,12 +1,14 @@
 // Real stores that lose data under a running coordinator: nothing is acknowledged afterwards, and /health says why.
+
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { backup, DatabaseSync } from 'node:sqlite'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { createClient } from 'redis'
 import { SeataClient } from '../client/client.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { longUnless } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { EtcdServers } from './etcd.ts'
 import { RedisServer } from './redis-server.ts'
@@ -108,7 +110,8 @@ const CASES = [
 ] as const
 
 for (const [loss, mode] of CASES) {
-  test.serial(`${loss} under ${mode}`, async (t) => {
+  // One case for each engine runs for every change.
+  longUnless(!loss.includes('Redis') || mode === 'a single process')(`${loss} under ${mode}`, async (t) => {
     const store = await STORES[loss]!(t)
     const { port, httpPort } = await MODES[mode]!(t, store.url)
     const client = await SeataClient.connect({ port })

@@ -6,7 +6,7 @@ import { OUTAGE_WAIT_MS } from '../../tc-core/link/failover-times.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister, GlobalBegin, GlobalRollback } from '../../tc-core/wire/messages/index.ts'
 import { longUnless } from '../support/long-test.ts'
-import { runs } from '../support/runs.ts'
+import { firstOrAll, runs } from '../support/runs.ts'
 import type { Message } from './client.ts'
 import { PLAIN } from './names.ts'
 import type { Peer } from './peers/peer.ts'
@@ -79,7 +79,7 @@ test('no call fails at one or two peers while their database is away for 10 s', 
 })
 
 test('a branch that has failed in a long outage leaves no lock after the end of its transaction', async (t) => {
-  for (const conditions of Object.values(OUTAGES)) {
+  for (const conditions of firstOrAll(Object.values(OUTAGES))) {
     const steady = new Steady(1, FRAGMENTS)
     const ask = async (message: Message) => {
       let answer: Message | null | undefined

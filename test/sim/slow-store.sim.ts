@@ -1,9 +1,11 @@
 // A leader with a slow path to the store gives way, but leaders stay if the store is slow for all.
+
 import { mock } from 'node:test'
 import test from 'ava'
 import { StorePaths } from '../../tc-core/cluster/leadership/store-paths.ts'
 import { StoreHeartbeat } from '../../tc-core/cluster/peers/store-heartbeat.ts'
 import { WriteTimes } from '../../tc-core/cluster/peers/write-times.ts'
+import { longUnless } from '../support/long-test.ts'
 import { runs } from '../support/runs.ts'
 import { type Random, random } from '../tc-core/core/random.ts'
 import { Steady } from './steady.ts'
@@ -69,11 +71,12 @@ const DELAYS: Record<string, Delay> = {
 }
 
 for (const [name, delay] of Object.entries(DELAYS)) {
-  test.serial(`a node whose calls take ${name} gives way for as long as that lasts`, async (t) => {
+  const declare = longUnless(name === '500 ms')
+  declare(`a node whose calls take ${name} gives way for as long as that lasts`, async (t) => {
     for (const seed of SEEDS) t.deepEqual(await slowForOne(seed, delay, seed % 4 < 2), [], `seed ${seed}`)
   })
 
-  test.serial(`leaders stay if the writes of all nodes take ${name}`, async (t) => {
+  declare(`leaders stay if the writes of all nodes take ${name}`, async (t) => {
     for (const seed of SEEDS) t.deepEqual(await slowForAll(seed, delay), [], `seed ${seed}`)
   })
 }

@@ -1,4 +1,5 @@
 // Options as a released version takes them, each as a flag, a variable, in the file and in the plugin: this version understands the same.
+
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
@@ -7,6 +8,7 @@ import * as ourArguments from '../../plugin/commands/common/arguments.ts'
 import * as ourConfig from '../../plugin/config/config.ts'
 import type * as ourOptions from '../../plugin/config/options/options.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { longUnless } from '../support/long-test.ts'
 import { runs } from '../support/runs.ts'
 import { checkout, internalsOf, TESTED } from './released.ts'
 
@@ -16,7 +18,7 @@ type Option = ourOptions.Option
 const root = join(import.meta.dirname, '../..')
 const COMMANDS = ['start', 'node', 'gateway'] as const
 /** Texts that are drawn for an option, out of all that its pattern allows. */
-const DRAWN = runs(15, 60)
+const DRAWN = runs(5, 60)
 
 /** What a released version took and this one takes for something else, or not at all, and why that is right. */
 const CORRECTED: readonly { readonly key: string; readonly is: RegExp; readonly why: string }[] = [
@@ -70,7 +72,7 @@ for (const commit of TESTED) {
   const released: Options & typeof ourArguments & typeof ourConfig = await internalsOf(commit, folder, 'options')
 
   for (const command of COMMANDS) {
-    test(`${command} has every option of ${commit}`, (t) => {
+    longUnless(command === 'start')(`${command} has every option of ${commit}`, (t) => {
       const file = join(temporaryDirectory(t), 'seata.yml')
       // Without nodes there is no gateway.
       const needed = command === 'gateway' ? { nodes: 'n1:9091' } : {}

@@ -1,4 +1,5 @@
 // The HTTP ports at which the workers of `start` reach each other serve nobody else.
+
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -6,6 +7,7 @@ import test from 'ava'
 import { PrivateTls } from '../../../plugin/server/private-tls.ts'
 import { parseAddress } from '../../../tc-core/base/address.ts'
 import { eventually } from '../../support/eventually.ts'
+import { longTest } from '../../support/long-test.ts'
 import { send } from '../security/http.ts'
 import { WorkersProcess } from './servers.ts'
 
@@ -30,7 +32,7 @@ test('only who has the secret can connect', async (t) => {
   t.false(await canConnect('a guess', port))
 })
 
-test('the ports of each gateway and node answer the workers, and no plain request', async (t) => {
+longTest('the ports of each gateway and node answer the workers, and no plain request', async (t) => {
   const server = new WorkersProcess(t, 2, 'memory:')
   await server.ready()
   const gateways = async () => (await server.get<{ gateways: { control: string }[] }>('/api/v1/cluster')).gateways

@@ -1,4 +1,5 @@
 // Logins and encryption with workers: to the outside as with a single process, and no obstacle between the workers.
+
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
@@ -6,7 +7,6 @@ import { request } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { connect } from 'node:tls'
-import test from 'ava'
 import { SeataClient } from '../../client/client.ts'
 import { RawClient } from '../../client/raw.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
@@ -19,7 +19,7 @@ import { WorkersProcess } from './servers.ts'
 
 const WORKERS = 3
 
-test('a login at one worker is valid at all, and a certificate of any kind does for them', async (t) => {
+longTest('a login at one worker is valid at all, and a certificate of any kind does for them', async (t) => {
   // It signs itself and has no address, so no process could verify another one with it.
   const { cert, key } = createCertificate({ names: ['seata.example'] })
   const pem = join(temporaryDirectory(t), 'own.pem')

@@ -1,12 +1,12 @@
 // A stop of all workers completes what they have begun, whichever of them has a part in it.
-import test from 'ava'
+
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { commitUnderWay } from '../../e2e/under-way.ts'
 import { eventually } from '../../support/eventually.ts'
 import { longTest } from '../../support/long-test.ts'
 import { ended, WorkersProcess } from './servers.ts'
 
-test('requests in flight are completed, also if TM, RM and leader are at different workers', async (t) => {
+longTest('requests in flight are completed, also if TM, RM and leader are at different workers', async (t) => {
   const server = new WorkersProcess(t, 3, 'memory:')
   const { port } = await server.ready()
   // Connections that follow each other usually reach different workers, so the RM is at another one than its TM.

@@ -1,4 +1,5 @@
 // The client under real frameworks and plugins, and the recipes of docs/guides/node/frameworks.md. The first run installs them from the npm registry.
+
 import { execFile } from 'node:child_process'
 import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -63,47 +64,41 @@ longTest('tRPC, with a batch', async (t) => {
 })
 
 for (const hasFilter of [true, false]) {
-  test.serial(
-    `NestJS ${hasFilter ? 'with a filter that answers 200' : 'passes on the 503 of a rollback'}`,
-    async (t) => {
-      const require = await loader(
-        '@nestjs/common',
-        '@nestjs/core',
-        '@nestjs/platform-fastify',
-        'reflect-metadata',
-        'rxjs'
-      )
-      const { Controller, Module, Post } = require('@nestjs/common')
-      const { FastifyAdapter, RouteConfig } = require('@nestjs/platform-fastify')
-      const service = await createService(t, server())
-      const { app } = service
-      class Orders {
-        place() {
-          return hasFilter ? order(service) : order(service).catch(() => app.seata.current()!.setRollbackOnly())
-        }
+  longTest(`NestJS ${hasFilter ? 'with a filter that answers 200' : 'passes on the 503 of a rollback'}`, async (t) => {
+    const require = await loader(
+      '@nestjs/common',
+      '@nestjs/core',
+      '@nestjs/platform-fastify',
+      'reflect-metadata',
+      'rxjs'
+    )
+    const { Controller, Module, Post } = require('@nestjs/common')
+    const { FastifyAdapter, RouteConfig } = require('@nestjs/platform-fastify')
+    const service = await createService(t, server())
+    const { app } = service
+    class Orders {
+      place() {
+        return hasFilter ? order(service) : order(service).catch(() => app.seata.current()!.setRollbackOnly())
       }
-      class Shop {}
-      for (const decorate of [
-        Post(),
-        RouteConfig(hasFilter ? await follow(NEST, {}, 'config') : { transaction: true })
-      ])
-        decorate(Orders.prototype, 'place', Object.getOwnPropertyDescriptor(Orders.prototype, 'place'))
-      Controller()(Orders)
-      Module({ controllers: [Orders] })(Shop)
-      const nest = await require('@nestjs/core').NestFactory.create(Shop, new FastifyAdapter(app), {
-        logger: false,
-        abortOnError: false
-      })
-      if (hasFilter)
-        nest.useGlobalFilters({
-          catch: (_: Error, host: any) => void host.switchToHttp().getResponse().code(200).send({ errors: [] })
-        })
-      await nest.init()
-      for (const status of [201, hasFilter ? 200 : 503])
-        t.is((await app.inject({ method: 'POST', url: '/' })).statusCode, status)
-      t.deepEqual(await fatesOf(service), BOTH)
     }
-  )
+    class Shop {}
+    for (const decorate of [Post(), RouteConfig(hasFilter ? await follow(NEST, {}, 'config') : { transaction: true })])
+      decorate(Orders.prototype, 'place', Object.getOwnPropertyDescriptor(Orders.prototype, 'place'))
+    Controller()(Orders)
+    Module({ controllers: [Orders] })(Shop)
+    const nest = await require('@nestjs/core').NestFactory.create(Shop, new FastifyAdapter(app), {
+      logger: false,
+      abortOnError: false
+    })
+    if (hasFilter)
+      nest.useGlobalFilters({
+        catch: (_: Error, host: any) => void host.switchToHttp().getResponse().code(200).send({ errors: [] })
+      })
+    await nest.init()
+    for (const status of [201, hasFilter ? 200 : 503])
+      t.is((await app.inject({ method: 'POST', url: '/' })).statusCode, status)
+    t.deepEqual(await fatesOf(service), BOTH)
+  })
 }
 
 test.serial('Express', async (t) => {

@@ -10,7 +10,7 @@ import { openBank } from './bank.ts'
 import { generate, show } from './program.ts'
 
 const FIRST = Number(process.env.SEED ?? 1)
-const COUNT = Number(process.env.PROGRAMS ?? runs(150, 2_000))
+const COUNT = Number(process.env.PROGRAMS ?? runs(60, 2_000))
 
 for (const mode of ['at', 'xa'] as const) {
   test.serial(`${mode.toUpperCase()}: programs from seed ${FIRST}`, async (t) => {
