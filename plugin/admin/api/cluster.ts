@@ -2,6 +2,7 @@
 
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import { signedGet } from '../../../gateway/http/signed-post.ts'
+import { gatewayOf, isTransient } from '../../../tc-core/cluster/metadata/transient.ts'
 import { isSlow, memberTrouble, type StoreHealth } from '../../../tc-core/cluster/stores/store-health.ts'
 import type { ClusterNodeHealth } from '../../../tc-core/node/cluster-node.ts'
 import type { Backend } from '../../backend/backend-port.ts'
@@ -45,7 +46,10 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
     const own = answers[i]
     const role =
       answers.flatMap((answer) => answer?.members.find(({ name }) => name === node)?.role ?? [])[0] ?? 'member'
-    const more = { version: own?.version ?? null, trouble: own?.trouble ?? null, replicas: own?.fragments ?? null }
+    // The node of this peer has no HTTP address before it has joined, which a wrong cluster key prevents.
+    const isHere = isTransient(node) && gatewayOf(node) === common.gateways[0]?.name
+    const trouble = (own ?? (isHere ? healthOfPeer(backend) : null))?.trouble ?? null
+    const more = { version: own?.version ?? null, trouble, replicas: own?.fragments ?? null }
     return { name: node, address, role, up, ...more, ...(linkTrouble && { linkTrouble }), ...(aheadMs && { aheadMs }) }
   })
   const store = answers.find((answer) => answer !== null)?.store ?? backend.store
@@ -55,9 +59,13 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
   return { ...common, store, stores, tables, members }
 }
 
+function healthOfPeer(backend: ClusterReport): Partial<ClusterNodeHealth> {
+  return (backend.health?.() ?? {}) as Partial<ClusterNodeHealth>
+}
+
 /** A peer links to its own node only when the store is open. Until then, only its health says why that fails. */
 function unopenedStores(backend: ClusterReport): StoreHealth[] {
-  const { stores = [] } = (backend.health?.() ?? {}) as Partial<ClusterNodeHealth>
+  const { stores = [] } = healthOfPeer(backend)
   return stores.filter(({ trouble }) => trouble !== null)
 }
 
