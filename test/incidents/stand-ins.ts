@@ -30,10 +30,13 @@ export class Tunnels {
 export const openTcp: OpenSocket = (address, then) => {
   const host = Host.current
   const stream = host.connect(address)
+  // On the simulated network, a hello may arrive before 'connect', when nobody listens for it yet.
+  stream.pause()
   let isOver = false
   stream.on('error', (error) => isOver || then(Object.assign(error, { syscall: 'connect' }), null))
   stream.on('connect', () => {
     isOver = true
+    stream.resume()
     then(null, host.hasTls ? socketOf(stream) : (stream as never))
   })
   return () => void stream.destroy()

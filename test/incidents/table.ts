@@ -131,7 +131,7 @@ export const UNEVEN_STORE: Incident = {
   on: ['peers'],
   seconds: 30,
   options: { node: { fragments: 6 } },
-  cause: both(store({ writeMs: 300, jitterMs: 400 }), callers({ perSecond: 10 })),
+  cause: both(store({ writeMs: 100, jitterMs: 1_400 }), callers({ perSecond: 10 })),
   first: /^store-slow/
 }
 

@@ -24,8 +24,11 @@ export class Web {
       if (!server?.host.alive)
         return reject(Object.assign(new Error(`connect ECONNREFUSED ${to.host}`), { code: 'ECONNREFUSED' }))
       server.host.defer(async () => {
-        const { statusCode: status, body: text } = await server.handle(to, request, from)
+        // Fastify refuses an injected request while it closes. A real client would get an error too.
+        const answer = await server.handle(to, request, from).catch((error) => from.defer(() => reject(error)))
         cancel()
+        if (!answer) return
+        const { statusCode: status, body: text } = answer
         from.defer(() => resolve({ url, status, ok: status < 300, headers: new Headers(), text }))
       })
     })

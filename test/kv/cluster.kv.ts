@@ -39,14 +39,10 @@ longTest('the leader of etcd is killed under load, and no request fails', async 
   const load = new Load(gatewayPort, new Judge(), 11)
   t.teardown(() => load.kill())
   const running = load.run(16)
-  const more = (n: number) => {
-    const goal = load.done + n
-    return eventually(() => load.done >= goal, `${n} transactions`)
-  }
-  await more(200)
+  await load.more(200)
   const before = performance.now()
   await etcd.kill(await etcd.leader())
-  await more(200)
+  await load.more(200)
   t.log(`200 transactions ${(performance.now() - before).toFixed(0)} ms after the kill`)
   load.stop()
   await running

@@ -35,8 +35,7 @@ longTest('a cluster grows under load, a leader is killed, and it shrinks again, 
   const isLedAgain = async () => ![undefined, leader].includes((await cluster.leaders()).get(3))
   await eventually(isLedAgain, 'another leader of the new fragment')
   await cluster.node(leader, link)
-  const { done } = load
-  await eventually(() => load.done > done + 500, 'further transactions')
+  await load.more(500)
 
   load.stop()
   await running

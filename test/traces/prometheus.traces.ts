@@ -48,9 +48,9 @@ longTest('promtool accepts the metrics, and every query of the dashboards of met
   t.teardown(() => load.kill())
   const running = load.run(8)
   // Kill a node, so that requests are parked and retried.
-  await eventually(() => load.done > 100, 'a load')
+  await load.more(100)
   await cluster.nodes.get('n3')!.process.kill('SIGKILL')
-  await eventually(() => load.done > 300, 'a load that goes on')
+  await load.more(200, 'after the kill')
   // Rates need counters that have grown since the first scrape.
   const trouble = await troubleMaker(t, gateways[1]!.port)
   await eventually(
