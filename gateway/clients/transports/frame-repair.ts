@@ -9,7 +9,7 @@ import { Splitter } from './splitter.ts'
 export const MAX_PAYLOAD_BYTES = 16_384
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 const HEAD_BYTES = 9
-const TYPE = { data: 0, headers: 1, settings: 4 } as const
+const TYPE = { data: 0, headers: 1, settings: 4, goAway: 7 } as const
 const FLAG = { ack: 0x01, endHeaders: 0x04, priority: 0x20 } as const
 const PRIORITY_BYTES = 5
 /** `:status: 200` in HPACK, which no valid request has. */
@@ -36,6 +36,8 @@ export const OPENING = Buffer.concat([PREFACE, frameOf(TYPE.settings, 0, 0, Buff
 export class FrameRepair {
   /** The id of Java's only stream; 0 for any other client. */
   javaStream = 0
+  /** The error code of the last GOAWAY to the client; 0 if there was no error. */
+  errorCode = 0
   #prefaceLeft = PREFACE
   #hasSeenHeaders = false
   #acksToClient = 0
@@ -68,6 +70,7 @@ export class FrameRepair {
   toClient(chunk: Buffer): Buffer {
     const frames = this.#output.push(chunk).flatMap((frame) => {
       if (frame.equals(SETTINGS_ACK) && this.#acksToClient++ === 0) return []
+      if (frame[3] === TYPE.goAway) this.errorCode = frame.readUInt32BE(HEAD_BYTES + 4)
       if (frame[3] !== TYPE.data || frame.readUInt32BE(5) !== this.javaStream) return frame
       const messages = this.#messages.push(frame.subarray(HEAD_BYTES))
       return messages.map((message) => frameOf(TYPE.data, 0, this.javaStream, message))
