@@ -11,6 +11,8 @@ import { turns } from '../support/eventually.ts'
 import { replaceGlobalClock } from '../support/global-clock.ts'
 
 test('an app is ready in time although the store does not answer, and its health shows why it does not serve', async (t) => {
+  // The start loads this late, and virtual time would run away meanwhile.
+  await import('../../plugin/alerts/certificate.ts')
   const sockets: Socket[] = []
   const silent = createServer((socket) => void sockets.push(socket.on('error', () => {}))).listen(0, '127.0.0.1')
   t.teardown(() => {
