@@ -2,7 +2,7 @@
 
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import { signedGet } from '../../../gateway/http/signed-post.ts'
-import { gatewayOf, isTransient } from '../../../tc-core/cluster/metadata/transient.ts'
+import { processOf } from '../../../tc-core/cluster/metadata/transient.ts'
 import { isSlow, memberTrouble, type StoreHealth } from '../../../tc-core/cluster/stores/store-health.ts'
 import type { ClusterNodeHealth } from '../../../tc-core/node/cluster-node.ts'
 import type { Backend } from '../../backend/backend-port.ts'
@@ -47,7 +47,7 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
     const role =
       answers.flatMap((answer) => answer?.members.find(({ name }) => name === node)?.role ?? [])[0] ?? 'member'
     // The node of this peer has no HTTP address before it has joined, which a wrong cluster key prevents.
-    const isHere = isTransient(node) && gatewayOf(node) === common.gateways[0]?.name
+    const isHere = processOf(node) === common.gateways[0]?.name
     const trouble = (own ?? (isHere ? healthOfPeer(backend) : null))?.trouble ?? null
     const more = { version: own?.version ?? null, trouble, replicas: own?.fragments ?? null }
     return { name: node, address, role, up, ...more, ...(linkTrouble && { linkTrouble }), ...(aheadMs && { aheadMs }) }

@@ -73,7 +73,6 @@ export interface Handler {
 
 /** The first call of `commit`, `complete` or `rollback` decides. A timeout or the signal of the options calls `rollback`. */
 export interface ManagedTransaction extends Transaction {
-  label(labels: Labels): void
   /** It is being decided, or has been. A participant's share has ended when its work has, and all that is tracked. */
   readonly isEnded: boolean
   /**
