@@ -15,7 +15,7 @@ const LOST = /^n\d acknowledging has [\d,]*, but [\d,]+ stands$/
 /** A record was applied to another history than the one on which it was decided. */
 const MISPLACED = /^\d+ was decided after \d+, not after [\d,]*$/
 /** Chunks that the last snapshot in the chain needs were deleted. */
-const GONE = /^n\d: Error: the snapshot at \S+ is damaged: chunks are missing$/m
+const GONE = /^n\d: Error: the snapshot at \S+ is damaged: chunks are missing\. /m
 
 /** The breach that is expected without each rule. Any other breach would be another bug. */
 const BREACHES: Readonly<Record<keyof typeof RULES, RegExp>> = {
