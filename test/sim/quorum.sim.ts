@@ -121,7 +121,7 @@ test('without a quorum every request but a decision gets a clear error at most 1
         Math.max(...[...open].map(([{ type }, since]) => (isDecision(type) ? 0 : time.now - since))) <=
           OUTAGE_WAIT_MS + 200
       )
-    const longest = failures.reduce((most, { ms }) => Math.max(most, ms), 0)
+    const longest = failures.filter(({ type }) => !isDecision(type)).reduce((most, { ms }) => Math.max(most, ms), 0)
     // Requests that arrive now need not wait for what the others have waited for in vain.
     failures.length = 0
     await steady.advance(1_000)

@@ -49,7 +49,7 @@ export class Steady {
   readonly kv: Kv
   readonly cluster: Cluster
   /** Requests without an answer or with an error. */
-  readonly failures: { fragment: number; text: string; ms: number }[] = []
+  readonly failures: { type: number; fragment: number; text: string; ms: number }[] = []
   /** All phase-two calls. */
   readonly calls: Message[] = []
   /** What the processes log at level warn or error. */
@@ -137,7 +137,8 @@ export class Steady {
     const xid: string = begun.xid
     const fragment = fragmentOf(xid)
     const branch = { branchType: BranchType.TCC, resourceId: 'tcc', lockKey: '', applicationData: '' }
-    const row = xid.split(':').at(-1)
+    // The XIDs of two gateways may differ only in their address.
+    const row = xid.replaceAll(':', '-')
     const rows = this.#locks && { branchType: BranchType.AT, lockKey: `orders:${row};stock:${row}` }
     await this.#ask(client, { type: 11, xid, ...branch, ...rows }, fragment)
     await this.#ask(client, { type: 7, xid, extraData: '' }, fragment)
@@ -149,8 +150,10 @@ export class Steady {
     const answer = await new Promise<Message | null>((resolve) => client.request(message, resolve))
     this.open.delete(message)
     const at = this.time.now
-    if (answer?.resultCode !== 1) this.failures.push({ fragment, text: answer?.msg ?? 'no answer', ms: at - start })
-    else if (isTimeout(answer.globalStatus)) this.failures.push({ fragment, text: 'timed out', ms: at - start })
+    const { type } = message
+    if (answer?.resultCode !== 1)
+      this.failures.push({ type, fragment, text: answer?.msg ?? 'no answer', ms: at - start })
+    else if (isTimeout(answer.globalStatus)) this.failures.push({ type, fragment, text: 'timed out', ms: at - start })
     else {
       // Begins do not count for any fragment, because a gateway may try several.
       this.#samples.push({ fragment, at, ms: at - start, isCommit: message.type === 7 })
