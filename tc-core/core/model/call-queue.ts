@@ -31,6 +31,8 @@ const INTERVAL_MS = 1_000
  * cover that, a healthy service would get a backlog of the calls for which no caller waits.
  */
 const OVERLOAD = { seconds: 4, calls: 4_096 }
+/** After an overload has begun, the window needs one more interval to follow the answers. */
+const STANDING_MS = OVERLOAD.seconds * 1_000 + INTERVAL_MS
 
 export function newCallQueue<Call>(key: string, kind: QueueKind, now: number): CallQueue<Call> {
   const window = MAX_CALLS_PER_RESOURCE
@@ -63,6 +65,12 @@ export function callsInLine(queue: CallQueue<unknown> | undefined): number {
 export function callersInLine(queue: CallQueue<unknown> | undefined): number {
   if (!queue?.callers) return 0
   return queue.callers.size + (queue.kind === 'stalled' ? Math.min(queue.inFlight, MAX_CALLS_PER_RESOURCE) : 0)
+}
+
+/** Whether the first waiting call has waited too long for an overload of the coordinator itself to explain that. */
+export function isStanding(queue: CallQueue<{ sentAt: number }> | undefined, now: number): boolean {
+  const oldest = queue?.waiting[queue.head]
+  return oldest !== undefined && now - oldest.sentAt >= STANDING_MS
 }
 
 export function moveWaiting<Call extends { queue: CallQueue<Call> | null }>(

@@ -10,6 +10,7 @@ import {
   callersInLine,
   callsInLine,
   dequeue,
+  isStanding,
   moveWaiting,
   newCallQueue,
   type QueueKind,
@@ -77,7 +78,8 @@ export class Calls {
     const queue = this.#queues.new.get(key)
     const stalled = this.#queues.stalled.get(key)
     if (callsInLine(queue) + callsInLine(stalled) >= MAX_CALLS_IN_LINE) return false
-    if (callersInLine(queue) + callersInLine(stalled) >= maxCallersInLine(limits)) return false
+    const isCrowded = callersInLine(queue) + callersInLine(stalled) >= maxCallersInLine(limits)
+    if (isCrowded && (stalled || isStanding(queue, this.#f.now))) return false
     return this.#retried.admit(key, xid, this.#f.now, maxRetried(limits))
   }
 

@@ -347,6 +347,15 @@ test('safety rule 5: a service gets no new branch while the callers in its queue
   t.false(isRefused())
 })
 
+test('a burst of waiting callers counts against a service only after 5 s', (t) => {
+  const h = new Harness({ packed: false, limits: { maxWaiting: 700 } })
+  commitMany(h, MAX_CALLS_PER_RESOURCE + 560)
+  h.pass(4_999)
+  t.is(h.register(h.begin(), BranchType.TCC).resultCode, 1)
+  h.pass(1)
+  t.is(h.register(h.begin(), BranchType.TCC).resultCode, 0)
+})
+
 slowTest('a queued call is no backlog while its transaction is paused', (t) => {
   const h = new Harness({ packed: false, limits: { maxWaiting: 20_000 } })
   const xid = commitMany(h, MAX_CALLS_PER_RESOURCE + MAX_CALLS_IN_LINE).at(-1)!
