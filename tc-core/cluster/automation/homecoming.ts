@@ -20,7 +20,7 @@ interface Absence {
   /** When it got its present homes. */
   placedAt: number
   /** It began soon after the previous one. The load comes in waves, so the table waits for the next one. */
-  readonly isRepeated: boolean
+  isRepeated: boolean
   /** The rows of a branch before the move, after which each home counts the branch. NaN if this node has not seen it. */
   readonly rows: number
   /** The CPU limit of the nodes then. With a higher one, a node carries more. */
@@ -121,7 +121,10 @@ function judge(absence: Absence, now: number, samples: readonly Sample['loads'][
     rows > 0 ? rowsOf(table, loads.values()) / rows : rateOf(table, loads.values())
   const rate = Math.max(...samples.map(rateIn))
   const isQuiet = rate <= QUIET * table.rate
-  const ofOneNode = table.rate * Math.max(1, coresIn(samples[0]!) / absence.cores)
+  const growth = Math.max(1, coresIn(samples[0]!) / absence.cores)
+  // The earlier waves were too much only for a node with less CPU time.
+  if (growth > 1) absence.isRepeated = false
+  const ofOneNode = table.rate * growth
   const isSlower = rate < SLOWER * ofOneNode
   // The first rate says too little if the node had less CPU time then than it has now.
   const isLight = samples.every((loads) => costOf(table, loads) < settingsOf(state.settings).spreadAbove)
