@@ -54,13 +54,13 @@ export class StorePaths {
     if (heartbeats.times.idleMs >= pauseMs) heartbeats.write()
   }
 
-  /** The other node's slow writes are compared with our usual ones, so that times which only vary move no lead. */
+  /** The other node's slow writes are compared with our frequent ones, so times which only vary move no lead. */
   isMuchQuicker(node: string, store: number): boolean {
     const { stores, peers, busy } = this.#options
     const worstMs = peers.get(node)?.latency(store)?.worstMs ?? null
     if (worstMs === null) return false
     const slowMs = busy() >= SATURATED.percent ? SATURATED.ms : GIVE_WAY.ms
-    return stores.heartbeats(store).times.usualMs >= Math.max(slowMs, GIVE_WAY.factor * worstMs)
+    return stores.heartbeats(store).times.frequentMs >= Math.max(slowMs, GIVE_WAY.factor * worstMs)
   }
 
   isSlower(node: string, store: number): boolean {

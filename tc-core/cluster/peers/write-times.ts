@@ -53,6 +53,15 @@ export class WriteTimes {
     return slowest(this.latest.slice(-9), 5)
   }
 
+  /**
+   * The same, or twelve of all writes took this long, and one of those is recent. Nine writes alone can hide a path
+   * that stalls every other write for a long while.
+   */
+  get frequentMs(): number {
+    const { latest } = this
+    return Math.max(this.usualMs, Math.min(slowest(latest, 12), slowest(latest.slice(-9), 1)))
+  }
+
   /** All writes but one took at most this long. */
   get worstMs(): number {
     return slowest(this.latest, 2)
