@@ -145,6 +145,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   clockWrong: ({ cluster, random }) => {
     const slot = random.pick(cluster.nodes)
     const hours = random.pick([-5, -1, 1, 5])
+    // Before 0.9, a process whose clock was set back ran its timers at half speed until it was restarted.
+    if (cluster.releaseOf(slot.name)) return { text: `the clock of ${slot.name} stays right` }
     const { machine } = slot
     machine.correct(hours * 3_600_000)
     return {
