@@ -76,3 +76,8 @@ export async function firstKeyOf(log: SlotOptions, keys: Keys): Promise<string |
   const values = await readAll(log, names)
   return names.find((_, i) => values[i])
 }
+
+/** The id of a store follows from its cluster log, so the text names where that begins. */
+export function lostId(keys: Keys, id: string): string {
+  return `it no longer has the id ${id} in the log that begins at ${keys.entry(1)}`
+}

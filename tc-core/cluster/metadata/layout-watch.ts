@@ -5,7 +5,9 @@ import type { Logger } from '../../base/logger.ts'
 import { type Clock, every } from '../../base/runtime.ts'
 import type { StoreFailure } from '../../base/store-failure.ts'
 import { reportLoss } from '../../replication/anchor.ts'
+import { lostId } from '../../replication/gaps.ts'
 import type { Journal } from '../../replication/journal.ts'
+import { Keys } from '../../replication/keys.ts'
 import { Abandoned } from '../../replication/slot.ts'
 import type { Storage, StorageError } from '../../storage/common/port.ts'
 import { type Grown, SEVERAL_STORES } from './bootstrap.ts'
@@ -81,13 +83,13 @@ export class LayoutWatch {
   }
 
   async #poll(reading: Promise<void>): Promise<boolean> {
-    const { storeId, storage, adopt, logger } = this.#options
+    const { storeId, cluster, storage, adopt, logger } = this.#options
     const log = this.#log
     try {
       await reading
       const isOther = storeId !== '' && log.storeId !== storeId
       if (isOther && (log.version > 0 || storage.linearizableReads))
-        reportLoss(this.#options, `it no longer has the id ${storeId}`)
+        reportLoss(this.#options, lostId(new Keys(cluster, 'meta'), storeId))
       if (isOther) return false
       // The logs of the added fragments are elsewhere, and would look empty here.
       if (log.state.stores.count > 1) throw new Error(SEVERAL_STORES)

@@ -25,11 +25,15 @@ export interface Seen {
   readonly ends: Record<number, number>
 }
 
+function isIntact({ copied, ends }: Seen): boolean {
+  return [copied, ...Object.entries(ends).flat()].every((number) => /^\d+$/.test(String(number)))
+}
+
 /** Rejects with StorageError. */
 export async function readSeen(lane: Lane, keys: Keys): Promise<Seen> {
   const note = await lane.get(keys.seen)
   // A damaged note proves nothing, and is soon written again.
-  return parseNote<Seen>(note, ({ copied, ends }) => copied >= 0 && typeof ends === 'object') ?? { copied: 0, ends: {} }
+  return parseNote<Seen>(note, isIntact) ?? { copied: 0, ends: {} }
 }
 
 export interface WitnessOptions {
