@@ -61,6 +61,8 @@ export class Exchange implements Handler {
   #isErrorSent = false
   /** Both the handler and an error handler answer, so a successful status may hide the rollback. */
   #isRace = false
+  /** The handler has sent its body after the error, so that body may leave under the error handler's status. */
+  #hasLateBody = false
   /** Set by the proxy, from its request until it has the answer. */
   awaitsUpstream = false
   isRunning = true
@@ -93,6 +95,7 @@ export class Exchange implements Handler {
     transaction.commit = () => {
       // The handler learns the outcome from this call, and answers itself.
       if (transaction.isLauncher) stopListening()
+      if (this.#isOvertaken && !transaction.isEnded) void transaction.rollback(this.#failure?.cause)
       return commit.call(transaction).catch(async (error: Error) => {
         this.#commitError = toHttp(error)
         await this.#restoreSession()
@@ -123,10 +126,15 @@ export class Exchange implements Handler {
       }
       const wasSent = this.#wasSent
       this.#wasSent = true
-      const isFirstError = args[0] instanceof Error && !this.#isErrorSent && !this.#isAbandoned
+      // A handler can throw any value.
+      const isError = args[0] instanceof Error || (this.#failure !== undefined && args[0] === this.#failure.cause)
+      const isFirstError = isError && !this.#isErrorSent && !this.#isAbandoned
       // Our onError hook is not enough: Fastify skips it if an earlier one fails.
       if (args[0] instanceof Error) this.#failByReply(args[0], wasSent)
-      else this.#noteRace()
+      else if (this.#isOvertaken) {
+        this.#isRace = true
+        this.#hasLateBody ||= this.#isInside
+      }
       try {
         this.#checkpoint.beforeHooks()
         if (this.#error) return this.#transactions.outside(() => send.apply(reply, args))
@@ -241,8 +249,19 @@ export class Exchange implements Handler {
     this.fail(cause)
   }
 
+  /** An error has been sent, and the calling code is the handler, or work that the handler has left behind. */
+  get #isOvertaken(): boolean {
+    if (!this.#isErrorSent || answering.getStore() === this) return false
+    return this.isRunning || this.#isInside
+  }
+
+  /** False for a callback that has lost its context, which may also be one of an error handler. */
+  get #isInside(): boolean {
+    return this.#transactions.current() === this.transaction
+  }
+
   #noteRace(): void {
-    if (this.#isErrorSent && this.isRunning && answering.getStore() !== this) this.#isRace = true
+    if (this.#isOvertaken) this.#isRace = true
   }
 
   /** Fastify sends what an async handler returns, even while an earlier response waits for the commit. This keeps it from doing so. */
@@ -317,7 +336,7 @@ export class Exchange implements Handler {
     const error = (await this.#decide(head.status)) ?? thrown
     if (error) {
       discard(body)
-      return this.#answerWith(error, done)
+      return this.#answerWith(error, () => this.#failSend(error, done))
     }
     this.#phase = 'decided'
     if (reply.raw.headersSent) return discard(body)
@@ -329,6 +348,17 @@ export class Exchange implements Handler {
       done(null, body)
     } catch (failure) {
       done(failure as Error)
+    }
+  }
+
+  #failSend(error: HttpError, done: Done): void {
+    try {
+      done(error)
+    } catch {
+      // Fastify throws if its last error handler has already sent a thrown value that is no Error.
+      const body = this.#errorInsteadOf(undefined)
+      this.#correctHead()
+      done(null, body)
     }
   }
 
@@ -405,7 +435,7 @@ export class Exchange implements Handler {
     } catch (error) {
       // The route's own failure stands for a rollback, but not for one that is stuck.
       const isTold = !transaction.isLauncher || hasCode(error, 'SEATA_ROLLED_BACK') || error === this.#commitError
-      const claimsSuccess = this.#isRace && status < 400
+      const claimsSuccess = this.#hasLateBody || (this.#isRace && status < 400)
       return failure && isTold && !claimsSuccess ? undefined : toHttp(error as Error)
     }
   }

@@ -343,6 +343,41 @@ export const DECISION_CASES: Record<string, Case> = {
     ({ app }) => app.addHook('onSend', () => turns())
   ),
 
+  'work that a failed handler has left behind does not overtake a slow error handler': answers(
+    (_request, reply) =>
+      Promise.race([turns().then(() => void reply.send('success')), Promise.reject(new Error('late'))]),
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler(() => new Promise(() => {}))
+  ),
+
+  'a thrown value that is no Error can be replaced by the error of the transaction': answers(
+    (_request, reply) => Promise.race([turns().then(() => void reply.code(201)), Promise.reject('late')]),
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    ({ app }) => app.addHook('onSend', () => turns().then(() => turns()))
+  ),
+
+  'a late success does not leave under the status of the error handler': answers(
+    (_request, reply) => reply.send(new Error('a deadline of the app')).send('success'),
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler((_error, _request, reply) => new Promise(() => void reply.code(500)))
+  ),
+
+  async 'a handler cannot commit while an error waits in a hook'(t, server) {
+    const service = await createService(t, server)
+    service.app.addHook('onSend', () => turns())
+    route(service, ({ transaction }, reply) => {
+      reply.send(new Error('a deadline of the app'))
+      return transaction.commit()
+    })
+    t.deepEqual([(await post(service)).status, await service.fate()], [500, 'rolled back'])
+  },
+
   'a slow error handler may answer a sent error with 200': answers(
     (_request, reply) => reply.send(new Error('failed')),
     200,
