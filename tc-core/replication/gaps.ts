@@ -70,9 +70,12 @@ export function missingRecord(key: string, witness: string): SeataError {
   return new SeataError('SEATA_RECORD_CORRUPT', [key, `it is missing, although the later ${witness} exists`])
 }
 
+/** A log that was ever used has one of these. */
+export const firstKeysOf = (keys: Keys): string[] => [keys.entry(1), keys.manifest(1), keys.hint]
+
 /** Some key of a fragment's log; undefined if the log was never used. */
 export async function firstKeyOf(log: SlotOptions, keys: Keys): Promise<string | undefined> {
-  const names = [keys.entry(1), keys.manifest(1), keys.hint]
+  const names = firstKeysOf(keys)
   const values = await readAll(log, names)
   return names.find((_, i) => values[i])
 }

@@ -10,11 +10,11 @@ import { Protocol, UnsupportedProtocol } from '../../link/protocol.ts'
 import { generationOf, isWanted, storeIdOf, withGeneration } from '../../link/store-id.ts'
 import { type Anchor, explainMissing, recordAnchor, writeAnchored } from '../../replication/anchor.ts'
 import type { LogAccess } from '../../replication/context.ts'
-import { firstKeyOf, keysBeyond, missingRecord, proveGap } from '../../replication/gaps.ts'
+import { firstKeysOf, keysBeyond, missingRecord, proveGap } from '../../replication/gaps.ts'
 import { Keys } from '../../replication/keys.ts'
 import { confirmRecords } from '../../replication/late-writes.ts'
 import { decodeRecord, encodeRecord, type Header, RecordKind } from '../../replication/record.ts'
-import { Abandoned, retry } from '../../replication/slot.ts'
+import { Abandoned, readAll, retry } from '../../replication/slot.ts'
 import { isExpected } from '../../storage/common/port.ts'
 import { CHECKPOINT_FORMAT, decodeCheckpoint, digestOf, encodeCheckpoint, loadCheckpoint } from './checkpoint.ts'
 import {
@@ -182,18 +182,28 @@ export class ClusterLog {
    * all transactions and locks.
    */
   async refuseOldLogs(): Promise<void> {
+    if (this.#index > 0) return
+    const fragment = new Keys(this.#options.cluster, 0)
+    const witness = await this.#findKey(fragment, firstKeysOf(fragment))
+    // Another process may just have founded the cluster.
+    const first = this.#keys.entry(1)
+    if (witness && !(await this.#findKey(this.#keys, [first]))) throw missingRecord(first, witness)
+  }
+
+  /** The first of a log's keys that exists now. A stale read could show a used store as empty, or a key that is lost. */
+  async #findKey(keys: Keys, names: readonly string[]): Promise<string | undefined> {
     const options = this.#options
-    const witness = this.#index === 0 && (await firstKeyOf(options, new Keys(options.cluster, 0)))
-    if (!witness) return
-    // Another process may just have founded the cluster. A read that shows a value written after that is not stale.
-    const [probe, mark] = [this.#keys.probe(options.node), Buffer.from(`${options.writer}:${++this.#probes}`)]
-    await retry(options, () => options.lane.set(probe, mark))
+    const firstIn = (values: readonly (Buffer | null)[]) => names.find((_, i) => values[i])
+    if (options.storage?.linearizableReads) return firstIn(await readAll(options, names))
+    // A read that shows a value written just now is not stale.
+    const [probe, mark] = [keys.probe(options.node), Buffer.from(`${options.writer}:${++this.#probes}`)]
     for (; !options.abandoned(); await options.sleep(LAG_PAUSE_MS)) {
-      const [seen, first] = await retry(options, () => options.lane.getMany([probe, this.#keys.entry(1)]))
-      if (!first && !seen?.equals(mark)) continue
+      // In each round, because a process of the same name may have replaced it.
+      await retry(options, () => options.lane.set(probe, mark))
+      const [seen, ...values] = await retry(options, () => options.lane.getMany([probe, ...names]))
+      if (!seen?.equals(mark)) continue
       await retry(options, () => options.lane.delete([probe]))
-      if (first) return
-      throw missingRecord(this.#keys.entry(1), witness)
+      return firstIn(values)
     }
     throw new Abandoned()
   }
