@@ -61,7 +61,7 @@ export const MAX_CALLS_PER_RESOURCE = 512
  * retried, it gets them only while they succeed (core/model/probation.ts).
  */
 export const MAX_CALLS_IN_LINE = 10_000
-/** Nor does it get any while so many callers wait in the queue, so that these leave some of `maxWaiting` to others. */
+/** Nor does it get any while so many callers wait long in the queue, because these take `maxWaiting` from others. */
 export function maxCallersInLine({ maxWaiting }: Pick<Limits, 'maxWaiting'>): number {
   return Math.max(MAX_CALLS_PER_RESOURCE, 0.8 * maxWaiting)
 }

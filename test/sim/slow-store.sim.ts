@@ -5,7 +5,7 @@ import test from 'ava'
 import { StorePaths } from '../../tc-core/cluster/leadership/store-paths.ts'
 import { StoreHeartbeat } from '../../tc-core/cluster/peers/store-heartbeat.ts'
 import { WriteTimes } from '../../tc-core/cluster/peers/write-times.ts'
-import { longUnless } from '../support/long-test.ts'
+import { longTest, longUnless } from '../support/long-test.ts'
 import { runs } from '../support/runs.ts'
 import { type Random, random } from '../tc-core/core/random.ts'
 import { Steady } from './steady.ts'
@@ -80,6 +80,18 @@ for (const [name, delay] of Object.entries(DELAYS)) {
     for (const seed of SEEDS) t.deepEqual(await slowForAll(seed, delay), [], `seed ${seed}`)
   })
 }
+
+longTest('a lead does not move to and fro if two of five calls of a node take 80 ms', async (t) => {
+  const { steady, chance, terms } = await loaded(2)
+  const moves = () =>
+    terms()
+      .split(',')
+      .reduce((sum, term) => sum + Number(term), 0)
+  const before = moves()
+  steady.kv.lateMs = ({ host }) => (host === steady.cluster.nodes[0]!.host && chance.below(5) < 2 ? 80 : 0)
+  await steady.advance(180_000)
+  t.true(moves() - before <= 4, `${moves() - before} moves`)
+})
 
 const PLANTED_BUGS = [
   {

@@ -60,7 +60,9 @@ export class StorePaths {
     const worstMs = peers.get(node)?.latency(store)?.worstMs ?? null
     if (worstMs === null) return false
     const slowMs = busy() >= SATURATED.percent ? SATURATED.ms : GIVE_WAY.ms
-    return stores.heartbeats(store).times.frequentMs >= Math.max(slowMs, GIVE_WAY.factor * worstMs)
+    const { meanMs, frequentMs } = stores.heartbeats(store).times
+    // With a lower mean, the lead would soon come back.
+    return (meanMs ?? 0) >= GIVE_WAY.ms && frequentMs >= Math.max(slowMs, GIVE_WAY.factor * worstMs)
   }
 
   isSlower(node: string, store: number): boolean {

@@ -26,7 +26,8 @@ export interface Seen {
 }
 
 function isIntact({ copied, ends }: Seen): boolean {
-  return [copied, ...Object.entries(ends).flat()].every((number) => /^\d+$/.test(String(number)))
+  const hasFragments = typeof ends === 'object' && Object.keys(ends).every((fragment) => /^\d+$/.test(fragment))
+  return hasFragments && [copied, ...Object.values(ends)].every((index) => Number.isSafeInteger(index) && index >= 0)
 }
 
 /** Rejects with StorageError. */

@@ -85,8 +85,9 @@ for (const hasSpans of [true, false])
       t.false((await late).ok)
       store.mend()
       await eventually(async () => (await trace()).state === 'rolled-back')
-      const stalled = (await trace()).cause.text
-      t.log(stalled)
-      if (isMostOfIt) t.regex(stalled, /coordinator|store|leader/)
+      // The span of the stalled registration may end after the rollback.
+      const blamesUs = async () => /coordinator|store|leader/.test((await trace()).cause.text)
+      if (isMostOfIt) await eventually(blamesUs, 'the blame for the store')
+      t.log((await trace()).cause.text)
     }
   )
