@@ -27,11 +27,11 @@ async function started(t: ExecutionContext) {
   return { etcd, cluster, gatewayPort: port, httpPort }
 }
 
-test.serial('nodes are killed, paused and stopped under load, and nothing is lost', async (t) => {
+test.serial('nodes fail in several ways under load, and nothing is lost', async (t) => {
   const etcd = await EtcdServers.start()
   t.teardown(() => etcd.stop())
   const signals = ['SIGKILL', 'SIGSTOP', 'SIGTERM', 'SIGSTOP'] as const
-  await judged(t, new Cluster(t, etcd.url), signals.slice(0, runs(3, 4)))
+  await judged(t, new Cluster(t, etcd.url), signals.slice(0, runs(2, 4)))
 })
 
 longTest('the leader of etcd is killed under load, and no request fails', async (t) => {

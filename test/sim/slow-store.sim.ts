@@ -10,7 +10,7 @@ import { runs } from '../support/runs.ts'
 import { type Random, random } from '../tc-core/core/random.ts'
 import { Steady } from './steady.ts'
 
-const SEEDS = Array.from({ length: runs(2, 20) }, (_, i) => i + 1)
+const SEEDS = Array.from({ length: runs(1, 20) }, (_, i) => i + 1)
 type Delay = (chance: Random) => number
 
 async function loaded(seed: number) {

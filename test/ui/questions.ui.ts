@@ -1,6 +1,6 @@
 // The ten questions of an operator at 3 a.m., each answered in at most three steps by the pages in a real browser, and by the commands. Real processes: a
 // node was killed, a member of etcd is frozen, an RM is dead, a row is dirty, and a batch job blocks the clients of the other gateway.
-// SCREENSHOTS=1 also takes the pictures of docs/guides/operate/on-call.md, and SCREENSHOTS=FOLDER those of all pages in both languages.
+// With LONG_TESTS=1, SCREENSHOTS=1 also takes the pictures of docs/guides/operate/on-call.md, and SCREENSHOTS=FOLDER those of all pages in both languages.
 
 import { join } from 'node:path'
 import test from 'ava'
@@ -13,6 +13,7 @@ import { runCommand } from '../support/command.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
+import { longTest } from '../support/long-test.ts'
 import { closeBrowser, open, picture } from './browser.ts'
 
 test.after.always(closeBrowser)
@@ -126,7 +127,7 @@ async function pictureAll(page: Page, url: string, places: Readonly<Record<strin
   }
 }
 
-test.serial('ten questions at 3 a.m.', async (t) => {
+longTest('ten questions at 3 a.m.', async (t) => {
   const etcd = await EtcdServers.start()
   t.teardown(() => etcd.stop())
   const cluster = new Cluster(t, etcd.url, ['--fragments', '3'])

@@ -7,7 +7,7 @@ import { Load } from '../e2e/load.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
-import { runs } from '../support/runs.ts'
+import { IS_LONG, runs } from '../support/runs.ts'
 import { checkout, TESTED } from './released.ts'
 
 const CALLERS = 16
@@ -16,7 +16,7 @@ const TRANSACTIONS = runs(100, 300)
 const NODES = ['n1', 'n2', 'n3'] as const
 
 for (const commit of TESTED) {
-  test(`a cluster of ${commit} is upgraded process by process under load, and back, judged from outside`, async (t) => {
+  test(`a cluster of ${commit} is upgraded process by process under load${IS_LONG ? ', and back' : ''}, judged from outside`, async (t) => {
     const etcd = await EtcdServers.start(1)
     t.teardown(() => etcd.stop())
     // Small snapshots: each version has to read what the other one saved. With a key, each also has to prove to the other that it knows it.
@@ -36,7 +36,7 @@ for (const commit of TESTED) {
     await more(`with ${commit} alone`)
     // A connection that is always busy loses a few answers with its gateway: its client asks again at the next one.
     let lostWithGateways = 0
-    for (const version of [undefined, released]) {
+    for (const version of [undefined, released].slice(0, runs(1, 2))) {
       cluster.checkout = version
       const words = version ? `back to ${commit}` : 'to this version'
       for (const name of NODES) {

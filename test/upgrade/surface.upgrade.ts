@@ -1,7 +1,9 @@
 // What scripts, probes and dashboards see of a released version is there in this one: commands, exit codes, lines, routes, fields and metrics.
+
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { flagOf, OPTIONS, variableOf } from '../../plugin/config/options/options.ts'
+import { longTest } from '../support/long-test.ts'
 import { silentServer } from '../support/ports.ts'
 import { checkout, TESTED } from './released.ts'
 import { type Surface, Version } from './surface.ts'
@@ -46,7 +48,7 @@ for (const commit of TESTED) {
   const folder = checkout(commit)
   const both = (t: ExecutionContext) => [new Version(t, folder), new Version(t, root)] as const
 
-  test(`every command of ${commit}, how it ends, and what it prints`, async (t) => {
+  longTest(`every command of ${commit}, how it ends, and what it prints`, async (t) => {
     const [theirs, ours] = both(t)
     const { stdout } = await theirs.run(['--help'])
     const commands = [...stdout.matchAll(/^fastify-seata (\S+)/gm)].map(([, command]) => command!)

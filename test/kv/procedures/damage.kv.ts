@@ -59,7 +59,7 @@ async function damage(t: ExecutionContext, kv: string, peer: Peer): Promise<stri
 }
 
 for (const [name, create] of Object.entries(STORES))
-  longUnless(['SQLite', 'etcd'].includes(name))(`${name}: a gap is refused, accepted and reconciled`, async (t) => {
+  longUnless(name === 'etcd')(`${name}: a gap is refused, accepted and reconciled`, async (t) => {
     const kv = await create(t)
     const peers = new Peers(t, kv)
     const xid = await damage(t, kv, await peers.start())

@@ -8,14 +8,15 @@ import { HARMS, KINDS } from './kinds.ts'
 
 const FIRST_SEED = Number(process.env.SEED ?? 1)
 
-/** The quick run tries both restarts only for the keys on which the state depends. */
+/** The quick run tries one restart for each harm, and only two harms for the keys on which nothing depends. */
 function* casesOf(kind: string): Generator<Case> {
   const { costs } = KINDS[kind]!
   let seed = FIRST_SEED + 101 * Object.keys(KINDS).indexOf(kind)
   for (let round = 0; round < runs(1, costs === 'nothing' ? 2 : 10); round++, seed++)
     for (const [n, harm] of HARMS.entries())
       for (const [m, restart] of (['rolling', 'all'] as const).entries())
-        if (IS_LONG || costs === 'repair' || n % 2 === m) yield { seed: seed++, kind, harm, restart }
+        if (IS_LONG || (n % 2 === m && (costs !== 'nothing' || harm === 'delete' || harm === 'flip')))
+          yield { seed: seed++, kind, harm, restart }
 }
 
 for (const kind of Object.keys(KINDS))
