@@ -57,10 +57,12 @@ export class Server {
   readonly #ending = new Set<Connection>()
   #failures = 0
   #readyAt = 0
-  #wasReady = false
+  /** It was ready once, or has been found while another server was worth waiting for. */
+  #isAwaited: boolean
   #isClosed = false
 
-  constructor(address: Address, owner: ServerOwner) {
+  constructor(address: Address, owner: ServerOwner, isAwaited = false) {
+    this.#isAwaited = isAwaited
     this.name = formatAddress(address)
     this.address = address
     this.#owner = owner
@@ -69,7 +71,7 @@ export class Server {
 
   /** The address may be that of a load balancer which has not noticed yet that its server is lost. */
   get mayFailOver(): boolean {
-    return this.#wasReady && !REFUSALS.includes((this.failure as NodeJS.ErrnoException | undefined)?.code)
+    return this.#isAwaited && !REFUSALS.includes((this.failure as NodeJS.ErrnoException | undefined)?.code)
   }
 
   #connect(): void {
@@ -136,7 +138,7 @@ export class Server {
     this.mayRollBackOldestFirst = this.version === V2_0_0 || version.endsWith(OLDEST_FIRST)
     this.failure = undefined
     this.#readyAt = runtime.steady()
-    this.#wasReady = true
+    this.#isAwaited = true
     settings.log.info({ server: this.name, role: role.name }, 'registered at the coordinator')
     this.#owner.changed()
   }

@@ -85,7 +85,9 @@ export class Servers implements ServerOwner {
     if (this.#isClosed) return
     const before = new Map(this.#servers.map((server) => [server.name, server]))
     const wanted = new Map(addresses.map((address) => [formatAddress(address), address]))
-    this.#servers = [...wanted].map(([name, address]) => before.get(name) ?? new Server(address, this))
+    // Requests that wait for a failover must not fail just when discovery names the successor.
+    const isAwaited = this.#servers.some((server) => server.mayFailOver)
+    this.#servers = [...wanted].map(([name, address]) => before.get(name) ?? new Server(address, this, isAwaited))
     for (const [name, server] of before) if (!wanted.has(name)) this.#retire(server)
     const next = leader && this.#servers.find(({ name }) => name === formatAddress(leader))
     if (next && next !== this.#leader) next.avoidedUntil = 0

@@ -6,7 +6,7 @@ import { parseAddress } from '../../../../tc-core/base/address.ts'
 import { connectingInProcess } from '../../../../tc-core/base/in-process.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import type { TestContext } from '../../../support/context.ts'
-import { eventually } from '../../../support/eventually.ts'
+import { eventually, turns } from '../../../support/eventually.ts'
 import { declareResource, startClient } from '../../../support/node-client.ts'
 import { silentServer } from '../../../support/ports.ts'
 import { type ScriptedServer, startScripted } from '../scripted-server.ts'
@@ -96,4 +96,24 @@ test('useless answers keep the known servers, and the other members are asked wh
   b!.isUp = true
   await begin
   t.deepEqual([a!.names.length, b!.names.length], [2, 2])
+})
+
+test('a begin that has waited at a lost server also waits for the connection to its successor', async (t) => {
+  const [a, b] = await Promise.all([0, 1].map(() => startScripted(t, runtime)))
+  const { url, publish } = await startRegistry(t)
+  publish([node(a!, 'LEADER')])
+  let now = 0
+  const options = { registry: { raft: [url], group: 'blue' }, connectTimeout: undefined }
+  const { api } = await startClient(t, undefined, options, { runtime: { ...runtime, steady: () => now } })
+  a!.script.GlobalBegin = () => 'silence'
+  const ordered = t.notThrowsAsync(api.transaction({}, () => {}))
+  await eventually(() => a!.names.length === 1)
+  now = 6_000
+  b!.crash()
+  await publish([node(b!, 'LEADER')])()
+  a!.crash()
+  await turns()
+  b!.isUp = true
+  await ordered
+  t.deepEqual(b!.names, ['GlobalBegin', 'GlobalCommit'])
 })
