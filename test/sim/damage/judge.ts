@@ -94,6 +94,8 @@ class Run {
     await site.within(START_MS, () => site.troubles.length === 0)
     // A new leader tidies up after two seconds.
     await site.outside.sleep(3_000)
+    // The simulated store fails single calls by chance, and the pause before their retry is no refusal.
+    await site.within(START_MS, () => !site.troubles.some((text) => text.includes('injected')))
     const troubles = site.troubles.length > 0 ? site.troubles : await this.#checkGroups()
     if (troubles.length === 0) {
       await this.#orders.check(true)
