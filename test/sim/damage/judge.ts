@@ -56,6 +56,8 @@ class Run {
   readonly #case: Case
   readonly #orders: Orders
   readonly #older = new Map<string, Buffer>()
+  /** The key whose loss has begun a roll call. Only the process that noticed the loss knows it, and logs it. */
+  #missed: string | undefined
 
   constructor(given: Case) {
     const { seed, kind, without, trace } = (this.#case = given)
@@ -67,7 +69,10 @@ class Run {
       snapshotRecords
     ))
     site.without = without
-    if (trace) site.trace = (line) => trace(`${site.time.now.toFixed(0)} ${line}`)
+    site.trace = (line) => {
+      this.#missed ??= /is being repaired: (\S+) is missing/.exec(line)?.[1]
+      trace?.(`${site.time.now.toFixed(0)} ${line}`)
+    }
     this.#orders = new Orders(site, draw)
   }
 
@@ -78,6 +83,7 @@ class Run {
     await this.#build()
     const isRolling = this.#case.restart === 'rolling' && site.places.length > 1
     if (!isRolling) await this.#stopAll(this.random.next() < 0.3)
+    const intact = new Map(values)
     const changed = inflict(this.#case.harm, kind, values, this.#older, this.random)
     const last = changed.at(-1)!
     const evidence = new Map([...values].filter(([key]) => seriesOf(key) === seriesOf(last)))
@@ -110,9 +116,11 @@ class Run {
       /has lost data/.test(text) && (site.flavor === 'redis' ? behind < TAIL_RECORDS : isLog && behind === 0)
     if (kind.costs === 'nothing' || (kind.costs === 'repair' && isRolling && !looksOlder))
       throw new Breach(`the servers refuse without need: ${text}`)
-    if (!/(\{sim:\w+}:|key store-).*(accept-loss|restart all peers|damage.md)/.test(text))
+    const isRollCall = changed.includes(this.#missed ?? '') && /waiting for peer:.*accept-loss/.test(text)
+    if (!isRollCall && !/(\{sim:\w+}:|key store-).*(accept-loss|restart all peers|damage.md)/.test(text))
       throw new Breach(`no key or no way out: ${text}`)
-    if (/:[esc]:/.test(last) && changed.some((key) => values.get(key) !== evidence.get(key)))
+    const isPutBack = (key: string) => isRollCall && values.get(key)?.equals(intact.get(key)!)
+    if (/:[esc]:/.test(last) && changed.some((key) => values.get(key) !== evidence.get(key) && !isPutBack(key)))
       throw new Breach('the evidence is overwritten')
     await this.#takeWayOut(text, changed)
     return 'refused'
@@ -209,7 +217,8 @@ class Run {
       () => 'nothing',
       ({ message }) => message
     )
-    if (!/\{sim:/.test(refusal)) throw new Breach(`backup says: ${refusal}`)
+    const namesAbsentPeer = this.#missed !== undefined && /writes of peer:.* may be missing/.test(refusal)
+    if (!namesAbsentPeer && !/\{sim:/.test(refusal)) throw new Breach(`backup says: ${refusal}`)
     const agree = async ({ harmed }: Loss) => {
       for (const { xid, told } of harmed) {
         const order = this.#orders.all.find((one) => one.xid === xid)
