@@ -111,7 +111,7 @@ export class Exchange implements Handler {
     const { send, code, header, callNotFound, hijack, then } = reply
     reply.header = (name: string, value: unknown) => (this.#isLate ? reply : header.call(reply, name, value))
     reply.code = reply.status = (status: number) => {
-      this.#noteRace()
+      if (this.#isOvertaken) this.#isRace = true
       return code.call(reply, status)
     }
     const undoTimeout = watchTimeout(reply)
@@ -133,7 +133,8 @@ export class Exchange implements Handler {
       if (args[0] instanceof Error) this.#failByReply(args[0], wasSent)
       else if (this.#isOvertaken) {
         this.#isRace = true
-        this.#hasLateBody ||= this.#isInside
+        // Once the decision has begun, a further body is dropped.
+        this.#hasLateBody ||= this.#phase === 'working' && this.#isInside
       }
       try {
         this.#checkpoint.beforeHooks()
@@ -258,10 +259,6 @@ export class Exchange implements Handler {
   /** False for a callback that has lost its context, which may also be one of an error handler. */
   get #isInside(): boolean {
     return this.#transactions.current() === this.transaction
-  }
-
-  #noteRace(): void {
-    if (this.#isOvertaken) this.#isRace = true
   }
 
   /** Fastify sends what an async handler returns, even while an earlier response waits for the commit. This keeps it from doing so. */

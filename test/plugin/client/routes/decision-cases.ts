@@ -378,6 +378,13 @@ export const DECISION_CASES: Record<string, Case> = {
     t.deepEqual([(await post(service)).status, await service.fate()], [500, 'rolled back'])
   },
 
+  'an error keeps its status if the handler forgets to return after sending it': answers(
+    (_request, reply) => reply.send(Object.assign(new Error('declined'), { statusCode: 402 })).send('success'),
+    402,
+    /declined/,
+    'rolled back'
+  ),
+
   'a slow error handler may answer a sent error with 200': answers(
     (_request, reply) => reply.send(new Error('failed')),
     200,
