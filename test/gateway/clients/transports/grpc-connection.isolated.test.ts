@@ -58,6 +58,19 @@ test("Java's headers in the middle of a large call end the stream, and not the p
   await t.notThrowsAsync(closed)
 })
 
+test('a connection fails once, even if more bad bytes arrive before its socket has closed', (t) => {
+  const socket = new SlowSocket()
+  t.teardown(() => void socket.emit('close'))
+  socket.destroy = () => true
+  const errors: unknown[] = []
+  const owner = { refusal: () => null, accept() {}, used() {}, failed: (error: unknown) => void errors.push(error) }
+  new GrpcConnection(socket as unknown as ByteStream, OPENING, owner)
+  const tooLarge = http2Frame(Http2Type.Data, 1, Buffer.alloc(100_000))
+  socket.emit('data', tooLarge)
+  socket.emit('data', tooLarge)
+  t.is(errors.length, 1)
+})
+
 test.serial('the unread bytes of a paused stream do not keep the packets in which they came', async (t) => {
   const { socket, stream } = await open(t)
   stream.pause()
