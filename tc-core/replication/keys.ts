@@ -43,7 +43,7 @@ export class Keys {
     return `${this.prefix}:alive`
   }
 
-  /** Only beside the cluster log: a value by which a node recognizes a read that is up to date. */
+  /** A value by which a node recognizes a read that is up to date. */
   probe(node: string): string {
     return `${this.prefix}:probe:${node}`
   }

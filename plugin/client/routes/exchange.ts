@@ -1,6 +1,5 @@
 // One request in a transaction: holds its response back until the transaction is decided, and decides once.
 
-import { AsyncLocalStorage } from 'node:async_hooks'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
 import { orStatus, withReason } from '../common/reasons.ts'
@@ -10,6 +9,7 @@ import { inviteRetry, isPermanent, isTemporary } from './busy.ts'
 import { Checkpoint } from './checkpoint.ts'
 import { type AnswerOptions, readBody, type UpstreamAnswer } from './commit-if.ts'
 import { isHandlerTimeout, watchTimeout } from './handler-timeout.ts'
+import { Race } from './race.ts'
 import { setReport } from './report.ts'
 import {
   checkSendable,
@@ -28,8 +28,6 @@ import {
 
 type Done = (error: Error | null, payload?: unknown) => void
 
-/** Tells an error handler from a handler that is still running, and has the same reply. */
-const answering = new AsyncLocalStorage<Exchange>()
 const END_EVENTS: readonly unknown[] = ['finish', 'error', 'close']
 
 export interface ExchangeOptions extends AnswerOptions {
@@ -43,6 +41,7 @@ export class Exchange implements Handler {
   readonly #transactions: Transactions
   readonly #options: ExchangeOptions
   readonly #checkpoint: Checkpoint
+  readonly #race: Race
   #phase: 'working' | 'deciding' | 'decided' = 'working'
   #wasSent = false
   /** The handler returns or awaits its reply, so it answers in some other way. */
@@ -57,12 +56,6 @@ export class Exchange implements Handler {
   #commitError: HttpError | undefined
   /** An error handler may answer 200, so the status does not show every failure. */
   #failure: { readonly cause: unknown } | undefined
-  /** An error has been sent, so only the error handler and its hooks should still use the reply. */
-  #isErrorSent = false
-  /** Both the handler and an error handler answer, so a successful status may hide the rollback. */
-  #isRace = false
-  /** The handler has sent its body after the error, so that body may leave under the error handler's status. */
-  #hasLateBody = false
   /** Set by the proxy, from its request until it has the answer. */
   awaitsUpstream = false
   isRunning = true
@@ -84,6 +77,7 @@ export class Exchange implements Handler {
     this.#transactions = transactions
     this.#options = options
     this.#checkpoint = new Checkpoint(reply)
+    this.#race = new Race(this, transaction, transactions)
     // Otherwise the caller could choose whether commitIf gets a compressed body.
     if (options.commitIf) delete reply.request.raw.headers['accept-encoding']
     this.#watchReply()
@@ -95,7 +89,8 @@ export class Exchange implements Handler {
     transaction.commit = () => {
       // The handler learns the outcome from this call, and answers itself.
       if (transaction.isLauncher) stopListening()
-      if (this.#isOvertaken && !transaction.isEnded) void transaction.rollback(this.#failure?.cause)
+      if ((this.#race.isAfterError || this.#race.isAfterRefusal) && !transaction.isEnded)
+        void transaction.rollback(this.#failure?.cause ?? withReason(new Error('the route answered with an error')))
       return commit.call(transaction).catch(async (error: Error) => {
         this.#commitError = toHttp(error)
         await this.#restoreSession()
@@ -108,10 +103,12 @@ export class Exchange implements Handler {
   #watchReply(): void {
     const { transaction } = this
     const reply = this.#reply
+    const race = this.#race
     const { send, code, header, callNotFound, hijack, then } = reply
     reply.header = (name: string, value: unknown) => (this.#isLate ? reply : header.call(reply, name, value))
     reply.code = reply.status = (status: number) => {
-      if (this.#isOvertaken) this.#isRace = true
+      if (status < 400 && race.isAfterRefusal) return reply
+      race.noteStatus(status)
       return code.call(reply, status)
     }
     const undoTimeout = watchTimeout(reply)
@@ -128,22 +125,19 @@ export class Exchange implements Handler {
       this.#wasSent = true
       // A handler can throw any value.
       const isError = args[0] instanceof Error || (this.#failure !== undefined && args[0] === this.#failure.cause)
-      const isFirstError = isError && !this.#isErrorSent && !this.#isAbandoned
+      const isFirstFailure = isError ? !race.isErrorSent : !wasSent && reply.statusCode >= 400
       // Our onError hook is not enough: Fastify skips it if an earlier one fails.
       if (args[0] instanceof Error) this.#failByReply(args[0], wasSent)
-      else if (this.#isOvertaken) {
-        this.#isRace = true
-        // Once the decision has begun, a further body is dropped.
-        this.#hasLateBody ||= this.#phase === 'working' && this.#isInside
-      }
+      else race.noteBody(this.#phase === 'working')
       try {
         this.#checkpoint.beforeHooks()
         if (this.#error) return this.#transactions.outside(() => send.apply(reply, args))
         // A callback may answer from the context of another request, and hooks and streams would inherit that.
         const sendInside = () => transaction.enter(() => send.apply(reply, args))
-        if (!isFirstError) return sendInside()
-        this.#isErrorSent = true
-        return answering.run(this, sendInside)
+        if (!isFirstFailure || this.#isAbandoned) return sendInside()
+        if (isError) race.isErrorSent = true
+        else race.isRefusalSent = true
+        return race.answer(sendInside)
       } catch (error) {
         // Fastify throws while onError hooks run. A handler cannot know that we have answered for it, so this must not crash its callback.
         if (this.#isAbandoned && (error as FastifyError).code === 'FST_ERR_SEND_INSIDE_ONERR') return reply
@@ -234,7 +228,7 @@ export class Exchange implements Handler {
 
   /** The request has failed, and the calling code can no longer answer it. */
   get isGivenUp(): boolean {
-    const isReplaced = this.#isAbandoned && answering.getStore() !== this
+    const isReplaced = this.#isAbandoned && !this.#race.isAnswering
     const isOver = isReplaced || this.#phase === 'deciding' || this.#reply.sent
     if (isOver && this.#failure) return true
     return (isOver || isCallerGone(this.#reply)) && this.transaction.signal.aborted
@@ -246,19 +240,8 @@ export class Exchange implements Handler {
   }
 
   #failByReply(cause: Error, wasSent: boolean): void {
-    if (wasSent && !this.#failure) this.#isRace = true
+    if (wasSent && !this.#failure) this.#race.hasBegun = true
     this.fail(cause)
-  }
-
-  /** An error has been sent, and the calling code is the handler, or work that the handler has left behind. */
-  get #isOvertaken(): boolean {
-    if (!this.#isErrorSent || answering.getStore() === this) return false
-    return this.isRunning || this.#isInside
-  }
-
-  /** False for a callback that has lost its context, which may also be one of an error handler. */
-  get #isInside(): boolean {
-    return this.#transactions.current() === this.transaction
   }
 
   /** Fastify sends what an async handler returns, even while an earlier response waits for the commit. This keeps it from doing so. */
@@ -314,13 +297,14 @@ export class Exchange implements Handler {
     }
     const body = unpack(reply, payload)
     if (this.#phase === 'decided') {
-      const sent = this.#isLate ? answering.run(this, () => this.#errorInsteadOf(body)) : body
-      answering.run(this, () => this.#correctHead())
+      const sent = this.#isLate ? this.#race.answer(() => this.#errorInsteadOf(body)) : body
+      this.#race.answer(() => this.#correctHead())
       done(null, sent)
       return
     }
     const head = headOf(reply)
     checkSendable(head, body)
+    this.#race.noteWinner()
     this.#phase = 'deciding'
     hold(body)
     void this.#decideAndSend(head, body, done)
@@ -388,7 +372,7 @@ export class Exchange implements Handler {
     // An error handler need not set a status.
     this.#checkpoint.restore(error.statusCode)
     this.#error = error
-    this.#transactions.outside(() => answering.run(this, send, error))
+    this.#transactions.outside(() => this.#race.answer(() => send(error)))
   }
 
   async #restoreSession(): Promise<void> {
@@ -398,7 +382,7 @@ export class Exchange implements Handler {
 
   /** The calling code is a handler whose request has been given to the error handler. */
   get #isLate(): boolean {
-    return this.#isAbandoned && this.#error !== undefined && answering.getStore() !== this
+    return (this.#isAbandoned || this.#race.hasBegun) && this.#error !== undefined && !this.#race.isAnswering
   }
 
   #errorInsteadOf(body: unknown): string {
@@ -432,8 +416,7 @@ export class Exchange implements Handler {
     } catch (error) {
       // The route's own failure stands for a rollback, but not for one that is stuck.
       const isTold = !transaction.isLauncher || hasCode(error, 'SEATA_ROLLED_BACK') || error === this.#commitError
-      const claimsSuccess = this.#hasLateBody || (this.#isRace && status < 400)
-      return failure && isTold && !claimsSuccess ? undefined : toHttp(error as Error)
+      return failure && isTold && !this.#race.claimsSuccess(status) ? undefined : toHttp(error as Error)
     }
   }
 
@@ -452,7 +435,7 @@ export class Exchange implements Handler {
       const isStuck = hasCode(this.#error ?? this.#commitError, 'SEATA_NEEDS_OPERATOR')
       if (statusCode === 503 && (outcome !== 'rolledBack' || isStuck)) this.#reply.code(500)
       // The handler still runs, and may set a status of its own.
-      if (statusCode < 400 && (this.#isAbandoned || (this.#isRace && this.#error)))
+      if (statusCode < 400 && (this.#isAbandoned || (this.#race.hasBegun && this.#error)))
         this.#reply.code(this.#error?.statusCode ?? 503)
       if (this.#reply.statusCode === 503) inviteRetry(this.#reply)
     } else if ((statusCode < 400 && this.#failure) || (statusCode < 500 && isRollbackOnly)) {

@@ -8,25 +8,25 @@ import type { ExecutionContext } from 'ava'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { TcpProxy } from '../../../e2e/proxy.ts'
 import { eventually, turns } from '../../../support/eventually.ts'
-import { createService, type Fate, HOUR_MS, type Service, TRANSACTIONAL } from './service.ts'
+import { createService, type Fate, type Service, TRANSACTIONAL } from './service.ts'
 
 export type Case = (t: ExecutionContext, server: string) => Promise<void>
 type Handler = (request: FastifyRequest, reply: FastifyReply, service: Service) => unknown
 
 /** A route that adds a branch and then goes on with `handler`. */
-function route(service: Service, handler: Handler): void {
+export function route(service: Service, handler: Handler): void {
   service.app.post('/', TRANSACTIONAL, async (request, reply) => {
     await service.work()
     return handler(request, reply, service)
   })
 }
 
-const post = async (service: Service) => fetch(await service.listen(), { method: 'POST', redirect: 'manual' })
+export const post = async (service: Service) => fetch(await service.listen(), { method: 'POST', redirect: 'manual' })
 const fail = () => {
   throw new Error('failed')
 }
 
-function answers(
+export function answers(
   handler: Handler,
   status: number,
   body: RegExp,
@@ -279,119 +279,6 @@ export const DECISION_CASES: Record<string, Case> = {
     reply.send('success')
     fail()
   }),
-
-  async 'a handlerTimeout during a slow commit does not change the success'(t, server) {
-    const network = await TcpProxy.start(t, server)
-    const service = await createService(t, network.address)
-    const reached = Promise.withResolvers<FastifyRequest>()
-    service.app.get('/', { ...TRANSACTIONAL, handlerTimeout: HOUR_MS }, async (request, reply) => {
-      await service.work()
-      network.cut('all')
-      reached.resolve(request)
-      return reply.code(201).send('success')
-    })
-    const response = fetch(await service.listen())
-    const request = await reached.promise
-    // Fastify takes no clock, so its timer is run by hand.
-    const timer = Object.getOwnPropertySymbols(request).find(({ description }) => /timeoutTimer/i.test(description!))
-    Reflect.get(request, timer!)._onTimeout()
-    t.true(request.signal.aborted)
-    await turns()
-    network.mend()
-    const { status, headers } = await response
-    t.deepEqual([status, headers.get('content-type')], [201, 'text/plain; charset=utf-8'])
-    t.is(await (await response).text(), 'success')
-    t.is(await service.fate(), 'committed')
-  },
-
-  async 'an error that is sent while commitIf is asked replaces the success'(t, server) {
-    const service = await createService(t, server)
-    let sendError = () => {}
-    const commitIf = async () => {
-      sendError()
-      return true
-    }
-    service.app.post('/', { config: { transaction: { commitIf } } }, async (_request, reply) => {
-      await service.work()
-      sendError = () => void reply.send(new Error('a deadline of the app'))
-      return 'success'
-    })
-    t.deepEqual([(await post(service)).status, await service.fate()], [503, 'rolled back'])
-  },
-
-  async 'a success that waits in a hook does not overtake a slow error handler'(t, server) {
-    const service = await createService(t, server)
-    service.app.addHook('onSend', () => turns())
-    service.app.setErrorHandler(() => new Promise(() => {}))
-    route(service, (_request, reply) => reply.send('success').send(new Error('a deadline of the app')))
-    t.deepEqual([(await post(service)).status, await service.fate()], [503, 'rolled back'])
-  },
-
-  'a handler that answers after an error does not overtake a slow error handler': answers(
-    (_request, reply) => reply.send(new Error('a deadline of the app')).send('success'),
-    503,
-    /SEATA_ROLLED_BACK/,
-    'rolled back',
-    ({ app }) => app.setErrorHandler(() => new Promise(() => {}))
-  ),
-
-  'a handler cannot give its status to an error that waits in a hook': answers(
-    (_request, reply) => void reply.send(new Error('a deadline of the app')).status(201),
-    503,
-    /SEATA_ROLLED_BACK/,
-    'rolled back',
-    ({ app }) => app.addHook('onSend', () => turns())
-  ),
-
-  'work that a failed handler has left behind does not overtake a slow error handler': answers(
-    (_request, reply) =>
-      Promise.race([turns().then(() => void reply.send('success')), Promise.reject(new Error('late'))]),
-    503,
-    /SEATA_ROLLED_BACK/,
-    'rolled back',
-    ({ app }) => app.setErrorHandler(() => new Promise(() => {}))
-  ),
-
-  'a thrown value that is no Error can be replaced by the error of the transaction': answers(
-    (_request, reply) => Promise.race([turns().then(() => void reply.code(201)), Promise.reject('late')]),
-    503,
-    /SEATA_ROLLED_BACK/,
-    'rolled back',
-    ({ app }) => app.addHook('onSend', () => turns().then(() => turns()))
-  ),
-
-  'a late success does not leave under the status of the error handler': answers(
-    (_request, reply) => reply.send(new Error('a deadline of the app')).send('success'),
-    503,
-    /SEATA_ROLLED_BACK/,
-    'rolled back',
-    ({ app }) => app.setErrorHandler((_error, _request, reply) => new Promise(() => void reply.code(500)))
-  ),
-
-  async 'a handler cannot commit while an error waits in a hook'(t, server) {
-    const service = await createService(t, server)
-    service.app.addHook('onSend', () => turns())
-    route(service, ({ transaction }, reply) => {
-      reply.send(new Error('a deadline of the app'))
-      return transaction.commit()
-    })
-    t.deepEqual([(await post(service)).status, await service.fate()], [500, 'rolled back'])
-  },
-
-  'an error keeps its status if the handler forgets to return after sending it': answers(
-    (_request, reply) => reply.send(Object.assign(new Error('declined'), { statusCode: 402 })).send('success'),
-    402,
-    /declined/,
-    'rolled back'
-  ),
-
-  'a slow error handler may answer a sent error with 200': answers(
-    (_request, reply) => reply.send(new Error('failed')),
-    200,
-    /^sorry$/,
-    'rolled back',
-    ({ app }) => app.setErrorHandler((_error, _request, reply) => turns().then(() => reply.code(200).send('sorry')))
-  ),
 
   async 'the loggers that an app has set keep working, with the XID where they can take it'(t, server) {
     const service = await createService(t, server)

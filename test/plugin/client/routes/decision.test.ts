@@ -6,11 +6,13 @@ import { eventually } from '../../../support/eventually.ts'
 import { DECISION_CASES } from './decision-cases.ts'
 import { LATE_CASES } from './late-cases.ts'
 import { PROXY_CASES } from './proxy-cases.ts'
+import { RACE_CASES } from './race-cases.ts'
 import { createService, sharedCoordinator, TRANSACTIONAL } from './service.ts'
 
 const server = sharedCoordinator()
 
-for (const [title, run] of Object.entries({ ...DECISION_CASES, ...LATE_CASES })) test(title, (t) => run(t, server()))
+for (const [title, run] of Object.entries({ ...DECISION_CASES, ...LATE_CASES, ...RACE_CASES }))
+  test(title, (t) => run(t, server()))
 for (const [title, run] of Object.entries(PROXY_CASES)) test(`proxy: ${title}`, (t) => run(t, server()))
 
 test('a commit that the coordinator refuses is 503, with the XID', async (t) => {

@@ -1,0 +1,199 @@
+// A request is answered twice, as after handlerTimeout or a forgotten `return`. The caller must learn the real outcome.
+import { AsyncResource } from 'node:async_hooks'
+import type { FastifyRequest } from 'fastify'
+import { TcpProxy } from '../../../e2e/proxy.ts'
+import { turns } from '../../../support/eventually.ts'
+import { answers, type Case, post, route } from './decision-cases.ts'
+import { createService, HOUR_MS, type Service, TRANSACTIONAL } from './service.ts'
+
+const declined = () => Object.assign(new Error('declined'), { statusCode: 402 })
+const addSlowHook = ({ app }: Service) => app.addHook('onSend', () => turns())
+
+export const RACE_CASES: Record<string, Case> = {
+  async 'a handlerTimeout during a slow commit does not change the success'(t, server) {
+    const network = await TcpProxy.start(t, server)
+    const service = await createService(t, network.address)
+    const reached = Promise.withResolvers<FastifyRequest>()
+    service.app.get('/', { ...TRANSACTIONAL, handlerTimeout: HOUR_MS }, async (request, reply) => {
+      await service.work()
+      network.cut('all')
+      reached.resolve(request)
+      return reply.code(201).send('success')
+    })
+    const response = fetch(await service.listen())
+    const request = await reached.promise
+    // Fastify takes no clock, so its timer is run by hand.
+    const timer = Object.getOwnPropertySymbols(request).find(({ description }) => /timeoutTimer/i.test(description!))
+    Reflect.get(request, timer!)._onTimeout()
+    t.true(request.signal.aborted)
+    await turns()
+    network.mend()
+    const { status, headers } = await response
+    t.deepEqual([status, headers.get('content-type')], [201, 'text/plain; charset=utf-8'])
+    t.is(await (await response).text(), 'success')
+    t.is(await service.fate(), 'committed')
+  },
+
+  async 'an error that is sent while commitIf is asked replaces the success'(t, server) {
+    const service = await createService(t, server)
+    let sendError = () => {}
+    const commitIf = async () => {
+      sendError()
+      return true
+    }
+    service.app.post('/', { config: { transaction: { commitIf } } }, async (_request, reply) => {
+      await service.work()
+      sendError = () => void reply.send(new Error('a deadline of the app'))
+      return 'success'
+    })
+    t.deepEqual([(await post(service)).status, await service.fate()], [503, 'rolled back'])
+  },
+
+  async 'a success that waits in a hook does not overtake a slow error handler'(t, server) {
+    const service = await createService(t, server)
+    service.app.addHook('onSend', () => turns())
+    service.app.setErrorHandler(() => new Promise(() => {}))
+    route(service, (_request, reply) => reply.send('success').send(new Error('a deadline of the app')))
+    t.deepEqual([(await post(service)).status, await service.fate()], [503, 'rolled back'])
+  },
+
+  'a handler that answers after an error does not overtake a slow error handler': answers(
+    (_request, reply) => reply.send(new Error('a deadline of the app')).send('success'),
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler(() => new Promise(() => {}))
+  ),
+
+  'a handler cannot give its status to an error that waits in a hook': answers(
+    (_request, reply) => void reply.send(new Error('a deadline of the app')).status(201),
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    addSlowHook
+  ),
+
+  'work that a failed handler has left behind does not overtake a slow error handler': answers(
+    (_request, reply) =>
+      Promise.race([turns().then(() => void reply.send('success')), Promise.reject(new Error('late'))]),
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler(() => new Promise(() => {}))
+  ),
+
+  'a thrown value that is no Error can be replaced by the error of the transaction': answers(
+    (_request, reply) => Promise.race([turns().then(() => void reply.code(201)), Promise.reject('late')]),
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    ({ app }) => app.addHook('onSend', () => turns().then(() => turns()))
+  ),
+
+  'a late success does not leave under the status of the error handler': answers(
+    (_request, reply) => reply.send(new Error('a deadline of the app')).send('success'),
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler((_error, _request, reply) => new Promise(() => void reply.code(500)))
+  ),
+
+  async 'a handler cannot commit while an error waits in a hook'(t, server) {
+    const service = await createService(t, server)
+    service.app.addHook('onSend', () => turns())
+    route(service, ({ transaction }, reply) => {
+      reply.send(new Error('a deadline of the app'))
+      return transaction.commit()
+    })
+    t.deepEqual([(await post(service)).status, await service.fate()], [500, 'rolled back'])
+  },
+
+  'an error keeps its status if the handler forgets to return after sending it': answers(
+    (_request, reply) => reply.send(declined()).send('success'),
+    402,
+    /declined/,
+    'rolled back'
+  ),
+
+  'a slow error handler may answer a sent error with 200': answers(
+    (_request, reply) => reply.send(new Error('failed')),
+    200,
+    /^sorry$/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler((_error, _request, reply) => turns().then(() => reply.code(200).send('sorry')))
+  ),
+
+  'an error that waits in a hook keeps its status if the late body is dropped': answers(
+    (_request, reply) => reply.send(declined()).send('success'),
+    402,
+    /declined/,
+    'rolled back',
+    addSlowHook
+  ),
+
+  'a refusal that waits in a hook is not turned into a success by a later status': answers(
+    (_request, reply) => reply.code(402).send('declined').code(201).send('success'),
+    402,
+    /^declined$/,
+    'rolled back',
+    addSlowHook
+  ),
+
+  'a handler cannot commit while its refusal waits in a hook': answers(
+    ({ transaction }, reply) => {
+      reply.code(402).send('declined')
+      return transaction.commit()
+    },
+    402,
+    /^declined$/,
+    'rolled back',
+    addSlowHook
+  ),
+
+  'a slow hook may turn a refusal into a success': answers(
+    (_request, reply) => reply.code(404).send('none'),
+    200,
+    /^none$/,
+    'committed',
+    ({ app }) => app.addHook('onSend', (_request, reply) => turns().then(() => void reply.code(200)))
+  ),
+
+  'work that is left behind in a nested transaction does not overtake a slow error handler': answers(
+    (_request, reply, { app }) => {
+      const work = app.seata.transaction({}, () => turns().then(() => void reply.send('success')))
+      return Promise.race([work, Promise.reject(declined())])
+    },
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler(() => new Promise(() => {}))
+  ),
+
+  async 'an error handler may answer from a callback of a connection that the handler has opened'(t, server) {
+    const service = await createService(t, server)
+    let connection: AsyncResource
+    service.app.setErrorHandler((_error, _request, reply) => {
+      setImmediate(() => connection.runInAsyncScope(() => reply.code(402).send('declined')))
+    })
+    route(service, () => {
+      connection = new AsyncResource('connection')
+      throw declined()
+    })
+    t.deepEqual([(await post(service)).status, await service.fate()], [402, 'rolled back'])
+  },
+
+  async 'a late body does not leave in place of the error of the transaction'(t, server) {
+    const service = await createService(t, server)
+    const replaced = Promise.withResolvers<void>()
+    // Without it, Fastify would send the second error past all hooks.
+    service.app.setErrorHandler((_error, _request, reply) => void reply.code(402).send('declined'))
+    service.app.addHook('onSend', (_request, _reply, body) => {
+      if (body === 'success') return replaced.promise
+      return `${body}`.includes('SEATA_ROLLED_BACK') ? new Promise(() => replaced.resolve()) : turns()
+    })
+    route(service, (_request, reply) => reply.send(declined()).code(201).send('success'))
+    const response = await post(service)
+    t.deepEqual([response.status, await service.fate()], [503, 'rolled back'])
+    t.regex(await response.text(), /SEATA_ROLLED_BACK/)
+  }
+}
