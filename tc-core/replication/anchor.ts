@@ -28,6 +28,9 @@ interface Cover {
   readonly index: number
 }
 
+/** A read has missed an anchor. That is no trouble as long as no request waits for it. */
+class MaybeStale extends StorageError {}
+
 export function recordAnchor(keys: Keys, header: Header): Anchor {
   return { key: keys.entry(header.index), prefix: encodeHeader(header), trimmedAt: header.index }
 }
@@ -80,8 +83,10 @@ export async function isNextTaken(log: LogContext): Promise<boolean> {
   const [next, found] = await retry(log, () => log.lane.getMany(names))
   if (!anchor || isExpected(anchor, found)) return next !== null
   log.journal?.doubt()
-  if (!log.storage?.linearizableReads) return next !== null
-  const cover = await explainMissing(log, anchor)
+  // A store with a primary settles the doubt there. In any other, a restart before the next append would hide a loss.
+  if (!log.storage?.linearizableReads && (next !== null || log.storage?.primary)) return next !== null
+  const onTrouble = (error: StorageError | null) => log.onTrouble(error instanceof MaybeStale ? null : error)
+  const cover = await explainMissing({ ...log, onTrouble }, anchor)
   return next !== null || (cover !== null && cover.index > anchor.trimmedAt)
 }
 
@@ -122,7 +127,7 @@ export async function explainMissing(
       const isCurrent = (isOrphan && !anchor.confirmed) || (probe && values[0]?.equals(probe.bytes))
       if (!isCurrent && !log.storage?.linearizableReads) {
         misses++
-        throw new StorageError(`${anchor.key} was confirmed, and cannot be read: the store is behind, or has lost it`)
+        throw new MaybeStale(`${anchor.key} was confirmed, and cannot be read: the store is behind, or has lost it`)
       }
       // If the operator accepts the loss, a new log grows toward this index, and would take the value for its own.
       if (isOrphan) await lane.delete([own.key])

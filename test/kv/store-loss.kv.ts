@@ -3,7 +3,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { backup, DatabaseSync } from 'node:sqlite'
-import type { ExecutionContext } from 'ava'
+import test, { type ExecutionContext } from 'ava'
 import { createClient } from 'redis'
 import { SeataClient } from '../client/client.ts'
 import { temporaryDirectory } from '../support/directory.ts'
@@ -101,6 +101,11 @@ const MODES: Record<string, (t: ExecutionContext, kv: string) => Promise<{ port:
   }
 }
 
+async function untilLossIsReported(httpPort: number): Promise<void> {
+  const health = async () => (await fetch(`http://127.0.0.1:${httpPort}/health`)).text()
+  await eventually(async () => /the store has lost data/.test(await health()), 'the reason')
+}
+
 const CASES = [
   ['Redis gets a FLUSHALL', 'workers'],
   ['Redis restarts without its append-only file', 'a single process'],
@@ -123,7 +128,18 @@ for (const [loss, mode] of CASES) {
     await eventually(begins, 'a later begin')
     await store.lose()
     t.false(await begins())
-    const health = async () => (await fetch(`http://127.0.0.1:${httpPort}/health`)).text()
-    await eventually(async () => /the store has lost data/.test(await health()), 'the reason')
+    await untilLossIsReported(httpPort)
   })
 }
+
+test('a replica of Redis takes over under an idle process', async (t) => {
+  const store = await STORES['a replica of Redis takes over']!(t)
+  const { port, httpPort } = await MODES['a single process']!(t, store.url)
+  const client = await SeataClient.connect({ port })
+  t.teardown(() => client.close())
+  await client.registerTM()
+  await store.keep!()
+  await eventually(async () => (await client.begin('order', 900_000)).resultCode === 1, 'a begin')
+  await store.lose()
+  await t.notThrowsAsync(untilLossIsReported(httpPort))
+})

@@ -33,6 +33,8 @@ export interface Case {
 export type Verdict = 'served' | 'refused' | 'no evidence'
 
 const START_MS = 8_000
+/** The time that the page of guarantees gives a running process to miss the end of a log. */
+const NOTICE_MS = 2_000
 const GATEWAYS = 4
 /** On Redis, a hole among so many last records can be what late writes have left of a loss: see late-writes.ts. */
 const TAIL_RECORDS = 6
@@ -93,9 +95,10 @@ class Run {
     const isLog = /:e:/.test(last)
     const isHidden =
       behind === 0 || (site.flavor === 'redis' && behind < (numberIn(last) - numberIn(changed[0]!) + 1) / 10)
-    if (isLog && !values.has(last) && isHidden && (!isRolling || /groups/.test(last))) return 'no evidence'
+    const isEndLost = isLog && !values.has(last) && isHidden
+    if (isEndLost && (!isRolling || /groups/.test(last))) return 'no evidence'
 
-    if (isRolling) await this.#roll()
+    if (isRolling) await this.#roll(isEndLost ? NOTICE_MS : 0)
     else for (const place of site.places) await site.start(place)
     await site.within(START_MS, () => site.troubles.length === 0)
     // A new leader tidies up after two seconds.
@@ -111,18 +114,22 @@ class Run {
     }
     await Promise.race([this.#orders.check(false), site.outside.sleep(1_000)])
     const text = troubles.join('; ')
+    // Nobody knows what a peer had written last if that peer has ended before the repair.
+    const isRollCall =
+      (isEndLost || changed.includes(this.#missed ?? '')) &&
+      /(waiting for peer:|peer:\w+ was stopped before the repair).*accept-loss/.test(text)
     // A store without its newest writes may have been restored on purpose.
     const looksOlder =
-      /has lost data/.test(text) && (site.flavor === 'redis' ? behind < TAIL_RECORDS : isLog && behind === 0)
+      (isRollCall || /has lost data/.test(text)) &&
+      (site.flavor === 'redis' ? behind < TAIL_RECORDS : isLog && behind === 0)
     if (kind.costs === 'nothing' || (kind.costs === 'repair' && isRolling && !looksOlder))
       throw new Breach(`the servers refuse without need: ${text}`)
-    const isRollCall = changed.includes(this.#missed ?? '') && /waiting for peer:.*accept-loss/.test(text)
     if (!isRollCall && !/(\{sim:\w+}:|key store-).*(accept-loss|restart all peers|damage.md)/.test(text))
       throw new Breach(`no key or no way out: ${text}`)
     const isPutBack = (key: string) => isRollCall && values.get(key)?.equals(intact.get(key)!)
     if (/:[esc]:/.test(last) && changed.some((key) => values.get(key) !== evidence.get(key) && !isPutBack(key)))
       throw new Breach('the evidence is overwritten')
-    await this.#takeWayOut(text, changed)
+    await this.#takeWayOut(text, changed, isRollCall)
     return 'refused'
   }
 
@@ -161,12 +168,13 @@ class Run {
     await this.site.outside.sleep(100)
   }
 
-  async #roll(): Promise<void> {
+  async #roll(pauseMs: number): Promise<void> {
     const { site, random } = this
     for (const place of random.next() < 0.5 ? site.places : site.places.toReversed()) {
       await site.stop(place, random.next() < 0.5)
       await site.start(place)
       if (!(await site.within(START_MS, () => site.isReady(place)))) return
+      if (pauseMs > 0) await site.outside.sleep(pauseMs)
     }
   }
 
@@ -196,10 +204,10 @@ class Run {
     }
   }
 
-  async #takeWayOut(advice: string, changed: readonly string[]): Promise<void> {
+  async #takeWayOut(advice: string, changed: readonly string[], isRollCall: boolean): Promise<void> {
     const { values } = this.site.kv
     await this.#stopAll(false)
-    if (/accept-loss/.test(advice)) await this.#acceptLoss()
+    if (/accept-loss/.test(advice)) await this.#acceptLoss(isRollCall || this.#missed !== undefined)
     // The message has the value that the key must get.
     else if (/store-(id|owner)/.test(advice)) for (const key of changed) values.set(key, this.#older.get(key)!)
     await this.#startAll()
@@ -212,12 +220,12 @@ class Run {
     await this.#backUp()
   }
 
-  async #acceptLoss(): Promise<void> {
+  async #acceptLoss(isRollCall: boolean): Promise<void> {
     const refusal = await this.#backUp().then(
       () => 'nothing',
       ({ message }) => message
     )
-    const namesAbsentPeer = this.#missed !== undefined && /writes of peer:.* may be missing/.test(refusal)
+    const namesAbsentPeer = isRollCall && /writes of peer:.* may be missing|peer:\w+ was stopped before/.test(refusal)
     if (!namesAbsentPeer && !/\{sim:/.test(refusal)) throw new Breach(`backup says: ${refusal}`)
     const agree = async ({ harmed }: Loss) => {
       for (const { xid, told } of harmed) {

@@ -74,6 +74,8 @@ export class Orders {
       if (!decision && (await ask({ type: 21, xid: '', ...lockOf(row) }))?.lockable)
         throw new Breach(`another state is served: the row ${row} of ${xid} is free`)
     }
+    // Only a few requests can wait for the client to reconnect, and those of an earlier check may still be among them.
+    if (mustAnswer) await checkOne(this.all[0]!)
     await Promise.all(this.all.map(checkOne))
   }
 }

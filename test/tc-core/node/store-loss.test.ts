@@ -41,6 +41,19 @@ for (const linearizableReads of [true, false]) {
   }
 }
 
+for (const linearizableReads of [true, false])
+  test(`an idle process notices a loss, and notes it in the store; linearizable reads: ${linearizableReads}`, async (t) => {
+    const cluster = new VirtualCluster({ fragments: 1 })
+    const { node, client } = await cluster.single({ storage: { ...openMemory(cluster.data), linearizableReads } })
+    const restore = cluster.backUp()
+    await client.begin()
+    restore()
+    await cluster.advance(2_000)
+    t.false(node.health.ok)
+    t.regex(node.health.fragments[0]!.trouble!, LOST)
+    t.true(cluster.data.values.has('{test:meta}:halt'))
+  })
+
 test('a status is not answered from records that the store has lost', async (t) => {
   const cluster = new VirtualCluster({ fragments: 1 })
   const { client } = await cluster.single()

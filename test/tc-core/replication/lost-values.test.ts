@@ -38,6 +38,17 @@ test('safety rule 6: if reads may be stale, a reader only waits while its last r
   t.true(await isNextTaken(log))
 })
 
+test('safety rule 6: an idle leader takes stale reads neither for a loss nor for a failure', async (t) => {
+  const { data, log } = await following(false)
+  const before = new Map(data.values)
+  const read = log.lane.getMany.bind(log.lane)
+  let staleReads = 30
+  log.lane.getMany = async (names) => (staleReads-- > 0 ? names.map(() => null) : read(names))
+  log.onTrouble = (error) => void t.is(error, null)
+  t.false(await isNextTaken(log))
+  t.deepEqual([log.losses, data.values], [[], before])
+})
+
 test('safety rule 6: a claim proves a loss even if reads may be stale, and takes no stale read for one', async (t) => {
   for (const isBehind of [false, true]) {
     const { data, last, log } = await following(false)
