@@ -83,9 +83,11 @@ export async function isNextTaken(log: LogContext): Promise<boolean> {
   const [next, found] = await retry(log, () => log.lane.getMany(names))
   if (!anchor || isExpected(anchor, found)) return next !== null
   log.journal?.doubt()
-  // A store with a primary settles the doubt there. In any other, a restart before the next append would hide a loss.
+  // A restart before the next append would hide a loss. A store with a primary is left to its repair, or to a witness.
   if (!log.storage?.linearizableReads && (next !== null || log.storage?.primary)) return next !== null
-  const onTrouble = (error: StorageError | null) => log.onTrouble(error instanceof MaybeStale ? null : error)
+  const onTrouble = (error: StorageError | null) => {
+    if (!(error instanceof MaybeStale)) log.onTrouble(error)
+  }
   const cover = await explainMissing({ ...log, onTrouble }, anchor)
   return next !== null || (cover !== null && cover.index > anchor.trimmedAt)
 }
@@ -108,7 +110,8 @@ export async function explainMissing(
   const explained = await retry(log, async () => {
     // If the store can be repaired, the next call waits for that.
     log.journal?.doubt()
-    if (misses >= READS_BEFORE_PROBE) probe ??= await writeProbe(log, anchor)
+    // The probe is written again and again, because a further failover can take it too.
+    if (misses > 0 && misses % READS_BEFORE_PROBE === 0) probe = await writeProbe(log, anchor)
     while (cover.index < anchor.trimmedAt) {
       const k = cover.k + 1
       // The manifest is read last, because it is written before anything is trimmed.

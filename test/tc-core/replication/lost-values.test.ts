@@ -44,9 +44,22 @@ test('safety rule 6: an idle leader takes stale reads neither for a loss nor for
   const read = log.lane.getMany.bind(log.lane)
   let staleReads = 30
   log.lane.getMany = async (names) => (staleReads-- > 0 ? names.map(() => null) : read(names))
-  log.onTrouble = (error) => void t.is(error, null)
+  const reports: unknown[] = []
+  log.onTrouble = (error) => void (staleReads >= 0 && reports.push(error))
   t.false(await isNextTaken(log))
   t.deepEqual([log.losses, data.values], [[], before])
+  t.deepEqual(reports, [null], 'further reports would clear the trouble of a failing append')
+})
+
+test('safety rule 6: an idle leader proves a loss even if a second failover takes its probe', async (t) => {
+  const { data, last, log } = await following(false)
+  data.values.delete(keys.entry(last))
+  const set = log.lane.set.bind(log.lane)
+  log.lane.set = async () => void (log.lane.set = set)
+  let rounds = 0
+  log.abandoned = () => log.losses.length > 0 || ++rounds > 50
+  await t.throwsAsync(isNextTaken(log), GIVES_UP)
+  t.deepEqual(log.losses, [keys.entry(last)])
 })
 
 test('safety rule 6: a claim proves a loss even if reads may be stale, and takes no stale read for one', async (t) => {
