@@ -24,8 +24,13 @@ export interface Answer {
 /** A damaged call may have been open, and nobody knows for whom it waited. So it stays open until an operator ends it. */
 export function callIn(note: Buffer | null | undefined, keys: Keys): Call | null {
   if (!note) return null
-  const isIntact = ({ id, round, names, at }: Call) =>
-    typeof id === 'string' && round >= 0 && Array.isArray(names) && at >= 0
+  // `isOver` is the only flag of this format, so any other one is that flag with a damaged name.
+  const isIntact = ({ id, round, names, at, isOver: _, ...others }: Call) =>
+    typeof id === 'string' &&
+    round >= 0 &&
+    Array.isArray(names) &&
+    at >= 0 &&
+    !Object.values<unknown>(others).includes(true)
   return (
     parseNote(note, isIntact) ?? {
       id: 'damaged',

@@ -127,7 +127,13 @@ class Run {
     if (!isRollCall && !/(\{sim:\w+}:|key store-).*(accept-loss|restart all peers|damage.md)/.test(text))
       throw new Breach(`no key or no way out: ${text}`)
     const isPutBack = (key: string) => isRollCall && values.get(key)?.equals(intact.get(key)!)
-    if (/:[esc]:/.test(last) && changed.some((key) => values.get(key) !== evidence.get(key) && !isPutBack(key)))
+    // A node that joins cannot tell the lost end of the cluster log from a free index. The running ones report the fork.
+    const isReportedFork = isEndLost && /meta}:e:\d+ is another value/.test(text)
+    if (
+      /:[esc]:/.test(last) &&
+      !isReportedFork &&
+      changed.some((key) => values.get(key) !== evidence.get(key) && !isPutBack(key))
+    )
       throw new Breach('the evidence is overwritten')
     await this.#takeWayOut(text, changed, isRollCall)
     return 'refused'
