@@ -56,6 +56,7 @@ export class Exchange implements Handler {
   #commitError: HttpError | undefined
   /** An error handler may answer 200, so the status does not show every failure. */
   #failure: { readonly cause: unknown } | undefined
+  #undoTimeout: (() => void) | undefined
   /** Set by the proxy, from its request until it has the answer. */
   awaitsUpstream = false
   isRunning = true
@@ -111,10 +112,9 @@ export class Exchange implements Handler {
       race.noteStatus(status)
       return code.call(reply, status)
     }
-    const undoTimeout = watchTimeout(reply)
     reply.send = (...args) => {
       if (this.#phase === 'deciding' && isHandlerTimeout(args[0])) {
-        undoTimeout()
+        this.#undoTimeout?.()
         return reply
       }
       if ((this.#isAbandoned || this.#hasResolvedEarly) && this.#phase === 'deciding') {
@@ -161,7 +161,10 @@ export class Exchange implements Handler {
     }
     reply.callNotFound = () => {
       this.#failByReply(withReason(new Error('the route called the not-found handler'), 'HTTP 404'), this.#wasSent)
-      return callNotFound.call(reply)
+      if (race.isErrorSent || this.#isAbandoned || this.#phase !== 'working') return callNotFound.call(reply)
+      // Fastify runs the preHandler hooks again first, so the handler could overtake the not-found handler.
+      this.#wasSent = race.isErrorSent = true
+      return race.answer(() => callNotFound.call(reply))
     }
     reply.hijack = () => {
       if (transaction.outcome !== 'committed') throw this.#notCommitted('reply.hijack()')
@@ -195,6 +198,7 @@ export class Exchange implements Handler {
     if (raw.readableEnded) return
     const { emit } = raw
     raw.emit = (...args: unknown[]) => transaction.enter(() => Reflect.apply(emit, raw, args))
+    this.#race.watchListeners(raw)
   }
 
   /** `onResponse` hooks listen to these events. They are no part of the work, whatever its outcome. */
@@ -305,9 +309,15 @@ export class Exchange implements Handler {
     const head = headOf(reply)
     checkSendable(head, body)
     this.#race.noteWinner()
-    this.#phase = 'deciding'
+    this.#beginDecision()
     hold(body)
     void this.#decideAndSend(head, body, done)
+  }
+
+  #beginDecision(): void {
+    this.#phase = 'deciding'
+    // Undoing a timeout that fired earlier would make Fastify discard the response to that timeout.
+    this.#undoTimeout = watchTimeout(this.#reply)
   }
 
   async #decideAndSend(head: Head, given: unknown, done: Done): Promise<void> {
@@ -452,7 +462,7 @@ export class Exchange implements Handler {
     queueMicrotask(() => {
       // A listener of the transaction's signal may have answered in the meantime.
       if (this.#wasSent) return
-      this.#phase = 'deciding'
+      this.#beginDecision()
       this.transaction
         .complete()
         .catch((error) => this.#answerWith(toHttp(error), () => this.#reply.send(error)))

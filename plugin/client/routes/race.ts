@@ -1,7 +1,11 @@
 // A response waits in hooks and error handlers. Meanwhile the route's handler has the same reply, and can answer again.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
+import type { EventEmitter } from 'node:events'
 import type { Handler, ManagedTransaction, Transactions } from '../transactions/transaction.ts'
+
+/** An emitter removes a wrapper if it is asked to remove the wrapper's `listener`. */
+type Listener = ((...args: unknown[]) => void) & { listener?: Listener }
 
 /** Tells the code that sends a failure from a handler that is still running. */
 const answering = new AsyncLocalStorage<Race>()
@@ -33,6 +37,16 @@ export class Race {
     return answering.run(this, send)
   }
 
+  /** An error handler may wait for the rest of an upload. Its listener must not then count as the route's handler. */
+  watchListeners(body: EventEmitter): void {
+    const { on } = body
+    body.on = (event: string | symbol, given: Listener) => {
+      if (!this.isAnswering) return on.call(body, event, given)
+      const wrapper = (...args: unknown[]) => this.answer(() => given.apply(body, args))
+      return on.call(body, event, Object.assign(wrapper, { listener: given.listener ?? given }))
+    }
+  }
+
   get isAnswering(): boolean {
     return answering.getStore() === this
   }
@@ -61,7 +75,8 @@ export class Race {
   noteBody(mayLeave: boolean): void {
     if (!this.isAfterError) return
     this.hasBegun = true
-    this.#hasLateBody ||= mayLeave && this.#isInside && !this.#admitsFailure
+    // Once the handler has ended, the body may come from the error handler, through a connection of the handler.
+    this.#hasLateBody ||= mayLeave && this.#handler.isRunning && this.#isInside && !this.#admitsFailure
   }
 
   /** The body of the calling code is the first to have passed all hooks, so any other is dropped. */

@@ -1,5 +1,7 @@
 // A request is answered twice, as after handlerTimeout or a forgotten `return`. The caller must learn the real outcome.
 import { AsyncResource } from 'node:async_hooks'
+import { once } from 'node:events'
+import { request as httpRequest } from 'node:http'
 import type { FastifyRequest } from 'fastify'
 import { TcpProxy } from '../../../e2e/proxy.ts'
 import { turns } from '../../../support/eventually.ts'
@@ -8,6 +10,15 @@ import { createService, HOUR_MS, type Service, TRANSACTIONAL } from './service.t
 
 const declined = () => Object.assign(new Error('declined'), { statusCode: 402 })
 const addSlowHook = ({ app }: Service) => app.addHook('onSend', () => turns())
+const addSlowLogin = ({ app }: Service) => app.addHook('preHandler', () => turns())
+
+/** Fastify takes no clock, so its timer is run by hand. */
+function timeOut(request: FastifyRequest): void {
+  const key = Object.getOwnPropertySymbols(request).find(({ description }) => /timeoutTimer/i.test(description!))
+  const timer = Reflect.get(request, key!)
+  timer._onTimeout()
+  clearTimeout(timer)
+}
 
 export const RACE_CASES: Record<string, Case> = {
   async 'a handlerTimeout during a slow commit does not change the success'(t, server) {
@@ -22,9 +33,7 @@ export const RACE_CASES: Record<string, Case> = {
     })
     const response = fetch(await service.listen())
     const request = await reached.promise
-    // Fastify takes no clock, so its timer is run by hand.
-    const timer = Object.getOwnPropertySymbols(request).find(({ description }) => /timeoutTimer/i.test(description!))
-    Reflect.get(request, timer!)._onTimeout()
+    timeOut(request)
     t.true(request.signal.aborted)
     await turns()
     network.mend()
@@ -33,6 +42,65 @@ export const RACE_CASES: Record<string, Case> = {
     t.is(await (await response).text(), 'success')
     t.is(await service.fate(), 'committed')
   },
+
+  async 'a handlerTimeout during a slow rollback does not change the error'(t, server) {
+    const network = await TcpProxy.start(t, server)
+    const service = await createService(t, network.address)
+    const reached = Promise.withResolvers<FastifyRequest>()
+    service.app.get('/', { ...TRANSACTIONAL, handlerTimeout: HOUR_MS }, async (request, reply) => {
+      await service.work()
+      network.cut('all')
+      reached.resolve(request)
+      return reply.send(declined())
+    })
+    const response = fetch(await service.listen())
+    timeOut(await reached.promise)
+    network.mend()
+    t.deepEqual([(await response).status, await service.fate()], [402, 'rolled back'])
+  },
+
+  async 'the answer to a handlerTimeout leaves although the error handler throws the timeout again'(t, server) {
+    const service = await createService(t, server)
+    const answered = Promise.withResolvers<void>()
+    service.app.setErrorHandler((error) => answered.promise.then(() => Promise.reject(error)))
+    service.app.get('/', { ...TRANSACTIONAL, handlerTimeout: HOUR_MS }, async (request, reply) => {
+      await service.work()
+      timeOut(request)
+      reply.code(504).send('too slow')
+      answered.resolve()
+    })
+    t.deepEqual([(await fetch(await service.listen())).status, await service.fate()], [504, 'rolled back'])
+  },
+
+  'a handler that returns after callNotFound() does not overtake the 404': answers(
+    (_request, reply) => void reply.callNotFound(),
+    404,
+    /not found/,
+    'rolled back',
+    addSlowLogin
+  ),
+
+  'a handler cannot send a success after callNotFound()': answers(
+    (_request, reply) => {
+      reply.callNotFound()
+      return reply.code(201).send('success')
+    },
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    addSlowLogin
+  ),
+
+  'a handler cannot commit after callNotFound()': answers(
+    ({ transaction }, reply) => {
+      reply.callNotFound()
+      return transaction.commit()
+    },
+    404,
+    /not found/,
+    'rolled back',
+    addSlowLogin
+  ),
 
   async 'an error that is sent while commitIf is asked replaces the success'(t, server) {
     const service = await createService(t, server)
@@ -173,13 +241,46 @@ export const RACE_CASES: Record<string, Case> = {
     const service = await createService(t, server)
     let connection: AsyncResource
     service.app.setErrorHandler((_error, _request, reply) => {
-      setImmediate(() => connection.runInAsyncScope(() => reply.code(402).send('declined')))
+      reply.code(402)
+      setImmediate(() => connection.runInAsyncScope(() => reply.send('declined')))
     })
     route(service, () => {
       connection = new AsyncResource('connection')
       throw declined()
     })
     t.deepEqual([(await post(service)).status, await service.fate()], [402, 'rolled back'])
+  },
+
+  async 'an error handler may set its status from such a callback while the handler still runs'(t, server) {
+    const service = await createService(t, server)
+    let connection: AsyncResource
+    service.app.setErrorHandler((_error, _request, reply) => {
+      setImmediate(() => connection.runInAsyncScope(() => reply.code(402).send('declined')))
+    })
+    route(service, (_request, reply) => {
+      connection = new AsyncResource('connection')
+      return reply.send(declined())
+    })
+    t.deepEqual([(await post(service)).status, await service.fate()], [402, 'rolled back'])
+  },
+
+  async 'an error handler may wait for the end of an upload'(t, server) {
+    const service = await createService(t, server)
+    const waits = Promise.withResolvers<void>()
+    service.app.addContentTypeParser('image/png', (_request, _body, done) => done(null))
+    service.app.setErrorHandler((_error, { raw }, reply) => {
+      reply.code(413)
+      const removed = () => t.fail('a removed listener is called')
+      raw.once('end', removed).off('end', removed)
+      raw.once('end', () => reply.send('too large')).resume()
+      waits.resolve()
+    })
+    route(service, (_request, reply) => reply.send(new Error('too large')))
+    const upload = httpRequest(await service.listen(), { method: 'POST', headers: { 'content-type': 'image/png' } })
+    upload.write('a')
+    await waits.promise
+    const [response] = await once(upload.end('b'), 'response')
+    t.deepEqual([response.resume().statusCode, await service.fate()], [413, 'rolled back'])
   },
 
   async 'a late body does not leave in place of the error of the transaction'(t, server) {
