@@ -140,7 +140,8 @@ export class Exchange implements Handler {
         return race.answer(sendInside)
       } catch (error) {
         // Fastify throws while onError hooks run. A handler cannot know that we have answered for it, so this must not crash its callback.
-        if (this.#isAbandoned && (error as FastifyError).code === 'FST_ERR_SEND_INSIDE_ONERR') return reply
+        const isReplaced = this.#isAbandoned || this.#error !== undefined
+        if (isReplaced && (error as FastifyError).code === 'FST_ERR_SEND_INSIDE_ONERR') return reply
         this.#wasSent = wasSent
         throw error
       }

@@ -91,6 +91,26 @@ export const RACE_CASES: Record<string, Case> = {
     addSlowLogin
   ),
 
+  async 'a slow not-found handler does not crash while onError hooks have the error of the transaction'(t, server) {
+    const service = await createService(t, server)
+    const [replaced, sent] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    service.app.addHook('onError', () => {
+      replaced.resolve()
+      return sent.promise
+    })
+    service.app.setNotFoundHandler((_request, reply) => {
+      void replaced.promise.then(() => {
+        t.notThrows(() => void reply.send('none'))
+        sent.resolve()
+      })
+    })
+    route(service, (_request, reply) => {
+      reply.callNotFound()
+      return reply.send('success')
+    })
+    t.deepEqual([(await post(service)).status, await service.fate()], [503, 'rolled back'])
+  },
+
   'a handler cannot commit after callNotFound()': answers(
     ({ transaction }, reply) => {
       reply.callNotFound()
