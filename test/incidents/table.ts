@@ -230,6 +230,7 @@ const OF_PROCESSES: readonly Incident[] = [
   {
     ...LOST,
     title: 'a process is frozen',
+    isLong: true,
     cause: ({ victim: { host } }) => {
       host.pause()
       return () => host.resume()
@@ -360,6 +361,7 @@ const OF_SOURCES: readonly Incident[] = [
   {
     ...HIDDEN,
     title: 'a rollback has failed, and its only node is killed',
+    isLong: true,
     losesLeader: true,
     on: ['cluster'],
     options: { node: { replicas: 1 } },

@@ -272,7 +272,7 @@ longTest('on etcd, a peer that cannot link sends its clients away, and the other
   await isHeldAt(await peers.start())
 })
 
-test.serial('a peer that has created a dropped table again stops when an older one reports the loss', async (t) => {
+longTest('a peer that has created a dropped table again stops when an older one reports the loss', async (t) => {
   const { url } = await database(t, 'MariaDB')
   const peers = new Peers(t, url)
   const older = await peers.start()

@@ -3,6 +3,7 @@
 import test from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
+import { longUnless } from '../support/long-test.ts'
 import { runs } from '../support/runs.ts'
 import { Steady } from './steady.ts'
 
@@ -11,30 +12,33 @@ const HOUR_MS = 3_600_000
 const TIMEOUT_MS = 60_000
 
 for (const ms of [3_000, -3_000, HOUR_MS, -HOUR_MS]) {
-  test(`the clocks of a node and a gateway are corrected by ${ms / 1_000} s: no link breaks, no leader changes, no new request fails`, async (t) => {
-    const steady = new Steady(7, FRAGMENTS)
-    await steady.settled()
-    const pace = runs(20, 2)
-    steady.load(pace)
-    await steady.advance(500)
-    const { nodes, gateways } = steady.cluster
-    const home = steady.leaders
-    const warnings = steady.warnings.length
-    nodes[0]!.machine.correct(ms)
-    gateways[0]!.machine.correct(ms)
-    await steady.advance(200)
-    // When the clock jumps ahead by an hour, open transactions are older than their timeout.
-    const { length: timedOut } = steady.failures
-    t.true(ms === HOUR_MS ? timedOut < 50 : timedOut === 0, `${timedOut} failed at once`)
-    const atOnce = steady.warnings.slice(warnings)
-    const timeouts = ms === HOUR_MS ? atOnce.filter((text) => text.endsWith('is timeout and will be rollback')) : []
-    t.true(timeouts.length <= timedOut, `${timeouts.length} timeouts, but ${timedOut} failures`)
-    await steady.advance(5_000)
-    t.is(steady.failures.length, timedOut)
-    t.deepEqual(steady.leaders, home)
-    t.deepEqual(steady.warnings.slice(warnings), timeouts)
-    t.true(steady.figures(steady.time.now - 1_000, () => true).commits > 600 / pace)
-  })
+  longUnless(Math.abs(ms) === HOUR_MS)(
+    `the clocks of a node and a gateway are corrected by ${ms / 1_000} s: no link breaks, no leader changes, no new request fails`,
+    async (t) => {
+      const steady = new Steady(7, FRAGMENTS)
+      await steady.settled()
+      const pace = runs(20, 2)
+      steady.load(pace)
+      await steady.advance(500)
+      const { nodes, gateways } = steady.cluster
+      const home = steady.leaders
+      const warnings = steady.warnings.length
+      nodes[0]!.machine.correct(ms)
+      gateways[0]!.machine.correct(ms)
+      await steady.advance(200)
+      // When the clock jumps ahead by an hour, open transactions are older than their timeout.
+      const { length: timedOut } = steady.failures
+      t.true(ms === HOUR_MS ? timedOut < 50 : timedOut === 0, `${timedOut} failed at once`)
+      const atOnce = steady.warnings.slice(warnings)
+      const timeouts = ms === HOUR_MS ? atOnce.filter((text) => text.endsWith('is timeout and will be rollback')) : []
+      t.true(timeouts.length <= timedOut, `${timeouts.length} timeouts, but ${timedOut} failures`)
+      await steady.advance(5_000)
+      t.is(steady.failures.length, timedOut)
+      t.deepEqual(steady.leaders, home)
+      t.deepEqual(steady.warnings.slice(warnings), timeouts)
+      t.true(steady.figures(steady.time.now - 1_000, () => true).commits > 600 / pace)
+    }
+  )
 }
 
 test('a transaction that began after the clock of its node was corrected by an hour keeps its full timeout under the next leader', async (t) => {

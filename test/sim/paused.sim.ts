@@ -1,5 +1,6 @@
 // Processes that are paused for longer than all timeouts, such as on a suspended virtual machine, and what they do after they resume.
 import test from 'ava'
+import { longUnless } from '../support/long-test.ts'
 import { firstOrAll, runs } from '../support/runs.ts'
 import { Steady } from './steady.ts'
 
@@ -21,38 +22,45 @@ for (const [ms, seeds] of [
   [3_100, [1, 2]],
   [16_000, [3]]
 ] as const) {
-  test(`a node that was paused for ${ms / 1_000} s gets its own fragments back and no others, and no request fails`, async (t) => {
-    for (const seed of firstOrAll<number>(seeds)) {
-      const { steady, nodes, terms, home, before } = await loaded(seed)
-      const [{ machine, name }] = nodes as [(typeof nodes)[0]]
-      machine.pause()
-      await steady.advance(ms)
-      machine.resume()
-      await steady.advance(4_000)
-      t.deepEqual(steady.leaders, home)
-      // Once to another node, and once back.
-      t.deepEqual(
-        terms(),
-        before.map((term, fragment) => (home[fragment] === name ? term + 2 : term))
-      )
-      t.deepEqual(steady.failures, [])
+  const declare = longUnless(ms === 3_100)
+  declare(
+    `a node that was paused for ${ms / 1_000} s gets its own fragments back and no others, and no request fails`,
+    async (t) => {
+      for (const seed of firstOrAll<number>(seeds)) {
+        const { steady, nodes, terms, home, before } = await loaded(seed)
+        const [{ machine, name }] = nodes as [(typeof nodes)[0]]
+        machine.pause()
+        await steady.advance(ms)
+        machine.resume()
+        await steady.advance(4_000)
+        t.deepEqual(steady.leaders, home)
+        // Once to another node, and once back.
+        t.deepEqual(
+          terms(),
+          before.map((term, fragment) => (home[fragment] === name ? term + 2 : term))
+        )
+        t.deepEqual(steady.failures, [])
+      }
     }
-  })
+  )
 
-  test(`after all nodes and gateways were paused for ${ms / 1_000} s, links and leaders are unchanged`, async (t) => {
-    for (const seed of firstOrAll<number>(seeds)) {
-      const { steady, nodes, gateways, terms, home, before } = await loaded(seed)
-      for (const { machine } of [...nodes, ...gateways]) machine.pause()
-      await steady.advance(ms)
-      for (const { machine } of [...nodes, ...gateways]) machine.resume()
-      await steady.advance(4_000)
-      t.deepEqual([steady.leaders, terms()], [home, before])
-      t.deepEqual(
-        steady.warnings.filter((text) => /link/.test(text)),
-        []
-      )
+  declare(
+    `after all nodes and gateways were paused for ${ms / 1_000} s, links and leaders are unchanged`,
+    async (t) => {
+      for (const seed of firstOrAll<number>(seeds)) {
+        const { steady, nodes, gateways, terms, home, before } = await loaded(seed)
+        for (const { machine } of [...nodes, ...gateways]) machine.pause()
+        await steady.advance(ms)
+        for (const { machine } of [...nodes, ...gateways]) machine.resume()
+        await steady.advance(4_000)
+        t.deepEqual([steady.leaders, terms()], [home, before])
+        t.deepEqual(
+          steady.warnings.filter((text) => /link/.test(text)),
+          []
+        )
+      }
     }
-  })
+  )
 }
 
 test('short pauses of one idle node cause few heartbeats in the store', async (t) => {

@@ -1,6 +1,7 @@
 // How long clients wait when a node is killed, stopped, paused or cut off. This is measured on virtual time, where only the protocol takes time. Nodes
 // that are only slow must keep their fragments.
 import test from 'ava'
+import { longUnless } from '../support/long-test.ts'
 import { firstOrAll, runs } from '../support/runs.ts'
 import { KV_HOST } from './kv.ts'
 import { Steady } from './steady.ts'
@@ -55,21 +56,24 @@ function stop(victim: Loaded['victim']): void {
 }
 
 for (const [title, half, most, fail] of failures) {
-  test(`${title}: no request fails, and the longest wait is at most ${half} ms in half of the runs and at most ${most} ms in all`, async (t) => {
-    const longest: number[] = []
-    for (let seed = 1; seed <= SEEDS; seed++) {
-      const world = await loaded(seed)
-      const at = world.steady.time.now
-      fail(world)
-      await world.steady.advance(WATCHED_MS)
-      t.deepEqual(world.steady.failures, [])
-      longest.push(world.steady.longest(at))
+  longUnless(!/paused|all other hosts|the gateways/.test(title))(
+    `${title}: no request fails, and the longest wait is at most ${half} ms in half of the runs and at most ${most} ms in all`,
+    async (t) => {
+      const longest: number[] = []
+      for (let seed = 1; seed <= SEEDS; seed++) {
+        const world = await loaded(seed)
+        const at = world.steady.time.now
+        fail(world)
+        await world.steady.advance(WATCHED_MS)
+        t.deepEqual(world.steady.failures, [])
+        longest.push(world.steady.longest(at))
+      }
+      longest.sort((a, b) => a - b)
+      t.log(longest.map((ms) => ms.toFixed(0)).join(', '))
+      t.true(longest[Math.floor(SEEDS / 2)]! <= half)
+      t.true(longest.at(-1)! <= most)
     }
-    longest.sort((a, b) => a - b)
-    t.log(longest.map((ms) => ms.toFixed(0)).join(', '))
-    t.true(longest[Math.floor(SEEDS / 2)]! <= half)
-    t.true(longest.at(-1)! <= most)
-  })
+  )
 }
 
 test('a restarted node gets its fragments back one after the other, and no request fails', async (t) => {

@@ -20,7 +20,7 @@ async function run(t: Parameters<typeof connect>[0], env: NodeJS.ProcessEnv, tra
 }
 
 for (const protocol of ['grpc', 'http/protobuf', 'http/json'] as const) {
-  longUnless(protocol !== 'http/json')(
+  longUnless(protocol === 'grpc')(
     `spans are sent over ${protocol}, the last ones when the process stops`,
     async (t) => {
       const receiver = await Receiver.start(t)

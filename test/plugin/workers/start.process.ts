@@ -14,7 +14,7 @@ interface Detail {
   readonly fragments: readonly { readonly leader: string }[]
 }
 
-test.serial('all workers serve one address, and tell people of everything', async (t) => {
+longTest('all workers serve one address, and tell people of everything', async (t) => {
   const server = new WorkersProcess(t, WORKERS, `sqlite:${temporaryDirectory(t)}`)
   const { port } = await server.ready()
   t.is(await server.get('/health'), 'ok')
@@ -93,7 +93,7 @@ longTest('each page of metrics has those of all workers, in both formats', async
   }
 })
 
-const withPromtool = withPrograms(['promtool'])
+const withPromtool = withPrograms(['promtool'], longTest)
 
 withPromtool('Prometheus finds no error in the metrics of all workers', async (t) => {
   const server = new WorkersProcess(t, 2, 'memory:')

@@ -14,7 +14,7 @@ import { createJudge } from './judge.ts'
 import { createMemory } from './memory.ts'
 import { generate, show } from './program.ts'
 
-const { SEED = 1, PROGRAMS = runs(40, 2_000), MYSQLD } = process.env
+const { SEED = 1, PROGRAMS = runs(25, 2_000), MYSQLD } = process.env
 const SERVERS = { PostgreSQL: startPostgres, ...(MYSQLD && { MySQL: () => startMySql(MYSQLD) }) }
 
 for (const [product, start] of Object.entries(SERVERS)) {

@@ -3,7 +3,7 @@ import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import client from '../../../../plugin/client/index.ts'
 import { PATIENCE_MS } from '../../../support/eventually.ts'
-import { IS_LONG } from '../../../support/runs.ts'
+import { firstOrAll, IS_LONG } from '../../../support/runs.ts'
 import { manualTransaction, ORMS } from '../at/orms/orms.ts'
 import { add, BROKEN, type XaDatabase, xaTest } from './harness.ts'
 
@@ -22,7 +22,7 @@ async function startShop(
 
 const config = { transaction: { timeout: 600_000 } }
 
-for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle', 'Knex', 'Sequelize']) {
+for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
   const only = name === 'Prisma' ? 'postgres' : undefined
 
   xaTest(
@@ -80,7 +80,7 @@ for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle', 'Knex', 'Sequelize'
   )
 }
 
-for (const name of ['Knex', 'Sequelize', ...(IS_LONG ? ['TypeORM', 'Prisma'] : [])])
+for (const name of firstOrAll(['Knex', 'Sequelize', 'TypeORM', 'Prisma']))
   xaTest(
     `${name}: a transaction can look up rows of its own table through the pool`,
     async (t, database) => {
