@@ -164,7 +164,8 @@ export class Exchange implements Handler {
       this.#failByReply(withReason(new Error('the route called the not-found handler'), 'HTTP 404'), this.#wasSent)
       if (race.isErrorSent || this.#isAbandoned || this.#phase !== 'working') return callNotFound.call(reply)
       // Fastify runs the preHandler hooks again first, so the handler could overtake the not-found handler.
-      this.#wasSent = race.isErrorSent = true
+      this.#wasSent = true
+      race.noteNotFound()
       return race.answer(() => callNotFound.call(reply))
     }
     reply.hijack = () => {

@@ -25,6 +25,8 @@ export class Race {
   #hasLateBody = false
   /** The late code has set an error status itself, so its body claims no success. */
   #admitsFailure = false
+  /** The handler still had its context when it gave the request up, so code without that context is a hook's. */
+  #isHandedOver = false
 
   constructor(handler: Handler, transaction: ManagedTransaction, transactions: Transactions) {
     this.#handler = handler
@@ -53,7 +55,7 @@ export class Race {
 
   /** An error has been sent, and the calling code is the handler, or work that the handler has left behind. */
   get isAfterError(): boolean {
-    return this.isErrorSent && !this.isAnswering && (this.#handler.isRunning || this.#isInside)
+    return this.isErrorSent && !this.isAnswering && (this.#isInside || (this.#handler.isRunning && !this.#isHandedOver))
   }
 
   /** The calling code is a handler that goes on after its refusal. */
@@ -64,6 +66,11 @@ export class Race {
   /** False for a callback that has lost its context, which may also be one of a hook or an error handler. */
   get #isInside(): boolean {
     return this.#transactions.current()?.xid === this.#transaction.xid
+  }
+
+  noteNotFound(): void {
+    this.isErrorSent = true
+    this.#isHandedOver = this.#isInside
   }
 
   noteStatus(status: number): void {

@@ -111,6 +111,31 @@ export const RACE_CASES: Record<string, Case> = {
     t.deepEqual([(await post(service)).status, await service.fate()], [503, 'rolled back'])
   },
 
+  'a fallback page may follow callNotFound() although a hook loses the context': answers(
+    (_request, reply) => reply.callNotFound(),
+    200,
+    /^index$/,
+    'rolled back',
+    ({ app }) => {
+      const connection = new AsyncResource('connection')
+      app.addHook('preHandler', (_request, _reply, done) => void setImmediate(() => connection.runInAsyncScope(done)))
+      app.setNotFoundHandler(async () => 'index')
+    }
+  ),
+
+  async 'a callback that has lost its context cannot send a success after callNotFound()'(t, server) {
+    const service = await createService(t, server)
+    const connection = new AsyncResource('connection')
+    addSlowLogin(service)
+    route(service, (_request, reply) =>
+      connection.runInAsyncScope(() => {
+        reply.callNotFound()
+        return reply.send('success')
+      })
+    )
+    t.deepEqual([(await post(service)).status, await service.fate()], [503, 'rolled back'])
+  },
+
   'a handler cannot commit after callNotFound()': answers(
     ({ transaction }, reply) => {
       reply.callNotFound()
