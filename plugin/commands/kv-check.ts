@@ -50,7 +50,7 @@ export async function kvCheck(
   open: Opener = openerOf(url),
   measureMs = MEASURE_MS
 ): Promise<boolean> {
-  const { url: shown, linearizableReads, prefixes } = await new KvCheck(open).about()
+  const { url: shown, profile, prefixes } = await new KvCheck(open).about()
   out(`Checks the store ${shown}`)
   const unsafe = await new KvCheck(open).unsafeSettings()
   let kept = 0
@@ -74,7 +74,7 @@ export async function kvCheck(
     }
     isClean = (await check.clean()) && isClean
   }
-  const words = [linearizableReads ? LINEARIZABLE : STALE, shown.startsWith('memory:') ? MEMORY : BEYOND]
+  const words = [profile.linearizableReads ? LINEARIZABLE : STALE, shown.startsWith('memory:') ? MEMORY : BEYOND]
   for (const line of words.join('\n').split('\n')) out(line)
   if (!isClean) out('The keys of this check, {kv-check:…}, could not be deleted: delete them by hand.')
   for (const setting of unsafe) out(`UNSAFE  ${setting}`)

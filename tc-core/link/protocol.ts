@@ -65,6 +65,6 @@ export const BATCH_DELAY_MS = 10
  * How long a confirmed record may wait before it goes to the followers (ms). If the store can lose it, they need it soon,
  * to notice that. Otherwise it leaves with the node's next announcement, and wakes nobody by itself.
  */
-export function recordDelay({ quorumWrites }: { readonly quorumWrites?: boolean }): number {
+export function recordDelay({ quorumWrites }: { readonly quorumWrites: boolean }): number {
   return quorumWrites ? 100 : BATCH_DELAY_MS
 }

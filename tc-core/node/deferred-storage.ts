@@ -6,6 +6,7 @@ import type { StoreFailure } from '../base/store-failure.ts'
 import {
   failureOf,
   type Lane,
+  NO_PROMISES,
   type Storage,
   StorageError,
   type StorageProperties,
@@ -45,7 +46,7 @@ export class DeferredStorage extends StorageWrapper {
   }
 
   protected get inner(): StorageProperties {
-    return this.#storage ?? { url: withoutLogin(this.#address), linearizableReads: false, maxValueBytes: 0 }
+    return this.#storage ?? { url: withoutLogin(this.#address), profile: NO_PROMISES, maxValueBytes: 0 }
   }
 
   lane(name: string): Lane {

@@ -17,6 +17,7 @@ import { isDamage } from '../replication/damage.ts'
 import { catchUp } from '../replication/follow.ts'
 import { answerProbes } from '../replication/liveness-probe.ts'
 import { furthest, type LogEnd, lacks, NO_RECORDS } from '../replication/log-end.ts'
+import { lossProofOf } from '../replication/loss-proof.ts'
 import { indexOf } from '../replication/record.ts'
 import { Abandoned } from '../replication/slot.ts'
 import { endOf, isForked } from '../replication/terms.ts'
@@ -169,7 +170,7 @@ export class Replica {
     const { view } = phase
     try {
       await catchUp(view.log)
-      const isShort = () => lacks(view.position, this.#reached) && this.#options.storage.linearizableReads
+      const isShort = () => lacks(view.position, this.#reached) && lossProofOf(view.log) === 'read'
       // One stale read must not stop the whole cluster.
       if (isShort()) await catchUp(view.log)
       if (isShort() || isForked(view.position, this.#reached)) throw this.#reportLoss(this.#reached, 'this node')

@@ -1,9 +1,11 @@
 // Notices a store that has gone back in time: it was restored, emptied or replaced. A free index alone does not show that, so every append and every
 // reading also checks its anchor: the newest value that the log depends on, usually the previous record.
+
 import { errorText } from '../base/errors.ts'
 import { type Expected, isExpected, StorageError, ValueMissing } from '../storage/common/port.ts'
 import type { LogAccess, LogContext } from './context.ts'
 import type { Keys } from './keys.ts'
+import { lossProofOf, mayGoBack } from './loss-proof.ts'
 import { encodeHeader, type Header } from './record.ts'
 import { keeps } from './rules.ts'
 import { Abandoned, RETRY_MIN_MS, retry, type SlotOutcome, writeSlot } from './slot.ts'
@@ -84,7 +86,8 @@ export async function isNextTaken(log: LogContext): Promise<boolean> {
   if (!anchor || isExpected(anchor, found)) return next !== null
   log.journal?.doubt()
   // A restart before the next append would hide a loss. A store with a primary is left to its repair, or to a witness.
-  if (!log.storage?.linearizableReads && (next !== null || log.storage?.primary)) return next !== null
+  const proof = lossProofOf(log)
+  if (proof === 'primary' || (proof === 'probe' && next !== null)) return next !== null
   const onTrouble = (error: StorageError | null) => {
     if (!(error instanceof MaybeStale)) log.onTrouble(error)
   }
@@ -128,7 +131,7 @@ export async function explainMissing(
       // A stale read may miss the anchor, but then it cannot show what was written after it. Of two writes in flight, either may have been first.
       const isOrphan = own !== undefined && written?.equals(own.bytes) === true
       const isCurrent = (isOrphan && !anchor.confirmed) || (probe && values[0]?.equals(probe.bytes))
-      if (!isCurrent && !log.storage?.linearizableReads) {
+      if (!isCurrent && lossProofOf(log) !== 'read') {
         misses++
         throw new MaybeStale(`${anchor.key} was confirmed, and cannot be read: the store is behind, or has lost it`)
       }
@@ -173,8 +176,8 @@ export function snapshotAnchor({ keys, position }: LogContext): Anchor | undefin
   return position.snapshot > 0 ? manifestAnchor(keys, { k: position.manifest, index: position.snapshot }) : undefined
 }
 
-/** The check for calls that cannot carry an anchor. Only a store on the network needs it, because no other restarts while this process runs. */
+/** The check for calls that cannot carry an anchor. */
 export async function confirmAnchor(log: LogAccess, anchor: Anchor | undefined): Promise<void> {
-  if (!anchor || (log.storage?.embedded ?? true)) return
+  if (!anchor || !mayGoBack(log)) return
   if (!isExpected(anchor, await log.lane.get(anchor.key))) await explainMissing(log, anchor)
 }

@@ -1,10 +1,12 @@
 // A leader's appends: confirmed in order, and ended for good by the first index that another writer has.
 // A node keeps one append in flight. Tests also use two, which the window allows.
+
 import { invariant } from '../base/invariant.ts'
 import { type Anchor, anchorOf, recordAnchor, writeAnchored } from './anchor.ts'
 import type { LogContext } from './context.ts'
 import { advance } from './follow.ts'
 import { confirmTail } from './late-writes.ts'
+import { mayGoBack } from './loss-proof.ts'
 import { encodeRecord, type Header, type RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
 import { Abandoned, type SlotOutcome } from './slot.ts'
@@ -28,7 +30,7 @@ export class Appender {
     this.#log = log
     this.#onDeposed = onDeposed
     // The previous leader may have retried the record that transferred the lead. An embedded store has no late writes.
-    if (log.storage?.embedded === false) log.position.mayHaveRetried = true
+    if (mayGoBack(log)) log.position.mayHaveRetried = true
     this.#term = log.position.term
     this.#next = log.position.index + 1
   }

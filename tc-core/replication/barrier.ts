@@ -69,7 +69,7 @@ export async function saveSnapshot(
 async function saveManifest(log: LogContext, content: Omit<Manifest, 'k'>, anchor?: Anchor): Promise<Manifest | null> {
   const { index } = content
   // A failover that nobody has noticed may have taken records, and the manifest would hide that.
-  const primary = log.storage?.primary
+  const { primary } = log.storage.profile
   if (primary && !(await primary.read([log.keys.entry(index)], 1).catch(() => []))[0]) log.journal?.doubt()
   await saveTerms(log)
   if (!keeps(log, 'manifest-first')) await deleteRecords(log, index)
@@ -121,7 +121,8 @@ class ChunkWriter {
         await (this.#written === 1 ? confirmSnapshot(log) : confirmAnchor(log, this.anchor))
       }
       await this.#pace(() => retry(log, write))
-      if (log.storage?.primary) log.journal?.keep('chunk', log.keys, this.#written - 1, lastingCopy(bytes), this.#index)
+      if (log.storage.profile.primary)
+        log.journal?.keep('chunk', log.keys, this.#written - 1, lastingCopy(bytes), this.#index)
       this.anchor = chunkAnchor(key, bytes, this.#index)
       if (log.abandoned()) throw new Abandoned()
     }
@@ -158,7 +159,7 @@ function saveHint(log: LogContext): Promise<void> {
 async function deleteRecords(log: LogContext, upTo: number, pace: Pace = AT_ONCE): Promise<void> {
   const { position, keys, lane } = log
   invariant(upTo <= position.snapshot || !keeps(log, 'manifest-first'), 'a manifest covers what is trimmed', upTo)
-  const batch = TRIM_BATCH[log.storage?.embedded === false ? 'remote' : 'embedded']
+  const batch = TRIM_BATCH[log.storage.profile.embedded ? 'embedded' : 'remote']
   const from = position.trimmed
   while (position.trimmed < upTo) {
     const first = position.trimmed + 1

@@ -78,10 +78,7 @@ export interface Position {
 /** What every log needs, also those without leaders and snapshots. */
 export interface LogAccess extends SlotOptions {
   readonly keys: Keys
-  /** Default: a store on the network whose reads may be stale. */
-  readonly storage?:
-    | Pick<Storage, 'linearizableReads' | 'quorumWrites' | 'embedded' | 'primary' | 'atomicAnchors' | 'firstKey'>
-    | undefined
+  readonly storage: Pick<Storage, 'profile'>
   /** The store has certainly lost what it had confirmed: see anchor.ts. */
   readonly onLoss?: ((error: StorageError) => void) | undefined
   /** Is told what the store has confirmed, and when it seems to lack some of that. */

@@ -7,6 +7,7 @@ import { anchorOf, explainMissing, reportLoss } from './anchor.ts'
 import { type LogContext, MAX_BATCH, type Position } from './context.ts'
 import { keysBeyond, proveGap, refuseHiddenGap } from './gaps.ts'
 import { loadSnapshot } from './load-snapshot.ts'
+import { lossProofOf } from './loss-proof.ts'
 import { decodeRecord, type Record, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
 import { readAll, retry } from './slot.ts'
@@ -97,7 +98,7 @@ export async function readOn(log: LogContext): Promise<boolean> {
   if (!isAnchored && (newer?.index ?? position.snapshot) < anchor.trimmedAt) {
     log.journal?.doubt()
     // Without linearizable reads this proves nothing, and a claim finds out more.
-    if (!log.storage?.linearizableReads) return false
+    if (lossProofOf(log) !== 'read') return false
     await explainMissing(log, anchor)
     return true
   }
@@ -160,7 +161,7 @@ export function noteManifest(log: LogContext, manifest: Manifest): void {
 
 /** A failover may take the snapshot while it is being read. Then the next call waits until it is back. */
 async function loadRepaired(log: LogContext, manifest: Manifest): Promise<boolean> {
-  const journal = log.storage?.primary && log.journal
+  const journal = log.storage.profile.primary && log.journal
   journal?.keep('manifest', log.keys, manifest.k, encodeManifest(manifest))
   for (let loads = 1; !(await loadSnapshot(log, manifest)); loads++) {
     if (!journal || loads === MAX_LOADS || (await newestManifest(log, log.keys, manifest.k))) return false

@@ -56,14 +56,14 @@ export class Journal {
   /** Doubts only if the store gives a reason, so other calls need not wait for it. Never rejects. */
   lookForLoss: () => Promise<void> | undefined = () => undefined
   readonly #clock: Pick<Clock, 'steady'>
-  readonly #storage: Pick<Storage, 'primary'>
+  readonly #storage: Pick<Storage, 'profile'>
   readonly #newest = new Map<string, Entry>()
   /** A queue of two stacks: the oldest item is the last of `#older`. */
   #older: (Entry | Chore)[] = []
   #newer: (Entry | Chore)[] = []
   #expiredUntil = Number.NEGATIVE_INFINITY
 
-  constructor(clock: Pick<Clock, 'steady'>, storage: Pick<Storage, 'primary'>) {
+  constructor(clock: Pick<Clock, 'steady'>, storage: Pick<Storage, 'profile'>) {
     this.#clock = clock
     this.#storage = storage
   }
@@ -74,7 +74,7 @@ export class Journal {
 
   /** @param bytes are kept without a copy */
   keep(kind: Series['kind'], keys: Keys, n: number, bytes: Buffer, snapshot = 0): void {
-    if (kind !== 'record' && !this.#storage.primary) return
+    if (kind !== 'record' && !this.#storage.profile.primary) return
     const at = this.#clock.steady()
     const entry: Entry = { kind, keys, snapshot, n, at, bytes, isDropped: false, previous: undefined }
     const name = nameOf(entry)
@@ -109,7 +109,7 @@ export class Journal {
     while (this.bytes > EVIDENCE_BYTES) {
       if (this.#older.length === 0) [this.#older, this.#newer] = [this.#newer.reverse(), []]
       const item = this.#older.at(-1)!
-      if (this.bytes <= JOURNAL_BYTES && item.at >= this.#expiredUntil && this.#storage.primary) return
+      if (this.bytes <= JOURNAL_BYTES && item.at >= this.#expiredUntil && this.#storage.profile.primary) return
       this.#older.pop()
       this.bytes -= ENTRY_BYTES + item.bytes.length
       if ('n' in item) this.#drop(item)

@@ -1,4 +1,5 @@
 // Snapshots in the store: their chunks, and the chain of manifests. A snapshot is valid once its manifest is in the chain.
+
 import { crc32 } from 'node:zlib'
 import { Reader, Writer } from '../base/bytes.ts'
 import { SeataError } from '../base/errors.ts'
@@ -83,7 +84,7 @@ export function intactManifest(k: number, bytes: Buffer | null | undefined): Man
   return bytes ? unlessDamaged(() => decodeManifest(bytes, k, '')) : null
 }
 
-type ChainReader = SearchOptions & Pick<LogAccess, 'position'>
+type ChainReader = SlotOptions & Pick<LogAccess, 'position'>
 
 /**
  * The newest manifest after number `known`; null if there is none. Takes one read if nothing is new, otherwise a few.
@@ -100,7 +101,11 @@ export async function newestManifest(
 }
 
 /** The same for a chain that may have lost older manifests. */
-export async function newestAcrossGaps(log: ChainReader, keys: Keys, known: number): Promise<Manifest | null> {
+export async function newestAcrossGaps(
+  log: ChainReader & SearchOptions,
+  keys: Keys,
+  known: number
+): Promise<Manifest | null> {
   return decodeNewest(log, keys, known, await findLastAcrossGaps(log, (k) => keys.manifest(k), known))
 }
 

@@ -71,11 +71,9 @@ export class KvCheck {
   }
 
   /** What the store reports about itself. Rejects if it cannot be opened. */
-  async about(): Promise<
-    Pick<Storage, 'url' | 'linearizableReads'> & { readonly prefixes: ReadonlyMap<string, string> }
-  > {
+  async about(): Promise<Pick<Storage, 'url' | 'profile'> & { readonly prefixes: ReadonlyMap<string, string> }> {
     const storage = await this.#withStorage(async (storage) => storage)
-    return { url: storage.url, linearizableReads: storage.linearizableReads, prefixes: prefixesOf(storage) }
+    return { url: storage.url, profile: storage.profile, prefixes: prefixesOf(storage) }
   }
 
   /** The settings that can lose confirmed writes, which a running server reports as the problem `store-unsafe`. */

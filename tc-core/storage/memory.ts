@@ -1,5 +1,13 @@
 // The in-memory engine, for tests and for the warm-up of a node: nothing survives the process.
-import { checkExpected, checkSize, type Expected, type Lane, MAX_VALUE_BYTES, type Storage } from './common/port.ts'
+import {
+  checkExpected,
+  checkSize,
+  type Expected,
+  embeddedProfile,
+  type Lane,
+  MAX_VALUE_BYTES,
+  type Storage
+} from './common/port.ts'
 
 /** The data, shared by all storages of a simulated cluster. */
 export class MemoryData {
@@ -10,10 +18,8 @@ export class MemoryData {
 export function openMemory(data = new MemoryData()): Storage {
   return {
     url: 'memory:',
-    linearizableReads: true,
+    profile: embeddedProfile(async (first, last) => firstKeyIn(data.values.keys(), first, last)),
     maxValueBytes: MAX_VALUE_BYTES,
-    embedded: true,
-    firstKey: async (first, last) => firstKeyIn(data.values.keys(), first, last),
     lane: () => new MemoryLane(data),
     close: async () => {}
   }

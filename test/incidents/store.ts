@@ -1,7 +1,9 @@
 // A store on the simulated network, which stands for Redis or PostgreSQL.
+
 import type { StoreFailure } from '../../tc-core/base/store-failure.ts'
 import { type Lane, type Storage, StorageError, type StoreMember } from '../../tc-core/storage/common/port.ts'
 import { MemoryData, MemoryLane, openMemory } from '../../tc-core/storage/memory.ts'
+import { withProfile } from '../support/profile.ts'
 import type { Host } from './host.ts'
 
 export const STORE_HOST = '10.0.9.1'
@@ -54,7 +56,12 @@ export class Store {
     const data = this.#databases.get(url) ?? new MemoryData()
     this.#databases.set(url, data)
     const lane = () => new RemoteLane(data, host, this)
-    return { ...openMemory(), url, embedded: false, lane, members: async () => [[this.#member(host, data)]] }
+    return {
+      ...withProfile(openMemory(), { embedded: false }),
+      url,
+      lane,
+      members: async () => [[this.#member(host, data)]]
+    }
   }
 
   #member(host: Host, data: MemoryData): StoreMember {

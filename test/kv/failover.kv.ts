@@ -149,13 +149,15 @@ for (const product of PRODUCTS)
     const storage = await openStorage(await (await SqlServer.start(t, product)).createDatabase())
     t.teardown(() => storage.close())
     const [lane, value] = [storage.lane('0'), Buffer.from('value')]
-    const insert = (...keys: string[]) => storage.primary!.insert(keys.map((key) => ({ key, value })))
+    const insert = (...keys: string[]) => storage.profile.primary!.insert(keys.map((key) => ({ key, value })))
     t.deepEqual([await insert('a', 'b'), await insert('b', 'c')], [true, false])
     await t.throwsAsync(lane.setIfAbsent('d', value, { key: 'c', prefix: Buffer.from('v') }), { name: 'ValueMissing' })
-    t.false(await storage.primary!.insert([{ key: 'd', value }], undefined, { key: 'a', prefix: Buffer.from('x') }))
+    t.false(
+      await storage.profile.primary!.insert([{ key: 'd', value }], undefined, { key: 'a', prefix: Buffer.from('x') })
+    )
     await lane.delete(['a'], 'c')
     await lane.delete(['b'], 'a')
-    t.deepEqual(await storage.primary!.read(['a', 'b', 'c', 'd'], 2), [Buffer.from('va'), null, null, null])
+    t.deepEqual(await storage.profile.primary!.read(['a', 'b', 'c', 'd'], 2), [Buffer.from('va'), null, null, null])
   })
 
 for (const product of PRODUCTS)

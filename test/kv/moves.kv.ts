@@ -1,4 +1,5 @@
 // Tables move from home to home all the time, in a cluster of real processes whose nodes are killed one after the other.
+
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { ClusterLog } from '../../tc-core/cluster/metadata/cluster-log.ts'
 import { MoveBegun } from '../../tc-core/cluster/metadata/table-placement.ts'
@@ -8,6 +9,7 @@ import { Judge } from '../e2e/judge.ts'
 import { AT_RESOURCE, Load } from '../e2e/load.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
+import { storeWith } from '../support/profile.ts'
 import { runs } from '../support/runs.ts'
 import { random } from '../tc-core/core/random.ts'
 import { EtcdServers } from './etcd.ts'
@@ -35,7 +37,7 @@ longTest(`${ROUNDS * TABLES} moves of homes with killed nodes pass the judge, an
   t.teardown(() => storage.close())
   const { steady: now, sleep } = systemRuntime
   const access = { lane: storage.lane('meta'), now, sleep, onTrouble: () => {}, abandoned: () => false }
-  const log = new ClusterLog({ ...access, cluster: 'default', node: 'test', writer: 1n })
+  const log = new ClusterLog({ storage: storeWith(), ...access, cluster: 'default', node: 'test', writer: 1n })
   const chance = random(1)
   const someHomes = () => [...new Set(Array.from({ length: chance.below(4) }, () => chance.below(3)))]
   for (let round = 0; round < ROUNDS; round++) {

@@ -98,7 +98,7 @@ test.serial(
     for (const url of [`redis://seata:geheim@127.0.0.1:${withUser.port}`, `redis://:geheim@127.0.0.1:${alone.port}`]) {
       const storage = await open(t, url)
       t.true(await storage.lane('0').setIfAbsent('k', Buffer.from('v')))
-      t.true(storage.linearizableReads)
+      t.true(storage.profile.linearizableReads)
     }
     const code = 'SEATA_STORE_OPEN_FAILED'
     await t.throwsAsync(openStorage(`redis://:wrong@127.0.0.1:${alone.port}`), { code, message: /WRONGPASS/ })

@@ -69,7 +69,7 @@ test.serial(`${PRODUCT}: a server tells whether it replicates`, async (t) => {
   const { first, second } = await startMasters(t)
   const stores = [await openStorage(urlOf(second)), await openStorage(second.url('seata'))]
   for (const store of stores) t.teardown(() => store.close())
-  const answers = () => Promise.all(stores.map(({ primary }) => primary!.replication()))
+  const answers = () => Promise.all(stores.map(({ profile }) => profile.primary!.replication()))
   t.deepEqual(await answers(), ['running', 'running'])
   await second.sql('STOP REPLICA SQL_THREAD')
   const hidden = PRODUCT === 'MySQL' ? 'unknown' : 'none'

@@ -199,13 +199,16 @@ export class Kv {
   storage(machine: Machine): Storage {
     return {
       url: 'sim:',
-      linearizableReads: this.#linearizable,
-      quorumWrites: this.quorumWrites,
+      profile: {
+        embedded: this.embedded,
+        linearizableReads: this.#linearizable,
+        quorumWrites: this.quorumWrites,
+        atomicAnchors: this.anchors === 'atomic',
+        // Redis has neither.
+        firstKey: this.anchors === 'afterwards' ? null : (first, last) => this.#firstKey(machine, first, last),
+        primary: null
+      },
       maxValueBytes: SIZES.value,
-      embedded: this.embedded,
-      atomicAnchors: this.anchors === 'atomic',
-      // Redis has neither.
-      ...(this.anchors !== 'afterwards' && { firstKey: (first, last) => this.#firstKey(machine, first, last) }),
       lane: () => this.#lane(machine),
       close: async () => {}
     }

@@ -1,6 +1,8 @@
 // What faults act on, and their building blocks: kill or pause a process, cut routes of the network.
+
 import { ClusterLog } from '../../tc-core/cluster/metadata/cluster-log.ts'
 import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
+import { storeWith } from '../support/profile.ts'
 import type { Random } from '../tc-core/core/random.ts'
 import type { Cluster, Slot } from './cluster.ts'
 import { KV_HOST, type Kv } from './kv.ts'
@@ -79,6 +81,7 @@ export function leader(stage: Stage): AnySlot {
 /** The cluster log, for a fault that changes it from the machine of a node. */
 export function clusterLogAt({ kv, time }: Stage, { machine, name }: Node): ClusterLog {
   return new ClusterLog({
+    storage: storeWith(),
     lane: kv.storage(machine).lane('meta'),
     cluster: 'sim',
     node: name,

@@ -1,7 +1,9 @@
 // Several stores in one run: A is the first, B the second, and C is added under load. X is an empty one that nodes get by mistake. All are parts of the
 // one simulated store, so that the judges see every log. A fragment's keys belong to the store that wrote them first, and no other store sees them.
+
 import { StoreLayout } from '../../tc-core/cluster/metadata/store-layout.ts'
 import { type Expected, type Lane, type Storage, StorageError } from '../../tc-core/storage/common/port.ts'
+import { withProfile } from '../support/profile.ts'
 import type { Kv } from './kv.ts'
 import type { Machine } from './machine.ts'
 import type { Fault, Stage } from './stage.ts'
@@ -73,9 +75,9 @@ export class SimStores {
       set: (key, value) => call(() => lane.set(name(key), value)),
       delete: (keys) => call(() => lane.delete(keys.map(name)))
     })
-    const { firstKey: find } = storage
+    const { firstKey: find } = storage.profile
     const firstKey = find && ((first: string, last: string) => call(() => find(name(first), name(last))))
-    return { ...storage, firstKey, url: `sim:${letter}`, lane: (lane) => wrap(storage.lane(lane)) }
+    return { ...withProfile(storage, { firstKey }), url: `sim:${letter}`, lane: (lane) => wrap(storage.lane(lane)) }
   }
 }
 

@@ -1,7 +1,9 @@
 // A store that does one thing at a time, so that every call takes something from all others. Like etcd's engine, a lane
 // sends a call when its previous one is answered.
+
 import type { Lane, Storage } from '../../tc-core/storage/common/port.ts'
 import type { Machine } from '../bench/scale/machine.ts'
+import { storeWith } from '../support/profile.ts'
 
 /** In ms. */
 const COST = { write: 3, read: 1, key: 0.05, kilobyte: 0.02, travel: 3 }
@@ -60,8 +62,7 @@ export class Store {
     const member = { name: 'store', address: 'store', role: 'leader', trouble: null, lag: 0 } as const
     return {
       url: 'sim:',
-      quorumWrites: true,
-      linearizableReads: true,
+      ...storeWith({ quorumWrites: true, linearizableReads: true }),
       maxValueBytes: 2 ** 26,
       lane: () => this.#lane(machine),
       members: async () => [[{ ...member, usedBytes: this.bytes, quotaBytes: this.#quotaBytes }]],

@@ -178,6 +178,15 @@ test('the script that builds an install from a git URL is where packing puts it 
   t.deepEqual(Object.entries(manifest.scripts).at(-1), ['prepare', manifest.scripts.build], advice)
 })
 
+test('one file decides how a store proves a loss, and one how it finds its next key', (t) => {
+  const readers = (point: RegExp) =>
+    sources('tc-core/replication')
+      .concat(sources('tc-core/backup'))
+      .filter((file) => point.test(textOf(file)))
+  t.deepEqual(readers(/linearizableReads|atomicAnchors/), ['tc-core/replication/loss-proof.ts'])
+  t.deepEqual(readers(/\bfirstKey\b/), ['tc-core/replication/last-key.ts'])
+})
+
 test('the core is pure: no clock, chance, socket, timer or waiting in it', (t) => {
   for (const file of sources('tc-core/core')) {
     const text = textOf(file)

@@ -14,7 +14,13 @@ longTest(
     const folder = checkout('643f1b9')
     // The release must recognize the errors of the simulated store.
     writeFileSync(join(folder, PORT), `export * from '${import.meta.resolve(`../../${PORT}`)}'`)
-    const { ClusterNode } = await import(join(folder, 'tc-core/node/cluster-node.ts'))
+    const released = await import(join(folder, 'tc-core/node/cluster-node.ts'))
+    // The release expects the points of the profile at the store itself.
+    const ClusterNode: any = class extends released.ClusterNode {
+      constructor({ storage, ...options }: any) {
+        super({ ...options, storage: { ...storage, ...storage.profile, primary: undefined } })
+      }
+    }
     const { stateHash } = await import(join(folder, 'test/support/state.ts'))
     for (let seed = 1; seed <= runs(8, 100); seed++) {
       const { breach, counts } = await simulate({ seed, aim: 'xa-first', released: { ClusterNode, stateHash } })

@@ -88,7 +88,7 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
     await Promise.all(damages.map((damage) => damage.refuseIfLed()))
     const forgottenStores = Math.max(0, ...own.map((report) => (report.stores ?? 0) - stores.length))
     const replicationOf = (storage: Storage) =>
-      retry(calls.access(storage, 'meta'), async () => storage.primary?.replication())
+      retry(calls.access(storage, 'meta'), async () => storage.profile.primary?.replication())
     await agree({
       reports,
       gaps,

@@ -1,7 +1,7 @@
 // Reads what is left of a damaged log, across all gaps.
 import type { LogAccess } from '../../replication/context.ts'
 import { unlessDamaged } from '../../replication/damage.ts'
-import { findNext } from '../../replication/last-key.ts'
+import { findNext, findsExactly } from '../../replication/last-key.ts'
 import { decodeRecord, type Record } from '../../replication/record.ts'
 import { readAll } from '../../replication/slot.ts'
 
@@ -33,7 +33,7 @@ export async function readRemains(log: LogAccess, after: number, snapshots: read
     next = await findNext(log, (n) => log.keys.entry(n), first - 1)
     // A sample need not be the first record behind the gap, so every key up to it is read.
     if (next === null) first = Math.min(...snapshots.filter((index) => index >= first))
-    else if (log.storage?.firstKey) first = next
+    else if (findsExactly(log)) first = next
   }
   return { records, damaged }
 }

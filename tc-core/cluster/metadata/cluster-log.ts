@@ -13,8 +13,9 @@ import type { LogAccess } from '../../replication/context.ts'
 import { firstKeysOf, keysBeyond, missingRecord, proveGap } from '../../replication/gaps.ts'
 import { Keys } from '../../replication/keys.ts'
 import { confirmRecords } from '../../replication/late-writes.ts'
+import { lossProofOf, readCurrent } from '../../replication/loss-proof.ts'
 import { decodeRecord, encodeRecord, type Header, RecordKind } from '../../replication/record.ts'
-import { Abandoned, readAll, retry } from '../../replication/slot.ts'
+import { Abandoned, retry } from '../../replication/slot.ts'
 import { isExpected } from '../../storage/common/port.ts'
 import { CHECKPOINT_FORMAT, decodeCheckpoint, digestOf, encodeCheckpoint, loadCheckpoint } from './checkpoint.ts'
 import {
@@ -154,7 +155,7 @@ export class ClusterLog {
         throw new SeataError('SEATA_STORE_REFUSED', ['in the option kv', NOT_FIRST])
       if (anchor && !isExpected(anchor, last)) {
         options.journal?.doubt()
-        if (!options.storage?.linearizableReads) return this.#obey(note)
+        if (lossProofOf(options) !== 'read') return this.#obey(note)
         await explainMissing(options, anchor)
         continue
       }
@@ -192,20 +193,10 @@ export class ClusterLog {
 
   /** The first of a log's keys that exists now. A stale read could show a used store as empty, or a key that is lost. */
   async #findKey(keys: Keys, names: readonly string[]): Promise<string | undefined> {
-    const options = this.#options
-    const firstIn = (values: readonly (Buffer | null)[]) => names.find((_, i) => values[i])
-    if (options.storage?.linearizableReads) return firstIn(await readAll(options, names))
-    // A read that shows a value written just now is not stale.
-    const [probe, mark] = [keys.probe(options.node), Buffer.from(`${options.writer}:${++this.#probes}`)]
-    for (; !options.abandoned(); await options.sleep(LAG_PAUSE_MS)) {
-      // In each round, because a process of the same name may have replaced it.
-      await retry(options, () => options.lane.set(probe, mark))
-      const [seen, ...values] = await retry(options, () => options.lane.getMany([probe, ...names]))
-      if (!seen?.equals(mark)) continue
-      await retry(options, () => options.lane.delete([probe]))
-      return firstIn(values)
-    }
-    throw new Abandoned()
+    const { node, writer } = this.#options
+    const probe = { key: keys.probe(node), bytes: Buffer.from(`${writer}:${++this.#probes}`) }
+    const values = await readCurrent(this.#options, names, probe)
+    return names.find((_, i) => values[i])
   }
 
   async #skipToCheckpoint(): Promise<void> {
@@ -242,7 +233,7 @@ export class ClusterLog {
 
   /** Like `readOn`, but it also proves on a store with stale reads that no record is missing. */
   readToEnd(): Promise<void> {
-    return this.#options.storage?.linearizableReads ? this.readOn() : this.#proofs.run()
+    return this.#options.storage.profile.linearizableReads ? this.readOn() : this.#proofs.run()
   }
 
   async #proveEnd(): Promise<void> {

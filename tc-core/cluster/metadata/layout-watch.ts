@@ -8,6 +8,7 @@ import { reportLoss } from '../../replication/anchor.ts'
 import { lostId } from '../../replication/gaps.ts'
 import type { Journal } from '../../replication/journal.ts'
 import { Keys } from '../../replication/keys.ts'
+import { lossProofOf } from '../../replication/loss-proof.ts'
 import { Abandoned } from '../../replication/slot.ts'
 import type { Storage, StorageError } from '../../storage/common/port.ts'
 import { type Grown, SEVERAL_STORES } from './bootstrap.ts'
@@ -88,7 +89,7 @@ export class LayoutWatch {
     try {
       await reading
       const isOther = storeId !== '' && log.storeId !== storeId
-      if (isOther && (log.version > 0 || storage.linearizableReads))
+      if (isOther && (log.version > 0 || lossProofOf({ storage }) === 'read'))
         reportLoss(this.#options, lostId(new Keys(cluster, 'meta'), storeId))
       if (isOther) return false
       // The logs of the added fragments are elsewhere, and would look empty here.

@@ -5,6 +5,7 @@ import { Keys } from '../../replication/keys.ts'
 import {
   type Expected,
   type Lane,
+  NO_PROMISES,
   StorageError,
   type StorageProperties,
   StorageWrapper,
@@ -32,7 +33,7 @@ export class FurtherStore extends StorageWrapper {
   }
 
   protected get inner(): StorageProperties {
-    return this.given?.storage ?? { url: this.#url, linearizableReads: false, maxValueBytes: 0 }
+    return this.given?.storage ?? { url: this.#url, profile: NO_PROMISES, maxValueBytes: 0 }
   }
 
   /** Why the store must not be used; null if it may. */

@@ -6,6 +6,7 @@ import { ANY_VALUE, type Anchor, explainMissing, recordAnchor } from '../../repl
 import type { LogAccess } from '../../replication/context.ts'
 import { unlessDamaged } from '../../replication/damage.ts'
 import { Keys } from '../../replication/keys.ts'
+import { lossProofOf } from '../../replication/loss-proof.ts'
 import { decodeRecord } from '../../replication/record.ts'
 import { retry } from '../../replication/slot.ts'
 import type { Lane, Storage } from '../../storage/common/port.ts'
@@ -99,7 +100,7 @@ export class Witness {
   }
 
   async #expect(log: LogAccess, anchor: Anchor): Promise<unknown> {
-    if (log.storage?.linearizableReads) return explainMissing(log, anchor)
+    if (lossProofOf(log) === 'read') return explainMissing(log, anchor)
     // A read that shows a value written just now is not stale.
     const { node, id, clock } = this.#options
     const probe = { key: log.keys.probe(`${node}:${id}`), bytes: Buffer.from(`${clock.now()} ${anchor.key}`) }

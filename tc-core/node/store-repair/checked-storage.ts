@@ -32,7 +32,7 @@ export class CheckedStorage extends StorageWrapper {
   lane(name: string): Lane {
     const plain = this.inner.lane(name)
     // Heartbeats go on, so that nobody takes a process that repairs for dead.
-    if (name === 'pulse' || this.embedded) return plain
+    if (name === 'pulse' || this.profile.embedded) return plain
     const checked = this.#checked(plain, name === 'meta')
     // The store may not be open yet.
     const lane = () => (this.#options.repair.isPossible ? checked : plain)
@@ -131,7 +131,7 @@ export class CheckedStorage extends StorageWrapper {
       const repeat = async () =>
         kind === 'deletion'
           ? lane.delete(JSON.parse(String(bytes)), key || undefined)
-          : this.primary!.insert([{ key, value: bytes }])
+          : this.profile.primary!.insert([{ key, value: bytes }])
       if (!abandoned()) await retry(access, () => this.#call(repeat))
     }
   }

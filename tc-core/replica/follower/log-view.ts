@@ -94,8 +94,8 @@ export class LogView {
       position: this.position,
       storage,
       onLoss: options.onLoss,
-      journal: storage.embedded ? undefined : options.journal,
-      readAhead: storage.embedded ? EMBEDDED_READ_AHEAD : 1,
+      journal: storage.profile.embedded ? undefined : options.journal,
+      readAhead: storage.profile.embedded ? EMBEDDED_READ_AHEAD : 1,
       sleep: (ms) => this.#sleep(ms),
       progress: (part, done, of) => this.replay.report(this.log, part, done, of),
       // An operation of an ended view may fail last: nothing would ever report that this error is over.

@@ -47,8 +47,8 @@ export class AppendRounds {
   }
 
   /** The one of all leaders that use this storage, or a new one if it is remote. */
-  static of(storage: Pick<Storage, 'embedded'>, clock: Clock): AppendRounds {
-    if (!storage.embedded) return new AppendRounds(clock, false)
+  static of(storage: Pick<Storage, 'profile'>, clock: Clock): AppendRounds {
+    if (!storage.profile.embedded) return new AppendRounds(clock, false)
     let common = AppendRounds.#common.get(storage)
     if (!common) AppendRounds.#common.set(storage, (common = new AppendRounds(clock, true)))
     return common

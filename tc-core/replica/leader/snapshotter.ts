@@ -13,6 +13,7 @@ import { searchLeftovers } from '../../replication/chunk-sweep.ts'
 import type { LogContext } from '../../replication/context.ts'
 import { deleteMisplaced } from '../../replication/gaps.ts'
 import { mendManifest } from '../../replication/known-snapshot.ts'
+import { mayGoBack } from '../../replication/loss-proof.ts'
 import type { Pace } from '../../replication/pace.ts'
 import { keeps } from '../../replication/rules.ts'
 import { Abandoned, retry } from '../../replication/slot.ts'
@@ -35,7 +36,7 @@ const SCHEDULE = { chunks: [0.1, 0.4], leads: [0.1, 0.45], trim: [0.5, 0.9] } as
 /** Pauses let the log grow, so a small store gets only this share of the time. */
 const SMALL_STORE = 0.4
 const AFTER_INTERRUPTION = 0.1
-/** After a repair, reports of damage are ignored for so long, because they may be older (ms). */
+/** The shortest pause after a repair. Reports of damage that arrive in it may be older than the repair (ms). */
 const REPAIR_PAUSE_MS = 5_000
 const POLL_MS = 5
 /** What a record takes in a store beside its effects: its header, its key and the store's index. */
@@ -72,13 +73,14 @@ export class Snapshotter {
   #notBefore = 0
   /** Of the last snapshot. To replace a log that is smaller gains no space. */
   #bytes = 0
-  /** The last repair. `savedAt` is Infinity while it is under way (ms). */
-  #repair = { savedAt: Number.NEGATIVE_INFINITY, pauseMs: REPAIR_PAUSE_MS }
+  #repair: { readonly phase: 'none' | 'running' } | { readonly phase: 'saved'; readonly at: number } = { phase: 'none' }
+  /** After a repair is saved, reports of damage are ignored for so long (ms). */
+  #repairPauseMs = REPAIR_PAUSE_MS
 
   constructor(options: SnapshotterOptions) {
     this.#options = options
     this.#pace = new SnapshotPace(options.clock, options.log.sleep)
-    this.#budget = StoreBudget.of(options.log.storage ?? options.log, options.clock, options.policy.nodes)
+    this.#budget = StoreBudget.of(options.log.storage, options.clock, options.policy.nodes)
     this.#at = options.clock.steady()
   }
 
@@ -88,16 +90,21 @@ export class Snapshotter {
   }
 
   get isRepairing(): boolean {
-    return this.#options.log.position.needsRepair || this.#repair.savedAt === Number.POSITIVE_INFINITY
+    return this.#options.log.position.needsRepair || this.#repair.phase === 'running'
   }
 
   /** Replaces everything that a new replica reads by a full snapshot, without pauses. May be called often. */
   repair(): void {
-    const { log, clock } = this.#options
-    const { savedAt, pauseMs } = this.#repair
-    if (clock.steady() < savedAt + pauseMs || !keeps(log, 'repairs-store')) return
+    const { log } = this.#options
+    if (this.#hasRepairedWithin(this.#repairPauseMs) || !keeps(log, 'repairs-store')) return
     log.position.needsRepair = true
     this.#requestRepair()
+  }
+
+  /** A repair that is under way counts too. */
+  #hasRepairedWithin(ms: number): boolean {
+    const repair = this.#repair
+    return repair.phase === 'saved' ? this.#options.clock.steady() < repair.at + ms : repair.phase === 'running'
   }
 
   #requestRepair(): void {
@@ -105,12 +112,11 @@ export class Snapshotter {
   }
 
   #beginRepair(fragment: number): void {
-    const { clock, logger, policy } = this.#options
-    const { savedAt, pauseMs } = this.#repair
-    // Backoff, for damage that a snapshot does not cure.
-    const isRepeated = clock.steady() < savedAt + 2 * pauseMs
-    const next = Math.max(REPAIR_PAUSE_MS, isRepeated ? Math.min(2 * pauseMs, policy.ms) : 0)
-    this.#repair = { savedAt: Number.POSITIVE_INFINITY, pauseMs: next }
+    const { logger, policy } = this.#options
+    // The pause doubles while the damage returns, because a snapshot does not cure every kind.
+    const doubled = 2 * this.#repairPauseMs
+    this.#repairPauseMs = Math.max(REPAIR_PAUSE_MS, this.#hasRepairedWithin(doubled) ? Math.min(doubled, policy.ms) : 0)
+    this.#repair = { phase: 'running' }
     // The base may be what is damaged.
     this.#base = null
     const advice = 'Find out what has changed or deleted data in the store.'
@@ -157,8 +163,8 @@ export class Snapshotter {
    * interruption, the schedule is much shorter, so that a snapshot fits between frequent changes of leader.
    */
   #paceOfChunks(snapshot: Snapshot): Pace {
-    const isRemote = this.#options.log.storage?.embedded === false
-    const pace = this.#paceOf('chunks', isRemote ? AFTER_INTERRUPTION ** Math.max(0, this.#unsaved - 1) : 0)
+    const { embedded } = this.#options.log.storage.profile
+    const pace = this.#paceOf('chunks', embedded ? 0 : AFTER_INTERRUPTION ** Math.max(0, this.#unsaved - 1))
     return (step) => pace(step, snapshot.done)
   }
 
@@ -192,7 +198,7 @@ export class Snapshotter {
       const manifest = await saveSnapshot(log, index, term, source, this.#paceOfChunks(snapshot))
       if (isRepair) {
         await deleteMisplaced(log)
-        this.#repair.savedAt = clock.steady()
+        this.#repair = { phase: 'saved', at: clock.steady() }
         log.position.needsRepair = false
       }
       if (!manifest) return
@@ -235,11 +241,11 @@ export class Snapshotter {
    */
   async #waitForNextRecord(): Promise<void> {
     const { log, requestRecord } = this.#options
-    if (log.storage?.embedded !== false) return
+    if (!mayGoBack(log)) return
     for (const index = requestRecord(); log.position.index < index; await log.sleep(POLL_MS))
       if (log.abandoned()) throw new Abandoned()
     // Followers get records in batches, and only one that has this record can miss it.
-    await log.sleep(recordDelay(log.storage) + BATCH_DELAY_MS)
+    await log.sleep(recordDelay(log.storage.profile) + BATCH_DELAY_MS)
   }
 
   /** Finishes a trim that an earlier process did not complete, and looks for chunks that earlier versions left behind. */

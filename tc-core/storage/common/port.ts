@@ -72,28 +72,51 @@ export interface Primary {
   replication(): Promise<Replication>
 }
 
+/**
+ * The lowest key from `first` to `last`, which differ only in their last 14 digits; null if there is none. The answer
+ * may be stale, and is in no order with the calls of lanes.
+ */
+export type FirstKey = (first: string, last: string) => Promise<string | null>
+
+/** What a store promises and offers. Every engine states each point, because a wrong default would skip a check. */
+export interface StoreProfile {
+  /** The engine runs in this process or its parent, so an append costs CPU time that requests need. */
+  readonly embedded: boolean
+  /** A read that starts after a write was confirmed sees that write, also from another process and after a failover. */
+  readonly linearizableReads: boolean
+  /** A majority of the servers is known to flush each write, so no crash or failover loses one. */
+  readonly quorumWrites: boolean
+  /** The store checks `after` in the same step as it writes, so a write never lands behind a missing value. */
+  readonly atomicAnchors: boolean
+  /** Null if the store's keys have no order. */
+  readonly firstKey: FirstKey | null
+  /** Null unless it is an SQL store. */
+  readonly primary: Primary | null
+}
+
+/** The profile that promises and offers nothing, as for a store that is not open yet. */
+export const NO_PROMISES: StoreProfile = {
+  embedded: false,
+  linearizableReads: false,
+  quorumWrites: false,
+  atomicAnchors: false,
+  firstKey: null,
+  primary: null
+}
+
+export function embeddedProfile(firstKey: FirstKey): StoreProfile {
+  return { embedded: true, linearizableReads: true, quorumWrites: false, atomicAnchors: false, firstKey, primary: null }
+}
+
 export interface Storage {
   /** The URL without secrets, for logs and messages. */
   readonly url: string
-  /** A read that starts after a write was confirmed sees that write, also from another process and after a failover. */
-  readonly linearizableReads: boolean
-  /** A majority of its servers flushes each write, so no crash or failover loses one. Undefined: that is not known. */
-  readonly quorumWrites?: boolean
+  /** Read it at each use, because it changes when a store is opened. */
+  readonly profile: StoreProfile
   /** The largest value that can be written (bytes). Larger ones are rejected with {@link ValueTooLarge}. */
   readonly maxValueBytes: number
-  /** The engine runs in this process, so an append costs CPU time that requests need. Undefined: the store is reached over a network. */
-  readonly embedded?: boolean
   /** Number of flushes to disk since the store was opened, if the engine knows it. */
   readonly flushes?: number
-  /** Only of an SQL store. */
-  readonly primary?: Primary | undefined
-  /** It checks `after` in the same step as it writes, so a write never lands behind a missing value. */
-  readonly atomicAnchors?: boolean
-  /**
-   * The lowest key from `first` to `last`, which differ only in their last 14 digits; null if there is none. Only a
-   * store with ordered keys can tell. The answer may be stale, and is in no order with the calls of lanes.
-   */
-  readonly firstKey?: ((first: string, last: string) => Promise<string | null>) | undefined
   /** Returns a lane for `name`, a fragment. */
   lane(name: string): Lane
   /** Names the shard that has a key now, if the store has shards. */
@@ -116,32 +139,12 @@ export abstract class StorageWrapper implements Storage {
     return this.inner.url
   }
 
-  get linearizableReads(): boolean {
-    return this.inner.linearizableReads
-  }
-
-  get quorumWrites(): boolean {
-    return this.inner.quorumWrites ?? false
+  get profile(): StoreProfile {
+    return this.inner.profile
   }
 
   get maxValueBytes(): number {
     return this.inner.maxValueBytes
-  }
-
-  get embedded(): boolean {
-    return this.inner.embedded ?? false
-  }
-
-  get atomicAnchors(): boolean {
-    return this.inner.atomicAnchors ?? false
-  }
-
-  get firstKey(): Storage['firstKey'] {
-    return this.inner.firstKey
-  }
-
-  get primary(): Primary | undefined {
-    return this.inner.primary
   }
 
   members(): Promise<StoreMember[][]> | undefined {

@@ -3,6 +3,7 @@
 import { SeataError } from '../../base/errors.ts'
 import { SIZES } from '../../base/limits.ts'
 import { LaneQueue } from '../common/lane-queue.ts'
+import type { StoreProfile } from '../common/port.ts'
 import {
   checkExpected,
   checkSize,
@@ -58,9 +59,14 @@ function mayAnswerLater(error: unknown): boolean {
 
 class EtcdStorage implements Storage {
   readonly url: string
-  readonly linearizableReads = true
-  readonly quorumWrites = true
-  readonly atomicAnchors = true
+  readonly profile: StoreProfile = {
+    embedded: false,
+    linearizableReads: true,
+    quorumWrites: true,
+    atomicAnchors: true,
+    firstKey: (first, last) => this.#firstKey(first, last),
+    primary: null
+  }
   readonly maxValueBytes = SIZES.value
   readonly #cluster: EtcdCluster
   readonly #groups: EtcdGroups
@@ -92,10 +98,11 @@ class EtcdStorage implements Storage {
     return new EtcdLane(this)
   }
 
-  readonly firstKey = (first: string, last: string): Promise<string | null> =>
-    this.run(new LaneQueue(), 'read', async (cluster, end) =>
+  #firstKey(first: string, last: string): Promise<string | null> {
+    return this.run(new LaneQueue(), 'read', async (cluster, end) =>
       messages.keyIn(await cluster.call(RPC.range, messages.firstKeyRequest(first, last), true, end))
     )
+  }
 
   async members(): Promise<StoreMember[][]> {
     const members = await this.#cluster.survey.members()

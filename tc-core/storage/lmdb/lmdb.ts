@@ -1,4 +1,5 @@
 // The LMDB engine, embedded: one LMDB environment per directory. Several processes of one machine may share it.
+
 import { statfsSync } from 'node:fs'
 import { constants } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -10,6 +11,7 @@ import {
   checkExpected,
   checkSize,
   type Expected,
+  embeddedProfile,
   kindOfError,
   type Lane,
   MAX_VALUE_BYTES,
@@ -33,10 +35,8 @@ export function openLmdb(directory: string): Storage {
   }
   return {
     url,
-    linearizableReads: true,
+    profile: embeddedProfile((first, last) => lane.firstKey(first, last)),
     maxValueBytes: MAX_VALUE_BYTES,
-    embedded: true,
-    firstKey: (first, last) => lane.firstKey(first, last),
     lane: () => lane,
     close: () => lane.close()
   }

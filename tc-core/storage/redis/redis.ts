@@ -15,6 +15,7 @@ import {
   clearestKind,
   kindOfError,
   MAX_VALUE_BYTES,
+  NO_PROMISES,
   type Storage,
   type StorageError,
   StoreUnavailable
@@ -46,7 +47,7 @@ export async function openRedis(url: string, given?: RedisTuning, signal?: Abort
   const survey = new RedisSurvey(connect, address, false)
   return {
     url: address.url,
-    linearizableReads: single || address.reads === 'linearizable',
+    profile: { ...NO_PROMISES, linearizableReads: single || address.reads === 'linearizable' },
     maxValueBytes: MAX_VALUE_BYTES,
     lane: (name) => new RedisLane(channels[hashOf(name) % channels.length]!),
     members: () => survey.members([address.nodes], (node) => leader.isKnownToLead(node)),
@@ -67,7 +68,7 @@ function sharded(address: RedisAddress, ranges: readonly SlotRange[], tuning: Re
   const leads = (node: string) => shards.nodes.some(([leader]) => leader === node)
   return {
     url: address.url,
-    linearizableReads: address.reads === 'linearizable',
+    profile: { ...NO_PROMISES, linearizableReads: address.reads === 'linearizable' },
     maxValueBytes: MAX_VALUE_BYTES,
     lane: (name) => new ShardedLane(shards, hashOf(name), tuning),
     shardOf: (key) => shards.ownerOf(key),

@@ -2,6 +2,7 @@
 
 import { connect } from 'node:net'
 import { SeataError } from '../../base/errors.ts'
+import type { StoreProfile } from '../common/port.ts'
 import {
   checkSize,
   type Expected,
@@ -15,6 +16,7 @@ import {
 } from '../common/port.ts'
 import { addressOf } from './address.ts'
 import { Connection } from './connection.ts'
+import type { Hello } from './frames.ts'
 import { Request, writeKey } from './frames.ts'
 
 const RECONNECT_MS = 50
@@ -47,8 +49,8 @@ class SharedStorage extends StorageWrapper {
     return new Promise((resolve, reject) => {
       const connection: Connection = new Connection(connect(addressOf(this.#path)), {
         opened: (hello) => {
-          const firstKey = hello.hasFirstKey ? new SharedLane(this, 0, 'members').firstKey : undefined
-          this.inner = { ...hello, firstKey, flushes: hello.flushes ?? undefined }
+          const { url, maxValueBytes, flushes } = hello
+          this.inner = { url, profile: this.#profileIn(hello), maxValueBytes, flushes: flushes ?? undefined }
           if (hello.hasMembers) this.inner.members = () => new SharedLane(this, 0, 'members').members()
           this.#connection = connection
           resolve()
@@ -65,6 +67,18 @@ class SharedStorage extends StorageWrapper {
         }
       })
     })
+  }
+
+  /** What an earlier version does not mention, it does not promise. */
+  #profileIn({
+    embedded,
+    linearizableReads,
+    quorumWrites = false,
+    atomicAnchors = false,
+    hasFirstKey
+  }: Hello): StoreProfile {
+    const firstKey = hasFirstKey ? new SharedLane(this, 0, 'members').firstKey : null
+    return { embedded, linearizableReads, quorumWrites, atomicAnchors, firstKey, primary: null }
   }
 
   #reconnect(): void {

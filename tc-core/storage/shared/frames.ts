@@ -44,6 +44,8 @@ export interface Hello {
   readonly hasMembers: boolean
   /** Missing before 0.11. */
   readonly hasFirstKey?: boolean
+  /** Missing before 1.0. */
+  readonly atomicAnchors?: boolean
 }
 
 const MAX_KEY_BYTES = 0xffff

@@ -56,7 +56,8 @@ class Client {
       drained: () => this.#regulate(),
       closed: onClosed
     })
-    const { url, linearizableReads, quorumWrites = false, maxValueBytes, embedded = false, flushes = null } = storage
+    const { url, maxValueBytes, flushes = null } = storage
+    const { embedded, linearizableReads, quorumWrites, atomicAnchors, firstKey } = storage.profile
     const hello: Hello = {
       url,
       linearizableReads,
@@ -64,7 +65,8 @@ class Client {
       maxValueBytes,
       embedded,
       flushes,
-      hasFirstKey: storage.firstKey !== undefined,
+      atomicAnchors,
+      hasFirstKey: firstKey !== null,
       hasMembers: storage.members !== undefined
     }
     this.#channel.begin(Answer.Hello, 0).text(JSON.stringify(hello))
@@ -168,7 +170,7 @@ function perform(storage: Storage, lane: Lane, kind: number, body: Reader): Prom
     case Request.Members:
       return membersOf(storage)
     case Request.FirstKey:
-      return storage.firstKey!(readKey(body), body.text(body.left)).then((key) => key && Buffer.from(key))
+      return storage.profile.firstKey!(readKey(body), body.text(body.left)).then((key) => key && Buffer.from(key))
     default:
       throw new Error(`a request of kind ${kind}`)
   }

@@ -45,7 +45,7 @@ export interface Connection {
    * @param bytes of each value; default: all
    */
   read(keys: readonly string[], locks?: boolean, bytes?: number): Promise<readonly Row[]>
-  /** See Storage.firstKey. At most one row. */
+  /** See `FirstKey` in the port. At most one row. */
   firstKey(first: string, last: string): Promise<readonly Pick<Row, 'k'>[]>
   set(key: string, value: Buffer): Promise<unknown>
   delete(keys: readonly string[], cover?: string): Promise<unknown>

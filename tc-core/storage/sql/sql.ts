@@ -5,6 +5,7 @@ import { systemRuntime } from '../../base/runtime.ts'
 import { withoutLogin } from '../../base/secrets.ts'
 import { NO_WRITES } from '../../base/store-failure.ts'
 import { type Kind, LaneQueue } from '../common/lane-queue.ts'
+import type { StoreProfile } from '../common/port.ts'
 import {
   checkSize,
   chunked,
@@ -92,11 +93,9 @@ function needsPerson(dialect: Dialect, error: Error): boolean {
 
 class SqlStorage implements Storage {
   readonly url: string
-  /** Not by default: a proxy may send reads to a replica, and a primary may not know that it was replaced. */
-  readonly linearizableReads: boolean
+  readonly profile: StoreProfile
   readonly maxValueBytes = MAX_BYTES
-  readonly atomicAnchors = true
-  readonly primary: Primary = {
+  readonly #primary: Primary = {
     read: (keys, bytes) =>
       this.#read(keys, true, bytes).catch(async ({ message, cause, kind }: StorageError) => {
         // A dump's lock on the table also stops a locking read.
@@ -123,7 +122,15 @@ class SqlStorage implements Storage {
     this.#choice = new ServerChoice(dialect, address)
     const channel = () => new Channel(dialect, this.#choice, this.#logins)
     this.url = address.shown
-    this.linearizableReads = address.linearizableReads
+    this.profile = {
+      embedded: false,
+      // Only the URL can promise this: a proxy may read from a replica, and a primary may have been replaced.
+      linearizableReads: address.linearizableReads,
+      quorumWrites: false,
+      atomicAnchors: true,
+      firstKey: (first, last) => this.#firstKey(first, last),
+      primary: this.#primary
+    }
     this.#channels = { appends: channel(), writes: channel(), reads: channel() }
     this.#appends = new Appends(this.#channels.appends)
   }
@@ -168,7 +175,7 @@ class SqlStorage implements Storage {
     }
   }
 
-  readonly firstKey = async (first: string, last: string): Promise<string | null> => {
+  async #firstKey(first: string, last: string): Promise<string | null> {
     const [row] = await this.#channels.reads.run((it) => it.firstKey(first, last))
     return row ? String(row.k) : null
   }

@@ -5,7 +5,7 @@ import { resolve } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { pathToFileURL } from 'node:url'
 import { SeataError } from '../../base/errors.ts'
-import { type Lane, MAX_VALUE_BYTES, type Storage, StorageError } from '../common/port.ts'
+import { embeddedProfile, type Lane, MAX_VALUE_BYTES, type Storage, StorageError } from '../common/port.ts'
 import { BUSY_MS, hasCurrentLayout, Tables } from './tables.ts'
 import { refuseWalDamage } from './wal-guard.ts'
 
@@ -47,9 +47,8 @@ export function openReadOnly(directory: string): Storage | null {
   const getMany: Lane['getMany'] = (keys) => Promise.all(keys.map(get))
   return {
     url,
-    linearizableReads: true,
+    profile: embeddedProfile(async (first, last) => attempt(() => tables.firstKey(first, last))),
     maxValueBytes: MAX_VALUE_BYTES,
-    firstKey: async (first, last) => attempt(() => tables.firstKey(first, last)),
     lane: () => ({ get, getMany, set: refuse, setIfAbsent: refuse, delete: refuse }),
     close: async () => db.close()
   }

@@ -13,6 +13,7 @@ import { flushDirectories, makePrivateDirectory, makePrivateFile } from '../comm
 import {
   checkSize,
   type Expected,
+  embeddedProfile,
   type Lane,
   MAX_VALUE_BYTES,
   type Storage,
@@ -68,13 +69,13 @@ export async function openSqlite(
     const lane = new SqliteLane(thread)
     return {
       url,
-      linearizableReads: true,
+      profile: embeddedProfile(
+        (first, last) => thread.send({ kind: 'firstKey', first, last }) as Promise<string | null>
+      ),
       maxValueBytes: MAX_VALUE_BYTES,
-      embedded: true,
       get flushes() {
         return thread.flushes
       },
-      firstKey: (first, last) => thread.send({ kind: 'firstKey', first, last }) as Promise<string | null>,
       lane: () => lane,
       close: () => thread.close()
     }

@@ -166,7 +166,7 @@ export class Tables {
     return row?.v ?? null
   }
 
-  /** See Storage.firstKey. */
+  /** See `FirstKey` in the port. */
   firstKey(first: string, last: string): string | null {
     const n = this.#rowNumber(first, false)
     const { record, named } = this.#statements

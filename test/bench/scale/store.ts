@@ -1,5 +1,7 @@
 // The store of the simulation: it has no limit, and confirms a write in about a millisecond. A call costs its process a write and a read.
+
 import type { Lane, Storage } from '../../../tc-core/storage/common/port.ts'
+import { storeWith } from '../../support/profile.ts'
 import { type Machine, NETWORK_MS } from './machine.ts'
 
 const WRITE_MS = 1
@@ -31,5 +33,5 @@ export function storageOf(machine: Machine, values: Map<string, Buffer>): Storag
       delete: (keys) => call(true, () => void keys.map((key) => values.delete(key)))
     }
   }
-  return { url: 'sim:', linearizableReads: true, maxValueBytes: 2 ** 26, lane, close: async () => {} }
+  return { url: 'sim:', ...storeWith({ linearizableReads: true }), maxValueBytes: 2 ** 26, lane, close: async () => {} }
 }

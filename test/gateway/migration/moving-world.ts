@@ -17,6 +17,7 @@ import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import type { MemoryData } from '../../../tc-core/storage/memory.ts'
 import type { Machine } from '../../sim/machine.ts'
 import { openFaultyMemory } from '../../support/faulty-memory.ts'
+import { storeWith } from '../../support/profile.ts'
 import { type Random, random } from '../../tc-core/core/random.ts'
 import { Client, type GatewayHost, World } from '../java/world.ts'
 import { Judge, Side } from './judge.ts'
@@ -179,6 +180,7 @@ export class MovingWorld {
       sleep: (ms) => machine.sleep(ms)
     })
     const log = new GroupLog({
+      storage: storeWith(),
       lane: storage.lane('groups'),
       cluster: 'c',
       node: machine.host,

@@ -1,4 +1,5 @@
 // kv-check: a good store passes and is left unchanged, and for a bad one the output says which promise it breaks.
+
 import test from 'ava'
 import { kvCheck } from '../../../plugin/commands/kv-check.ts'
 import type { Lane, Storage } from '../../../tc-core/storage/common/port.ts'
@@ -8,6 +9,7 @@ import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { longTest } from '../../support/long-test.ts'
+import { storeWith } from '../../support/profile.ts'
 import { slowTest } from '../../support/slow-test.ts'
 
 const MEASURE_MS = 30
@@ -121,7 +123,7 @@ test('a store that fails is reported differently from one that lies, is not meas
 slowTest('stale reads are reported with their consequences, and break no promise by themselves', async (t) => {
   const { good, text } = await checked(
     'memory:',
-    broken(new MemoryData(), () => ({}), { linearizableReads: false })
+    broken(new MemoryData(), () => ({}), storeWith())
   )
   t.true(good)
   t.regex(text, /Reads may be stale/)

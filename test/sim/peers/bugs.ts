@@ -22,6 +22,7 @@ import { StallLimit } from '../../../tc-core/replica/leader/stall-limit.ts'
 import { DataLost } from '../../../tc-core/replication/anchor.ts'
 import { Journal } from '../../../tc-core/replication/journal.ts'
 import type { Storage } from '../../../tc-core/storage/common/port.ts'
+import { withProfile } from '../../support/profile.ts'
 import type { Machine } from '../machine.ts'
 
 const bug = (rule: string, episode: string, breach: RegExp) => ({ rule, episode, breach })
@@ -203,18 +204,19 @@ export function storageWith(name: PeerBug | undefined, storage: Storage, machine
           .catch(() => {})
       )
     )
-  const { read, insert, replication } = storage.primary!
+  const { read, insert, replication } = storage.profile.primary!
   return {
-    ...storage,
-    primary: {
-      replication,
-      // Only the check before a manifest asks whether a single key exists.
-      read: (keys, bytes) =>
-        name === 'manifest-looks' && keys.length === 1 && bytes === 1
-          ? Promise.resolve([Buffer.of(1)])
-          : read(keys, bytes),
-      insert: (writes, after, call) => insert(writes, after, name === 'put-back-called' ? undefined : call)
-    },
+    ...withProfile(storage, {
+      primary: {
+        replication,
+        // Only the check before a manifest asks whether a single key exists.
+        read: (keys, bytes) =>
+          name === 'manifest-looks' && keys.length === 1 && bytes === 1
+            ? Promise.resolve([Buffer.of(1)])
+            : read(keys, bytes),
+        insert: (writes, after, call) => insert(writes, after, name === 'put-back-called' ? undefined : call)
+      }
+    }),
     lane(purpose) {
       const lane = storage.lane(purpose)
       return {

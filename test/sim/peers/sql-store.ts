@@ -1,7 +1,10 @@
 // The simulated store as the SQL engine reaches it: appends, other writes and reads each have one connection, on which
 // statements wait in line.
+
 import { type Kind, LaneQueue } from '../../../tc-core/storage/common/lane-queue.ts'
+import type { FirstKey } from '../../../tc-core/storage/common/port.ts'
 import { chunked, type Lane, type Primary, type Storage } from '../../../tc-core/storage/common/port.ts'
+import { withProfile } from '../../support/profile.ts'
 import type { Kv } from '../kv.ts'
 import type { Machine } from '../machine.ts'
 
@@ -32,8 +35,8 @@ export class SqlStore {
       read: async (keys, bytes) => (keys.length > 0 ? this.#statement('reads', () => read(keys, bytes)) : []),
       insert: (...args) => this.#statement('writes', () => insert(...args))
     }
-    const firstKey: Storage['firstKey'] = (...range) => this.#statement('reads', () => this.#plain.firstKey!(...range))
-    this.storage = { ...this.#plain, primary, firstKey, lane: (name) => this.#lane(name) }
+    const firstKey: FirstKey = (...range) => this.#statement('reads', () => this.#plain.profile.firstKey!(...range))
+    this.storage = { ...withProfile(this.#plain, { primary, firstKey }), lane: (name) => this.#lane(name) }
   }
 
   #statement<T>(connection: string, work: () => Promise<T>): Promise<T> {

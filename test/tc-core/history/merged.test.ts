@@ -1,4 +1,5 @@
 // Segments are merged and deleted while a search is about to read them. It finds their transactions all the same.
+
 import test from 'ava'
 import { FragmentHistory } from '../../../tc-core/history/fragment-history.ts'
 import { HistorySettings } from '../../../tc-core/history/settings.ts'
@@ -10,6 +11,7 @@ import { Machine } from '../../sim/machine.ts'
 import { Network } from '../../sim/network.ts'
 import { Time } from '../../sim/time.ts'
 import { silentLog } from '../../support/log.ts'
+import { storeWith } from '../../support/profile.ts'
 import { syncPacker } from '../../support/sync-packer.ts'
 import { random } from '../core/random.ts'
 import { led, session } from './sessions.ts'
@@ -41,7 +43,7 @@ test('a search finds what was merged while it ran', async (t) => {
   }
   const history = new FragmentHistory({
     settings: new HistorySettings({ days: 1, bytes: 1e9, fragments: 1, packer: syncPacker }),
-    ...{ fragment: 0, storage: { lane }, clock: machine },
+    ...{ fragment: 0, storage: { ...storeWith(), lane }, clock: machine },
     logger: silentLog
   })
   history.follow()

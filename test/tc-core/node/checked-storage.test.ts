@@ -1,15 +1,17 @@
 // The calls of a store around its repair.
+
 import test from 'ava'
 import { CheckedStorage } from '../../../tc-core/node/store-repair/checked-storage.ts'
 import type { StoreRepair } from '../../../tc-core/node/store-repair/store-repair.ts'
 import { Journal } from '../../../tc-core/replication/journal.ts'
 import { type Storage, StorageError } from '../../../tc-core/storage/common/port.ts'
 import { TestClock } from '../../support/clock.ts'
+import { storeWith } from '../../support/profile.ts'
 
 test('a write whose answer a repair has overtaken is not confirmed', async (t) => {
   const clock = new TestClock()
   const answer = Promise.withResolvers<boolean>()
-  const storage = { lane: () => ({ setIfAbsent: () => answer.promise }) } as unknown as Storage
+  const storage = { ...storeWith(), lane: () => ({ setIfAbsent: () => answer.promise }) } as unknown as Storage
   const check = () => Promise.reject(new StorageError('repairing'))
   const repair = { isPossible: true, rollCall: { isOpen: true }, check } as unknown as StoreRepair
   const journal = Object.assign(new Journal(clock, storage), { isInDoubt: false })

@@ -10,6 +10,7 @@ import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { fragmentOf, transactionId } from '../../../tc-core/wire/xid.ts'
 import { putRecord } from '../../sim/peers/age.ts'
 import { both } from '../../sim/stage.ts'
+import { storeWith } from '../../support/profile.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 
 const FOREIGN_XID = `10.9.9.9:8091:${transactionId(900, Date.now(), 1)}`
@@ -18,6 +19,7 @@ const FOREIGN_XID = `10.9.9.9:8091:${transactionId(900, Date.now(), 1)}`
 async function beginInAddedFragment(cluster: VirtualCluster) {
   const machine = cluster.machine('10.0.9.1')
   const log = new ClusterLog({
+    storage: storeWith(),
     lane: openMemory(cluster.data).lane('meta'),
     cluster: 'test',
     node: 'other',
@@ -62,7 +64,7 @@ function lagging(cluster: VirtualCluster) {
   let old: ReadonlyMap<string, Buffer> | null = null
   const storage: Storage = {
     ...real,
-    linearizableReads: false,
+    profile: { ...openMemory().profile, linearizableReads: false },
     lane: (name) => {
       const lane = real.lane(name)
       return {

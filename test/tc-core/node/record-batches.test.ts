@@ -1,16 +1,21 @@
 // How often a leader wakes its followers with records, and that a late batch costs no transaction.
+
 import test from 'ava'
 import type { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
 import { openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { GlobalBegin, GlobalCommit } from '../../../tc-core/wire/messages/index.ts'
+import { withProfile } from '../../support/profile.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 
 const BEGIN = { type: GlobalBegin.code, timeout: 60_000, transactionName: 'tx' }
 
 async function start(quorumWrites: boolean) {
   const cluster = new VirtualCluster({ fragments: 1 })
-  const options = () => ({ storage: { ...openMemory(cluster.data), quorumWrites }, snapshots: { records: 1_000 } })
+  const options = () => ({
+    storage: withProfile(openMemory(cluster.data), { quorumWrites }),
+    snapshots: { records: 1_000 }
+  })
   const nodes = [await cluster.node(1, options()), await cluster.node(2, options())]
   const { client } = await cluster.gatewayTo([1, 2])
   await cluster.advance(3_000)

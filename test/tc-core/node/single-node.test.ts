@@ -1,4 +1,5 @@
 // A node: durable before answered, group commit, restarts, snapshots, and failures of the store.
+
 import test from 'ava'
 import { Keys } from '../../../tc-core/replication/keys.ts'
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
@@ -8,6 +9,7 @@ import { TestClock } from '../../support/clock.ts'
 import { type Message, NodeHarness } from '../../support/coordinator.ts'
 import { eventually } from '../../support/eventually.ts'
 import { longTest } from '../../support/long-test.ts'
+import { withProfile } from '../../support/profile.ts'
 import { slowTest } from '../../support/slow-test.ts'
 import { controlled, gate } from '../../support/storage.ts'
 
@@ -281,7 +283,7 @@ test('a deposed leader answers no read from its old state', async (t) => {
 
 test('on a store without linearizable reads, an append proves the leadership for reads', async (t) => {
   const data = new MemoryData()
-  const h = new NodeHarness({ storage: { ...openMemory(data), linearizableReads: false } })
+  const h = new NodeHarness({ storage: withProfile(openMemory(data), { linearizableReads: false }) })
   await h.node.start()
   const xid = await h.begin()
   const before = entries(data)

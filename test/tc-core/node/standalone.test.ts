@@ -44,6 +44,7 @@ const isDeposed = ({ node: { health } }: NodeHarness) =>
 async function silentLeader(data: MemoryData, writer: bigint): Promise<void> {
   const log: LogContext = {
     lane: openMemory(data).lane('0'),
+    storage: openMemory(data),
     keys,
     ...{ node: 'local', writer, window: 2, inflight: 1, position: startPosition() },
     machine: { apply: () => {}, load: () => ({ take: () => {}, end: () => {} }) },

@@ -8,6 +8,7 @@ import { encodeRecord, RecordKind } from '../../../tc-core/replication/record.ts
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalCommit, GlobalRollback } from '../../../tc-core/wire/messages/index.ts'
+import { storeWith, withProfile } from '../../support/profile.ts'
 import { slowTest } from '../../support/slow-test.ts'
 import { controlled, gate } from '../../support/storage.ts'
 import { accept } from '../backup/accept.ts'
@@ -21,7 +22,9 @@ for (const linearizableReads of [true, false]) {
     test(`a single process stops when its store has ${loss}; linearizable reads: ${linearizableReads}`, async (t) => {
       const cluster = new VirtualCluster({ fragments: 1 })
       let restore = cluster.backUp()
-      const { node, client } = await cluster.single({ storage: { ...openMemory(cluster.data), linearizableReads } })
+      const { node, client } = await cluster.single({
+        storage: withProfile(openMemory(cluster.data), { linearizableReads })
+      })
       await client.begin()
       if (loss !== 'nothing') restore = cluster.backUp()
       await client.begin()
@@ -44,7 +47,9 @@ for (const linearizableReads of [true, false]) {
 for (const linearizableReads of [true, false])
   test(`an idle process notices a loss, and notes it in the store; linearizable reads: ${linearizableReads}`, async (t) => {
     const cluster = new VirtualCluster({ fragments: 1 })
-    const { node, client } = await cluster.single({ storage: { ...openMemory(cluster.data), linearizableReads } })
+    const { node, client } = await cluster.single({
+      storage: withProfile(openMemory(cluster.data), { linearizableReads })
+    })
     const restore = cluster.backUp()
     await client.begin()
     restore()
@@ -105,7 +110,7 @@ for (const [moment, kind, part] of [
       isLost = true
       for (const lost of [...keysWith(':c:'), ...keysWith(':s:')]) values.delete(lost)
     }
-    const storage = { ...controlled(cluster.data, { before }), embedded: false }
+    const storage = withProfile(controlled(cluster.data, { before }), { embedded: false })
     const { node, client } = await cluster.single({ storage, snapshots: { records: 3 } })
     const xids = [await client.begin(), await client.begin()]
     await cluster.until(() => !node.health.ok, 'the loss')
@@ -137,10 +142,10 @@ for (const linearizableReads of [true, false])
     // The first deletion leaves the last records alone.
     const snapshots = { records: 50 }
     const leader = await cluster.node(1, {
-      storage: { ...controlled(cluster.data, { before }), ...properties },
+      storage: withProfile(controlled(cluster.data, { before }), properties),
       snapshots
     })
-    await cluster.node(2, { storage: { ...openMemory(cluster.data), ...properties }, snapshots })
+    await cluster.node(2, { storage: withProfile(openMemory(cluster.data), properties), snapshots })
     const { client } = await cluster.gatewayTo([1, 2])
     await cluster.advance(2_500)
     while (!isLost) {
@@ -158,7 +163,7 @@ test('a deletion is noticed also if the lost manifest was of the previous leader
     if (call === 'setIfAbsent' && key.startsWith('{test:0}:s:')) return manifests.pass()
     return call === 'delete' && key.startsWith('{test:0}:e:') ? deletions.pass() : undefined
   }
-  const storage = { ...controlled(cluster.data, { before }), embedded: false }
+  const storage = withProfile(controlled(cluster.data, { before }), { embedded: false })
   const options = { storage, snapshots: { records: 50 } }
   const nodes = [await cluster.node(1, options), await cluster.node(2, options), await cluster.node(3, options)]
   const leader = () => nodes.find((node) => node.leads() === 1)
@@ -197,7 +202,7 @@ test('a leader notices a loss although a late attempt has written its last recor
     if (call === 'setIfAbsent' && failures-- > 0) throw new StorageError('no answer')
   }
   const { node, client } = await cluster.single({
-    storage: { ...controlled(cluster.data, { before }), embedded: false }
+    storage: withProfile(controlled(cluster.data, { before }), { embedded: false })
   })
   const restore = cluster.backUp()
   await client.begin()
@@ -217,7 +222,7 @@ async function singleWithFaults(records: number) {
     faults.shift()!()
     throw new StorageError('no answer')
   }
-  const storage = { ...controlled(cluster.data, { before }), embedded: false }
+  const storage = withProfile(controlled(cluster.data, { before }), { embedded: false })
   const single = await cluster.single({ storage, snapshots: { records } })
   return { cluster, faults, restore: cluster.backUp(), ...single }
 }
@@ -252,7 +257,7 @@ test('a leader notices a loss although a late attempt has written the manifest o
   const before = (call: string, key: string) => {
     if (call === 'setIfAbsent' && key.includes(':s:') && failures-- > 0) throw new StorageError('no answer')
   }
-  const storage = { ...controlled(cluster.data, { before }), embedded: false }
+  const storage = withProfile(controlled(cluster.data, { before }), { embedded: false })
   const { node, client } = await cluster.single({ storage, snapshots: { records: 5 } })
   const restore = cluster.backUp()
   const health = () => node.health.fragments[0]!
@@ -275,7 +280,7 @@ test('the cluster is not changed behind a gap in its log', async (t) => {
   const records = () => [...cluster.data.values.keys()].filter((key) => key.startsWith('{test:meta}:e:'))
   const log = new ClusterLog({
     lane: openMemory(cluster.data).lane('meta'),
-    storage: { linearizableReads: true },
+    storage: storeWith({ linearizableReads: true }),
     cluster: 'test',
     node: 'n1',
     writer: 1n,
@@ -300,6 +305,7 @@ test('a change of the cluster that expires while the log is checked is not writt
   let isDecided = false
   let isExpired = false
   const log = new ClusterLog({
+    storage: storeWith(),
     lane: controlled(cluster.data, { before: () => void (isExpired = isDecided) }).lane('meta'),
     cluster: 'test',
     node: 'n1',
@@ -320,7 +326,7 @@ test('a change of the cluster that expires while the log is checked is not writt
 
 test('a follower does not take the lead behind a record that a late attempt has written again', async (t) => {
   const cluster = new VirtualCluster({ fragments: 1 })
-  const options = { storage: { ...openMemory(cluster.data), embedded: false }, snapshots: { records: 1_000 } }
+  const options = { storage: withProfile(openMemory(cluster.data), { embedded: false }), snapshots: { records: 1_000 } }
   const nodes = [await cluster.node(1, options), await cluster.node(2, options)]
   const { client } = await cluster.gatewayTo([1, 2])
   await cluster.advance(2_000)
@@ -455,7 +461,7 @@ slowTest('with storeId, nodes and gateways refuse an empty store and another one
 
 test('after a loss, every open or missing transaction is named with its confirmed outcome', async (t) => {
   const cluster = new VirtualCluster({ fragments: 1 })
-  const { client } = await cluster.single({ storage: { ...openMemory(cluster.data), embedded: false } })
+  const { client } = await cluster.single({ storage: withProfile(openMemory(cluster.data), { embedded: false }) })
   const end = (xid: string, { code }: { code: number }) => client.ask({ type: code, xid, extraData: '' })
   await end(await client.begin(), GlobalCommit)
   const [committed, open] = [await client.begin(), await client.begin()]

@@ -1,4 +1,5 @@
 // A node does not call a transaction finished only because neither it nor the gateway has heard of its fragment.
+
 import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
@@ -10,6 +11,7 @@ import { openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { fragmentIn, fragmentOf, transactionId } from '../../../tc-core/wire/xid.ts'
 import { bodyOf } from '../../gateway/fake-upstream.ts'
+import { storeWith } from '../../support/profile.ts'
 import { controlled } from '../../support/storage.ts'
 import { TestCluster } from '../cluster/cluster.ts'
 
@@ -26,6 +28,7 @@ test('a commit reaches an added fragment that neither the gateway nor the node k
 
   late = Promise.withResolvers()
   const log = new ClusterLog({
+    storage: storeWith(),
     ...{ lane: openMemory(cluster.data).lane('meta'), cluster: 'test', node: 'other', writer: 1n },
     ...{ now: systemRuntime.steady, sleep: systemRuntime.sleep, onTrouble() {}, abandoned: () => false }
   })

@@ -17,7 +17,7 @@ function searching(data: MemoryData, meanwhile: () => unknown = () => {}) {
   const firstKey = async (first: string, last: string) => {
     await meanwhile()
     meanwhile = () => {}
-    return openMemory(data).firstKey!(first, last)
+    return openMemory(data).profile.firstKey!(first, last)
   }
   return watched(data, 'b', { linearizableReads: false, firstKey })
 }
@@ -88,7 +88,7 @@ test('limit: the search costs a start and a claim one call each, and records non
     const log = Object.assign(searching(data), { without })
     let calls = 0
     for (const [owner, name] of [
-      [log.storage, 'firstKey'],
+      [log.storage.profile, 'firstKey'],
       [log.lane, 'run']
     ] as [any, string][]) {
       const call = owner[name].bind(owner)

@@ -6,13 +6,14 @@ import { packTransactions, unpackTransactions } from '../../../tc-core/cluster/m
 import { backFrom, EVIDENCE_BYTES, JOURNAL_BYTES, JOURNAL_MS, Journal } from '../../../tc-core/replication/journal.ts'
 import { Keys } from '../../../tc-core/replication/keys.ts'
 import type { Primary } from '../../../tc-core/storage/common/port.ts'
+import { storeWith } from '../../support/profile.ts'
 
 const KEYS = new Keys('c', 0)
 const RECORD = Buffer.alloc(256 * 1024)
 
 test('limit: a journal keeps its newest values, and they age only while the store works', (t) => {
   let now = 0
-  const journal = new Journal({ steady: () => now }, { primary: {} as Primary })
+  const journal = new Journal({ steady: () => now }, storeWith({ primary: {} as Primary }))
   const usable = () => [...backFrom(journal.ends[0])].filter((entry) => !journal.isExpired(entry)).length
   for (let n = 1; n <= 500; n++) journal.keep('record', KEYS, n, RECORD)
   now += 2 * JOURNAL_MS
@@ -25,7 +26,7 @@ test('limit: a journal keeps its newest values, and they age only while the stor
 })
 
 test('limit: for a store that cannot be repaired, it keeps only the evidence', (t) => {
-  const journal = new Journal({ steady: () => 0 }, {})
+  const journal = new Journal({ steady: () => 0 }, storeWith())
   for (let n = 1; n <= 50; n++) journal.keep('record', KEYS, n, RECORD)
   t.is(journal.recordsOf(KEYS).length, EVIDENCE_BYTES / RECORD.length - 1)
 })

@@ -1,4 +1,5 @@
 // The parts of the log: records and their checksums, outcomes of an append, snapshots, trimming.
+
 import test from 'ava'
 import { Appender } from '../../../tc-core/replication/append.ts'
 import { findLeads, saveSnapshot, trim } from '../../../tc-core/replication/barrier.ts'
@@ -11,6 +12,7 @@ import { writeSlot } from '../../../tc-core/replication/slot.ts'
 import { decodeManifest, encodeManifest } from '../../../tc-core/replication/snapshots.ts'
 import { type Lane, StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
+import { storeWith } from '../../support/profile.ts'
 import { whole } from './loading.ts'
 
 const keys = new Keys('test', 0)
@@ -24,6 +26,7 @@ function replica(lane: Lane, node = 'n1', writer = 1n): Replica {
   const applied: string[] = []
   return {
     lane,
+    storage: storeWith(),
     keys,
     node,
     writer,
@@ -195,7 +198,7 @@ test('a manifest whose chunks the store has lost does not explain a missing reco
   const troubles: string[] = []
   const log: Replica = {
     ...replica(openMemory(data).lane('0')),
-    storage: { linearizableReads: true },
+    storage: storeWith({ linearizableReads: true }),
     onTrouble: (error) => void (error && troubles.push(error.message)),
     abandoned: () => troubles.length > 0
   }

@@ -1,10 +1,12 @@
 // A reader and a claimant of a log trust no record that a snapshot covers, and no claim that the store has lost.
+
 import test from 'ava'
 import { claim } from '../../../tc-core/replication/claim.ts'
 import { catchUp } from '../../../tc-core/replication/follow.ts'
 import { encodeRecord, RecordKind } from '../../../tc-core/replication/record.ts'
 import { Abandoned } from '../../../tc-core/replication/slot.ts'
 import { MemoryData } from '../../../tc-core/storage/memory.ts'
+import { storeWith } from '../../support/profile.ts'
 import { controlled } from '../../support/storage.ts'
 import { keys, type Replica, replica, snapshot, write } from './replicas.ts'
 
@@ -56,7 +58,7 @@ for (const linearizableReads of [true, false]) {
     let hasTrouble = false
     const log: Replica = {
       ...replica(data, 'b', controlled(data, { before }).lane('0')),
-      storage: { linearizableReads },
+      storage: storeWith({ linearizableReads }),
       onLoss: (error) => void losses.push(error.message),
       onTrouble: (error) => void (hasTrouble ||= error !== null),
       abandoned: () => hasTrouble

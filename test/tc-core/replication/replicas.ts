@@ -1,4 +1,5 @@
 // Replicas of a log of texts, for tests of snapshots in the store.
+
 import { Appender } from '../../../tc-core/replication/append.ts'
 import { findLeads, saveSnapshot, trim } from '../../../tc-core/replication/barrier.ts'
 import { type LogContext, startPosition } from '../../../tc-core/replication/context.ts'
@@ -7,6 +8,7 @@ import { Keys } from '../../../tc-core/replication/keys.ts'
 import { RecordKind } from '../../../tc-core/replication/record.ts'
 import type { Lane } from '../../../tc-core/storage/common/port.ts'
 import { type MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
+import { storeWith } from '../../support/profile.ts'
 import { whole } from './loading.ts'
 
 export const keys = new Keys('test', 0)
@@ -19,6 +21,7 @@ export interface Replica extends LogContext {
 export function replica(data: MemoryData, name: string, lane: Lane = openMemory(data).lane('0')): Replica {
   const log: Replica = {
     lane,
+    storage: storeWith(),
     keys,
     ...{ node: name, writer: BigInt(name.charCodeAt(0)), window: 2, inflight: 1, position: startPosition() },
     history: [],

@@ -196,7 +196,7 @@ test('old records and chunks are deleted a few at a time, because appends wait m
       return lane.delete(names)
     }
   }
-  const log = replica(data, 'a', watched)
+  const log = { ...replica(data, 'a', watched), storage: openMemory(data) }
   await claim(log)
   const values = Array.from({ length: 100 }, (_, i) => `${i}`)
   await snapshot(log, values)

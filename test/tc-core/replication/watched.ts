@@ -1,17 +1,19 @@
 // A replica on a store in the network, for tests that take values away behind its back.
+
 import { claim } from '../../../tc-core/replication/claim.ts'
 import type { LogContext } from '../../../tc-core/replication/context.ts'
 import { Journal } from '../../../tc-core/replication/journal.ts'
 import { indexOf } from '../../../tc-core/replication/record.ts'
-import type { Primary } from '../../../tc-core/storage/common/port.ts'
+import type { Primary, StoreProfile } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, MemoryLane } from '../../../tc-core/storage/memory.ts'
+import { storeWith } from '../../support/profile.ts'
 import { keys, replica } from './replicas.ts'
 
 const MAX_FAILURES = 15
 
 /** It gives up when it has reported a loss, or when the store keeps failing. */
-export function watched(data: MemoryData, name: string, kind: Partial<LogContext['storage']> = {}) {
-  const storage = { linearizableReads: true, embedded: false, ...kind }
+export function watched(data: MemoryData, name: string, kind: Partial<StoreProfile> = {}) {
+  const storage = storeWith({ linearizableReads: true, ...kind })
   const losses: string[] = []
   let failures = 0
   const journal = new Journal({ steady: () => 0 }, storage)

@@ -1,6 +1,7 @@
 // A simulated world for the log: three replicas run the real code on one store, and random numbers decide when each operation is executed. Replicas
 // may be frozen between any two steps, and any write may be executed again later, unnoticed. The judge is independent: there is one history,
 // everything applied or acknowledged is a prefix of it, and every value was decided on exactly the history to which it is applied.
+
 import { Appender } from '../../../tc-core/replication/append.ts'
 import { findLeads, saveSnapshot, trim } from '../../../tc-core/replication/barrier.ts'
 import { searchLeftovers } from '../../../tc-core/replication/chunk-sweep.ts'
@@ -12,6 +13,7 @@ import { RecordKind } from '../../../tc-core/replication/record.ts'
 import { keeps, type Rule } from '../../../tc-core/replication/rules.ts'
 import { Abandoned } from '../../../tc-core/replication/slot.ts'
 import { checkExpected, type Lane, StorageError } from '../../../tc-core/storage/common/port.ts'
+import { storeWith } from '../../support/profile.ts'
 import { type Random, random } from '../core/random.ts'
 import { type Saved, sourceOf, whole } from './loading.ts'
 
@@ -173,8 +175,8 @@ export class World {
       machine,
       sleep: () => this.#later(replica, () => {}),
       onTrouble: () => {},
+      storage: storeWith(this.without ? { embedded: true } : { linearizableReads: true }),
       ...(!this.without && {
-        storage: { linearizableReads: true, embedded: false },
         onLoss: ({ message }: Error) => void (this.breach ??= new Breach(`a false alarm: ${message}`))
       }),
       abandoned: () => life.over || this.closed,

@@ -1,5 +1,6 @@
 // Protocols of a cluster: new formats are used only after an operator has confirmed that every process supports them, and a process that is too old
 // is told so. The tests pretend that there is a newer protocol.
+
 import test from 'ava'
 import { Links } from '../../../../gateway/nodes/links.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
@@ -9,6 +10,7 @@ import { NEWEST_PROTOCOL, Protocol } from '../../../../tc-core/link/protocol.ts'
 import { StorageError } from '../../../../tc-core/storage/common/port.ts'
 import { openMemory } from '../../../../tc-core/storage/memory.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { storeWith } from '../../../support/profile.ts'
 import { slowTest } from '../../../support/slow-test.ts'
 import { controlled, gate } from '../../../support/storage.ts'
 import { TestCluster } from '../cluster.ts'
@@ -153,6 +155,7 @@ test('a node that went back to the earlier version during the confirmation takes
   const cluster = new TestCluster(t, RULES)
   const node = await cluster.node('n1', { newestProtocol: NEWEST_PROTOCOL })
   const log = new ClusterLog({
+    storage: storeWith(),
     ...{ lane: openMemory(cluster.data).lane('meta'), cluster: 'test', node: 'n2', writer: 1n },
     protocol: new Protocol(NEXT),
     now: systemRuntime.steady,

@@ -1,4 +1,5 @@
 // A store keeps its initial layout, whichever process opens it, because the homes of row locks depend on it.
+
 import test from 'ava'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { bootstrap } from '../../../../tc-core/cluster/metadata/bootstrap.ts'
@@ -9,6 +10,7 @@ import { SingleNode } from '../../../../tc-core/node/single-node.ts'
 import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { recordingLog } from '../../../support/log.ts'
+import { storeWith } from '../../../support/profile.ts'
 import { slowTest } from '../../../support/slow-test.ts'
 import { TestCluster } from '../cluster.ts'
 
@@ -26,7 +28,14 @@ test('a store that is older than parts of tables keeps one home for each table r
   const storage = openMemory(new MemoryData())
   const { now, sleep } = systemRuntime
   const more = { now, sleep, onTrouble: () => {}, abandoned: () => false }
-  const log = new ClusterLog({ lane: storage.lane('meta'), cluster: 'c', node: 'n1', writer: 1n, ...more })
+  const log = new ClusterLog({
+    storage: storeWith(),
+    lane: storage.lane('meta'),
+    cluster: 'c',
+    node: 'n1',
+    writer: 1n,
+    ...more
+  })
   await log.change(() => [{ type: FragmentsCreated.code, count: 4 }])
   t.like(await bootstrap(storage, 'c', 'n1', four), { fragments: 4, lockParts: 0 })
 })

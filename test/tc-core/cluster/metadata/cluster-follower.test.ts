@@ -1,4 +1,5 @@
 // A node acts once on every change of the cluster log, whatever caused the reading and whatever failed, and notices when it is no longer a member.
+
 import test from 'ava'
 import { ClusterFollower } from '../../../../tc-core/cluster/metadata/cluster-follower.ts'
 import { join, leave } from '../../../../tc-core/cluster/metadata/placement.ts'
@@ -6,6 +7,7 @@ import { Keys } from '../../../../tc-core/replication/keys.ts'
 import { encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
 import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { recordingLog } from '../../../support/log.ts'
+import { storeWith } from '../../../support/profile.ts'
 
 const rules = { fragments: 4, lockParts: 1, replicas: 3 }
 const member = (name: string, link = `${name}:9091`) => ({ name, link, http: `${name}:7191` })
@@ -14,6 +16,7 @@ const member = (name: string, link = `${name}:9091`) => ({ name, link, http: `${
 function follower(data: MemoryData, node: string) {
   const seen = { applied: [] as number[], expelled: 0, failing: null as Error | null, log: recordingLog() }
   const cluster: ClusterFollower = new ClusterFollower({
+    storage: storeWith(),
     lane: openMemory(data).lane(node),
     ...{ cluster: 'test', node, writer: BigInt(node.charCodeAt(1)), logger: seen.log },
     now: () => 0,

@@ -12,6 +12,7 @@ import type { Lane, Storage, StorageError } from '../../../../tc-core/storage/co
 import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { eventually, turns } from '../../../support/eventually.ts'
 import { type Faults, openFaultyMemory } from '../../../support/faulty-memory.ts'
+import { storeWith } from '../../../support/profile.ts'
 import { slowTest } from '../../../support/slow-test.ts'
 import { controlled } from '../../../support/storage.ts'
 import { type Random, random } from '../../core/random.ts'
@@ -27,7 +28,7 @@ function metaLog(
 ): ClusterLog {
   return new ClusterLog({
     lane: storage.lane(node),
-    storage: { linearizableReads: false, firstKey: storage.firstKey },
+    storage: storeWith({ firstKey: storage.profile.firstKey }),
     cluster: 'test',
     node,
     writer: BigInt(node.charCodeAt(1)),

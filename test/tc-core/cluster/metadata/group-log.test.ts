@@ -1,10 +1,12 @@
 // The record of transaction groups on a store that loses data: it is not continued, and what was lost is not reported as durable.
+
 import test from 'ava'
 import { GroupLog } from '../../../../tc-core/cluster/metadata/group-log.ts'
 import { type GroupChange, NO_CHANGE } from '../../../../tc-core/link/group-state.ts'
 import { Keys } from '../../../../tc-core/replication/keys.ts'
 import { Abandoned } from '../../../../tc-core/replication/slot.ts'
 import { MemoryData } from '../../../../tc-core/storage/memory.ts'
+import { storeWith } from '../../../support/profile.ts'
 import { controlled } from '../../../support/storage.ts'
 
 const keys = new Keys('test', 'groups')
@@ -18,7 +20,7 @@ function open(data: MemoryData, writer: bigint, before: (call: string) => void =
   const losses: string[] = []
   const log = new GroupLog({
     lane: controlled(data, { before }).lane('groups'),
-    storage: { linearizableReads, embedded: false },
+    storage: storeWith({ linearizableReads }),
     cluster: 'test',
     node: `n${writer}`,
     writer,

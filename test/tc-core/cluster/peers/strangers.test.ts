@@ -1,10 +1,12 @@
 // Peers that know a store's data, and do not use that store. The simulator has them under load.
+
 import test from 'ava'
 import { HOLD_MS, MAX_HELD_FRAMES, Strangers } from '../../../../tc-core/cluster/peers/strangers.ts'
 import { RmGone } from '../../../../tc-core/link/link-frames.ts'
 import { openMemory } from '../../../../tc-core/storage/memory.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { recordingLog } from '../../../support/log.ts'
+import { withProfile } from '../../../support/profile.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
 function door(hasOnlyPeers = true) {
@@ -44,7 +46,7 @@ test('with a cluster key, gateways without a node are heard at once', (t) => {
 test('a peer that starts on a store which has gone back in time learns that it is no copy', async (t) => {
   const cluster = new VirtualCluster({ fragments: 1 })
   const start = (n: number) => {
-    const storage = Object.create(openMemory(cluster.data), { linearizableReads: { value: false } })
+    const storage = withProfile(openMemory(cluster.data), { linearizableReads: false })
     return cluster.node(n, { name: `peer:${n}`, storage })
   }
   const first = await start(1)

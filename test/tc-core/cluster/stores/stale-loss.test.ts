@@ -14,7 +14,7 @@ async function withoutLeader() {
   const read = (key: string) => (key.startsWith('{test:0}') ? reads.from : values).get(key) ?? null
   const storage: Storage = {
     ...store,
-    linearizableReads: false,
+    profile: { ...store.profile, linearizableReads: false },
     lane: (name) => ({ ...store.lane(name), getMany: async (keys) => keys.map(read) })
   }
   const { nodes, committed } = await cluster.running(['A', 'A'], { storage, snapshots: { records: 1_000 } })

@@ -1,8 +1,10 @@
 // A cluster on virtual time whose stores have letters for names. Each can be stopped, and its data can be changed.
+
 import type { PlacementRules } from '../../../../tc-core/cluster/metadata/placement.ts'
 import type { ClusterNodeOptions } from '../../../../tc-core/node/cluster-node.ts'
 import { type Storage, StorageError } from '../../../../tc-core/storage/common/port.ts'
 import { MemoryData } from '../../../../tc-core/storage/memory.ts'
+import { withProfile } from '../../../support/profile.ts'
 import { controlled } from '../../../support/storage.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
@@ -30,10 +32,11 @@ export class StoredCluster extends VirtualCluster {
       if (this.down.has(letter) || this.down.has(`${number}${letter}`)) throw new StorageError('connection refused')
     }
     return {
-      ...controlled(this.#data(letter), { before }),
-      url: `test://${letter}`,
-      embedded: false,
-      linearizableReads: this.linearizableReads
+      ...withProfile(controlled(this.#data(letter), { before }), {
+        embedded: false,
+        linearizableReads: this.linearizableReads
+      }),
+      url: `test://${letter}`
     }
   }
 

@@ -7,6 +7,7 @@ import { ClusterLog } from '../../../../tc-core/cluster/metadata/cluster-log.ts'
 import { findStores } from '../../../../tc-core/cluster/stores/identity.ts'
 import { OUTAGE_WAIT_MS } from '../../../../tc-core/link/failover-times.ts'
 import { fragmentOf } from '../../../../tc-core/wire/xid.ts'
+import { storeWith } from '../../../support/profile.ts'
 import { slowTest } from '../../../support/slow-test.ts'
 import { StoredCluster } from './stored-cluster.ts'
 
@@ -205,7 +206,14 @@ test('a tool finds the stores of a cluster by their ids, and waits for one that 
   await cluster.running(['ABC'])
   const first = cluster.storage('A')
   const idle = { now: () => 0, sleep: async () => {}, onTrouble: () => {}, abandoned: () => false }
-  const log = new ClusterLog({ lane: first.lane('meta'), cluster: 'test', node: 'tool', writer: 1n, ...idle })
+  const log = new ClusterLog({
+    storage: storeWith(),
+    lane: first.lane('meta'),
+    cluster: 'test',
+    node: 'tool',
+    writer: 1n,
+    ...idle
+  })
   await log.readOn()
   const find = (letters: string) =>
     findStores(

@@ -1,16 +1,18 @@
 // How the memory of a view's state is counted.
+
 import test from 'ava'
 import { DEFAULT_LIMITS } from '../../../../tc-core/base/limits.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import type { ReplicaOptions } from '../../../../tc-core/replica/common/replica-options.ts'
 import { LogView } from '../../../../tc-core/replica/follower/log-view.ts'
 import { memory } from '../../../../tc-core/telemetry/memory.ts'
+import { storeWith } from '../../../support/profile.ts'
 import { packAll } from '../../core/harness.ts'
 
 const OPTIONS = {
   cluster: 'test',
   fragment: 0,
-  storage: { lane: () => null },
+  storage: { ...storeWith(), lane: () => null },
   clock: systemRuntime,
   settings: { limits: DEFAULT_LIMITS }
 } as unknown as ReplicaOptions

@@ -1,4 +1,5 @@
 // A follower applies records late, but is complete whenever that matters.
+
 import test from 'ava'
 import { Writer } from '../../../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS } from '../../../../tc-core/base/limits.ts'
@@ -18,6 +19,7 @@ import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { Machine } from '../../../sim/machine.ts'
 import { Network } from '../../../sim/network.ts'
 import { Time } from '../../../sim/time.ts'
+import { storeWith } from '../../../support/profile.ts'
 import { random } from '../../core/random.ts'
 
 const xid = (n: number) => `a:1:${n}`
@@ -27,7 +29,13 @@ const ended = (n: number): Effect => ({ type: SessionEnded.code, xid: xid(n), st
 function follower(history: Pick<FragmentHistory, 'ended' | 'wants'> | null = null) {
   const time = new Time()
   const clock = new Machine('n', 'n', new Network(time, random(1)), random(2))
-  const options = { cluster: 'test', fragment: 0, storage: { lane() {} }, clock, settings: { limits: DEFAULT_LIMITS } }
+  const options = {
+    cluster: 'test',
+    fragment: 0,
+    storage: { ...storeWith(), lane() {} },
+    clock,
+    settings: { limits: DEFAULT_LIMITS }
+  }
   const failures: unknown[] = []
   const events = { trouble() {}, failed: (error: unknown) => void failures.push(error) }
   const view = new LogView(options as unknown as ReplicaOptions, events, history as FragmentHistory | null)

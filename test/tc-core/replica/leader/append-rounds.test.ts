@@ -1,4 +1,5 @@
 // Leaders that use the same embedded store append in common rounds.
+
 import test from 'ava'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { AppendRounds, type Flush } from '../../../../tc-core/replica/leader/append-rounds.ts'
@@ -7,6 +8,7 @@ import { MemoryData } from '../../../../tc-core/storage/memory.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { NodeHarness } from '../../../support/coordinator.ts'
 import { eventually, turns } from '../../../support/eventually.ts'
+import { storeWith } from '../../../support/profile.ts'
 import { controlled, gate } from '../../../support/storage.ts'
 
 const begin = { type: 1, timeout: 60_000, transactionName: 'tx' }
@@ -84,15 +86,15 @@ test('a fragment whose appends fail is the only one that does not serve', async 
 })
 
 test('all leaders of an embedded store share rounds; with a remote store each has its own', (t) => {
-  const [embedded, remote] = [{ embedded: true }, {}]
+  const [embedded, remote] = [storeWith({ embedded: true }), storeWith()]
   t.is(AppendRounds.of(embedded, systemRuntime), AppendRounds.of(embedded, systemRuntime))
-  t.not(AppendRounds.of(embedded, systemRuntime), AppendRounds.of({ embedded: true }, systemRuntime))
+  t.not(AppendRounds.of(embedded, systemRuntime), AppendRounds.of(storeWith({ embedded: true }), systemRuntime))
   t.not(AppendRounds.of(remote, systemRuntime), AppendRounds.of(remote, systemRuntime))
 })
 
 test('with a remote store, a leader may append again before its last record is confirmed', async (t) => {
   const clock = new TestClock()
-  const rounds = AppendRounds.of({}, clock)
+  const rounds = AppendRounds.of(storeWith(), clock)
   const seen: boolean[] = []
   const flush: Flush = (isOpen) => {
     seen.push(isOpen)
@@ -108,7 +110,7 @@ test('with a remote store, a leader may append again before its last record is c
 
 test('the clients of all fragments are awaited together', async (t) => {
   const clock = new TestClock()
-  const rounds = AppendRounds.of({ embedded: true }, clock)
+  const rounds = AppendRounds.of(storeWith({ embedded: true }), clock)
   const opened: string[] = []
   const flushes = ['a', 'b'].map(
     (name): Flush =>

@@ -1,4 +1,5 @@
 // When a leader may believe that it still leads. The titles name the safety rules of docs/ARCHITECTURE.md.
+
 import test, { type ExecutionContext } from 'ava'
 import { LeadershipProof } from '../../../../tc-core/replica/leader/leadership-proof.ts'
 import { Appender } from '../../../../tc-core/replication/append.ts'
@@ -8,11 +9,12 @@ import { RecordKind } from '../../../../tc-core/replication/record.ts'
 import { Abandoned } from '../../../../tc-core/replication/slot.ts'
 import { MemoryData } from '../../../../tc-core/storage/memory.ts'
 import { turns } from '../../../support/eventually.ts'
+import { storeWith } from '../../../support/profile.ts'
 import { replica, snapshot } from '../../replication/replicas.ts'
 
 async function leading(t: ExecutionContext) {
   const data = new MemoryData()
-  const log = { ...replica(data, 'a'), storage: { linearizableReads: true } }
+  const log = { ...replica(data, 'a'), storage: storeWith({ linearizableReads: true }) }
   await claim(log)
   const appender = new Appender(log, () => {})
   const told: string[] = []

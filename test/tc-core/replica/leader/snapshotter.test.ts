@@ -1,4 +1,5 @@
 // A snapshot takes a small share of the time, and ends under any load.
+
 import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
 import { NEWEST_PROTOCOL, OLDEST_PROTOCOL } from '../../../../tc-core/link/protocol.ts'
@@ -11,6 +12,7 @@ import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { recordingLog } from '../../../support/log.ts'
 import { longTest } from '../../../support/long-test.ts'
+import { storeWith } from '../../../support/profile.ts'
 import { slowTest } from '../../../support/slow-test.ts'
 import { Harness, packAll } from '../../core/harness.ts'
 
@@ -33,7 +35,8 @@ function leader(transactions: number) {
     ...{ lane: openMemory(data).lane('0'), keys: new Keys('test', 0), position },
     sleep: (ms: number) => (life.over ? Promise.resolve() : clock.sleep(ms)),
     onTrouble: () => {},
-    abandoned: () => life.over
+    abandoned: () => life.over,
+    storage: storeWith({ embedded: true })
   } as unknown as LogContext
   const policy = { records: RECORDS, bytes: Number.POSITIVE_INFINITY, ms: Number.POSITIVE_INFINITY, readRate: 10_000 }
   const failures: unknown[] = []
@@ -121,7 +124,7 @@ longTest(
 /** The ms from each chunk to the next, and from each deletion of records to the next, in a store on the network. */
 async function periods({ callMs = 10, records = 0, room = Infinity, embedded = false, barriers = [600] } = {}) {
   const { clock, take, position, log, policy, failures } = leader(600)
-  Object.assign(log, { storage: { embedded } })
+  Object.assign(log, { storage: storeWith({ embedded }) })
   Object.assign(policy, { room: () => room })
   Object.assign(position, { index: 600, records, barriers })
   const times = { set: [] as number[], delete: [] as number[] }

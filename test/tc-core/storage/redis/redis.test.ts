@@ -99,9 +99,9 @@ for (const said of [
 
 test('without permission for CLUSTER SLOTS, a node is not taken for the only copy', async (t) => {
   const cluster = await start(t, { nodes: 1 })
-  t.true((await open(t, `redis://${cluster.hosts}`)).linearizableReads)
+  t.true((await open(t, `redis://${cluster.hosts}`)).profile.linearizableReads)
   once(cluster, 'CLUSTER', { line: "-NOPERM this user has no permissions to run the 'cluster|slots' command" })
-  t.false((await open(t, `redis://${cluster.hosts}`)).linearizableReads)
+  t.false((await open(t, `redis://${cluster.hosts}`)).profile.linearizableReads)
 })
 
 test('opening waits for a node with too many clients, but not after a wrong password or missing rights', async (t) => {
@@ -196,12 +196,12 @@ test('an old leader returns stale reads, so reads count as linearizable only for
   const writer = (await open(t, `redis://${cluster.name(1)},${cluster.name(2)}`)).lane('0')
   t.true(await writer.setIfAbsent('k', bytes('v')))
   t.is(await reader.lane('0').get('k'), null) // confirmed, but not visible
-  t.false(reader.linearizableReads)
-  t.true((await open(t, `redis://${cluster.hosts}?reads=linearizable`)).linearizableReads)
-  t.true((await open(t, `redis://${cluster.name(1)}`)).linearizableReads)
-  t.false((await open(t, `redis://${cluster.name(1)}?reads=stale`)).linearizableReads)
+  t.false(reader.profile.linearizableReads)
+  t.true((await open(t, `redis://${cluster.hosts}?reads=linearizable`)).profile.linearizableReads)
+  t.true((await open(t, `redis://${cluster.name(1)}`)).profile.linearizableReads)
+  t.false((await open(t, `redis://${cluster.name(1)}?reads=stale`)).profile.linearizableReads)
   const answers = await start(t, { slots: true })
-  t.false((await open(t, `redis://${answers.name(0)}`)).linearizableReads) // one node of a cluster
+  t.false((await open(t, `redis://${answers.name(0)}`)).profile.linearizableReads) // one node of a cluster
 })
 
 test('a deleted key that reappears can be read, and counts as existing', async (t) => {

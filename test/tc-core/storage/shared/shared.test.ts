@@ -1,4 +1,5 @@
 // A store that several processes share over a local socket.
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,6 +8,7 @@ import type { Storage } from '../../../../tc-core/storage/common/port.ts'
 import { CHECKS } from '../../../../tc-core/storage/conformance.ts'
 import { openStorage } from '../../../../tc-core/storage/open.ts'
 import { serveStorage } from '../../../../tc-core/storage/shared/server.ts'
+import { withProfile } from '../../../support/profile.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'seata-shared-'))
 test.after.always(() => rmSync(directory, { recursive: true, force: true }))
@@ -54,9 +56,12 @@ test('a frame is intact wherever it begins in the memory for the frames of one t
 test('the other processes learn whether the store writes to a quorum', async (t) => {
   for (const quorumWrites of [true, false]) {
     const path = join(directory, `quorum-${quorumWrites}`)
-    const server = await serveStorage({ ...(await openStorage('memory:')), quorumWrites }, path)
+    const server = await serveStorage(
+      withProfile(await openStorage('memory:'), { quorumWrites, atomicAnchors: quorumWrites }),
+      path
+    )
     const storage = await openStorage(`shared:${path}`)
-    t.is(storage.quorumWrites, quorumWrites)
+    t.like(storage.profile, { quorumWrites, atomicAnchors: quorumWrites })
     await storage.close()
     await server.close()
   }
