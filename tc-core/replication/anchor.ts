@@ -61,9 +61,10 @@ export function anchorOf(log: LogContext): Anchor | undefined {
 
 /** Like `writeSlot`, but the outcome is `written` only if the store still has the anchor, or the snapshot that has replaced it. */
 export async function writeAnchored(log: LogAccess, key: string, bytes: Buffer, anchor?: Anchor): Promise<SlotOutcome> {
-  for (let current = anchor; ; ) {
+  for (let current = anchor, isFirst = true; ; isFirst = false) {
     try {
-      return await writeSlot(log, key, bytes, current)
+      const outcome = await writeSlot(log, key, bytes, current)
+      return isFirst || outcome.kind !== 'written' ? outcome : { kind: 'written', wasRetried: true }
     } catch (error) {
       if (!current || !(error instanceof ValueMissing)) throw error
       await current.confirmed

@@ -2,10 +2,10 @@
 // A node keeps one append in flight. Tests also use two, which the window allows.
 
 import { invariant } from '../base/invariant.ts'
-import { type Anchor, anchorOf, recordAnchor, writeAnchored } from './anchor.ts'
+import { anchorOf, recordAnchor, writeAnchored } from './anchor.ts'
 import type { LogContext } from './context.ts'
 import { advance } from './follow.ts'
-import { confirmTail } from './late-writes.ts'
+import { ASSUMED_RETRIED, confirmChunks, confirmTail } from './late-writes.ts'
 import { mayGoBack } from './loss-proof.ts'
 import { encodeRecord, type Header, type RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
@@ -19,6 +19,8 @@ export class Appender {
   #last: Promise<void> = Promise.resolve()
   /** The newest record that was sent, while it is not confirmed. */
   #sent: Header | null = null
+  /** How many of the last confirmed records may have a copy on its way: see late-writes.ts. */
+  #retried: number
   #deposed = false
   /** Unconfirmed appends. */
   inflight = 0
@@ -29,8 +31,7 @@ export class Appender {
   constructor(log: LogContext, onDeposed: () => void) {
     this.#log = log
     this.#onDeposed = onDeposed
-    // The previous leader may have retried the record that transferred the lead. An embedded store has no late writes.
-    if (mayGoBack(log)) log.position.mayHaveRetried = true
+    this.#retried = mayGoBack(log) ? ASSUMED_RETRIED : 0
     this.#term = log.position.term
     this.#next = log.position.index + 1
   }
@@ -61,11 +62,17 @@ export class Appender {
         ? { ...recordAnchor(log.keys, this.#sent), confirmed: before }
         : anchorOf(log)
     this.#sent = record
-    const written = this.#write(this.#appendAt(index, bytes, anchor))
+    const followsRetriedManifest = log.position.hasRetriedManifest
+    log.position.hasRetriedManifest = false
+    const written = this.#write(writeAnchored(log, log.keys.entry(index), bytes, anchor))
     written.catch(() => {})
     const confirmed = before
       .then(() => written)
-      .then(() => {
+      .then(async ({ wasRetried }) => {
+        // These checks come after the write and its predecessor, because the store may lose its data until then.
+        if (this.#retried > 0) await confirmTail(log, this.#retried)
+        if (followsRetriedManifest) await confirmChunks(log)
+        this.#retried = wasRetried ? this.#retried + 1 : 0
         invariant(index === log.position.index + 1, 'records are confirmed in order, without gaps', index)
         // Count down in order: an append that was confirmed before its predecessor still counts as in flight. So no index is further ahead of the
         // first open one than the window, and a new leader need not seal more than that.
@@ -76,26 +83,13 @@ export class Appender {
       })
     confirmed.catch(() => {})
     this.#last = confirmed
-    return keeps(log, 'ack-in-order') ? confirmed : written
+    return keeps(log, 'ack-in-order') ? confirmed : written.then(() => {})
   }
 
-  #appendAt(index: number, bytes: Buffer, anchor: Anchor | undefined): Promise<SlotOutcome> {
-    const log = this.#log
-    const writing = writeAnchored(log, log.keys.entry(index), bytes, anchor)
-    if (!log.position.mayHaveRetried) return writing
-    log.position.mayHaveRetried = false
-    // Check after the write: the store may lose its data while the write is retried.
-    return writing.then(async (outcome) => {
-      if (outcome.kind !== 'written') return outcome
-      await confirmTail(log)
-      return outcome
-    })
-  }
-
-  async #write(writing: Promise<SlotOutcome>): Promise<void> {
+  async #write(writing: Promise<SlotOutcome>): Promise<{ readonly wasRetried: boolean }> {
     const outcome = await writing
-    const ours = outcome.kind === 'written' || !keeps(this.#log, 'same-bytes')
-    if (ours && !this.#deposed) return
+    if (outcome.kind === 'written' && !this.#deposed) return outcome
+    if (!keeps(this.#log, 'same-bytes') && !this.#deposed) return { wasRetried: false }
     if (!this.#deposed) {
       this.#deposed = true
       this.#onDeposed()

@@ -35,6 +35,8 @@ const RECORDS_SHARE = 0.8
 /** Records that are looked at in one go when a new leader searches for lead records. */
 const LOOK_BATCH = 128
 const RETRY_MS = 5
+/** Each check reads a whole chunk, so the middle of a longer run of retried chunks is left out. */
+const MAX_CHUNK_CHECKS = 6
 
 /** A snapshot in progress. Its chunks are made in order, when they are requested. */
 export interface SnapshotSource {
@@ -63,7 +65,10 @@ export async function saveSnapshot(
     const table = await writer.write(() => ranges.next().value ?? null)
     content = { ...content, delta: { base: source.delta.base, table } }
   }
-  return pace(() => saveManifest(log, content, writer.anchor))
+  const manifest = await pace(() => saveManifest(log, content, writer.anchor))
+  // The manifest was anchored only in the last chunk. Nothing is trimmed before this check.
+  if (manifest && writer.hasRetriedLast) await writer.confirm()
+  return manifest
 }
 
 async function saveManifest(log: LogContext, content: Omit<Manifest, 'k'>, anchor?: Anchor): Promise<Manifest | null> {
@@ -80,6 +85,7 @@ async function saveManifest(log: LogContext, content: Omit<Manifest, 'k'>, ancho
     const outcome = await writeAnchored(log, keys.manifest(manifest.k), encodeManifest(manifest), anchor)
     if (outcome.kind === 'written') {
       noteManifest(log, manifest)
+      position.hasRetriedManifest = outcome.wasRetried
       return manifest
     }
     if (outcome.kind === 'taken' && !intactManifest(manifest.k, outcome.bytes)) damaged = manifest.k
@@ -99,6 +105,8 @@ class ChunkWriter {
   readonly #index: number
   readonly #pace: Pace
   #written = 0
+  /** What is checked after the next write: the last chunks, back to one that was not retried (see late-writes.ts). */
+  #checks: (() => Promise<void>)[]
   anchor: Anchor | undefined
 
   constructor(log: LogContext, index: number, pace: Pace) {
@@ -106,6 +114,7 @@ class ChunkWriter {
     this.#pace = pace
     this.#index = index
     this.anchor = snapshotAnchor(log)
+    this.#checks = [() => confirmSnapshot(log)]
   }
 
   async write(next: SnapshotSource['next']): Promise<Omit<Chunks, 'index'>> {
@@ -116,17 +125,31 @@ class ChunkWriter {
       const key = log.keys.chunk(this.#index, this.#written++)
       const bytes = chunk
       checksum = crc32(bytes, checksum)
-      const write = async () => {
-        await log.lane.set(key, bytes)
-        await (this.#written === 1 ? confirmSnapshot(log) : confirmAnchor(log, this.anchor))
-      }
-      await this.#pace(() => retry(log, write))
+      let attempts = 0
+      await this.#pace(async () => {
+        await retry(log, () => {
+          attempts++
+          return log.lane.set(key, bytes)
+        })
+        await this.confirm()
+      })
       if (log.storage.profile.primary)
         log.journal?.keep('chunk', log.keys, this.#written - 1, lastingCopy(bytes), this.#index)
-      this.anchor = chunkAnchor(key, bytes, this.#index)
+      const anchor = (this.anchor = chunkAnchor(key, bytes, this.#index))
+      if (attempts === 1 || !keeps(log, 'late-copy')) this.#checks = []
+      if (this.#checks.length === MAX_CHUNK_CHECKS) this.#checks.splice(1, 1)
+      this.#checks.push(() => confirmAnchor(log, anchor))
       if (log.abandoned()) throw new Abandoned()
     }
     return { chunks: this.#written - first, checksum }
+  }
+
+  get hasRetriedLast(): boolean {
+    return this.#checks.length > 1
+  }
+
+  async confirm(): Promise<void> {
+    for (const check of this.#checks) await retry(this.#log, check)
   }
 }
 

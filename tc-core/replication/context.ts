@@ -67,8 +67,8 @@ export interface Position {
   deleted: ReadonlyMap<number, number>
   /** No chunks are left of snapshots before this index, except `bases`; null: not looked up yet. */
   swept: number | null
-  /** A write may have been retried since the end of the log was checked: see late-writes.ts. */
-  mayHaveRetried: boolean
+  /** The newest manifest was retried, and no append has checked its snapshot since: see late-writes.ts. */
+  hasRetriedManifest: boolean
   /** The stored form of the newest known manifest. */
   manifestBytes: Buffer | null
   /** The store cannot give a new replica this state any more, until a leader takes a full snapshot. */
@@ -128,7 +128,7 @@ export function startPosition(): Position {
     deleted: new Map(),
     swept: null,
     dropped: NO_RECORDS,
-    mayHaveRetried: false,
+    hasRetriedManifest: false,
     manifestBytes: null,
     needsRepair: false
   }

@@ -1,37 +1,56 @@
-// Notices a loss that a late write has hidden. The first attempt of a write that was retried may still be on its way, and bring the anchor back into a
-// store that has lost it, unless the store checks anchors in the same step as it writes. So the values before the anchor are checked too.
-
+// The rule `late-copy`. When a write is retried, its first attempt may still be on its way. If the store then goes back
+// in time, that copy can bring the value back without the values before it. So a retried value proves nothing about
+// earlier ones, and these are checked too, back to one that was written at the first attempt.
 import { ANY_VALUE, confirmAnchor, explainMissing, lastChunkAnchor } from './anchor.ts'
-import type { LogAccess, LogContext } from './context.ts'
+import { type LogAccess, type LogContext, MAX_BATCH } from './context.ts'
 import { confirmSnapshot } from './known-snapshot.ts'
 import { acceptsLateCopies } from './loss-proof.ts'
 import { keeps } from './rules.ts'
 import { readAll, retry } from './slot.ts'
 
-/** To hide a loss, each of so many records would need a late write. */
-const TAIL_RECORDS = 6
+/** Only its writer knows whether a record was retried. So this many last records of other writers count as retried. */
+export const ASSUMED_RETRIED = 5
 
-/** Checks the last records of a fragment's log. If there are few since its snapshot, it checks that too. */
-export async function confirmTail(log: LogContext): Promise<void> {
-  if (!keeps(log, 'anchored') || !acceptsLateCopies(log)) return
-  const { index, snapshot, chunks } = log.position
-  if (snapshot > 0 && index - snapshot < TAIL_RECORDS) {
-    const chunk = chunks > 0 ? lastChunkAnchor(log.keys, snapshot, chunks) : undefined
+/**
+ * Checks the end of a fragment's log, and its snapshot if that end reaches back to it.
+ * @param retried how many of the last records may have a copy on its way
+ */
+export async function confirmTail(log: LogContext, retried = ASSUMED_RETRIED): Promise<void> {
+  if (!needsChecks(log)) return
+  const { index, snapshot } = log.position
+  if (snapshot > 0 && index - retried <= snapshot) {
     await retry(log, () => confirmSnapshot(log))
-    await retry(log, () => confirmAnchor(log, chunk))
+    await confirmChunks(log)
   }
-  await confirmRecords(log, index, snapshot)
+  await confirmRecords(log, index, retried, snapshot)
 }
 
-/** Checks the last records up to `index`, as far as they come after `trimmed`. */
-export async function confirmRecords(log: LogAccess, index: number, trimmed = 0): Promise<void> {
-  const length = Math.min(TAIL_RECORDS, index - trimmed)
-  if (length < 2 || !acceptsLateCopies(log)) return
-  const names = Array.from({ length }, (_, back) => log.keys.entry(index - back))
+/** Checks that the newest manifest has not come back without the chunks of its snapshot. */
+export async function confirmChunks(log: LogContext): Promise<void> {
+  const { snapshot, chunks } = log.position
+  if (chunks > 0 && needsChecks(log))
+    await retry(log, () => confirmAnchor(log, lastChunkAnchor(log.keys, snapshot, chunks)))
+}
+
+const needsChecks = (log: LogContext) => acceptsLateCopies(log) && keeps(log, 'anchored') && keeps(log, 'late-copy')
+
+/** Checks the `retried` last records up to `index`, and the one before them, as far as they come after `trimmed`. */
+export async function confirmRecords(
+  log: LogAccess,
+  index: number,
+  retried = ASSUMED_RETRIED,
+  trimmed = 0
+): Promise<void> {
+  const first = Math.max(index - retried, trimmed + 1)
+  if (first >= index || !acceptsLateCopies(log)) return
+  // The middle of a very long run is left out, so that the check stays one read while a store keeps failing.
+  const newest = Array.from({ length: Math.min(index - first, MAX_BATCH) }, (_, back) => index - back)
+  const indexes = [...newest, first]
+  const names = indexes.map((one) => log.keys.entry(one))
   for (;;) {
-    const back = (await readAll(log, names)).indexOf(null)
-    if (back < 0) return
-    // If it is there after all, the read was stale, or a late write has just brought it back.
-    if (await explainMissing(log, { key: names[back]!, prefix: ANY_VALUE, trimmedAt: index - back })) return
+    const at = (await readAll(log, names)).indexOf(null)
+    if (at < 0) return
+    // If the record is there after all, the read was stale, or a late copy has just brought it back.
+    if (await explainMissing(log, { key: names[at]!, prefix: ANY_VALUE, trimmedAt: indexes[at]! })) return
   }
 }

@@ -26,6 +26,7 @@ export const MORE_RULES = {
   'no-gap': 'a free index is the end of a log only if no later record exists',
   'repairs-store': 'a leader takes a full snapshot at once when a replica cannot read the log',
   anchored: 'a log is continued only where the store still has its last record or snapshot',
+  'late-copy': 'a value that may still have a copy on its way proves nothing about the values before it',
   'proven-finished': '`Finished` is said only by whoever can prove that the transaction does not exist'
 } as const
 

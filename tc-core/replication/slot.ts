@@ -5,7 +5,8 @@ import { backoff } from '../base/timing.ts'
 import { type Expected, type Lane, StorageError, ValueMissing, ValueTooLarge } from '../storage/common/port.ts'
 
 export type SlotOutcome =
-  | { readonly kind: 'written' }
+  /** `wasRetried`: an earlier attempt may still be on its way, see late-writes.ts. */
+  | { readonly kind: 'written'; readonly wasRetried: boolean }
   /** Another writer's bytes are there. */
   | { readonly kind: 'taken'; readonly bytes: Buffer }
   /** Another writer's bytes were there, and are trimmed by now. */
@@ -35,11 +36,16 @@ export async function writeSlot(
   bytes: Buffer,
   after?: Expected
 ): Promise<SlotOutcome> {
-  if (await retry(options, () => options.lane.setIfAbsent(key, bytes, after))) return { kind: 'written' }
+  let attempts = 0
+  const isNew = await retry(options, () => {
+    attempts++
+    return options.lane.setIfAbsent(key, bytes, after)
+  })
+  if (isNew) return { kind: 'written', wasRetried: attempts > 1 }
   for (let reads = 0; reads < MAX_READS; reads++) {
     if (reads > 0) await options.sleep(RETRY_MIN_MS)
     const there = await retry(options, () => options.lane.get(key))
-    if (there) return there.equals(bytes) ? { kind: 'written' } : { kind: 'taken', bytes: there }
+    if (there) return there.equals(bytes) ? { kind: 'written', wasRetried: true } : { kind: 'taken', bytes: there }
   }
   return { kind: 'gone' }
 }

@@ -357,10 +357,10 @@ export class Kv {
     this.#answer(call, () => call.resolve(result))
   }
 
-  /** Applies the held writes in order. */
-  release(): void {
+  /** Applies the held writes in order, and forgets those that do not arrive. */
+  release(arrives = () => true): void {
     this.isHeld = () => false
-    for (const call of this.#held.splice(0)) this.#applyLate(call)
+    for (const call of this.#held.splice(0)) if (arrives()) this.#applyLate(call)
   }
 
   #applyLate(call: Call): void {

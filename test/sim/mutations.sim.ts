@@ -14,7 +14,8 @@ const QUICK: readonly Mutation[] = [
   'only-branches',
   'never-guess',
   'whole-key',
-  'record-fits'
+  'record-fits',
+  'late-copy'
 ]
 
 for (const mutation of QUICK) {

@@ -50,6 +50,7 @@ const MISPLACED = /the log (changes|removes)|was added|carried out twice|is not 
 /** A node led or read with a state that differs from the log. Either breach may follow. */
 const ASTRAY = new RegExp(`${LOST.source}|${MISPLACED.source}`)
 
+const BEHIND_LOSS = /behind records that the store has lost/
 const FALSE_LOSS = /says: the store has lost data/
 const FINISHED = /the TM was told 15, and the log says null|was said to be 15/
 
@@ -100,7 +101,8 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   // The record that the reader has passed is its next anchor, so it takes the hole for a loss of the store.
   'stop-at-hole': FALSE_LOSS,
   'same-index': ASTRAY,
-  anchored: /behind records that the store has lost/,
+  anchored: BEHIND_LOSS,
+  'late-copy': BEHIND_LOSS,
   'proven-finished': FINISHED,
   'read-to-end': FINISHED,
   'call-numbers': /has ended, and the RM of branch \d+ did not/,
@@ -224,6 +226,7 @@ export const SITUATION_OF: Partial<Readonly<Record<Mutation, Partial<Situation>>
   'end-as-decided': OPERATED,
   'actions-logged': OPERATED,
   anchored: { losing: true },
+  'late-copy': { losing: true },
   'proven-finished': { ...GROWING, unstable: true, longTransactions: true },
   'read-to-end': { ...GROWING, unstable: true, longTransactions: true },
   'first-homes': GROWING,

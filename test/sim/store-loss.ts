@@ -10,6 +10,8 @@ import type { Stage } from './stage.ts'
 export const FAULTS_BESIDE_LOSS: readonly string[] = ['reset', 'clientMoves', 'kvErrors', 'kvSlow']
 /** Time for the nodes to notice the loss (ms). */
 const NOTICE_MS = 3_000
+/** The share of losses after which late copies of the last writes arrive. */
+const LATE_COPIES = 0.6
 
 export class StoreLoss {
   /** When it happened (ms). */
@@ -35,6 +37,7 @@ export class StoreLoss {
     // A node on the machine of the store starts again with it, and remembers nothing.
     const neighbour = random.next() < 0.4 ? random.pick(cluster.nodes) : null
     time.at(lostAt - 100, () => neighbour?.kill(false))
+    if (random.next() < LATE_COPIES) time.at(lostAt - random.below(150), () => this.#holdFirstAttempts())
     time.at(lostAt, () => {
       const letter = stores.letters.length > 1 ? random.pick(stores.letters) : 'A'
       const isLost = ([key]: [string, Buffer]) => stores.letterOf(key) === letter
@@ -42,6 +45,7 @@ export class StoreLoss {
       this.at = time.now
       this.#ends = Array.from({ length: cluster.total }, (_, fragment) => this.#judges.history.endOf(fragment))
       kv.goBack(new Map([...[...copy].filter(isLost), ...[...kv.values].filter((entry) => !isLost(entry))]))
+      kv.release(() => random.next() < 0.8)
       // The judges know only the first value of a key, so they cannot follow a log that goes on in place of a record that was never confirmed.
       kv.onRewrite = (key) => this.#isNextRecord(key) && done()
       cluster.isRightToRefuse = ({ message }) => letter === 'A' && message.endsWith('the first store is empty')
@@ -55,6 +59,14 @@ export class StoreLoss {
       if (isBroken && !says) throw new Breach('the store has lost records, and no node says so')
       done()
     })
+  }
+
+  /** From now on, a write succeeds only when it is repeated, and its first attempt stays on its way until the loss. */
+  #holdFirstAttempts(): void {
+    const { kv, trace } = this.#stage
+    const tried = new Set<string>()
+    trace('fault: first attempts of writes are delayed')
+    kv.isHeld = (key) => /:\d+}:[ecs]:/.test(key) && !tried.has(key) && Boolean(tried.add(key))
   }
 
   /** Whether the key is that of the record after the last one that any node has had, and the store has all of these. */

@@ -135,9 +135,9 @@ class World implements Stage {
     this.kv = new StoreKind(this.network, chance(4), isLinearizable, (key, value) =>
       this.judges.history.first(key, value)
     )
-    this.kv.embedded = aim === undefined && seed % 4 === 1
     // Anchors would also stop some bugs that other rules are there for.
     this.kv.anchors = aim !== undefined && aim !== 'anchored' ? 'ignored' : seed % 2 === 0 ? 'atomic' : 'afterwards'
+    if (aim === 'late-copy') this.kv.anchors = 'afterwards'
     if (planted === 'record-fits') this.kv.maxValueBytes = 64 * 1024
     if (planted === 'chunks-go') this.kv.isUndeletable = (key) => key.includes(':c:')
     if (planted === 'records-go') this.kv.isUndeletable = (key) => key.includes(':e:')
@@ -158,6 +158,8 @@ class World implements Stage {
         ...SITUATION_OF[aim]
       }
     )
+    // An embedded store cannot go back in time under its process, so the product does not check for that.
+    this.kv.embedded = aim === undefined && seed % 4 === 1 && !this.#situation.losing
     const { twins, unstable, snapshots, old, large, deep, wide, longTransactions, operated } = this.#situation
     const often = { records: 1, ms: 50 }
     const seldom = { records: 12 + draw.below(50), ms: 1_000 + draw.below(4_000) }

@@ -100,7 +100,6 @@ export class LogView {
       progress: (part, done, of) => this.replay.report(this.log, part, done, of),
       // An operation of an ended view may fail last: nothing would ever report that this error is over.
       onTrouble: (error) => {
-        if (error) this.position.mayHaveRetried = true
         if (!this.#over) events.trouble(error)
       },
       abandoned: () => this.#over,

@@ -105,7 +105,7 @@ test('an append with an unknown outcome is retried with the same key and the sam
     ...replica(lane),
     onTrouble: (error: StorageError | null) => void troubles.push(error?.message ?? null)
   }
-  t.deepEqual(await writeSlot(log, 'k', Buffer.from('mine')), { kind: 'written' })
+  t.deepEqual(await writeSlot(log, 'k', Buffer.from('mine')), { kind: 'written', wasRetried: true })
   t.is(new Set(tried).size, 1)
   t.is(tried.length, 4)
   t.is(troubles[0], 'not done')

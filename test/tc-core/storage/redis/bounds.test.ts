@@ -47,7 +47,7 @@ test.serial('an operation rejects within its time limit and reports the last fai
   await fails(() => lane.get('k'), /ECONNREFUSED/)
   for (const i of [0, 1, 2]) await cluster.up(i)
   cluster.leader = 1
-  t.deepEqual(await slot(lane, 'k', 'v'), { kind: 'written' })
+  t.like(await slot(lane, 'k', 'v'), { kind: 'written' })
 })
 
 test('waiting calls are limited in number and in bytes', async (t) => {

@@ -93,7 +93,7 @@ for (const said of [
     const error = await t.throwsAsync(lane.setIfAbsent('k', bytes('v')), { instanceOf: StorageError })
     t.is(error?.message, `${cluster.name(0)}: ${said}`)
     t.is(cluster.count('SETNX'), 1)
-    t.deepEqual(await slot(lane, 'k', 'v'), { kind: 'written' })
+    t.like(await slot(lane, 'k', 'v'), { kind: 'written' })
   })
 }
 
@@ -137,7 +137,7 @@ test('if the connection closes after a write was executed, its outcome is unknow
   await t.throwsAsync(lane.setIfAbsent('k', bytes('v')), { instanceOf: StorageError, message: /closed/i })
   t.is(cluster.count('SETNX'), 1)
   t.true(cluster.values.has('k'))
-  t.deepEqual(await slot(lane, 'k', 'v'), { kind: 'written' })
+  t.like(await slot(lane, 'k', 'v'), { kind: 'written' })
   t.deepEqual(await slot(lane, 'k', 'w'), { kind: 'taken', bytes: bytes('v') })
 })
 
@@ -153,7 +153,7 @@ test('if MOVED hides an executed write, the repetition finds the key taken and r
   cluster.leader = 0
   await lane.get('k')
   moved()
-  t.deepEqual(await slot(lane, 'l', 'v'), { kind: 'written' })
+  t.like(await slot(lane, 'l', 'v'), { kind: 'written' })
 })
 
 test('reads are repeated until one is answered', async (t) => {
@@ -185,7 +185,7 @@ test('calls that wait during an election are executed by the new leader', async 
   await cluster.down(1)
   cluster.leader = 2
   await t.throwsAsync(lane.setIfAbsent('c', bytes('v')), { instanceOf: StorageError })
-  t.deepEqual(await slot(lane, 'c', 'v'), { kind: 'written' })
+  t.like(await slot(lane, 'c', 'v'), { kind: 'written' })
 })
 
 test('an old leader returns stale reads, so reads count as linearizable only for a single copy or if the user says so', async (t) => {
