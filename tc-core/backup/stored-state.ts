@@ -8,7 +8,7 @@ import { Restoration } from '../core/snapshot/restoration.ts'
 import { State } from '../core/state/state.ts'
 import { type LogAccess, type LogContext, type Machine, startPosition, WINDOW } from '../replication/context.ts'
 import { damageIn } from '../replication/damage.ts'
-import { catchUp } from '../replication/follow.ts'
+import { catchUp, readBeforeGap } from '../replication/follow.ts'
 
 export interface StoredState {
   readonly state: State
@@ -20,8 +20,13 @@ export interface StoredState {
   readonly damage: SeataError | null
 }
 
-/** @param stopsAtGap takes the first missing record for the end of the log */
-export async function readState(access: LogAccess, fragment: number, stopsAtGap = false): Promise<StoredState> {
+export const readState = (access: LogAccess, fragment: number): Promise<StoredState> => read(access, fragment, catchUp)
+
+/** Takes the first missing record for the end of the log. */
+export const readStateBeforeGap = (access: LogAccess, fragment: number): Promise<StoredState> =>
+  read(access, fragment, readBeforeGap)
+
+async function read(access: LogAccess, fragment: number, follow: typeof readBeforeGap): Promise<StoredState> {
   const empty = () => new State(fragment, DEFAULT_LIMITS)
   let state = empty()
   const machine: Machine = {
@@ -31,7 +36,7 @@ export async function readState(access: LogAccess, fragment: number, stopsAtGap 
     }
   }
   const log = toolLog(access, machine)
-  const damage = await damageIn(catchUp(stopsAtGap ? { ...log, without: 'no-gap' } : log))
+  const damage = await damageIn(follow(log))
   const { index, manifest, term } = log.position
   return { state: index > 0 ? state : empty(), index, manifest, term, damage }
 }

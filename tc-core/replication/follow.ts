@@ -34,7 +34,7 @@ export async function catchUp(log: LogContext, confirmed = 0): Promise<void> {
   const isStart = position.index === 0 && position.manifest === 0
   const snapshots = isStart ? await startFromHint(log) : []
   for (;;) {
-    while (await readOn(log)) await log.progress?.('log', position.index, null)
+    await readToFreeIndex(log)
     if (!keeps(log, 'no-gap')) return
     const later = [
       ...(isStart ? await keysBeyond(log, position.index) : []),
@@ -44,6 +44,16 @@ export async function catchUp(log: LogContext, confirmed = 0): Promise<void> {
     ]
     if (later.length === 0 || !(await crossGap(log, later))) return
   }
+}
+
+/** Reads a log from its start, and takes the first missing record for its end. */
+export async function readBeforeGap(log: LogContext): Promise<void> {
+  await startFromHint(log)
+  await readToFreeIndex(log)
+}
+
+async function readToFreeIndex(log: LogContext): Promise<void> {
+  while (await readOn(log)) await log.progress?.('log', log.position.index, null)
 }
 
 /**

@@ -1,5 +1,6 @@
-// Records and manifests that were on their way when a store lost data, and now lie beyond the end of their log. Their writer removes them only if it gets
-// the time. Otherwise the log would grow toward them, and take them for its own. Late chunks are harmless, because a snapshot overwrites them.
+// Records and manifests that were on their way when a store lost data, and now lie beyond the end of their log. Their
+// writer removes them only if it gets the time. Otherwise the log would grow toward them, and take them for its own.
+// Late chunks are harmless, because a snapshot overwrites them.
 
 import type { ClusterLog } from '../../cluster/metadata/cluster-log.ts'
 import type { HaltReport } from '../../cluster/metadata/halt.ts'
@@ -7,7 +8,7 @@ import type { LogAccess } from '../../replication/context.ts'
 import { damageIn } from '../../replication/damage.ts'
 import { readAll, retry } from '../../replication/slot.ts'
 import { chunked } from '../../storage/common/port.ts'
-import { readState } from '../stored-state.ts'
+import { readStateBeforeGap } from '../stored-state.ts'
 
 /** Keys that are searched on each side of the former end. Whoever has reported that may have been behind the leader. */
 const REACH = 1_000
@@ -18,19 +19,22 @@ const BATCH = 30
  * @param had the last one that is known to have been there
  */
 export async function removeLateRecords(log: LogAccess, fragment: number, has: number, had: number): Promise<void> {
-  const { manifest } = await readState(log, fragment, true)
-  const late = [
-    ...(await existing(log, (n) => log.keys.entry(n), Math.max(has + 1, had - REACH), had + REACH)),
-    ...(await existing(log, (k) => log.keys.manifest(k), manifest + 1, manifest + REACH))
-  ]
-  if (late.length === 0) return
+  const late = await existing(log, (n) => log.keys.entry(n), Math.max(has + 1, had - REACH), had + REACH)
   // A log that has grown is in use: version 0.3 ignores a halt.
-  const now = await readState(log, fragment, true)
+  if (late.length > 0 && (await readStateBeforeGap(log, fragment)).index === has)
+    await retry(log, () => log.lane.delete(late))
+}
+
+export async function removeLateManifests(log: LogAccess, fragment: number, has: number): Promise<void> {
+  const { manifest } = await readStateBeforeGap(log, fragment)
+  const late = await existing(log, (k) => log.keys.manifest(k), manifest + 1, manifest + REACH)
+  if (late.length === 0) return
+  const now = await readStateBeforeGap(log, fragment)
   if (now.index === has && now.manifest === manifest) await retry(log, () => log.lane.delete(late))
 }
 
-export async function removeLateClusterRecords(meta: LogAccess, log: ClusterLog): Promise<void> {
-  const { version } = log
+/** @param version the last record of the cluster log */
+export async function removeLateClusterRecords(meta: LogAccess, log: ClusterLog, version: number): Promise<void> {
   const late = await existing(meta, (n) => meta.keys.entry(n), version + 1, version + REACH)
   await damageIn(log.readToEnd())
   if (late.length > 0 && log.version === version) await retry(meta, () => meta.lane.delete(late))

@@ -1,4 +1,5 @@
 // Makes substitutes for the lost records of the cluster log and of the groups' log, so that all later ones still count.
+
 import { randomBytes } from 'node:crypto'
 import { Writer } from '../../base/bytes.ts'
 import {
@@ -14,9 +15,10 @@ import type { LogAccess } from '../../replication/context.ts'
 import { unlessDamaged } from '../../replication/damage.ts'
 import { firstKeyOf } from '../../replication/gaps.ts'
 import { decodeRecord, encodeRecord, type Record, RecordKind } from '../../replication/record.ts'
-import { readAll, retry } from '../../replication/slot.ts'
+import { readAll } from '../../replication/slot.ts'
 import type { Storage } from '../../storage/common/port.ts'
 import type { StoreCalls } from '../store-calls.ts'
+import type { Writes } from './plan.ts'
 import { type Remains, readRemains } from './remains.ts'
 
 export interface MendedLog {
@@ -66,12 +68,9 @@ export async function mendGroupLog(log: LogAccess): Promise<MendedLog> {
   return mend(log, await readRemains(log, 0), 0, async (index, before) => substitute(index, before?.payload ?? first))
 }
 
-/** The last one goes first, so that the log stays unreadable until it is whole. */
-export async function writeSubstitutes(log: LogAccess, { values, lost }: MendedLog): Promise<void> {
-  for (const key of lost.toReversed()) {
-    const bytes = values.get(key)
-    await retry(log, () => (bytes ? log.lane.set(key, bytes) : log.lane.delete([key])))
-  }
+/** The last substitute goes first, so that the log stays unreadable until it is whole. */
+export function writesOf({ values, lost }: MendedLog): Writes {
+  return lost.toReversed().map((key) => [key, values.get(key) ?? null])
 }
 
 /** @param least the log has at least so many records */

@@ -7,8 +7,8 @@ import { GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { BranchRegister } from '../../wire/messages/index.ts'
 import type { Branch, Session } from '../model/global-session.ts'
 import type { Request } from '../model/inputs.ts'
-import { parseLockKey, writeLockKey } from '../model/lock-key.ts'
-import { type LockResult, LockRows, type Share } from '../model/lock-messages.ts'
+import { rowsAtHomes, writeLockKey } from '../model/lock-key.ts'
+import { type LockResult, LockRows } from '../model/lock-messages.ts'
 import { note } from '../model/notes.ts'
 import { conflictCode, failure, success } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
@@ -40,14 +40,8 @@ function repeatedQuestions(f: Context, { homes, lockKey }: Branch): Questions {
   const layout = keeps(f, 'old-choice') ? 0 : f.settings.layout.version
   if (homes.some(({ rows }) => rows === 0))
     return { lockKeys: [...new Set(homes.map(({ home }) => home))].map((home) => [home, '']), layout, mayWait: false }
-  const rows = parseLockKey(lockKey)
-  // The rows of other fragments are the last ones of the lock key.
-  let end = rows.length - homes.reduce((sum: number, share: Share) => sum + share.rows, 0)
-  return {
-    lockKeys: homes.map((share) => [share.home, writeLockKey(rows.slice(end, (end += share.rows)))]),
-    layout,
-    mayWait: false
-  }
+  const lockKeys = rowsAtHomes(lockKey, homes).map(([home, rows]) => [home, writeLockKey(rows)] as const)
+  return { lockKeys, layout, mayWait: false }
 }
 
 /** A registration that waits for the homes of its rows. */

@@ -153,6 +153,9 @@ const ENDS: ReadonlySet<number> = new Set([
   GlobalStatus.Finished
 ])
 
+/** Whether this is the final status of a transaction. */
+export const isEnd = (status: number): boolean => ENDS.has(status)
+
 const ROLLBACKS: ReadonlySet<number> = new Set([
   GlobalStatus.Rollbacking,
   GlobalStatus.RollbackRetrying,

@@ -142,6 +142,16 @@ export function rowsHere(lockKey: string, homes: readonly { readonly rows: numbe
   return rows
 }
 
+/** The rest of those rows, with their homes. */
+export function rowsAtHomes(
+  lockKey: string,
+  homes: readonly { readonly home: number; readonly rows: number }[]
+): [home: number, rows: Row[]][] {
+  const rows = parseLockKey(lockKey)
+  let end = rows.length - homes.reduce((sum, share) => sum + share.rows, 0)
+  return homes.map((share) => [share.home, rows.slice(end, (end += share.rows))])
+}
+
 /** Writes a lock key. Reading it returns the same rows, grouped by table. */
 export function writeLockKey(rows: readonly Row[]): string {
   const tables = new Map<string, string[]>()

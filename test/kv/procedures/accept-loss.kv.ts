@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
-import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
+import { BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { Peers } from '../../e2e/peers.ts'
 import { runCommand } from '../../support/command.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -11,7 +11,7 @@ import { freeze } from '../../support/freeze.ts'
 import { connect } from '../../support/processes.ts'
 import { FailingOver } from '../failing-over.ts'
 
-test('a lost commit is named, and ended while the services are kept out', async (t) => {
+test('a lost commit goes on, and an undecided transaction is reconciled while the services are kept out', async (t) => {
   const database = await FailingOver.start(t, 'PostgreSQL')
   const peers = new Peers(t, database.url)
   const service = async (peer = peers.all[0]!) => {
@@ -22,10 +22,11 @@ test('a lost commit is named, and ended while the services are kept out', async 
   }
   const leader = await peers.start()
   const client = await service(leader)
-  const { xid } = await client.begin('paid', 600_000)
+  const [{ xid: paid }, { xid }] = [await client.begin('paid', 600_000), await client.begin('open', 600_000)]
+  await client.register(paid, 'db', BranchType.AT, 't:2')
   await client.register(xid, 'db', BranchType.AT, 't:1')
   const failOver = await database.lag()
-  await client.commit(xid)
+  await client.commit(paid)
   // The new peer takes the frozen one for dead, and writes in the place of the commit.
   await freeze(leader.process.child.pid!)
   await failOver()
@@ -36,7 +37,7 @@ test('a lost commit is named, and ended while the services are kept out', async 
 
   await peers.end('SIGTERM', leader, heir)
   const list = (await runCommand(['accept-loss', '--kv', database.url], {}, async () => 'yes')).join('\n')
-  t.regex(list, new RegExp(`${xid} is undecided.* Confirmed outcome: commit`))
+  t.regex(list, new RegExp(`^The outcome .*\n.*${xid} is undecided.*\n[^]*need nothing: 1[^]*Next, keep them out.*$`))
 
   const folder = mkdtempSync(join(tmpdir(), 'seata-test-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
@@ -60,5 +61,6 @@ test('a lost commit is named, and ended while the services are kept out', async 
   await peers.start()
   await peers.end('SIGTERM', ...lockedOut)
   const next = await service()
-  t.like(await next.register((await next.begin()).xid, 'db', BranchType.AT, 't:1'), { resultCode: 1 })
+  t.like(await next.commit(paid), { globalStatus: GlobalStatus.Committed })
+  t.like(await next.register((await next.begin()).xid, 'db', BranchType.AT, 't:1,2'), { resultCode: 1 })
 })

@@ -1,11 +1,11 @@
 // Records are deleted from real stores. Then come the steps of docs/guides/operate/damage.md.
 
-import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
+import { runProgram } from '../../../plugin/commands/program.ts'
 import { Keys } from '../../../tc-core/replication/keys.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
-import { BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
+import { BranchStatus, BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { type Peer, Peers } from '../../e2e/peers.ts'
 import { runCommand } from '../../support/command.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
@@ -40,15 +40,18 @@ const STORES: Record<string, (t: ExecutionContext) => Promise<string>> = {
 async function serviceAt(t: ExecutionContext, peer: Peer) {
   const client = (await connect(t, peer)).keepAlive()
   await client.registerTM()
-  await client.registerRM('db')
+  await client.registerRM('db', 'stock', 'pay')
   return client
 }
 
-/** Commits an order, and deletes a run of records between its begin and its commit. */
+/** Commits an order except for its payment, and deletes a run of records between its begin and its commit. */
 async function damage(t: ExecutionContext, kv: string, peer: Peer): Promise<string> {
   const client = await serviceAt(t, peer)
   const { xid } = await client.begin('paid', 600_000)
   await client.register(xid, 'db', BranchType.AT, 't:1')
+  for (const resource of ['stock', 'pay']) await client.register(xid, resource, BranchType.TCC)
+  client.onBranch = ({ resourceId }) =>
+    BranchStatus[resourceId === 'pay' ? 'PhaseTwo_CommitFailed_Retryable' : 'PhaseTwo_Committed']
   for (let n = 0; n < 40; n++) await client.commit((await client.begin()).xid)
   await client.commit(xid)
   client.close()
@@ -59,33 +62,44 @@ async function damage(t: ExecutionContext, kv: string, peer: Peer): Promise<stri
 }
 
 for (const [name, create] of Object.entries(STORES))
-  longUnless(name === 'etcd')(`${name}: a gap is refused, accepted and reconciled`, async (t) => {
-    const kv = await create(t)
-    const peers = new Peers(t, kv)
-    const xid = await damage(t, kv, await peers.start())
-    const accept = async () => (await runCommand(['accept-loss', '--kv', kv], {}, async () => 'yes')).join('\n')
-    await t.throwsAsync(accept(), { message: /a running process leads fragment 0/ })
-    await peers.end('SIGKILL', ...peers.all)
+  longUnless(name === 'etcd')(
+    `${name}: a gap is refused, and a half-committed order goes on once that is accepted`,
+    async (t) => {
+      const kv = await create(t)
+      const peers = new Peers(t, kv)
+      const xid = await damage(t, kv, await peers.start())
+      const accept = async () => (await runCommand(['accept-loss', '--kv', kv], {}, async () => 'yes')).join('\n')
+      await t.throwsAsync(accept(), { message: /a running process leads fragment 0/ })
+      await peers.end('SIGKILL', ...peers.all)
 
-    const message = /e:0+20 is damaged: it is missing.*accept-loss/
-    await peers.start()
-    for (const path of ['/health?probe=ready', '/api/v1/problems'])
-      await eventually(async () => message.test(JSON.stringify(await peers.get(path))), path)
-    await t.throwsAsync(runCommand(['backup', join(temporaryDirectory(t), 'file'), '--kv', kv]), { message })
-    await peers.end('SIGTERM', ...peers.all)
-    t.regex(await accept(), new RegExp(`${xid} is undecided.* Confirmed outcome: commit`))
+      const message = /e:0+20 is damaged: it is missing.*accept-loss/
+      await peers.start()
+      for (const path of ['/health?probe=ready', '/api/v1/problems'])
+        await eventually(async () => message.test(JSON.stringify(await peers.get(path))), path)
+      await t.throwsAsync(runCommand(['backup', join(temporaryDirectory(t), 'file'), '--kv', kv]), { message })
+      await peers.end('SIGTERM', ...peers.all)
+      const shown: string[] = []
+      await t.throwsAsync(
+        runProgram(['accept-loss', '--kv', kv, '--json'], {}, { print: (line) => shown.push(line), ask: null })
+      )
+      const { loss } = JSON.parse(shown.join('\n'))
+      t.like(loss, { needsPerson: true, transactions: [{ xid, outcome: 'commit', isKept: true, needs: 'branches' }] })
+      t.regex(await accept(), new RegExp(`${xid} goes on.* Confirmed outcome: commit`))
 
-    const access = join(temporaryDirectory(t), 'access.yml')
-    writeFileSync(access, 'clients:\n  allow: []\n')
-    const { url } = await peers.start('--access', access)
-    const act = (action: string, answer: string) =>
-      runCommand(['tx', action, xid, '--reason', 'committed', '--at', url], {}, async () => answer)
-    await act('rollback', 'yes')
-    await eventually(async () => !/try again/i.test(await act('give-up', xid).then(String, String)), 'its end')
-    await peers.end('SIGTERM', ...peers.all)
-    const next = await serviceAt(t, await peers.start())
-    t.like(await next.register((await next.begin()).xid, 'db', BranchType.AT, 't:1'), { resultCode: 1 })
-  })
+      const next = (await connect(t, await peers.start())).keepAlive()
+      const calls: string[] = []
+      next.onBranch = ({ resourceId }, kind) => {
+        calls.push(`${kind} ${resourceId}`)
+        return BranchStatus.PhaseTwo_Committed
+      }
+      await next.registerTM()
+      await next.registerRM('db', 'stock', 'pay')
+      await eventually(async () => (await next.commit(xid)).globalStatus === GlobalStatus.Committed, 'the commit')
+      await eventually(() => calls.length > 1, 'the commit of AT')
+      t.deepEqual(calls.sort(), ['commit db', 'commit pay'])
+      t.like(await next.register((await next.begin()).xid, 'db', BranchType.AT, 't:1'), { resultCode: 1 })
+    }
+  )
 
 for (const name of ['MariaDB', 'PostgreSQL'])
   longUnless(name === 'MariaDB')(

@@ -7,6 +7,8 @@ import { type Case, judge } from './judge.ts'
 import { HARMS, KINDS } from './kinds.ts'
 
 const FIRST_SEED = Number(process.env.SEED ?? 1)
+/** A multiple of the number of flavors, so that a redrawn case has the same store. */
+const REDRAWN = 100_000
 
 /** The quick run tries one restart for each harm, and only two harms for the keys on which nothing depends. */
 function* casesOf(kind: string): Generator<Case> {
@@ -19,9 +21,27 @@ function* casesOf(kind: string): Generator<Case> {
           yield { seed: seed++, kind, harm, restart }
 }
 
+/** A loss without evidence shows nothing, so another one is drawn in its place. A breach is returned as its text. */
+async function verdictOf(one: Case): Promise<string> {
+  for (let { seed } = one; seed < one.seed + 20 * REDRAWN; seed += REDRAWN) {
+    const verdict = await judge({ ...one, seed }).catch((error) => `seed ${seed}: ${error.stack}`)
+    if (verdict !== 'no evidence') return verdict
+  }
+  return 'no evidence'
+}
+
 for (const kind of Object.keys(KINDS))
   test.serial(`damage to a key of the kind ${kind} is harmless, repaired or refused`, async (t) => {
-    for (const one of casesOf(kind)) await t.notThrowsAsync(judge(one), JSON.stringify(one))
+    for (const one of casesOf(kind)) t.regex(await verdictOf(one), /^(served|refused)$/, JSON.stringify(one))
+  })
+
+// Otherwise the cases above might never take the way out.
+for (const kind of ['record', 'chunk', 'clusterRecord', 'groupRecord'])
+  test.serial(`a garbled key of the kind ${kind} is refused, and accept-loss ends that`, async (t) => {
+    let verdict = 'served'
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + 20 && verdict === 'served'; seed++)
+      verdict = await verdictOf({ seed, kind, harm: 'flip', restart: 'all' })
+    t.is(verdict, 'refused')
   })
 
 test('every kind of key is covered', (t) => {

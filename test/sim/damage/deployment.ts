@@ -1,4 +1,5 @@
 // Servers on one simulated store that behaves like one of the real engines. Each has a node and a gateway.
+
 import { buildPeer, type PeerParts } from '../../../plugin/backend/peer-parts.ts'
 import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
 import { storedKey } from '../../../tc-core/cluster/metadata/stored-key.ts'
@@ -8,11 +9,13 @@ import { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
 import { CountedNames } from '../../../tc-core/telemetry/counted-names.ts'
 import { Tracing } from '../../../tc-core/telemetry/tracing.ts'
 import { syncPacker } from '../../support/sync-packer.ts'
+import { Breach } from '../../tc-core/core/judge.ts'
 import type { Random } from '../../tc-core/core/random.ts'
 import { Kv, NORMAL } from '../kv.ts'
 import { Machine } from '../machine.ts'
 import type { DamageRule } from '../mutations.ts'
 import { Network } from '../network.ts'
+import { packOften } from '../packing.ts'
 import { SqlStore } from '../peers/sql-store.ts'
 import { SimStores } from '../stores.ts'
 import { Time } from '../time.ts'
@@ -22,6 +25,8 @@ export const FLAVORS = ['sql', 'etcd', 'redis', 'embedded', 'several'] as const
 export type Flavor = (typeof FLAVORS)[number]
 
 export const RULES = { fragments: 2, lockParts: 1, replicas: 3 }
+
+export const START_MS = 8_000
 
 export interface Server {
   readonly machine: Machine
@@ -37,6 +42,8 @@ export class Deployment {
   readonly flavor: Flavor
   readonly servers: Server[] = []
   readonly places: number[]
+  /** All records that the fragments have ever written, as they were written. */
+  readonly records = new Map<string, Buffer>()
   /** For clients and tools. */
   readonly outside: Machine
   readonly #network: Network
@@ -52,7 +59,14 @@ export class Deployment {
     this.#random = random
     this.#snapshotRecords = snapshotRecords
     this.#network = new Network(this.time, random)
-    this.kv = new Kv(this.#network, random, flavor !== 'sql' && (flavor !== 'redis' || random.next() < 0.5), () => {})
+    this.kv = new Kv(
+      this.#network,
+      random,
+      flavor !== 'sql' && (flavor !== 'redis' || random.next() < 0.5),
+      (key, value) => {
+        if (/:\d+}:e:/.test(key)) this.records.set(key, value)
+      }
+    )
     this.kv.conditions = { ...NORMAL, late: 0 }
     this.kv.embedded = flavor === 'embedded'
     if (flavor === 'redis') this.kv.anchors = 'afterwards'
@@ -111,6 +125,34 @@ export class Deployment {
     const { node, machine } = this.servers[place]!
     if (isOrderly) await node.stop(2_000)
     machine.kill()
+  }
+
+  async startAll(): Promise<void> {
+    for (const place of this.places) await this.start(place)
+    if (!(await this.within(2 * START_MS, () => this.troubles.length === 0)))
+      throw new Breach(`a whole store is refused: ${this.troubles.join('; ')}`)
+  }
+
+  async stopAll(isOrderly: boolean): Promise<void> {
+    for (const place of this.places) await this.stop(place, isOrderly)
+    await this.outside.sleep(100)
+  }
+
+  /** What backup and accept-loss need. */
+  get tool() {
+    const { storage, stores } = this.storesOf(this.outside)
+    return { cluster: 'sim', first: storage, further: async () => stores, clock: this.outside }
+  }
+
+  /** Lets the time pass until `work` is done. */
+  async run<T>(work: () => Promise<T>): Promise<T> {
+    const heal = packOften(this.#random, undefined, undefined)
+    let isOver = false
+    const result = work().finally(() => (isOver = true))
+    result.catch(() => {})
+    await this.time.run(() => isOver || this.time.now > 300_000).finally(heal)
+    if (!isOver) throw new Breach('the run does not end')
+    return result
   }
 
   /** What the servers say is wrong. */

@@ -4,21 +4,21 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { backUp } from '../../../tc-core/backup/backup.ts'
 import { BackupWriter } from '../../../tc-core/backup/file.ts'
-import { acceptLoss, type Loss } from '../../../tc-core/backup/loss/accept-loss.ts'
-import { HALT_MS } from '../../../tc-core/cluster/metadata/halt.ts'
-import { NO_CHANGE } from '../../../tc-core/link/group-state.ts'
+import { type GroupChange, type GroupState, NO_CHANGE, NO_MOVES } from '../../../tc-core/link/group-state.ts'
 import { numberIn } from '../../../tc-core/replication/keys.ts'
+import { decodeRecord } from '../../../tc-core/replication/record.ts'
 import { syncPacker } from '../../support/sync-packer.ts'
 import { Breach } from '../../tc-core/core/judge.ts'
 import { type Random, random } from '../../tc-core/core/random.ts'
 import type { DamageRule } from '../mutations.ts'
-import { packOften } from '../packing.ts'
 import { ageStore } from '../peers/age.ts'
-import { Deployment, FLAVORS, RULES } from './deployment.ts'
+import { Deployment, FLAVORS, RULES, START_MS } from './deployment.ts'
 import { type Harm, inflict, KINDS, seriesOf } from './kinds.ts'
 import { Orders } from './orders.ts'
+import { Recovery } from './recovery.ts'
 
 export interface Case {
   readonly seed: number
@@ -32,24 +32,22 @@ export interface Case {
 
 export type Verdict = 'served' | 'refused' | 'no evidence'
 
-const START_MS = 8_000
 /** The time that the page of guarantees gives a running process to miss the end of a log. */
 const NOTICE_MS = 2_000
-const GATEWAYS = 4
 /** On Redis, a hole among so many last records can be what late writes have left of a loss: see late-writes.ts. */
 const TAIL_RECORDS = 6
 
+/** Two groups move, so that each record of the groups' log has another state. */
+const GROUP_CHANGES: readonly GroupChange[] = ['first', 'second'].flatMap((id, i) => [
+  { kind: 'gateway-started', gateway: { id, name: '', url: '', localUrl: '', network: '' } },
+  { kind: 'move-began', move: { id, groups: [id], to: 'nodes', patience: 3_600_000 }, after: i > 0 ? 'first' : '' },
+  { kind: 'move-finished', id }
+])
+
 /** Rejects with a Breach. */
-export async function judge(given: Case): Promise<Verdict> {
+export function judge(given: Case): Promise<Verdict> {
   const run = new Run(given)
-  const { time } = run.site
-  const heal = packOften(run.random, undefined, undefined)
-  let isOver = false
-  const verdict = run.judge().finally(() => (isOver = true))
-  verdict.catch(() => {})
-  await time.run(() => isOver || time.now > 300_000).finally(heal)
-  if (!isOver) throw new Breach('the run does not end')
-  return verdict
+  return run.site.run(() => run.judge())
 }
 
 class Run {
@@ -84,7 +82,7 @@ class Run {
     const kind = KINDS[this.#case.kind]!
     await this.#build()
     const isRolling = this.#case.restart === 'rolling' && site.places.length > 1
-    if (!isRolling) await this.#stopAll(this.random.next() < 0.3)
+    if (!isRolling) await this.site.stopAll(this.random.next() < 0.3)
     const intact = new Map(values)
     const changed = inflict(this.#case.harm, kind, values, this.#older, this.random)
     const last = changed.at(-1)!
@@ -105,7 +103,7 @@ class Run {
     await site.outside.sleep(3_000)
     // The simulated store fails single calls by chance, and the pause before their retry is no refusal.
     await site.within(START_MS, () => !site.troubles.some((text) => text.includes('injected')))
-    const troubles = site.troubles.length > 0 ? site.troubles : await this.#checkGroups()
+    const troubles = site.troubles.length > 0 ? site.troubles : await this.#checkGroups(groupsIn(intact, intact))
     if (troubles.length === 0) {
       await this.#orders.check(true)
       await this.#orders.add(10)
@@ -135,7 +133,7 @@ class Run {
       changed.some((key) => values.get(key) !== evidence.get(key) && !isPutBack(key))
     )
       throw new Breach('the evidence is overwritten')
-    await this.#takeWayOut(text, changed, isRollCall)
+    await this.#takeWayOut(text, changed, isRollCall, groupsIn(values, intact))
     return 'refused'
   }
 
@@ -143,14 +141,11 @@ class Run {
     const { site, random } = this
     const { values } = site.kv
     if (this.#case.kind === 'checkpoint') ageStore(values, 'sim', RULES, 70)
-    await this.#startAll()
+    await this.site.startAll()
     // The answers and the report of a repair are read only beside its roll call.
     for (const { planted } of [KINDS.rollCall!, KINDS[this.#case.kind]!])
       if (planted) values.set(planted[0], Buffer.from(JSON.stringify(planted[1])))
-    for (let n = 0; n < GATEWAYS; n++) {
-      const gateway = { id: `g${n}`, name: '', url: '', localUrl: '', network: '' }
-      await site.servers[0]!.node.groups.change({ kind: 'gateway-started', gateway })
-    }
+    for (const change of GROUP_CHANGES) await site.servers[0]!.node.groups.change(change)
     for (let round = 0; round < 4; round++) {
       await this.#orders.add(6 + random.below(6))
       await site.outside.sleep(round < 3 ? 500 : 2_500)
@@ -160,18 +155,6 @@ class Run {
       await site.start(0)
       await site.within(START_MS, () => site.troubles.length === 0)
     }
-  }
-
-  async #startAll(): Promise<void> {
-    const { site } = this
-    for (const place of site.places) await site.start(place)
-    if (!(await site.within(2 * START_MS, () => site.troubles.length === 0)))
-      throw new Breach(`a whole store is refused: ${site.troubles.join('; ')}`)
-  }
-
-  async #stopAll(isOrderly: boolean): Promise<void> {
-    for (const place of this.site.places) await this.site.stop(place, isOrderly)
-    await this.site.outside.sleep(100)
   }
 
   async #roll(pauseMs: number): Promise<void> {
@@ -184,71 +167,72 @@ class Run {
     }
   }
 
-  async #checkGroups(): Promise<string[]> {
+  async #checkGroups(right: GroupState): Promise<string[]> {
     const answers = await Promise.all(
       this.site.servers.map(({ node }) => node.groups.change(NO_CHANGE).catch((error: Error) => error.message))
     )
-    if (answers.some((it) => typeof it !== 'string' && !('state' in it && it.state.gateways.length === GATEWAYS)))
+    if (answers.some((it) => typeof it !== 'string' && !('state' in it && isDeepStrictEqual(it.state, right))))
       throw new Breach('another state of the groups is served')
     return answers.filter((it) => typeof it === 'string')
-  }
-
-  get #tool() {
-    const { outside } = this.site
-    const { storage, stores } = this.site.storesOf(outside)
-    return { cluster: 'sim', first: storage, further: async () => stores, clock: outside }
   }
 
   async #backUp(): Promise<void> {
     const folder = mkdtempSync(join(tmpdir(), 'seata-damage-'))
     const file = new BackupWriter(join(folder, 'backup'))
     try {
-      await backUp(file, { ...this.#tool, packer: syncPacker, progress() {}, warn() {} })
+      await backUp(file, { ...this.site.tool, packer: syncPacker, progress() {}, warn() {} })
     } finally {
       file.close()
       rmSync(folder, { recursive: true })
     }
   }
 
-  async #takeWayOut(advice: string, changed: readonly string[], isRollCall: boolean): Promise<void> {
+  async #takeWayOut(
+    advice: string,
+    changed: readonly string[],
+    isRollCall: boolean,
+    groups: GroupState
+  ): Promise<void> {
     const { values } = this.site.kv
-    await this.#stopAll(false)
-    if (/accept-loss/.test(advice)) await this.#acceptLoss(isRollCall || this.#missed !== undefined)
+    await this.site.stopAll(false)
+    const isAccepted = /accept-loss/.test(advice)
+    const recovery = isAccepted && (await this.#acceptLoss(isRollCall || this.#missed !== undefined, changed[0]!))
     // The message has the value that the key must get.
-    else if (/store-(id|owner)/.test(advice)) for (const key of changed) values.set(key, this.#older.get(key)!)
-    await this.#startAll()
-    // Only damage to a fragment's log, or to the layout, may cost transactions.
-    if (!/:\d+}|meta}:e/.test(changed[0]!)) await this.#orders.check(true)
-    this.#orders.all.length = 0
+    if (!isAccepted && /store-(id|owner)/.test(advice))
+      for (const key of changed) values.set(key, this.#older.get(key)!)
+    await this.site.startAll()
+    const [refusal] = await this.#checkGroups(groups)
+    if (refusal) throw new Breach(`the groups are still refused: ${refusal}`)
+    // Only damage to a fragment's log may cost transactions.
+    if (!/:\d+}/.test(changed[0]!)) await this.#orders.check(true)
+    if (recovery) await recovery.check()
     await this.#orders.add(10)
     await this.site.outside.sleep(3_000)
     await this.#orders.check(true)
     await this.#backUp()
   }
 
-  async #acceptLoss(isRollCall: boolean): Promise<void> {
+  async #acceptLoss(isRollCall: boolean, firstChanged: string): Promise<Recovery> {
     const refusal = await this.#backUp().then(
       () => 'nothing',
       ({ message }) => message
     )
     const namesAbsentPeer = isRollCall && /writes of peer:.* may be missing|peer:\w+ was stopped before/.test(refusal)
     if (!namesAbsentPeer && !/\{sim:/.test(refusal)) throw new Breach(`backup says: ${refusal}`)
-    const agree = async ({ harmed }: Loss) => {
-      for (const { xid, told } of harmed) {
-        const order = this.#orders.all.find((one) => one.xid === xid)
-        if (order && told.some((it) => it !== order.decision)) throw new Breach(`accept-loss misreports ${xid}`)
-      }
-    }
-    // The first attempt is killed when it has halted the store.
-    const { outside, kv } = this.site
-    const sleep = (ms: number) =>
-      ms === HALT_MS && kv.values.has('{sim:meta}:halt') ? Promise.reject('killed') : outside.sleep(ms)
-    const clock = { now: () => outside.now(), steady: () => outside.steady(), sleep }
-    if (
-      this.#case.seed % 3 > 0 &&
-      (await acceptLoss({ ...this.#tool, clock, by: 'test', agree }).catch(String)) === true
-    )
-      return
-    if (!(await acceptLoss({ ...this.#tool, by: 'test', agree }))) throw new Breach('accept-loss finds no loss')
+    const recovery = new Recovery(this.site, this.#orders, this.random)
+    const { fragments } = await recovery.accept()
+    // Damaged records cost none of those before them.
+    const [, fragment, index] = /:(\d+)}:e:(\d+)/.exec(firstChanged) ?? []
+    if (fragment && fragments[Number(fragment)]!.has < Number(index) - 1)
+      throw new Breach('intact records are given up')
+    return recovery
   }
+}
+
+/** The moves in the newest intact record of the groups' log. */
+function groupsIn(values: ReadonlyMap<string, Buffer>, intact: ReadonlyMap<string, Buffer>): GroupState {
+  const isIntact = ([key, bytes]: [string, Buffer]) =>
+    key.startsWith('{sim:groups}:e:') && values.get(key)?.equals(bytes)
+  const [key, bytes] = [...intact].findLast(isIntact) ?? []
+  return key ? JSON.parse(String(decodeRecord(bytes!, numberIn(key), key).payload)) : NO_MOVES
 }

@@ -1,16 +1,27 @@
-// Transactions in every state, and the check that the servers still say of each what its client was told.
-import { BranchStatus, BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
+// Transactions in every mode and state, and the check that the servers still say of each what its client was told.
+import { BranchStatus, BranchType, GlobalStatus, SAGA_NAME_PREFIX } from '../../../tc-core/wire/messages/codes.ts'
 import { Breach } from '../../tc-core/core/judge.ts'
 import type { Random } from '../../tc-core/core/random.ts'
-import { Connection, type Message } from '../client.ts'
+import { Connection, GROUP, type Message } from '../client.ts'
 import type { Deployment } from './deployment.ts'
+
+export interface Branch {
+  readonly id: bigint
+  readonly type: number
+  /** Empty unless it is of AT. */
+  readonly row: string
+  isFinished: boolean
+}
 
 export interface Order {
   readonly xid: string
-  readonly row: string
-  /** Its service fails, so it stays in phase two. */
-  readonly isStuck: boolean
+  readonly isSaga: boolean
+  readonly branches: Branch[]
+  /** The service of its last branch fails, so it stays in phase two. Its commit has then reached the others. */
+  isStuck: boolean
   decision: 'commit' | 'rollback' | null
+  /** Its decision is lost, and a person was told so. Until that person acts, it may be rolled back. */
+  isExcused?: boolean
 }
 
 export class Orders {
@@ -22,14 +33,17 @@ export class Orders {
     this.#random = random
     this.#connection = new Connection(outside, {
       applicationId: 'shop',
-      resources: ['db'],
+      resources: ['db', `shop#${GROUP}`],
       gateways: addresses,
       unanswered() {},
-      called: ({ type, xid }, answer) => {
+      called: ({ type, xid, branchId }, answer) => {
         const order = this.all.find((one) => one.xid === xid)
-        if (order && order.decision !== (type === 3 ? 'commit' : 'rollback')) throw new Breach(`${xid} is reversed`)
-        const done = type === 3 ? BranchStatus.PhaseTwo_Committed : BranchStatus.PhaseTwo_Rollbacked
-        answer(done + Number(order?.isStuck ?? false))
+        if (order && !order.isExcused && order.decision !== (type === 3 ? 'commit' : 'rollback'))
+          throw new Breach(`${xid} is reversed`)
+        const called = order?.branches.filter(({ id }) => id === branchId || order.isSaga) ?? []
+        const fails = order?.isStuck === true && called.includes(order.branches.at(-1)!)
+        for (const branch of called) branch.isFinished ||= !fails
+        answer((type === 3 ? BranchStatus.PhaseTwo_Committed : BranchStatus.PhaseTwo_Rollbacked) + Number(fails))
       }
     })
   }
@@ -48,36 +62,57 @@ export class Orders {
     return answer
   }
 
-  /** Begins so many, and decides some earlier ones. */
+  /** Begins so many, and adds branches to earlier ones or decides them. */
   async add(count: number): Promise<void> {
     const random = this.#random
     for (let n = 0; n < count; n++) {
-      const { xid } = await this.#insist({ type: 1, timeout: 3_600_000, transactionName: 'order' })
-      const row = `t${random.below(4)}:${random.below(1e9)}`
-      await this.#insist({ type: 11, xid, ...lockOf(row) })
-      this.all.push({ xid, row, isStuck: random.next() < 0.2, decision: null })
-      const order = random.pick(this.all)
-      if (order.decision) continue
-      order.decision = random.next() < 0.7 ? 'commit' : 'rollback'
-      await this.#insist({ type: order.decision === 'commit' ? 7 : 9, xid: order.xid, extraData: '' })
+      const isSaga = random.next() < 0.15
+      const transactionName = `${isSaga ? SAGA_NAME_PREFIX : ''}order`
+      const { xid } = await this.#insist({ type: 1, timeout: 3_600_000, transactionName })
+      this.all.push({ xid, isSaga, branches: [], isStuck: random.next() < 0.35, decision: null })
+      await this.#register(this.all.at(-1)!)
+      const order = random.pick(this.all.filter(({ decision }) => !decision))
+      if (random.next() < 0.7) await this.#register(order)
+      if (random.next() < 0.7) await this.end(order, random.next() < 0.7 ? 'commit' : 'rollback')
     }
+  }
+
+  async #register({ xid, isSaga, branches }: Order): Promise<void> {
+    const random = this.#random
+    const type = isSaga ? BranchType.SAGA : random.pick([BranchType.AT, BranchType.AT, BranchType.TCC, BranchType.XA])
+    const row = type === BranchType.AT ? `t${random.below(4)}:${random.below(1e9)}` : ''
+    const { branchId } = await this.#insist({ type: 11, xid, ...lockOf(row), branchType: type })
+    branches.push({ id: branchId, type, row, isFinished: false })
+  }
+
+  /** Requests the decision, or repeats that request. Resolves with the name of the status. */
+  async end(order: Order, decision: 'commit' | 'rollback'): Promise<string> {
+    order.decision = decision
+    const { globalStatus } = await this.#insist({ type: decision === 'commit' ? 7 : 9, xid: order.xid, extraData: '' })
+    return nameOf(globalStatus)!
+  }
+
+  async isFree(row: string): Promise<boolean> {
+    return (await this.#insist({ type: 21, xid: '', ...lockOf(row) })).lockable
   }
 
   /** Rejects if an answer is wrong, or if there is none although there must be. */
   async check(mustAnswer: boolean): Promise<void> {
     const ask = (message: Message) => (mustAnswer ? this.#insist(message) : this.#ask(message))
-    const checkOne = async ({ xid, row, decision, isStuck }: Order) => {
-      const status = (await ask({ type: 15, xid, extraData: '' }))?.globalStatus
-      const name = Object.entries(GlobalStatus).find(([, code]) => code === status)?.[0]
+    const checkOne = async ({ xid, branches, decision, isStuck }: Order) => {
+      const name = nameOf((await ask({ type: 15, xid, extraData: '' }))?.globalStatus)
       const right = new RegExp(`${decision ?? 'Begin'}${decision && !isStuck ? '|Finished' : ''}`, 'i')
       if (name && !right.test(name)) throw new Breach(`another state is served: ${xid} is ${name}, not ${right}`)
-      if (!decision && (await ask({ type: 21, xid: '', ...lockOf(row) }))?.lockable)
-        throw new Breach(`another state is served: the row ${row} of ${xid} is free`)
+      for (const { row } of decision ? [] : branches)
+        if (row && (await ask({ type: 21, xid: '', ...lockOf(row) }))?.lockable)
+          throw new Breach(`another state is served: the row ${row} of ${xid} is free`)
     }
     // Only a few requests can wait for the client to reconnect, and those of an earlier check may still be among them.
     if (mustAnswer) await checkOne(this.all[0]!)
     await Promise.all(this.all.map(checkOne))
   }
 }
+
+const nameOf = (status: number | undefined) => Object.entries(GlobalStatus).find(([, code]) => code === status)?.[0]
 
 const lockOf = (lockKey: string) => ({ branchType: BranchType.AT, resourceId: 'db', lockKey, applicationData: '' })

@@ -2,10 +2,10 @@
 import test from 'ava'
 import { traceIdOf } from '../../../tc-core/base/trace-context.ts'
 import { NOTHING } from '../../../tc-core/history/catalog.ts'
-import { coverageOf } from '../../../tc-core/history/gaps.ts'
+import { coverageOf, withGaps } from '../../../tc-core/history/gaps.ts'
 import { Sieve } from '../../../tc-core/history/sieve.ts'
 import { joinPeriods } from '../../../tc-core/link/gaps.ts'
-import { TextSearch } from '../../../tc-core/link/text-search.ts'
+import { isShortened, TextSearch } from '../../../tc-core/link/text-search.ts'
 import { BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { slowTest } from '../../support/slow-test.ts'
 import { type Wanted, xidOf } from './sessions.ts'
@@ -177,4 +177,17 @@ test('what was deleted, or written by an earlier release, is a gap too, and the 
   ])
   const period = (from: number, to = from) => ({ kind: 'left-out', from: from * 1e6, to: to * 1e6 }) as const
   t.deepEqual(joinPeriods([period(9), period(1), period(2)], 2), [period(1, 2), period(9)])
+})
+
+test('a period that was left out is remembered until its end is forgotten', (t) => {
+  const period = { kind: 'left-out', from: 10, to: 30 } as const
+  t.deepEqual(withGaps(NOTHING, [period], 30).gaps, [period])
+  t.deepEqual(withGaps(NOTHING, [period], 31).gaps, [])
+})
+
+test('details that lack branches count as shortened', (t) => {
+  t.deepEqual(
+    [50, 0].map((branches) => isShortened({ branches, branchList: [] } as never)),
+    [true, false]
+  )
 })

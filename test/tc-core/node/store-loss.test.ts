@@ -473,9 +473,9 @@ test('after a loss, every open or missing transaction is named with its confirme
   // This commit is in the leader's memory, and is never confirmed.
   end(open, GlobalCommit).catch(() => {})
   await cluster.advance(1_000)
-  t.deepEqual((await accept(cluster))!.harmed, [
-    { xid: committed, stored: 'undecided', told: ['commit'] },
-    { xid: open, stored: 'undecided', told: [] },
-    { xid: missing, stored: 'nothing', told: ['rollback'] }
+  t.deepEqual((await accept(cluster))!.transactions, [
+    { xid: committed, outcome: 'commit', isKept: true, needs: 'nothing' },
+    { xid: open, outcome: 'unknown', isKept: true, needs: 'outcome' },
+    { xid: missing, outcome: 'rollback', isKept: true, needs: 'nothing' }
   ])
 })

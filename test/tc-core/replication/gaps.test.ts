@@ -4,7 +4,8 @@ import test from 'ava'
 import { claim } from '../../../tc-core/replication/claim.ts'
 import { catchUp } from '../../../tc-core/replication/follow.ts'
 import { deleteMisplaced } from '../../../tc-core/replication/gaps.ts'
-import { findNext } from '../../../tc-core/replication/last-key.ts'
+import { mendManifest } from '../../../tc-core/replication/known-snapshot.ts'
+import { findLastAcrossGaps, findNext } from '../../../tc-core/replication/last-key.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { keys, readsAll, replica, snapshot, write } from './replicas.ts'
 import { newLog, watched } from './watched.ts'
@@ -131,4 +132,21 @@ test('records with damaged keys keep no healthy replica from leading, and no app
   await deleteMisplaced(log)
   await write(log, texts(60))
   t.true(await readsAll(data, log.history))
+})
+
+test('the last key is found behind several gaps', async (t) => {
+  const data = new MemoryData()
+  for (const n of [1, 2, 7, 12]) data.values.set(keys.entry(n), Buffer.of(n))
+  t.is((await findLastAcrossGaps(replica(data, 'a'), (n) => keys.entry(n), 0))?.n, 12)
+})
+
+test('a store that has lost the last record too does not pass for one with a damaged manifest', async (t) => {
+  const { data, leader } = await newLog()
+  await snapshot(leader, ['one'])
+  const last = await write(leader, ['two'])
+  const log = watched(data, 'b')
+  await catchUp(log)
+  data.values.delete(keys.entry(last))
+  data.values.set(keys.manifest(1), Buffer.from('damaged'))
+  t.is(await mendManifest(log), 'unproven')
 })

@@ -182,7 +182,8 @@ for (const isEmpty of [false, true]) {
     const stores = storesOf(cluster, 'A')
     await t.throwsAsync(bootstrap(stores.first, 'test', 'local', { fragments: 1, lockParts: 1 }), { message: LOST })
     await t.throwsAsync(backupOf(t, cluster, stores), { message: isEmpty ? /has no data/ : LOST })
-    t.like(await accept(cluster, stores), { isEmpty, gaps: [{ xids: xids.slice(-MAX_XIDS) }] })
+    const transactions = xids.map((xid) => ({ xid, isKept: false, needs: 'outcome' }))
+    t.like(await accept(cluster, stores), { isEmpty, transactions })
     t.is(await accept(cluster, stores), undefined)
     t.is(await (await cluster.running(['A'])).committed(), 12)
   })
@@ -210,7 +211,9 @@ for (const linearizableReads of [true, false])
       goBack()
       for (const start of ['first', 'second']) t.regex(await troublesAtStart(cluster, 'AB'), LOST, start)
       await t.throwsAsync(accept(cluster, storesOf(cluster, 'A')), { code: 'SEATA_STORE_REFUSED' })
-      t.like(await accept(cluster, storesOf(cluster, 'AB')), { gaps: [{ fragment: 'AB'.indexOf(letter) }, undefined] })
+      t.like(await accept(cluster, storesOf(cluster, 'AB')), {
+        lostRecords: [{ fragment: 'AB'.indexOf(letter) }, undefined]
+      })
       t.is(await (await cluster.running(['AB'])).committed(), 12)
     })
 
@@ -254,14 +257,12 @@ async function halted() {
 
 test('accept-loss removes records and manifests that have arrived after the loss', async (t) => {
   const { cluster, values, records } = await halted()
-  const kept = () => records.filter(([key]) => values.has(key)).length
-  const before = kept()
   values.set(...records.at(-1)!)
   const late = ['{test:0}:s:00000000000007', '{test:meta}:e:00000000000040']
   for (const key of late) values.set(key, Buffer.from('late'))
-  await accept(cluster, storesOf(cluster, 'A'))
-  t.is(kept(), before)
-  t.false(late.some((key) => values.has(key)))
+  const { transactions } = (await accept(cluster, storesOf(cluster, 'A')))!
+  t.is(transactions.filter(({ isKept }) => isKept).length, 1, 'the begin in the late record')
+  t.false([...late, records.at(-1)![0]].some((key) => values.has(key)))
   t.is(await (await cluster.running(['A'])).committed(), 12)
 })
 
@@ -316,7 +317,7 @@ test('accept-loss notices a store that neither the first store nor the operator 
   t.regex(await troublesAtStart(cluster, 'AB'), LOST)
   const declined = accept(cluster, {
     ...storesOf(cluster, 'A'),
-    agree: ({ forgottenStores }) => Promise.reject(new Error(`forgotten: ${forgottenStores}`))
+    agree: ({ loss: { forgottenStores } }) => Promise.reject(new Error(`forgotten: ${forgottenStores}`))
   })
   await t.throwsAsync(declined, { message: 'forgotten: 1' })
   t.like(await accept(cluster, storesOf(cluster, 'AB')), { forgottenStores: 0 })

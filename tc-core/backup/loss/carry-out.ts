@@ -1,0 +1,144 @@
+// Follows a plan. The stores may have changed since it was made, so each step first checks what it relies on.
+// The halt notes are written first and deleted last, so that an interrupted run can be planned and carried out again.
+import { SeataError } from '../../base/errors.ts'
+import { invariant } from '../../base/invariant.ts'
+import { CHECKPOINT_FORMAT } from '../../cluster/metadata/checkpoint.ts'
+import { EventNoted } from '../../cluster/metadata/cluster-state.ts'
+import { addReport, HALT_MS, type HaltReport, MAX_REPORTS } from '../../cluster/metadata/halt.ts'
+import { MoveEnded } from '../../cluster/metadata/table-placement.ts'
+import { Snapshot } from '../../core/snapshot/snapshot.ts'
+import { AUTOMATION_PROTOCOL } from '../../link/protocol.ts'
+import { saveSnapshot } from '../../replication/barrier.ts'
+import type { LogAccess, Machine } from '../../replication/context.ts'
+import { unlessDamaged } from '../../replication/damage.ts'
+import { numberIn } from '../../replication/keys.ts'
+import { decodeRecord, encodeRecord, RecordKind } from '../../replication/record.ts'
+import { readAll, retry, writeSlot } from '../../replication/slot.ts'
+import { encodeHint, readHint } from '../../replication/snapshots.ts'
+import type { Storage } from '../../storage/common/port.ts'
+import type { BackupOptions } from '../backup.ts'
+import { findOpenCall } from '../open-call.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import { toolLog } from '../stored-state.ts'
+import { countBehind, readKept } from './kept-fragment.ts'
+import { ACCEPTOR, removeLateClusterRecords, removeLateManifests, removeLateRecords } from './late-records.ts'
+import type { FragmentPlan, Plan, Replacement, Writes } from './plan.ts'
+import { readReports } from './planner.ts'
+
+export interface CarryOutOptions extends Pick<BackupOptions, 'cluster' | 'clock'> {
+  readonly by: string
+}
+
+/** @param stores in the order of the cluster's list */
+export async function carryOut(
+  plan: Plan,
+  stores: readonly Storage[],
+  options: CarryOutOptions,
+  calls: StoreCalls
+): Promise<void> {
+  const first = stores[0]!
+  await checkReports(plan, stores, calls)
+  if (plan.processes === 'halt') await halt(plan, first, options, calls)
+  for (const one of plan.fragments) {
+    invariant(
+      !one.replacement || plan.processes === 'halt',
+      'no process reads a log while it is replaced',
+      one.fragment
+    )
+    await changeFragment(calls.access(stores[one.store]!, one.fragment), one)
+  }
+  await changeClusterLog(plan, first, calls)
+  await substitute(calls.access(first, 'groups'), plan.groupLog)
+  await noteEvent(plan, first, options, calls)
+  if (plan.processes === 'end-call') return (await findOpenCall(calls.access(first, 'meta'), plan.id))?.end()
+  const metas = stores.map((storage) => calls.access(storage, 'meta'))
+  for (const note of ['seen', 'rollCall', 'halt'] as const)
+    for (const meta of metas) await retry(meta, () => meta.lane.delete([meta.keys[note]]))
+}
+
+const hasChanged = (what: string) => new SeataError('SEATA_ACCEPT_FAILED', [`${what}: repeat the command`])
+
+/** The question may have been open for long. Further nodes may have reported the same loss meanwhile. */
+async function checkReports({ recorded, id }: Plan, stores: readonly Storage[], calls: StoreCalls): Promise<void> {
+  const nameOf = ({ node, at }: HaltReport) => `${node} ${at}`
+  const present = new Set((await readReports(stores, id, calls)).recorded.map(nameOf))
+  if (recorded.length > 0 && !recorded.some((report) => present.has(nameOf(report))))
+    throw hasChanged('this loss is no longer the recorded one')
+}
+
+/** Processes that wait for a repair would otherwise serve at once, from the state that they have in memory. */
+async function halt(plan: Plan, first: Storage, { cluster, clock }: CarryOutOptions, calls: StoreCalls): Promise<void> {
+  const meta = calls.access(first, 'meta')
+  const evidence = plan.loss.reports[plan.recorded.length]?.evidence ?? 'accept-loss has not finished'
+  const report = { kind: 'lost', id: plan.id, node: ACCEPTOR, at: clock.now(), evidence, fragments: [] } as const
+  const { reports } = await calls.identityOf(first)
+  // In a full note, this report would replace one whose decisions a repeated run needs.
+  const isHalted = reports.length >= MAX_REPORTS && reports.some(({ id }) => id === plan.id)
+  if (!isHalted) await retry(meta, () => addReport(meta.lane, cluster, report))
+  await clock.sleep(HALT_MS)
+}
+
+async function changeFragment(log: LogAccess, { fragment, has, replacement, lateAround }: FragmentPlan): Promise<void> {
+  if (lateAround !== null) await removeLateManifests(log, fragment, has)
+  if (replacement) await replaceLog(log, fragment, has, replacement)
+  // Late records go only now, because their decisions must first be in the snapshot.
+  if (lateAround !== null) await removeLateRecords(log, fragment, replacement?.index ?? has, lateAround)
+}
+
+/** Writes a lead record, which deposes a leader that was only paused, and the new state as the snapshot after it. */
+async function replaceLog(access: LogAccess, fragment: number, has: number, replacement: Replacement): Promise<void> {
+  const { keys, lane } = access
+  const { effects, salvaged, index, term, manifest, strays } = replacement
+  invariant(index > has && strays.every((stray) => stray > index + 1), 'the new log follows the kept one', index)
+  const kept = await readKept(access, fragment, false)
+  const { state } = kept.stored
+  const changed = hasChanged(`the log of fragment ${fragment} has changed meanwhile`)
+  if (kept.stored.index !== has || countBehind(kept) !== salvaged) throw changed
+  for (const effect of effects) state.apply(effect)
+
+  const lead = encodeRecord({ kind: RecordKind.Lead, index, term, writer: 0n, node: '', payload: Buffer.alloc(0) })
+  if ((await writeSlot(access, keys.entry(index), lead)).kind !== 'written') throw changed
+  // Nothing is read into its machine.
+  const log = toolLog(access, {} as Machine)
+  Object.assign(log.position, { index, manifest })
+  const { trimmed } = await readHint(log, keys)
+  if (!(await saveSnapshot(log, index, term, new Snapshot(state)))) throw changed
+  const hint = encodeHint({ k: log.position.manifest, trimmed: trimmed < index ? trimmed : 0 })
+  await retry(log, () => lane.set(keys.hint, hint))
+  await retry(log, () => lane.delete(strays.map((stray) => keys.entry(stray))))
+}
+
+async function changeClusterLog({ clusterLog }: Plan, first: Storage, calls: StoreCalls): Promise<void> {
+  const meta = calls.access(first, 'meta')
+  if (clusterLog.kind === 'mend') {
+    // Processes that start from the checkpoint would have another state than those that read the substitutes.
+    await retry(meta, () => meta.lane.delete([meta.keys.checkpoint(CHECKPOINT_FORMAT)]))
+    return substitute(meta, clusterLog.writes)
+  }
+  if (clusterLog.dropsLate) await removeLateClusterRecords(meta, calls.clusterLog(first, ACCEPTOR), clusterLog.version)
+  for (const [key, bytes] of clusterLog.writes)
+    if ((await writeSlot(meta, key, bytes)).kind !== 'written')
+      throw hasChanged('the cluster log has changed meanwhile')
+}
+
+/** Replaces only what is still missing or damaged: somebody may have put a record back. */
+async function substitute(log: LogAccess, writes: Writes): Promise<void> {
+  for (const [key, bytes] of writes) {
+    const [there] = await readAll(log, [key])
+    if (there && unlessDamaged(() => decodeRecord(there, numberIn(key), key))) throw hasChanged(`${key} is back`)
+    await retry(log, () => (bytes ? log.lane.set(key, bytes) : log.lane.delete([key])))
+  }
+}
+
+async function noteEvent(plan: Plan, first: Storage, { by, clock }: CarryOutOptions, calls: StoreCalls): Promise<void> {
+  const { url, evidence } = plan.loss.reports[0]!
+  const event = { at: clock.now(), by, event: 'store', subject: url, text: `a loss was accepted: ${evidence}` }
+  await calls.clusterLog(first, ACCEPTOR).change(({ layout, protocol }) => {
+    // The end of a move that does not exist only raises the version of the layout, past the fences of lost moves.
+    const ends = Array.from(
+      { length: plan.fence - layout.version },
+      () => ({ type: MoveEnded.code, version: 0 }) as const
+    )
+    return protocol < AUTOMATION_PROTOCOL ? [] : [...ends, { type: EventNoted.code, ...event }]
+  })
+}

@@ -1,0 +1,144 @@
+// Finds out what each fragment has lost, and plans the state with which it goes on.
+import { type KnownFragment, unpackTransactions } from '../../cluster/metadata/halt.ts'
+import type { Catalog } from '../../history/catalog.ts'
+import type { Packer } from '../../history/packer.ts'
+import type { LogAccess } from '../../replication/context.ts'
+import { endedInHistory, readCatalog } from './ended-in-history.ts'
+import { countBehind, type KeptFragment, readKept } from './kept-fragment.ts'
+import { transactionsIn } from './known-transactions.ts'
+import type { FragmentPlan, LostRecords, Replacement, Run, Verdict } from './plan.ts'
+import { branchesAtHomes, restoreLocks } from './remote-locks.ts'
+import { Salvage } from './salvage.ts'
+
+export interface FragmentSource {
+  readonly log: LogAccess
+  readonly store: number
+  /** What halted processes had of the fragment. */
+  readonly reports: readonly KnownFragment[]
+  /** The last record that another store has noted. */
+  readonly seen: number
+  /** False: the cluster has lost the fragment as a whole, so nothing may be written to its log. */
+  readonly isInCluster: boolean
+}
+
+export interface PlannedFragment {
+  readonly plan: FragmentPlan
+  /** A loss that the store itself shows; null if only reports tell of one, or nothing does. */
+  readonly evidence: string | null
+  readonly lost: LostRecords | null
+  readonly verdicts: readonly Verdict[]
+  /** The newest layout that the fragment knows of. */
+  readonly fence: number
+}
+
+interface Inspected extends FragmentSource {
+  readonly kept: KeptFragment
+  readonly catalog: Catalog
+  /** The last record that is known to have existed. */
+  readonly had: number
+  readonly salvage: Salvage
+}
+
+/**
+ * @param sources of all fragments, by number
+ * @param isHalted processes have reported that the stores lost their newest writes
+ */
+export async function planFragments(
+  sources: readonly FragmentSource[],
+  isHalted: boolean,
+  packer: Packer
+): Promise<PlannedFragment[]> {
+  const all: Inspected[] = []
+  for (const [fragment, source] of sources.entries()) all.push(await inspect(source, fragment, isHalted, packer))
+  const states = all.map(({ salvage }) => salvage.state)
+  // The homes are read before any state changes, and restored after all have their decisions.
+  const remote = all.map((one) => (hasLostRecords(one) ? branchesAtHomes(one.salvage.state, states) : []))
+  const settled = []
+  for (const [fragment, one] of all.entries()) {
+    const { log, kept, catalog, reports, salvage } = one
+    const isReplaced = lacksReported(one)
+    if (mayWrite(one)) salvage.replay(kept.records, remote[fragment])
+    else salvage.learn(transactionsIn(kept.records))
+    salvage.learn(reports.flatMap(unpackTransactions))
+    salvage.learn(reports.flatMap(({ xids }) => xids.map((xid) => [xid, 0, 0] as const)))
+    const ended = await endedInHistory(log, packer, catalog, salvage.unfinished)
+    salvage.learn(ended)
+    const evidence = kept.damage ?? (catalog.upTo > kept.stored.index || ended.length > 0 ? aheadOf(one) : null)
+    // A report about other data is no reason to stop a healthy cluster for the outcomes in it.
+    const verdicts = salvage.settle({ keepsOutcomes: mayWrite(one) && (isHalted || evidence !== null) })
+    settled.push({ evidence, verdicts, lost: lostIn(one, isReplaced), fence: salvage.state.fence })
+  }
+  for (const one of all) if (mayWrite(one) && hasLostRecords(one)) restoreLocks(one.salvage, states)
+  return settled.map((found, fragment) => {
+    const one = all[fragment]!
+    const { store, kept, had, salvage } = one
+    const isChanged = mayWrite(one) && (found.evidence !== null || salvage.effects.length > 0)
+    const lateAround = isHalted && kept.damage === null && found.lost ? had : null
+    const replacement = isChanged ? replacementOf(one) : null
+    return { ...found, plan: { fragment, store, has: kept.stored.index, replacement, lateAround } }
+  })
+}
+
+async function inspect(
+  source: FragmentSource,
+  fragment: number,
+  isHalted: boolean,
+  packer: Packer
+): Promise<Inspected> {
+  const { log, reports, seen } = source
+  const catalog = await readCatalog(log, packer)
+  const kept = await readKept(log, fragment, isHalted)
+  const had = Math.max(kept.end, catalog.upTo, seen, ...reports.map(({ index }) => index))
+  return { ...source, kept, catalog, had, salvage: new Salvage(kept.stored.state, kept.stored.index) }
+}
+
+const mayWrite = ({ isInCluster, kept }: Inspected): boolean => isInCluster || kept.damage !== null
+
+const hasLostRecords = ({ had, kept }: Inspected): boolean => had > kept.stored.index
+
+/** Whether the log has gone another way than a process knew it. Call this before the state is salvaged. */
+function lacksReported({ reports, salvage: { state } }: Inspected): boolean {
+  return reports.some(({ xids }) => xids.some((xid) => !state.sessions.has(xid) && state.outcomes.get(xid) === 0))
+}
+
+function aheadOf({ log, kept }: Inspected): string {
+  return `the history has transactions that ended after ${log.keys.entry(kept.stored.index)}, where the log ends`
+}
+
+function lostIn({ kept, had, reports, salvage }: Inspected, isReplaced: boolean): LostRecords | null {
+  const runs: Run[] = []
+  let last = kept.stored.index
+  for (const index of [...kept.records.flatMap(({ index }) => (index <= had ? index : [])), had + 1]) {
+    if (index > last + 1) runs.push([last + 1, index - 1])
+    last = Math.max(last, index)
+  }
+  if (runs.length === 0 && !isReplaced && kept.damage === null) return null
+  // Damage without a missing record means that an earlier version has filled the gap.
+  const filled = runs.length === 0 && kept.damage !== null ? kept.stored.index : null
+  const forgottenUpTo = runs.flatMap((run) => lastForgotten(run, reports) ?? []).at(-1) ?? filled
+  return { fragment: salvage.state.fragment, runs, forgottenUpTo }
+}
+
+/** The last record of the run that no report covers; null if they cover all. */
+function lastForgotten([first, last]: Run, reports: readonly KnownFragment[]): number | null {
+  if (last < first) return null
+  const from = reports.find(({ index, recentFrom = Number.POSITIVE_INFINITY }) => recentFrom <= last && last <= index)
+  return from ? lastForgotten([first, from.recentFrom! - 1], reports) : last
+}
+
+function replacementOf({ kept, catalog, salvage }: Inspected): Replacement {
+  const taken = new Set([...kept.damaged, ...kept.records.map(({ index }) => index)])
+  // The history would leave out what ends at an index that it has passed.
+  let index = Math.max(kept.end, catalog.upTo) + 1
+  // A value right behind the lead record would count as a part of the new log.
+  while (taken.has(index) || taken.has(index + 1)) index++
+  const strays = [...taken].filter((one) => one > index)
+  return {
+    effects: salvage.effects,
+    salvaged: countBehind(kept),
+    index,
+    term: kept.term + 1,
+    manifest: kept.manifest,
+    strays
+  }
+}

@@ -1,0 +1,114 @@
+// What `accept-loss` has found and will do, as plain data. planner.ts makes it, and carry-out.ts follows it.
+import type { HaltReport } from '../../cluster/metadata/halt.ts'
+import type { Effect } from '../../core/model/effects.ts'
+
+/** The first and the last index of a run of records. */
+export type Run = readonly [first: number, last: number]
+
+export interface LostRecords {
+  readonly fragment: number
+  /** The records that are missing or damaged. It is empty if others have taken their place. */
+  readonly runs: readonly Run[]
+  /** Up to this record, nobody remembers what the lost ones contained. Null: processes remember all of them. */
+  readonly forgottenUpTo: number | null
+}
+
+/** What is known of a transaction that was open, or that the lost records have changed. */
+export interface Verdict {
+  readonly xid: string
+  /** `conflicting`: the log has forked, and both decisions were confirmed. */
+  readonly outcome: 'commit' | 'rollback' | 'unknown' | 'conflicting'
+  /** The coordinator has the transaction afterwards, or had ended it. */
+  readonly isKept: boolean
+  /** What a person has to find: its outcome, or branches that were registered in lost records. */
+  readonly needs: 'outcome' | 'branches' | 'nothing'
+}
+
+/** The part of the plan that the operator agrees to. */
+export interface Loss {
+  readonly reports: readonly (HaltReport & { readonly url: string })[]
+  readonly lostRecords: readonly LostRecords[]
+  /** More may be missing than `lostRecords` has, because a report does not say how far the logs had got. */
+  readonly isOpenEnded: boolean
+  readonly transactions: readonly Verdict[]
+  /** Records of the cluster log that a further store still has. */
+  readonly recovered: number
+  /** Further stores that the nodes had, and that the cluster log does not name. Their fragments are given up. */
+  readonly forgottenStores: number
+  /** The id that the store will have, if damage may have changed it. */
+  readonly newStoreId: string | null
+  /** Nothing is left, so a new cluster will begin. */
+  readonly isEmpty: boolean
+  /** No process has halted, but a repair waits for answers. */
+  readonly isRepairing: boolean
+  /** The missing writes may still arrive. This is no reason to refuse: a hosted database may never stop replicating. */
+  readonly isReplicating: boolean
+}
+
+/** Whether services must stay out until a person has reconciled transactions, or searched for branches. */
+export function needsPerson({ transactions, lostRecords, isOpenEnded, forgottenStores }: Loss): boolean {
+  return (
+    transactions.some(({ needs }) => needs !== 'nothing') ||
+    lostRecords.some(({ forgottenUpTo }) => forgottenUpTo !== null) ||
+    isOpenEnded ||
+    forgottenStores > 0
+  )
+}
+
+/** A snapshot that replaces a fragment's log. Its state is that of the kept records, with `effects` applied. */
+export interface Replacement {
+  readonly effects: readonly Effect[]
+  /** How many intact records behind the kept ones have gone into the effects. */
+  readonly salvaged: number
+  /** The lead record that the snapshot follows. */
+  readonly index: number
+  readonly term: number
+  /** The number of the manifest before the new one. */
+  readonly manifest: number
+  /** Damaged or late records behind the lead record, which the log would meet as it grows. */
+  readonly strays: readonly number[]
+}
+
+export interface FragmentPlan {
+  readonly fragment: number
+  /** The place of its store in the cluster's list. */
+  readonly store: number
+  /** The last record that can be read in order. */
+  readonly has: number
+  readonly replacement: Replacement | null
+  /** The former end of the log, around which late records are deleted. Null: none is deleted. */
+  readonly lateAround: number | null
+}
+
+/** Values for the cluster log or the groups' log, in the order in which they are written. Null deletes the key. */
+export type Writes<Value = Buffer | null> = readonly (readonly [key: string, value: Value])[]
+
+export type ClusterLogPlan =
+  /** Substitutes replace lost records. */
+  | { readonly kind: 'mend'; readonly writes: Writes }
+  /** The log is whole up to `version`, and `writes` has the later records that a further store still has. */
+  | {
+      readonly kind: 'complete'
+      readonly version: number
+      readonly writes: Writes<Buffer>
+      readonly dropsLate: boolean
+    }
+
+export interface Plan {
+  readonly loss: Loss
+  /** The reports that the stores had, as opposed to those of the command itself. */
+  readonly recorded: readonly HaltReport[]
+  /** The full id of the data afterwards. */
+  readonly id: string
+  readonly fragments: readonly FragmentPlan[]
+  readonly clusterLog: ClusterLogPlan
+  readonly groupLog: Writes
+  /** The newest layout that a fragment knows of. */
+  readonly fence: number
+  /**
+   * - `halt`: logs are replaced, so no process may go on from what it has in memory.
+   * - `end-call`: the processes that wait for a repair go on.
+   * - `leave`: only the notes that have halted processes are removed.
+   */
+  readonly processes: 'halt' | 'end-call' | 'leave'
+}

@@ -1,0 +1,166 @@
+// What accept-loss says is lost, and what each of its steps checks before it destroys anything.
+import test from 'ava'
+import { needsPerson, type Plan } from '../../../../tc-core/backup/loss/plan.ts'
+import { CHECKPOINT_FORMAT } from '../../../../tc-core/cluster/metadata/checkpoint.ts'
+import { HALT_MS, MAX_REPORTS } from '../../../../tc-core/cluster/metadata/halt.ts'
+import { Keys } from '../../../../tc-core/replication/keys.ts'
+import { decodeRecord, encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
+import { GlobalStatus as S } from '../../../../tc-core/wire/messages/codes.ts'
+import { putRecord } from '../../../sim/peers/age.ts'
+import { begin, branch, keysOf, META, status, WrittenStore, xidOf } from './written-store.ts'
+
+const A = xidOf(1)
+const DAMAGED = Buffer.from('damaged')
+const GROUPS = new Keys('test', 'groups')
+const CHANGED = { code: 'SEATA_ACCEPT_FAILED', message: /repeat the command/ }
+const groupRecord = (index: number, text: string) =>
+  encodeRecord({ kind: RecordKind.Data, index, term: 0, writer: 1n, node: 'a', payload: Buffer.from(text) })
+
+test('the plan is plain data, and nothing is changed before the operator agrees', async (t) => {
+  const store = new WrittenStore().write([[begin(A), branch(A, 1)], null, status(A, S.Committing)])
+  const before = new Map(store.values)
+  const agree = async (plan: Plan) => {
+    t.deepEqual(structuredClone(plan), plan)
+    throw new Error('no')
+  }
+  await t.throwsAsync(store.accept({ agree }), { message: 'no' })
+  store.values.delete(keysOf().alive)
+  t.deepEqual(store.values, before)
+})
+
+test('the lost records are named in runs, with the last one that no process remembers', async (t) => {
+  const lost = async (...reports: [index: number, from: number][]) => {
+    const store = new WrittenStore().write([[], null, null, [], [], null, [], []])
+    for (const [index, from] of reports) await store.report(index, [], { from })
+    const { loss } = (await store.accept())!
+    return [loss.lostRecords[0]!.runs.join(' '), loss.lostRecords[0]!.forgottenUpTo, needsPerson(loss)]
+  }
+  t.deepEqual(await lost(), ['2,3 6,6', 6, true])
+  t.deepEqual(await lost([10, 3]), ['2,3 6,6 9,10', 2, true])
+  t.deepEqual(await lost([10, 10], [8, 2]), ['2,3 6,6 9,10', 9, true])
+  t.deepEqual(await lost([10, 10], [9, 2]), ['2,3 6,6 9,10', null, false])
+})
+
+test('a person is needed if nobody knows how much is lost, but not after a move without open transactions', async (t) => {
+  const needs = async (prepare: (store: WrittenStore) => Promise<void>, evidence?: string) => {
+    const store = new WrittenStore().write([[]])
+    await prepare(store)
+    return needsPerson((await store.accept({ evidence }))!.loss)
+  }
+  t.true(await needs(async () => {}, 'a file is missing'))
+  t.true(await needs((store) => store.report(1, [], { fragments: [] })))
+  t.true(await needs((store) => store.report(1, [], { stores: 2 })))
+  t.true(await needs((store) => store.report(1, [[A, 1, 0]])))
+  t.false(await needs((store) => store.report(1, [], { stores: 1 })))
+  t.false(await needs((store) => store.report(1, [], { kind: 'moved', fragments: [] })))
+})
+
+test('a log that lacks an open transaction of a report has other records than before', async (t) => {
+  const store = new WrittenStore().write([begin(A)])
+  await store.report(1, [], { fragments: [{ fragment: 0, index: 1, xids: [A, xidOf(2)] }] })
+  t.like((await store.accept())!.loss, {
+    lostRecords: [{ runs: [], forgottenUpTo: null }],
+    transactions: [{ isKept: true }, { xid: xidOf(2), isKept: false }]
+  })
+})
+
+test('a gap that an earlier version has filled with its claim keeps the decisions behind it', async (t) => {
+  const store = new WrittenStore().write([[begin(A), branch(A, 1)]]).write([[]], { term: 2 })
+  store.write([status(A, S.Committing), []])
+  const { loss } = (await store.accept())!
+  t.deepEqual(loss.lostRecords, [{ fragment: 0, runs: [], forgottenUpTo: 3 }])
+  t.like(loss.transactions, [{ outcome: 'commit', needs: 'branches' }])
+  t.deepEqual((await store.read()).open(A), [S.Committing, 1])
+})
+
+test('the new log begins behind all damaged values that it would meet', async (t) => {
+  const store = new WrittenStore().write([[], null, []])
+  for (const index of [4, 6, 9]) store.values.set(keysOf().entry(index), DAMAGED)
+  t.like(await store.accept(), { fragments: [{ replacement: { index: 7, strays: [9] } }] })
+  t.deepEqual([(await store.read()).index, store.values.has(keysOf().entry(9))], [7, false])
+})
+
+test('nothing is written to an emptied store, whatever arrives late', async (t) => {
+  const store = new WrittenStore(0)
+  store.put(40, [begin(A), branch(A, 1), status(A, S.Committing)])
+  await store.report(40, [], { from: 41 })
+  t.deepEqual(await store.verdicts(), ['lost commit branches'])
+  t.deepEqual([...store.values.keys()], [])
+})
+
+test('nothing is written for a fragment that the cluster log has lost', async (t) => {
+  const store = new WrittenStore(1)
+  await store.report(0, [], { fragments: [{ fragment: 1, index: 3, xids: [xidOf(1, 1)] }] })
+  store.put(3, [begin(xidOf(1, 1))], { fragment: 1 })
+  t.deepEqual(await store.verdicts(), ['lost unknown outcome'])
+  t.false([...store.values.keys()].some((key) => key.startsWith('{test:1}')))
+})
+
+for (const [late, index] of [
+  [2, 2],
+  [3, 43]
+] as const)
+  test(`after a halt, ${late} records far behind the end put the new log at ${index}`, async (t) => {
+    const store = new WrittenStore().write([[begin(A), branch(A, 1)]])
+    for (let n = 0; n < late; n++) store.put(40 + n, [status(A, S.Committing)])
+    await store.report(40, [], { from: 41 })
+    await store.accept()
+    const read = await store.read()
+    t.deepEqual([read.index, read.open(A)], [index, [S.Committing, 1]])
+  })
+
+for (const [what, change] of Object.entries({
+  'the missing record is back': (store: WrittenStore) => store.put(2, []),
+  'a further record has come': (store: WrittenStore) => store.put(9, []),
+  'the next index is taken': (store: WrittenStore) => store.values.set(keysOf().entry(5), DAMAGED)
+}))
+  test(`a log is not replaced if ${what} since the plan`, async (t) => {
+    const store = new WrittenStore().write([[], null, null, []])
+    await t.throwsAsync(store.accept({ agree: async () => void change(store) }), CHANGED)
+    t.false(store.values.has(keysOf().manifest(1)))
+    t.true(store.values.has(META.halt))
+    t.not(await store.accept(), null)
+    t.is(await store.accept(), null)
+  })
+
+test('processes are halted before a log is replaced, without pushing out the report of one', async (t) => {
+  for (const [reports, notes] of [
+    [0, 1],
+    [1, 2],
+    [MAX_REPORTS, MAX_REPORTS]
+  ] as const) {
+    const store = new WrittenStore().write([[], null, [], [], []])
+    for (let n = 0; n < reports; n++) await store.report(5, [])
+    const kill = (ms: number) => (ms === HALT_MS && store.values.has(META.halt) ? Promise.reject('killed') : null)
+    const agree = async () => void (store.clock.sleep = async (ms) => void (await kill(ms)))
+    t.is(await store.accept({ agree }).catch(String), 'killed')
+    const nodes = JSON.parse(String(store.values.get(META.halt))).map(({ node }: any) => node)
+    t.deepEqual([nodes.length, nodes.includes('accept-loss')], [notes, reports < MAX_REPORTS])
+    t.false(store.values.has(keysOf().manifest(1)))
+  }
+})
+
+test("the substitute for the groups' last record keeps the moves before it", async (t) => {
+  const store = new WrittenStore()
+  store.values.set(GROUPS.entry(1), groupRecord(1, '{"places":["moved"]}')).set(GROUPS.entry(2), DAMAGED)
+  store.values.set(GROUPS.entry(9), DAMAGED)
+  t.false(needsPerson((await store.accept())!.loss))
+  t.is(String(decodeRecord(store.values.get(GROUPS.entry(2))!, 2, '').payload), '{"places":["moved"]}')
+  t.false(store.values.has(GROUPS.entry(9)))
+})
+
+test('no substitute replaces a record that was put back since the plan', async (t) => {
+  const store = new WrittenStore()
+  const record = groupRecord(1, '{}')
+  store.values.set(GROUPS.entry(1), DAMAGED)
+  await t.throwsAsync(store.accept({ agree: async () => void store.values.set(GROUPS.entry(1), record) }), CHANGED)
+  t.is(store.values.get(GROUPS.entry(1)), record)
+})
+
+test('substitutes in the cluster log replace its checkpoint', async (t) => {
+  const store = new WrittenStore()
+  putRecord(store.values, 'test', 3, [])
+  store.values.set(META.checkpoint(CHECKPOINT_FORMAT), Buffer.from('the state with record 2'))
+  t.like(await store.accept(), { loss: { newStoreId: null }, clusterLog: { kind: 'mend' } })
+  t.deepEqual([store.values.has(META.entry(2)), store.values.has(META.checkpoint(CHECKPOINT_FORMAT))], [true, false])
+})
