@@ -306,3 +306,17 @@ test('a home gets back the locks that branches need, and frees all others', asyn
   )
   t.is(state.locks.owners.get(A)!.holdings.length, 2)
 })
+
+test('lost branches are added in the order of their ids, but none that the kept records have removed', async (t) => {
+  const store = new WrittenStore(3).write([[begin(A), branch(A, 1, 't:1', 1), unlocked(A, 1), removed(A, 1)], null, []])
+  store.write([[locked(A, 1, 't:1'), locked(A, 3, 't:3')]], { fragment: 1 })
+  store.write([locked(A, 2, 't:2')], { fragment: 2 })
+  await store.accept()
+  t.deepEqual((await store.read()).open(A), [S.Begin, 2, 3])
+})
+
+test('a home keeps the second lock of a table that moves, whose rows the owner does not list', async (t) => {
+  const store = new WrittenStore().write([[begin(A), { ...branch(A, 1, 't:1'), homes: [{ home: 1, rows: 0 }] }]])
+  await store.write([locked(A, 1, 't:1'), null, []], { fragment: 1 }).accept()
+  t.is((await store.read(1)).holder('1')?.xid, A)
+})
