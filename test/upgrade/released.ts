@@ -29,7 +29,8 @@ export const RELEASES = {
   '0.7.0': '6fe744f',
   '0.8.0': '1959ea5',
   '0.9.0': 'e925023',
-  '0.10.0': '15b2637'
+  '0.10.0': '15b2637',
+  '0.11.0': 'cc0edce'
 } as const
 export const RELEASED = Object.values(RELEASES)
 /** The releases that the tests run: the last one, and all of them with LONG_TESTS=1. */
@@ -56,7 +57,8 @@ const MODULES = {
   '6fe744f': LAYERED,
   '1959ea5': LAYERED,
   e925023: LAYERED,
-  '15b2637': LAYERED
+  '15b2637': LAYERED,
+  cc0edce: LAYERED
 }
 
 /** All exports of one part of a release. @param folder its checkout */
