@@ -87,6 +87,10 @@ export class Attempts {
     removeReport(headers)
   }
 
+  get isRefused(): boolean {
+    return this.#call.isRefused
+  }
+
   get isRead(): boolean {
     return this.#call.kind === 'read'
   }

@@ -96,6 +96,11 @@ export class Call {
     if (status === 429 && this.#target) this.#transaction.foreignBranches.unsafeToRepeat.add(this.#target)
   }
 
+  /** The callee has reported a refusal. Its status need not show that, because a hook may have changed it. */
+  get isRefused(): boolean {
+    return this.#logged.reason !== ''
+  }
+
   /** Makes the transaction roll back, even if the call may fail. @param reason follows the callee's origin */
   #forbidCommit(reason: string, remedy?: string): void {
     this.#transaction.noteBranch()

@@ -141,8 +141,8 @@ export class Idempotency {
     return {
       bufferLimit,
       outlivesCaller: transaction.isLauncher,
-      commitIf: async (answer, request) => {
-        if (commitIf && (await commitIf(answer, request)) !== true) return false
+      commitIf,
+      store: async (answer) => {
         if (answer.body.length > bufferLimit)
           throw new RangeError(`the body is longer than bufferLimit, ${bufferLimit} bytes`)
         const headers = Object.fromEntries(Object.entries(answer.headers).filter(isStored))
@@ -150,12 +150,11 @@ export class Idempotency {
         const save = () => transaction.withinTimeout(this.#keys.save(claim.id, transaction.xid, JSON.stringify(stored)))
         // A participant's response is replayed before the decision, so work that can still fail must end first.
         if (!transaction.isLauncher) await transaction.complete().catch(() => {})
-        if (transaction.isRollbackOnly) return true
+        if (transaction.isRollbackOnly) return
         // A launcher's response is replayed only after the commit, so it is saved while the XA branches prepare.
         if (transaction.isLauncher)
           transaction.openBranch(this, () => ({ prepare: save, async abort() {}, async settle() {} }))
         else await save()
-        return true
       }
     }
   }

@@ -5,13 +5,23 @@ import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { msSinceArrival } from './incoming.ts'
 import { removeHeader } from './response.ts'
 
-/** @param error what the route has thrown, if anything */
-export function setReport(reply: FastifyReply, transaction: ManagedTransaction, error: unknown): void {
+/**
+ * @param error what the route has thrown, if anything
+ * @param refusal it is reported even if a hook has hidden it behind a successful status
+ */
+export function setReport(
+  reply: FastifyReply,
+  transaction: ManagedTransaction,
+  error: unknown,
+  refusal: Error | undefined
+): void {
   // The reply may have the head of an upstream's answer.
   if (reply.hasHeader(WORK_HEADER)) for (const name of REPORT_HEADERS) removeHeader(reply, name)
   const ms = transaction.isLauncher ? undefined : msSinceArrival(reply.request)
   if (ms === undefined) return
   reply.header(WORK_HEADER, transaction.callLog.work(ms))
-  if (reply.statusCode >= 400)
-    reply.header(REASON_HEADER, encodeURIComponent(transaction.reasonFor(error, reply.statusCode).toWellFormed()))
+  const { statusCode } = reply
+  if (statusCode < 400 && !refusal) return
+  const reason = transaction.reasonFor(statusCode < 400 ? refusal : error, statusCode)
+  reply.header(REASON_HEADER, encodeURIComponent(reason.toWellFormed()))
 }

@@ -135,9 +135,9 @@ function addHooks(
   let isProxy = false
   route.config = Object.assign({}, route.config, { [HAS_HOOKS]: true })
   route.handler = function (request, reply) {
-    const result = handler.call(this, request, reply) as PromiseLike<unknown> | undefined
+    const call = () => handler.call(this, request, reply)
     const exchange = exchanges.get(request)
-    return exchange && typeof result?.then === 'function' ? exchange.settle(result) : result
+    return exchange ? exchange.run(call) : call()
   }
 
   async function begin(request: FastifyRequest, reply: FastifyReply, done: HookHandlerDoneFunction): Promise<void> {
@@ -169,8 +169,7 @@ function addHooks(
     if (!transaction) return transactions.outside(done)
     if (reply.sent || (isCallerGone(reply) && !answerOptions.outlivesCaller))
       return void transaction.rollback(withReason(new Error('the request ended early')))
-    // An app may have set loggers of its own, which need not have `child`.
-    for (const owner of [request, reply]) owner.log = owner.log.child?.({ xid: transaction.xid }) ?? owner.log
+    addToLogs(reply, transaction.xid)
     const exchange = new Exchange(reply, transaction, transactions, answerOptions)
     exchanges.set(request, exchange)
     if (forwards) forwardInTransaction({ reply, exchange, options, isProxy }, services)
@@ -190,6 +189,11 @@ function addHooks(
       exchanges.get(request)?.fail(cause)
       next()
     })
+    if (options.commitIf && !isProxy)
+      route.preSerialization = [route.preSerialization ?? []].flat().concat((request, _reply, payload, next) => {
+        exchanges.get(request)?.noteSerializing(payload)
+        next(null, payload)
+      })
     route.onSend = [route.onSend ?? []].flat().concat((request, reply, payload, next) => {
       const exchange = exchanges.get(request)
       if (exchange) exchange.send(payload, next)
@@ -201,6 +205,16 @@ function addHooks(
     if (options.bufferLimit !== undefined && !options.commitIf && !idempotency && !hasReplyFrom(scope))
       throw invalidOption('a route with bufferLimit', 'one of @fastify/http-proxy, or have commitIf or idempotency')
   })
+}
+
+/** The request and its reply usually share a logger, so that `setBindings` also reaches the request's last lines. */
+function addToLogs(reply: FastifyReply, xid: string): void {
+  const { request } = reply
+  // An app may have set loggers of its own, which need not have `child`.
+  const withXid = (log: FastifyReply['log']) => log.child?.({ xid }) ?? log
+  const isShared = reply.log === request.log
+  request.log = withXid(request.log)
+  reply.log = isShared ? request.log : withXid(reply.log)
 }
 
 /** Released programs may write with GET, so only the user can exempt reads. */

@@ -1,12 +1,24 @@
 // The clients of earlier releases. The judges ask them whether a case that is refused now used to work.
 import { join } from 'node:path'
+import type { NeedsOperator } from '../../../plugin/client/index.ts'
 import type { addClient } from '../../../plugin/client/routes/plugin.ts'
 import { firstOrAll } from '../../support/runs.ts'
 import { checkout } from '../../upgrade/released.ts'
 
 export type AddClient = typeof addClient
+export interface Client {
+  readonly addClient: AddClient
+  readonly NeedsOperator: typeof NeedsOperator
+}
 
-const COMMITS = { '0.6': '643f1b9', '0.7': '6fe744f', '0.8': '1959ea5', '0.9': 'e925023', '0.10': '15b2637' }
+const COMMITS = {
+  '0.6': '643f1b9',
+  '0.7': '6fe744f',
+  '0.8': '1959ea5',
+  '0.9': 'e925023',
+  '0.10': '15b2637',
+  '0.11': 'cc0edce'
+}
 export type Version = keyof typeof COMMITS
 /** The last release, and all of them with LONG_TESTS=1. */
 export const VERSIONS = firstOrAll(Object.keys(COMMITS).toReversed() as Version[])
@@ -17,6 +29,11 @@ export const RELEASE_PATIENCE_MS = 3_000
 
 export async function clientOf(version: Version): Promise<AddClient> {
   return (await import(join(checkout(COMMITS[version]), 'plugin/client/routes/plugin.ts'))).addClient
+}
+
+export async function releasedClient(version: Version): Promise<Client> {
+  const { NeedsOperator } = await import(join(checkout(COMMITS[version]), 'plugin/client/index.ts'))
+  return { addClient: await clientOf(version), NeedsOperator }
 }
 
 /** Whether a release gets a case right that the working tree refuses. */

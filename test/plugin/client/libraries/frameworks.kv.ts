@@ -6,11 +6,20 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'ava'
+import type { InjectOptions } from 'fastify'
 import { blocksOf, ROOT, read } from '../../../docs/markdown.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
+import { turns } from '../../../support/eventually.ts'
 import { longTest, longUnless } from '../../../support/long-test.ts'
 import { bundleInto, packageOf } from '../../../upgrade/packages.ts'
-import { createService, type Service, sharedCoordinator, startCallee, TRANSACTIONAL } from '../routes/service.ts'
+import {
+  createService,
+  HOUR_MS,
+  type Service,
+  sharedCoordinator,
+  startCallee,
+  TRANSACTIONAL
+} from '../routes/service.ts'
 import { install } from './install.ts'
 
 const server = sharedCoordinator()
@@ -50,6 +59,25 @@ longTest('mercurius', async (t) => {
   t.deepEqual(await fatesOf(service), BOTH)
 })
 
+/** Sends a failing request again with the ETag of its answer. Returns both statuses and fates. */
+async function repeatWithEtag(service: Service, request: InjectOptions): Promise<unknown[]> {
+  const first = await service.app.inject(request)
+  const second = await service.app.inject({ ...request, headers: { 'if-none-match': first.headers.etag } })
+  return [first.statusCode, second.statusCode, ...(await fatesOf(service))]
+}
+
+longTest('mercurius: a caller cannot commit an error with its ETag', async (t) => {
+  const require = await loader('mercurius', 'graphql')
+  const service = await createService(t, server())
+  const { app, work } = service
+  await app.register((await loader('@fastify/etag'))('@fastify/etag'))
+  const schema = 'type Query { a: Int } type Mutation { order: Int }'
+  const resolvers = { Mutation: { order: () => work().then(() => Promise.reject(new Error('declined'))) } }
+  await follow(MERCURIUS, { app, mercurius: require('mercurius'), schema, resolvers })
+  const request = { method: 'POST', url: '/graphql', payload: { query: 'mutation { order }' } } as const
+  t.deepEqual(await repeatWithEtag(service, request), [200, 304, 'rolled back', 'rolled back'])
+})
+
 longTest('tRPC, with a batch', async (t) => {
   const require = await loader('@trpc/server')
   const service = await createService(t, server())
@@ -63,43 +91,67 @@ longTest('tRPC, with a batch', async (t) => {
   t.deepEqual(await fatesOf(service), BOTH)
 })
 
+const loadNest = () => loader('@nestjs/common', '@nestjs/core', '@nestjs/platform-fastify', 'reflect-metadata', 'rxjs')
+
+/** Gives the service one route of NestJS. @param hasFilter errors are answered with 200, as in the recipe */
+async function startNest({ app }: Service, hasFilter: boolean, handler: () => unknown): Promise<void> {
+  const require = await loadNest()
+  const { Controller, Module, Post } = require('@nestjs/common')
+  const { FastifyAdapter, RouteConfig } = require('@nestjs/platform-fastify')
+  class Orders {
+    place() {
+      return handler()
+    }
+  }
+  class Shop {}
+  const config = hasFilter ? await follow(NEST, {}, 'config') : { transaction: { timeout: HOUR_MS } }
+  for (const decorate of [Post(), RouteConfig(config)])
+    decorate(Orders.prototype, 'place', Object.getOwnPropertyDescriptor(Orders.prototype, 'place'))
+  Controller()(Orders)
+  Module({ controllers: [Orders] })(Shop)
+  const nest = await require('@nestjs/core').NestFactory.create(Shop, new FastifyAdapter(app), {
+    logger: false,
+    abortOnError: false
+  })
+  if (hasFilter)
+    nest.useGlobalFilters({
+      catch: (_: Error, host: any) => void host.switchToHttp().getResponse().code(200).send({ errors: [] })
+    })
+  await nest.init()
+}
+
 for (const hasFilter of [true, false]) {
   longTest(`NestJS ${hasFilter ? 'with a filter that answers 200' : 'passes on the 503 of a rollback'}`, async (t) => {
-    const require = await loader(
-      '@nestjs/common',
-      '@nestjs/core',
-      '@nestjs/platform-fastify',
-      'reflect-metadata',
-      'rxjs'
-    )
-    const { Controller, Module, Post } = require('@nestjs/common')
-    const { FastifyAdapter, RouteConfig } = require('@nestjs/platform-fastify')
     const service = await createService(t, server())
     const { app } = service
-    class Orders {
-      place() {
-        return hasFilter ? order(service) : order(service).catch(() => app.seata.current()!.setRollbackOnly())
-      }
-    }
-    class Shop {}
-    for (const decorate of [Post(), RouteConfig(hasFilter ? await follow(NEST, {}, 'config') : { transaction: true })])
-      decorate(Orders.prototype, 'place', Object.getOwnPropertyDescriptor(Orders.prototype, 'place'))
-    Controller()(Orders)
-    Module({ controllers: [Orders] })(Shop)
-    const nest = await require('@nestjs/core').NestFactory.create(Shop, new FastifyAdapter(app), {
-      logger: false,
-      abortOnError: false
-    })
-    if (hasFilter)
-      nest.useGlobalFilters({
-        catch: (_: Error, host: any) => void host.switchToHttp().getResponse().code(200).send({ errors: [] })
-      })
-    await nest.init()
+    await startNest(service, hasFilter, () =>
+      hasFilter ? order(service) : order(service).catch(() => app.seata.current()!.setRollbackOnly())
+    )
     for (const status of [201, hasFilter ? 200 : 503])
       t.is((await app.inject({ method: 'POST', url: '/' })).statusCode, status)
     t.deepEqual(await fatesOf(service), BOTH)
   })
+
+  longTest(`NestJS: a caller cannot commit an exception with the ETag of its ${hasFilter ? 200 : 402}`, async (t) => {
+    const { HttpException } = (await loadNest())('@nestjs/common')
+    const service = await createService(t, server())
+    await service.app.register((await loader('@fastify/etag'))('@fastify/etag'))
+    await startNest(service, hasFilter, () => service.work().then(() => Promise.reject(new HttpException('no', 402))))
+    const ends = await repeatWithEtag(service, { method: 'POST', url: '/' })
+    t.deepEqual(ends, [hasFilter ? 200 : 402, 304, 'rolled back', 'rolled back'])
+  })
 }
+
+longTest('NestJS passes on the 503 of a timeout, although its handler throws during the rollback', async (t) => {
+  const service = await createService(t, server())
+  await startNest(service, false, async () => {
+    const { signal } = service.app.seata.current()!
+    service.expire()
+    await turns(1)
+    signal.throwIfAborted()
+  })
+  t.is((await service.app.inject({ method: 'POST', url: '/' })).statusCode, 503)
+})
 
 test.serial('Express', async (t) => {
   const app = (await loader('express'))('express')().set('env', 'test')

@@ -23,7 +23,8 @@ const LISTED: Record<Version, readonly RegExp[]> = {
   '0.7': [],
   '0.8': [],
   '0.9': [],
-  '0.10': []
+  '0.10': [],
+  '0.11': []
 }
 
 /** Returns a function that finds the releases in which a refused program worked. */

@@ -1,0 +1,210 @@
+// An app with one route for each generated case. It has the client of the working tree or of a release, or none.
+import { once } from 'node:events'
+import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
+import proxy from '@fastify/http-proxy'
+import from from '@fastify/reply-from'
+import Fastify from 'fastify'
+import type { TestContext } from '../../../../support/context.ts'
+import { eventually, PATIENCE_MS, turns } from '../../../../support/eventually.ts'
+import { install } from '../../libraries/install.ts'
+import type { Client } from '../../released.ts'
+import { createService, type Fate, HOUR_MS } from '../../routes/service.ts'
+import { type Case, type Hook, PLUGINS } from './case.ts'
+
+export interface Seen {
+  /** 0 without an answer. */
+  status: number
+  body: string
+  headers: IncomingHttpHeaders
+  fate?: Fate
+  /** What the generated hooks have done. */
+  readonly acts: Pick<Hook, 'place' | 'act' | 'status'>[]
+}
+
+const require = createRequire(join(await install(...PLUGINS.map((name) => `@fastify/${name}` as const)), 'index.js'))
+// The breaker's timer would close a circuit at a random moment, or keep the process alive.
+const NEVER = 2 ** 31 - 2
+globalThis.setTimeout = new Proxy(setTimeout, {
+  apply: (set, _, args) => args[1] !== NEVER && Reflect.apply(set, _, args)
+})
+const OPTIONS = {
+  compress: { threshold: 0 },
+  'circuit-breaker': { threshold: 1, timeout: HOUR_MS, resetTimeout: NEVER }
+}
+const errorWith = (statusCode: number) => Object.assign(new Error('failed'), { statusCode })
+const commitIf = ({ body }: { body: Buffer }) => !body.includes('declined')
+const bodyOf = ({ answer }: Case) => ({ result: answer === 'success' ? 'placed' : 'declined' })
+
+function respond(one: Case, reply: any): unknown {
+  const { way, answer, status } = one
+  if (answer === 'thrown' && way !== 'callback') throw errorWith(status)
+  if (answer === 'thrown' || answer === 'sentError') return reply.send(errorWith(status))
+  if (answer === 'notFound') return reply.callNotFound()
+  if (way === 'Response') return Response.json(bodyOf(one), { status })
+  const failure = errorWith(one.seed % 2 ? 404 : 503)
+  const payload =
+    answer === 'broken' ? new Readable({ read: () => void payload.destroy(failure) }) : (bodyOf(one) as any)
+  reply.code(status)
+  return way === 'return' ? payload : way === 'bound' ? reply.bound(payload) : reply.send(payload)
+}
+
+function addHook(scope: any, hook: Hook, seen: Seen, maySwallow: boolean): ((reply: any) => void) | undefined {
+  const { place, act, status, when, isSlow } = hook
+  const calls = new WeakSet()
+
+  /** Returns whether the hook acts. */
+  function meddle(reply: any): boolean {
+    const isFirst = !calls.has(reply)
+    calls.add(reply)
+    if (when !== 'always' && isFirst !== (when === 'first')) return false
+    // The transaction is the handler's to commit. So a hook tries it only after a failure.
+    if (act === 'commit' && reply.statusCode < 400 && place !== 'onError' && place !== 'errorHandler') return false
+    seen.acts.push({ place, act, status })
+    if (act === 'throw') throw errorWith(status)
+    if (act === 'commit') reply.request.transaction?.commit().catch(() => {})
+    else if (act !== 'empty') reply.code(status)
+    return true
+  }
+
+  function wrap(reply: any): void {
+    const { send } = reply
+    reply.send = (payload: unknown) => {
+      const isFirst = !calls.has(reply)
+      // Fastify can crash if the answer of its last error handler is no error.
+      const isDropped = meddle(reply) && act === 'empty' && (!(payload instanceof Error) || (isFirst && maySwallow))
+      return send.call(reply, isDropped ? undefined : payload)
+    }
+  }
+
+  const pause = (then: () => void) => (isSlow ? void turns(3).then(then) : then())
+  const handler = (reply: any) => {
+    const answer = () => reply.send(meddle(reply) && act === 'empty' ? undefined : 'sorry')
+    return isSlow ? turns(3).then(answer) : void answer()
+  }
+  if (place === 'lateWrapper') return wrap
+  if (place === 'wrapper') scope.addHook('onRequest', async (_: unknown, reply: any) => wrap(reply))
+  else if (place === 'errorHandler') scope.setErrorHandler((_: Error, __: unknown, reply: any) => handler(reply))
+  else if (place === 'notFound') scope.setNotFoundHandler((_: unknown, reply: any) => handler(reply))
+  else
+    scope.addHook(place, (_: unknown, reply: any, _payload: unknown, done: any) =>
+      pause(() => {
+        let acts: boolean
+        try {
+          acts = meddle(reply)
+        } catch (error) {
+          return done(error)
+        }
+        if (acts && act === 'answer') reply.send('other')
+        else done(null, acts && act === 'empty' && place === 'onSend' ? '' : undefined)
+      })
+    )
+  return undefined
+}
+
+/** @param client without it, the routes are plain ones */
+export async function startShop(t: TestContext, server: string, cases: readonly Case[], client?: Client) {
+  const seenOf = new Map(cases.map((one): [Case, Seen] => [one, { status: 0, body: '', headers: {}, acts: [] }]))
+  const fates = new Map<number, Fate>()
+
+  async function startApp(propagateTo: string[]): Promise<[any, (one: Case) => unknown]> {
+    if (!client) {
+      const app = Fastify({ forceCloseConnections: true, pluginTimeout: PATIENCE_MS })
+      t.teardown(() => app.close())
+      return [app, () => turns(1)]
+    }
+    const { app } = await createService(
+      t,
+      server,
+      { trust: () => true, propagateTo },
+      { logger: false },
+      client.addClient
+    )
+    const action = app.seata.tcc('order', {
+      fence: false,
+      async prepare(_: Pick<Case, 'seed' | 'commit'>) {},
+      async commit({ seed, commit }) {
+        fates.set(seed, 'committed')
+        if (commit === 'stuck') throw new client.NeedsOperator()
+      },
+      rollback: async ({ seed }) => void fates.set(seed, 'rolled back')
+    })
+    return [app, ({ seed, commit }) => action({ seed, commit })]
+  }
+
+  const listen = (app: any): Promise<string> => app.listen({ host: '127.0.0.1', port: 0 })
+  const [backend, workInBackend] = await startApp([])
+  await backend.register(require('@fastify/etag'))
+  backend.post('/:seed', { config: { transaction: true } }, async ({ params }: any, reply: any) => {
+    const one = cases.find(({ seed }) => seed === Number(params.seed))!
+    await workInBackend(one)
+    return reply.code(one.status).send(bodyOf(one))
+  })
+  const upstream = await listen(backend)
+  const [app, work] = await startApp([upstream])
+
+  async function addRoute(scope: any, one: Case): Promise<void> {
+    const { seed, way, commit, meddlers } = one
+    const transaction = { timeout: HOUR_MS, ...(one.hasCommitIf && { commitIf }) }
+    const wrappers: ((reply: any) => void)[] = []
+    if (way === 'bound')
+      scope.addHook('onRequest', async (_: unknown, reply: any) => void (reply.bound = reply.send.bind(reply)))
+    const isHandler = (place: string) => place === 'errorHandler' || place === 'notFound'
+    for (const [index, meddler] of meddlers.entries()) {
+      if (typeof meddler === 'string')
+        await scope.register(require(`@fastify/${meddler}`), (OPTIONS as any)[meddler] ?? {})
+      else if (!isHandler(meddler.place) || meddlers.findIndex((other: any) => other.place === meddler.place) === index)
+        wrappers.push(addHook(scope, meddler, seenOf.get(one)!, one.answer === 'sentError') ?? (() => {}))
+    }
+    const preHandler = scope.circuitBreaker?.()
+    if (way === 'proxied') {
+      const options = { upstream, prefix: '/order', rewritePrefix: `/${seed}`, preHandler, destroyAgent: true }
+      return scope.register(proxy, client ? app.seata.proxied(options, transaction) : options)
+    }
+    if (way === 'from') await scope.register(from, { base: upstream, destroyAgent: true })
+
+    async function handle({ transaction }: any, reply: any): Promise<unknown> {
+      for (const wrap of wrappers) wrap(reply)
+      if (way === 'from') return reply.from(`/${seed}`)
+      await work(one)
+      if (commit === 'early') await transaction?.commit()
+      if (commit === 'forbidden') transaction?.setRollbackOnly()
+      reply.etag?.(`"${seed}"`, HOUR_MS)
+      return respond(one, reply)
+    }
+    const handler = way === 'callback' ? (request: any, reply: any) => void handle(request, reply) : handle
+    scope.route({
+      method: one.method === 'POST' ? 'POST' : 'GET',
+      url: '/order',
+      config: { transaction },
+      preHandler,
+      handler
+    })
+  }
+
+  for (const one of cases) app.register((scope: any) => addRoute(scope, one), { prefix: `/${one.seed}` })
+  const origin = await listen(app)
+
+  /** Each case can be called once. */
+  return async (one: Case, etag?: string, patience = PATIENCE_MS): Promise<Seen> => {
+    const seen = seenOf.get(one)!
+    async function call(xid = {}): Promise<void> {
+      const headers = { 'accept-encoding': 'gzip', ...xid, ...(etag && { 'if-none-match': etag }) }
+      const options = { method: one.method, headers, agent: false, signal: AbortSignal.timeout(patience) }
+      try {
+        const sent = httpRequest(`${origin}/${one.seed}/order`, options).on('error', () => {})
+        const [response] = (await once(sent.end(), 'response')) as [IncomingMessage]
+        const body = (await buffer(response)).toString('latin1')
+        Object.assign(seen, { status: response.statusCode, headers: response.headers, body })
+      } catch {}
+    }
+    if (client && one.joins) await app.seata.transaction({}, () => call(app.seata.headers()))
+    else await call()
+    if (!client) return seen
+    await eventually(() => fates.has(one.seed), `phase two of ${one.seed}`)
+    return { ...seen, fate: fates.get(one.seed)! }
+  }
+}
