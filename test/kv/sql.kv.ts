@@ -70,6 +70,21 @@ for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
       await t.notThrowsAsync(open(t, url))
     })
 
+  if (!isPostgres)
+    it('an append needs no temporary table', async (t) => {
+      // The count is that of a whole server, which the other tests must not share.
+      const url = await (await SqlServer.start(t, product)).createDatabase()
+      const lane = (await open(t, url)).lane('0')
+      const count = async () => Number((await runSql(url, "SHOW GLOBAL STATUS LIKE 'Created_tmp_tables'"))[0].Value)
+      await lane.setIfAbsent('0', VALUE)
+      const [first, second] = [await count(), await count()]
+      for (let n = 1; n <= 20; n++)
+        t.true(
+          await lane.setIfAbsent(`${n}`, Buffer.alloc(3_000, VALUE), { key: `${n - 1}`, prefix: Buffer.from('v') })
+        )
+      t.is((await count()) - second, second - first)
+    })
+
   it('each write of a group has its own outcome', async (t, server) => {
     const store = await open(t, await server.createDatabase())
     await store.lane('0').set('taken', VALUE)

@@ -127,13 +127,15 @@ function connectionOf(client: Client): Connection {
       return isGalera && (await show('STATUS', ['wsrep_ready'])).wsrep_ready === 'OFF'
     },
     async insert(writes, _isAtomic, guard) {
-      const rows = writes.map(({ key, value }) => `SELECT ${hex(key)} k, ${hex(value)} v`)
+      const rows = writes.map(({ key, value }) => `SELECT ${hex(key)} k, ${hex(value)} v`).join(' UNION ALL ')
+      // A single row needs no derived table, for which MariaDB would create a temporary table on disk.
+      const source = writes.length === 1 ? `${rows} FROM DUAL` : `SELECT * FROM (${rows}) n`
       const anchors = [...writes, { after: guard }].flatMap(({ after }) =>
         after
           ? `(SELECT LEFT(a.v, ${after.prefix.length}) FROM ${TABLE} a WHERE a.k = ${hex(after.key)}) = ${hex(after.prefix)}`
           : []
       )
-      const sql = `INSERT INTO ${TABLE} SELECT * FROM (${rows.join(' UNION ALL ')}) n WHERE ${[WRITABLE, ...new Set(anchors)].join(' AND ')}`
+      const sql = `INSERT INTO ${TABLE} ${source} WHERE ${[WRITABLE, ...new Set(anchors)].join(' AND ')}`
       const result = await query<ResultSetHeader>(sql).catch(unless(DUPLICATE_KEY))
       return result?.affectedRows === writes.length ? writes.map(({ key }) => key) : []
     },
