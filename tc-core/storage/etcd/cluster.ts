@@ -1,5 +1,5 @@
-// Chooses the member of an etcd cluster that is asked, and changes it when it fails. The leader is preferred: other members forward every write to it
-// and learn later that it is done.
+// Chooses the member of an etcd cluster that is asked, and changes it when it fails or another one leads. The leader is
+// preferred, because other members forward every write to it, and learn later that it is done.
 
 import { Metadata } from '@grpc/grpc-js'
 import { systemRuntime } from '../../base/runtime.ts'
@@ -91,6 +91,31 @@ export class EtcdCluster {
     await this.#connect(end)
   }
 
+  /**
+   * Changes to the leader that the survey has found, if its address may be used. Otherwise writes would go through a
+   * follower until that one fails. Never rejects.
+   */
+  async followLeader(): Promise<void> {
+    const { leader } = this.survey
+    const current = this.#member
+    if (!leader || !current || current.id === leader.member) return
+    const address = this.#usable.find((one) => one === leader.address || this.#ids.get(one) === leader.member)
+    if (!address || address === current.address) return
+    const next = new EtcdMember(address, this.#address)
+    await this.#askStatus(next, this.#connectMs).catch(() => {})
+    if (!next.isLeader || this.#member !== current) return next.close()
+    this.#member = next
+    // Calls in flight continue.
+    current.close()
+  }
+
+  /** Members may have been replaced since the start. With the id of the cluster, no stranger can pass for a new one. */
+  get #usable(): readonly string[] {
+    const { members, cluster } = this.#address
+    const current = cluster === '' ? [] : this.survey.addresses
+    return current.length > 0 ? current : members
+  }
+
   /** Calls in flight continue; the next call looks for another member. */
   #drop(member: EtcdMember): void {
     if (this.#member !== member) return
@@ -107,10 +132,7 @@ export class EtcdCluster {
   }
 
   async #findMember(hasToken = false): Promise<EtcdMember> {
-    const { members, cluster } = this.#address
-    // Members may have been replaced since the start. With the id of the cluster, no stranger can be taken for a new one.
-    const current = cluster === '' ? [] : this.survey.addresses
-    const all = current.length > 0 ? current : members
+    const all = this.#usable
     const others = all.filter((address) => address !== this.#failedAddress)
     const candidates = (others.length > 0 ? others : all).map((address) => new EtcdMember(address, this.#address))
     let chosen: EtcdMember | null = null

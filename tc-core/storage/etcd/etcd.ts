@@ -106,6 +106,7 @@ class EtcdStorage implements Storage {
 
   async members(): Promise<StoreMember[][]> {
     const members = await this.#cluster.survey.members()
+    await this.#cluster.followLeader()
     return members.length > 0 ? [members] : []
   }
 

@@ -125,3 +125,27 @@ test.serial('a member that reports its leader only to authenticated clients is a
   t.true(await storage.lane('a').setIfAbsent('k', Buffer.from('v')))
   t.is(data.calls.at(-1)!.server, members[2]!)
 })
+
+for (const isListed of [true, false])
+  test.serial(`a new leader is followed only if the URL lists it: ${isListed}`, async (t) => {
+    const { data, members } = await cluster(t, 3)
+    use(t, new TestClock())
+    const [first, , last] = members
+    data.leader = first!
+    const storage = await open(t, `etcd://${members.slice(0, isListed ? 3 : 2).map(({ address }) => address)}`)
+    await storage.members!()
+    const [arrived, answer] = [Promise.withResolvers<void>(), Promise.withResolvers<null>()]
+    data.fate = async ({ method }) => {
+      if (method !== 'Txn') return null
+      arrived.resolve()
+      return answer.promise
+    }
+    const inFlight = storage.lane('a').setIfAbsent('k1', Buffer.from('v'))
+    await arrived.promise
+    data.leader = last!
+    await storage.members!()
+    answer.resolve(null)
+    t.true(await inFlight)
+    t.true(await storage.lane('a').setIfAbsent('k2', Buffer.from('v')))
+    t.is(data.calls.at(-1)!.server, isListed ? last! : first!)
+  })
