@@ -88,7 +88,12 @@ async function inspect(
   const { log, reports, seen } = source
   const catalog = await readCatalog(log, packer)
   const kept = await readKept(log, fragment, isHalted)
-  const had = Math.max(kept.end, catalog.upTo, seen, ...reports.map(({ index }) => index))
+  const had = Math.max(
+    kept.end,
+    catalog.upTo,
+    seen,
+    ...[...reports, ...kept.records.slice(-1)].map(({ index }) => index)
+  )
   return { ...source, kept, catalog, had, salvage: new Salvage(kept.stored.state, kept.stored.index) }
 }
 
@@ -108,7 +113,7 @@ function aheadOf({ log, kept }: Inspected): string {
 function lostIn({ kept, had, reports, salvage }: Inspected, isReplaced: boolean): LostRecords | null {
   const runs: Run[] = []
   let last = kept.stored.index
-  for (const index of [...kept.records.flatMap(({ index }) => (index <= had ? index : [])), had + 1]) {
+  for (const index of [...kept.records.map(({ index }) => index), had + 1]) {
     if (index > last + 1) runs.push([last + 1, index - 1])
     last = Math.max(last, index)
   }

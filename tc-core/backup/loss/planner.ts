@@ -40,7 +40,8 @@ export async function planLoss(
   const { recorded, isRepairing } = await readReports(stores, id, calls)
   const own = recorded.filter((report) => whole.version === 0 || isAbout(report, id))
   const sources = await fragmentSources(whole, stores, recorded, calls)
-  const fragments = await planFragments(sources, mayHaveLateRecords(own), packer)
+  // A store that can be repaired checks its anchors atomically, so a gap in it is always damage.
+  const fragments = await planFragments(sources, !isRepairing && mayHaveLateRecords(own), packer)
   const damaged = fragments.filter(({ evidence }) => evidence !== null)
   const groups = await mendGroupLog(calls.access(first, 'groups'))
 

@@ -1,13 +1,15 @@
 // What accept-loss says is lost, and what each of its steps checks before it destroys anything.
+
 import test from 'ava'
 import { needsPerson, type Plan } from '../../../../tc-core/backup/loss/plan.ts'
 import { CHECKPOINT_FORMAT } from '../../../../tc-core/cluster/metadata/checkpoint.ts'
 import { HALT_MS, MAX_REPORTS } from '../../../../tc-core/cluster/metadata/halt.ts'
 import { Keys } from '../../../../tc-core/replication/keys.ts'
 import { decodeRecord, encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
+import { decodeHint, encodeHint } from '../../../../tc-core/replication/snapshots.ts'
 import { GlobalStatus as S } from '../../../../tc-core/wire/messages/codes.ts'
 import { putRecord } from '../../../sim/peers/age.ts'
-import { begin, branch, keysOf, META, status, WrittenStore, xidOf } from './written-store.ts'
+import { begin, branch, ended, keysOf, META, status, WrittenStore, xidOf } from './written-store.ts'
 
 const A = xidOf(1)
 const DAMAGED = Buffer.from('damaged')
@@ -163,4 +165,70 @@ test('substitutes in the cluster log replace its checkpoint', async (t) => {
   store.values.set(META.checkpoint(CHECKPOINT_FORMAT), Buffer.from('the state with record 2'))
   t.like(await store.accept(), { loss: { newStoreId: null }, clusterLog: { kind: 'mend' } })
   t.deepEqual([store.values.has(META.entry(2)), store.values.has(META.checkpoint(CHECKPOINT_FORMAT))], [true, false])
+})
+
+test('a repair that waits is ended without a halt, unless a log has to be replaced', async (t) => {
+  const call = { id: '1:1', round: 1, names: ['gone'], age: 5, at: 1 }
+  for (const isDamaged of [false, true]) {
+    const store = new WrittenStore().write([[], isDamaged ? null : [], []])
+    store.values.set(META.rollCall, Buffer.from(JSON.stringify(call)))
+    t.like(await store.accept(), { processes: isDamaged ? 'halt' : 'end-call', loss: { isRepairing: true } })
+    t.is(store.slept.includes(HALT_MS), isDamaged)
+    t.is(store.values.get(META.rollCall)?.toString(), isDamaged ? undefined : JSON.stringify({ ...call, isOver: true }))
+  }
+})
+
+test('a full note about other data halts nobody, so the command adds its own report', async (t) => {
+  const store = new WrittenStore().write([[], null, []])
+  for (let n = 0; n < MAX_REPORTS; n++) await store.report(0, [], { id: 'other' })
+  let note = ''
+  store.clock.sleep = async () => void (note = String(store.values.get(META.halt)))
+  await store.accept()
+  t.like(JSON.parse(note).at(-1), { node: 'accept-loss', kind: 'lost' })
+  t.regex(JSON.parse(note).at(-1).evidence, /e:0+2 is damaged/)
+})
+
+test('late values are searched only after a halt, and only behind a log that has lost its end', async (t) => {
+  const lateAround = async (records: ([] | null)[], had: number, kind: 'lost' | 'moved') => {
+    const store = new WrittenStore().write(records)
+    await store.report(had, [], { kind })
+    return (await store.accept())!.fragments[0]!.lateAround
+  }
+  t.is(await lateAround([[]], 5, 'lost'), 5)
+  t.is(await lateAround([[]], 1, 'lost'), null)
+  t.is(await lateAround([[]], 5, 'moved'), null)
+  t.is(await lateAround([[], null, [], [], []], 5, 'lost'), null)
+})
+
+test('the hint keeps how far the log was trimmed, unless that lies beyond the new snapshot', async (t) => {
+  for (const [before, after] of [
+    [2, 2],
+    [900, 0]
+  ] as const) {
+    const store = new WrittenStore().write([[], [], null, []])
+    store.values.set(keysOf().hint, encodeHint({ k: 0, trimmed: before }))
+    await store.accept()
+    t.deepEqual(decodeHint(store.values.get(keysOf().hint)), { k: 1, trimmed: after })
+  }
+})
+
+test('a damaged fragment that the cluster log does not name is mended too, so that a second run finds nothing', async (t) => {
+  const store = new WrittenStore(1).write([[], null, [], [], []], { fragment: 1 })
+  await store.report(0, [], { fragments: [{ fragment: 1, index: 5, xids: [] }] })
+  await store.accept()
+  t.is((await store.read(1)).index, 6)
+})
+
+test('a log has the same records as before if it has all open transactions of a report, or their outcomes', async (t) => {
+  const store = new WrittenStore().write([[begin(A), begin(xidOf(2)), ended(xidOf(2), S.Committed)]])
+  await store.report(1, [], { fragments: [{ fragment: 0, index: 1, xids: [A, xidOf(2)] }] })
+  t.deepEqual((await store.accept())!.loss.lostRecords, [])
+})
+
+test('a history that cannot be read is no reason to go on without its decisions', async (t) => {
+  const store = new WrittenStore().write([begin(A), null, []])
+  const lane = store.storage.lane('0')
+  const get = (key: string) => (key.includes(':h:') ? Promise.reject(new Error('stopped')) : lane.get(key))
+  const first = { ...store.storage, lane: () => Object.assign(store.storage.lane('0'), { get }) }
+  await t.throwsAsync(store.accept({ first }), { message: 'stopped' })
 })
