@@ -3,10 +3,9 @@
 import { statfsSync } from 'node:fs'
 import { constants } from 'node:os'
 import { join, resolve } from 'node:path'
-import { open, type RootDatabase } from 'lmdb'
 import { SeataError } from '../../base/errors.ts'
 import { kindOfSystemCode } from '../../base/system-errors.ts'
-import { flushDirectories, flushPath, makePrivateDirectory, OpenFiles, PRIVATE_FILE } from '../common/directory.ts'
+import { flushDirectories, makePrivateDirectory, OpenFiles } from '../common/directory.ts'
 import {
   checkExpected,
   checkSize,
@@ -18,19 +17,24 @@ import {
   type Storage,
   StorageError
 } from '../common/port.ts'
+import { refuseCutFile } from './cut-file.ts'
+import { type Database, openDatabase } from './database.ts'
 
-type Database = RootDatabase<Buffer, Buffer>
-
-/** Opens or creates the environment in `directory`. Throws SEATA_STORE_OPEN_FAILED. */
-export function openLmdb(directory: string): Storage {
+/** Opens or creates the environment in `directory`. Rejects with SEATA_STORE_OPEN_FAILED. */
+export async function openLmdb(directory: string): Promise<Storage> {
   const url = `lmdb:${directory}`
+  let db: Database | undefined
   let lane: LmdbLane
   try {
     makePrivateDirectory(directory, ['data.mdb', 'lock.mdb'])
     // An absolute path, because the directory may be opened again after the program has changed its working directory.
-    lane = new LmdbLane(resolve(directory))
-    flushDirectories(directory)
+    const folder = resolve(directory)
+    db = openDatabase(folder)
+    await refuseCutFile(db, folder)
+    lane = new LmdbLane(folder, db)
+    flushDirectories(folder)
   } catch (error) {
+    await db?.close()
     throw new SeataError('SEATA_STORE_OPEN_FAILED', [url, (error as Error).message], storageError(error))
   }
   return {
@@ -40,26 +44,6 @@ export function openLmdb(directory: string): Storage {
     lane: () => lane,
     close: () => lane.close()
   }
-}
-
-function openDatabase(directory: string): Database {
-  // After a failed commit, LMDB restores the previous pages. They must be on disk before anything else is written.
-  flushPath(join(directory, 'data.mdb'))
-  // overlappingSync off: a write resolves after its fsync and is not visible before. eventTurnBatching off: a commit starts at once instead of at the
-  // end of the event turn, because we batch ourselves (0.42 ms instead of 0.60 ms, p50 of single writes).
-  const db = open<Buffer, Buffer>({
-    path: directory,
-    // By default, lmdb takes a path with a dot for a file.
-    noSubdir: false,
-    encoding: 'binary',
-    keyEncoding: 'binary',
-    overlappingSync: false,
-    eventTurnBatching: false,
-    pageSize: 16384,
-    // The option is missing in the types of lmdb.
-    ...{ permissionsMode: PRIVATE_FILE }
-  })
-  return db
 }
 
 /** Free disk space needed in addition to the written values: LMDB also writes new copies of the pages above them. */
@@ -97,9 +81,9 @@ class LmdbLane implements Lane {
   #serving: Promise<void> | null = null
   #closed = false
 
-  constructor(directory: string) {
+  constructor(directory: string, db: Database) {
     this.#directory = directory
-    this.#db = openDatabase(directory)
+    this.#db = db
     this.#files = new OpenFiles(join(directory, 'data.mdb'), join(directory, 'lock.mdb'))
   }
 
