@@ -42,10 +42,11 @@ export async function checkLocalStore(command: Command, config: Config, logger: 
     const why = `${settingOf(config, 'storeId')} names an existing store, but ${kv} is empty: mount its data, or change ${setting}`
     throw folder && !existsSync(folder) ? new NotHere(why) : invalid(why)
   }
-  if (!folder || isNew(config)) return
+  if (!folder) return
+  // Also a store that seems new is refused if only its database file is gone.
   const storage = await peekStore(kv)
   if (storage) await checkData(command, config, storage).finally(() => storage.close())
-  else logger.info({}, `the data in ${folder} was not checked, because reading it needs a write`)
+  else if (!isNew(config)) logger.info({}, `the data in ${folder} was not checked, because reading it needs a write`)
 }
 
 /** Null if the store cannot be read without a write: LMDB notes each reader in a file, and etcd would have to run. */

@@ -1,6 +1,7 @@
-// Classifies the errors of SQLite.
+// Classifies the errors of SQLite, and ends the transaction in which one occurred.
 import { accessSync, constants, statfsSync } from 'node:fs'
 import { dirname } from 'node:path'
+import type { DatabaseSync } from 'node:sqlite'
 import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
 import { kindOfSystemCode } from '../../base/system-errors.ts'
 
@@ -22,6 +23,19 @@ const codeOf = (error: unknown): number => ((error as { errcode?: number }).errc
 
 /** A file could not be read, written or flushed. */
 export const isDiskError = (error: unknown): boolean => codeOf(error) === Code.IoError
+
+/** Another connection has held a lock for too long. Nothing was written. */
+export const isBusy = (error: unknown): boolean => codeOf(error) === Code.Busy
+
+/** To be called after any failure. A transaction that stayed open would take later writes, and never commit them. */
+export function rollBack(db: DatabaseSync): void {
+  // Node.js 22.15 has no `isTransaction`.
+  try {
+    db.exec('ROLLBACK')
+  } catch (error) {
+    if (!/no transaction is active/.test((error as Error).message)) throw error
+  }
+}
 
 /** @param path of the database */
 export function sqliteFailure(error: unknown, path: string): StoreFailure {

@@ -16,6 +16,8 @@ export interface SqliteThreadData {
   readonly path: string
   /** Size of the write-ahead log that starts a checkpoint (pages). */
   readonly checkpointPages: number
+  /** Whether a file that the thread leaves open stays open when the thread ends. */
+  readonly keepsFilesOpen: boolean
   readonly shared: Shared
   readonly messages: MessagePort
 }

@@ -6,16 +6,16 @@ import { DatabaseSync } from 'node:sqlite'
 import { pathToFileURL } from 'node:url'
 import { SeataError } from '../../base/errors.ts'
 import { embeddedProfile, type Lane, MAX_VALUE_BYTES, type Storage, StorageError } from '../common/port.ts'
+import { sizeOf } from './evidence.ts'
 import { BUSY_MS, hasCurrentLayout, Tables } from './tables.ts'
 import { refuseWalDamage } from './wal-guard.ts'
 
 /**
- * Null if the store can only be read after a write, as in an earlier layout. This and all reads fail with
- * SEATA_STORE_OPEN_FAILED, so that nobody retries them.
+ * Null if the store can only be read after a write, as a new one or one in an earlier layout. This and all reads fail
+ * with SEATA_STORE_OPEN_FAILED, so that nobody retries them.
  */
 export function openReadOnly(directory: string): Storage | null {
   const [url, path] = [`sqlite:${directory}`, resolve(directory, 'seata.db')]
-  const hasLog = existsSync(`${path}-wal`)
   const attempt = <T>(read: () => T): T => {
     try {
       return read()
@@ -26,7 +26,10 @@ export function openReadOnly(directory: string): Storage | null {
     }
   }
   attempt(() => refuseWalDamage(path))
-  if (hasLog && !existsSync(`${path}-shm`)) return null
+  if (!existsSync(path)) return null
+  // A stopped server leaves an empty log without an index.
+  const hasLog = existsSync(`${path}-wal`) && existsSync(`${path}-shm`)
+  if (!hasLog && sizeOf(`${path}-wal`) > 0) return null
   // With readOnly alone, SQLite would create the write-ahead log, and write to its index.
   const uri = `${pathToFileURL(path)}?${hasLog ? 'readonly_shm' : 'immutable'}=1`
   const db = attempt(() => new DatabaseSync(uri, { readOnly: true }))

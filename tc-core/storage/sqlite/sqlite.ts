@@ -3,7 +3,7 @@
 
 import module from 'node:module'
 import { resolve } from 'node:path'
-import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
+import { isMainThread, MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { clearList } from '../../base/collections.ts'
 import { SeataError } from '../../base/errors.ts'
 import { refuseOnDeno } from '../../base/node-version.ts'
@@ -20,6 +20,7 @@ import {
   StorageError,
   ValueMissing
 } from '../common/port.ts'
+import { leaveEmptyWal } from './evidence.ts'
 import {
   CallerSide,
   Kind,
@@ -32,7 +33,7 @@ import {
   type WriteKind
 } from './protocol.ts'
 import { warnOfVersion } from './version.ts'
-import { refuseWalDamage } from './wal-guard.ts'
+import { acceptWalDamage, refuseWalDamage } from './wal-guard.ts'
 
 const RESTART_MS = 500
 
@@ -46,7 +47,7 @@ const CHECKPOINT_PAGES = 2_000
 
 /**
  * Opens or creates the database in `directory`. Rejects with SEATA_STORE_OPEN_FAILED. Several processes may share it.
- * @param acceptsLoss opens it without what a missing or damaged write-ahead log had
+ * @param acceptsLoss opens it with what is left, if files are missing, damaged or do not belong together
  */
 export async function openSqlite(
   directory: string,
@@ -58,13 +59,15 @@ export async function openSqlite(
     refuseOnDeno('this store')
     warnOfVersion()
     makePrivateDirectory(directory, ['seata.db', 'seata.db-wal', 'seata.db-shm'])
-    if (!acceptsLoss) refuseWalDamage(resolve(directory, 'seata.db'))
+    // The path is absolute, because files are also opened after the program may have changed its working directory.
+    const path = resolve(directory, 'seata.db')
+    if (acceptsLoss) acceptWalDamage(path)
+    else refuseWalDamage(path)
     // SQLite gives its other files the permissions of this one.
-    makePrivateFile(resolve(directory, 'seata.db'))
+    makePrivateFile(path)
     // SQLite flushes this directory itself after it has created its files, but not the parents.
     flushDirectories(directory)
-    // An absolute path, because files are opened later as well, after the program may have changed its working directory.
-    const thread = new SqliteThread(resolve(directory, 'seata.db'), checkpointPages)
+    const thread = new SqliteThread(path, checkpointPages)
     await thread.started
     const lane = new SqliteLane(thread)
     return {
@@ -158,11 +161,17 @@ class SqliteThread {
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     const shared = (this.#unused ??= newShared())
     const { port1, port2 } = new MessageChannel()
-    const checkpointPages = this.#checkpointPages
-    const workerData: SqliteThreadData = { path: this.#path, checkpointPages, shared, messages: port2 }
+    const workerData: SqliteThreadData = {
+      path: this.#path,
+      checkpointPages: this.#checkpointPages,
+      // Node.js ignores trackUnmanagedFds in a thread that another worker thread starts.
+      keepsFilesOpen: isMainThread,
+      shared,
+      messages: port2
+    }
     // Node's command-line options, such as --import, are meant for the program. Only a CPU profile has to include this thread.
     const execArgv = process.execArgv.filter((option) => option.startsWith('--cpu-prof'))
-    // Files that the thread leaves open must not be closed with it, see flush.ts.
+    // Files that the thread leaves open must not be closed with it, see flush.ts and evidence.ts.
     const options = { workerData, transferList: [port2], trackUnmanagedFds: false, execArgv, env: threadEnv() }
     const worker = new Worker(new URL(`./thread.${extension}`, import.meta.url), options)
     this.#unused = null
@@ -291,5 +300,7 @@ class SqliteThread {
     const ended = new Promise((resolve) => worker.once('exit', resolve))
     this.#enqueue(() => this.#queue.ask(Kind.Close))
     await ended
+    // Only now: the last connection deletes the log, and that may be the one of the checkpoint thread.
+    leaveEmptyWal(this.#path)
   }
 }

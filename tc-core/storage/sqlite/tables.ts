@@ -1,7 +1,7 @@
 // The tables of the SQLite engine. Log records have integer keys: a table with text keys needs an additional index, so an append would change two
 // pages instead of one. All other values have text keys.
 import { DatabaseSync } from 'node:sqlite'
-import { Code } from './failure.ts'
+import { Code, rollBack } from './failure.ts'
 
 /** Version of the table layout, stored in the database. A database with a newer layout is refused. */
 const LAYOUT = 2
@@ -27,8 +27,8 @@ interface Value {
 export function openDatabase(path: string): DatabaseSync {
   const db = new DatabaseSync(path)
   db.exec(`PRAGMA busy_timeout = ${BUSY_MS}`)
-  // With NORMAL, SQLite flushes checkpoints but not commits; flush.ts flushes those. Checkpoints are started by thread.ts, so that they
-  // run beside the writes.
+  // With NORMAL, SQLite flushes checkpoints but not commits; flush.ts flushes those. Checkpoints are started by
+  // checkpoints.ts, so that they run beside the writes.
   db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA wal_autocheckpoint = 0')
   if (layoutOf(db) !== LAYOUT) makeTables(db)
   // If the name of a log cannot be looked up, the whole log seems empty.
@@ -36,11 +36,6 @@ export function openDatabase(path: string): DatabaseSync {
   if (found === 'ok') return db
   db.close()
   throw Object.assign(new Error(`database disk image is malformed (${found})`), { errcode: Code.Corrupt })
-}
-
-/** Commits a page without changing any data. */
-export function commitNothing(db: DatabaseSync): void {
-  db.exec(`PRAGMA user_version = ${layoutOf(db)}`)
 }
 
 function layoutOf(db: DatabaseSync): number {
@@ -136,12 +131,7 @@ export class Tables {
   rollback(): void {
     // Numbers assigned in the failed transaction are free again, and another process may assign them to other logs.
     this.#logs.clear()
-    // Node.js 22.15 has no `isTransaction`. A transaction that stayed open would take later writes, and never commit them.
-    try {
-      this.#db.exec('ROLLBACK')
-    } catch (error) {
-      if (!/no transaction is active/.test((error as Error).message)) throw error
-    }
+    rollBack(this.#db)
   }
 
   /** Returns false if the key has a value. */

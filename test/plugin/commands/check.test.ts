@@ -116,7 +116,7 @@ slowTest('it finds data in SQLite that a start would refuse, and changes no file
   await node.kill('SIGKILL')
   await assertOnlyReads()
   await (await openStorage(env.SEATA_KV)).close()
-  t.deepEqual(readdirSync(folder), ['seata.db'])
+  t.deepEqual(readdirSync(folder), ['seata.db', 'seata.db-wal'])
   await assertOnlyReads()
 
   await runCommand(['backup', join(folder, 'backup'), '--final'], env)

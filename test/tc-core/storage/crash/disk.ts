@@ -44,6 +44,10 @@ class File {
     this.#isLog = isLog
   }
 
+  get size(): number {
+    return this.#size
+  }
+
   write(at: number, bytes: Buffer): void {
     this.#fit(at + bytes.length)
     bytes.copy(this.#cache, at)
@@ -149,6 +153,12 @@ export class Disk {
 
   write(path: string, at: number, bytes: Buffer): void {
     this.#file(path).write(at, bytes)
+  }
+
+  append(path: string, bytes: Buffer, isThrough: boolean): void {
+    const at = this.#file(path).size
+    this.write(path, at, bytes)
+    if (isThrough) this.writeThrough(path, at, bytes.length)
   }
 
   /** Flushes the last write, because the file was opened that way. */

@@ -13,6 +13,7 @@ export type Step =
   | { readonly kind: 'create'; readonly path: string }
   | { readonly kind: 'remove'; readonly path: string }
   | { readonly kind: 'write'; readonly path: string; readonly at: number; readonly bytes: Buffer }
+  | { readonly kind: 'append'; readonly path: string; readonly bytes: Buffer; readonly isThrough: boolean }
   /** The previous write went to a file whose writes are flushed at once. */
   | { readonly kind: 'through'; readonly path: string; readonly at: number; readonly length: number }
   | { readonly kind: 'truncate'; readonly path: string; readonly size: number }
@@ -43,21 +44,29 @@ export function failureOf(scheme: string, seed: number): string | null {
 export function record(scheme: string, records: number, seed: number, inject: string | null): Step[] {
   const folder = mkdtempSync(join(tmpdir(), 'seata-crash-'))
   try {
-    const trace = join(folder, 'trace')
     const said = join(folder, SAID)
     writeFileSync(said, '')
-    const options = ['-f', '--seccomp-bpf', '-y', '-xx', '-s', '2000000', '-e', `trace=${CALLS}`, '-o', trace]
     const writer = [join(import.meta.dirname, 'writer.ts'), `${scheme}:${join(folder, 'above', 'store')}`, said]
     const twice = ['sh', '-c', '"$@"; "$@"', 'sh', process.execPath, ...writer, String(records), String(seed)]
-    const run = spawnSync('strace', [...options, ...(inject ? ['-e', `inject=${inject}`] : []), ...twice], {
-      encoding: 'utf8'
-    })
+    const { steps, stderr } = trace(twice, folder, inject)
     const wrote = new Acknowledged(readFileSync(said, 'utf8')).next
-    if (wrote < 2 * records) throw new Error(`the writers ended after ${wrote} records: ${run.stderr}`)
-    return stepsIn(readFileSync(trace, 'latin1'), folder)
+    if (wrote < 2 * records) throw new Error(`the writers ended after ${wrote} records: ${stderr}`)
+    return steps
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
+}
+
+/** Runs a command, and returns what it has done to the files in `folder`. */
+export function trace(command: readonly string[], folder: string, inject: string | null = null) {
+  const file = join(folder, 'trace')
+  const options = ['-f', '--seccomp-bpf', '-y', '-xx', '-s', '2000000', '-e', `trace=${CALLS}`, '-o', file]
+  const { stderr } = spawnSync('strace', [...options, ...(inject ? ['-e', `inject=${inject}`] : []), ...command], {
+    encoding: 'utf8'
+  })
+  const steps = stepsIn(readFileSync(file, 'latin1'), folder)
+  rmSync(file)
+  return { steps, stderr }
 }
 
 const bytesIn = (text: string) => Buffer.from(text.replaceAll('\\x', ''), 'hex')
@@ -69,6 +78,7 @@ function stepsIn(trace: string, folder: string): Step[] {
   const positions = new Map<string, number>()
   /** File descriptors whose writes are flushed at once. */
   const through = new Set<string>()
+  const appending = new Set<string>()
   const within = (hex: string | undefined) => {
     const path = hex === undefined ? '' : bytesIn(hex).toString()
     return path.startsWith(folder) && !VOLATILE.test(path) ? path.slice(folder.length) : null
@@ -111,6 +121,8 @@ function stepsIn(trace: string, folder: string): Step[] {
       else {
         if (/O_D?SYNC/.test(args)) through.add(String(result))
         else through.delete(String(result))
+        if (/O_APPEND/.test(args)) appending.add(String(result))
+        else appending.delete(String(result))
         if (/O_CREAT/.test(args)) steps.push({ kind: 'create', path: named })
       }
       return
@@ -122,6 +134,7 @@ function stepsIn(trace: string, folder: string): Step[] {
     else {
       const bytes = Buffer.concat(strings.map(bytesIn)).subarray(0, result)
       if (path === `/${SAID}`) return void steps.push({ kind: 'say', line: bytes.toString().trim() })
+      if (appending.has(fd[1]!)) return void steps.push({ kind: 'append', path, bytes, isThrough: through.has(fd[1]!) })
       const at = call.startsWith('p') ? numbers.at(-1)! : (positions.get(fd[1]!) ?? 0)
       if (!call.startsWith('p')) positions.set(fd[1]!, at + result)
       steps.push({ kind: 'write', path, at, bytes })
@@ -135,6 +148,7 @@ export function play(step: Exclude<Step, { kind: 'say' }>, disk: Disk): void {
   else if (step.kind === 'create') disk.create(step.path)
   else if (step.kind === 'remove') disk.remove(step.path)
   else if (step.kind === 'write') disk.write(step.path, step.at, step.bytes)
+  else if (step.kind === 'append') disk.append(step.path, step.bytes, step.isThrough)
   else if (step.kind === 'through') disk.writeThrough(step.path, step.at, step.length)
   else if (step.kind === 'truncate') disk.truncate(step.path, step.size)
   else if (step.kind === 'flush') disk.beginFlush(step.by, step.path)

@@ -1,0 +1,28 @@
+// The folder of an SQLite store goes back and forth between a release and this version, after kills and clean stops.
+import { join } from 'node:path'
+import test from 'ava'
+import { openSqlite } from '../../tc-core/storage/sqlite/sqlite.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { commitsIn, filesIn, folderWith, runSession, WRITES } from '../tc-core/storage/sqlite/folder.ts'
+import { checkout, TESTED } from './released.ts'
+
+for (const commit of TESTED) {
+  test.serial(`${commit} and this version open each other's folder`, async (t) => {
+    const [folder, release] = [temporaryDirectory(t), checkout(commit)]
+    for (const end of ['kill', 'stop']) {
+      runSession(folder, ['write', 'grow', end], release)
+      runSession(folder, ['write', 'checkpoint', 'write', end])
+    }
+    runSession(folder, ['write', 'kill'], release)
+    t.is(await commitsIn(await openSqlite(folder)), 7 * WRITES)
+  })
+
+  test.serial(`the old log that a second copy of ${commit}'s folder leaves is refused`, async (t) => {
+    const [folder, first] = [temporaryDirectory(t), join(temporaryDirectory(t), 'first')]
+    runSession(folder, ['write', `copy=${first}`, 'write', 'grow', 'stop'], checkout(commit))
+    const target = folderWith(t, { ...filesIn(first), ...filesIn(folder) })
+    const before = filesIn(target)
+    await t.throwsAsync(openSqlite(target), { message: /seata.db-wal does not belong.*delete seata.db-wal/ })
+    t.deepEqual(filesIn(target), before)
+  })
+}
