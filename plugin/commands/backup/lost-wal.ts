@@ -1,5 +1,4 @@
-// `accept-loss` for an SQLite store whose write-ahead log is missing or damaged.
-
+// `accept-loss` for an SQLite store whose write-ahead log is missing, damaged or from another moment.
 import { copyFileSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
