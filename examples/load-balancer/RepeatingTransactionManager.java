@@ -4,7 +4,15 @@
 // class's full name into META-INF/services/org.apache.seata.core.model.TransactionManager.
 package fastifyseata;
 
+import java.io.IOException;
+import java.net.ConnectException;
+import java.net.InetSocketAddress;
+import java.net.Proxy;
+import java.net.Socket;
+import java.net.UnknownHostException;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeoutException;
+import java.util.function.BooleanSupplier;
 import java.util.logging.Logger;
 import java.util.regex.Pattern;
 import org.apache.seata.common.loader.LoadLevel;
@@ -15,6 +23,7 @@ import org.apache.seata.core.protocol.ResultCode;
 import org.apache.seata.core.protocol.transaction.GlobalReportRequest;
 import org.apache.seata.core.protocol.transaction.GlobalReportResponse;
 import org.apache.seata.core.rpc.netty.TmNettyRemotingClient;
+import org.apache.seata.discovery.registry.RegistryFactory;
 import org.apache.seata.tm.DefaultTransactionManager;
 
 @LoadLevel(name = "RepeatingTransactionManager", order = 1)
@@ -22,12 +31,29 @@ public class RepeatingTransactionManager extends DefaultTransactionManager {
     // For how long new attempts are made, from the first failure on.
     private static final int BEGIN_MS = Integer.getInteger("repeatingTransactionManager.beginMs", 20_000);
     private static final int REPORT_MS = Integer.getInteger("repeatingTransactionManager.reportMs", 60_000);
+    // Each waiting begin holds a thread, of which Tomcat has 200. Reports have no bound, because they must not be lost.
+    private static final Semaphore WAITING_BEGINS =
+            new Semaphore(Integer.getInteger("repeatingTransactionManager.maxBegins", 50));
     private static final int PAUSE_MS = 250;
     // What a server answers when it stops or is cut off. Seata gives every failed begin the same code, BeginFailed.
     private static final Pattern FAILOVER = Pattern.compile("is shutting down|no leader serves|the store does not answer");
 
     private interface Attempt<T> {
         T make(long elapsedMs) throws TransactionException;
+    }
+
+    /** The place of one begin among those that wait. It is taken at the first failure. */
+    private static final class Place implements AutoCloseable {
+        private boolean isTaken;
+
+        boolean take() {
+            return isTaken || (isTaken = WAITING_BEGINS.tryAcquire());
+        }
+
+        @Override
+        public void close() {
+            if (isTaken) WAITING_BEGINS.release();
+        }
     }
 
     public RepeatingTransactionManager() {
@@ -38,13 +64,16 @@ public class RepeatingTransactionManager extends DefaultTransactionManager {
     @Override
     public String begin(String application, String group, String name, int timeout) throws TransactionException {
         // The client counts the timeout from the first attempt, and the server must arrive at the same deadline.
-        return repeat(BEGIN_MS, timeout, elapsed -> super.begin(application, group, name, timeout - (int) elapsed));
+        Attempt<String> attempt = elapsed -> super.begin(application, group, name, timeout - (int) elapsed);
+        try (Place place = new Place()) {
+            return repeat(BEGIN_MS, timeout, () -> place.take() && mayFailOver(), attempt);
+        }
     }
 
     @Override
     public GlobalStatus globalReport(String xid, GlobalStatus status) {
         try {
-            return repeat(REPORT_MS, Long.MAX_VALUE, elapsed -> report(xid, status));
+            return repeat(REPORT_MS, Long.MAX_VALUE, () -> true, elapsed -> report(xid, status));
         } catch (TransactionException | RuntimeException e) {
             // The engine would only log a TransactionException, and return a success.
             throw new IllegalStateException("The outcome of saga " + xid + " is not confirmed: " + e.getMessage(), e);
@@ -65,12 +94,13 @@ public class RepeatingTransactionManager extends DefaultTransactionManager {
         }
     }
 
-    private static <T> T repeat(long patienceMs, long endMs, Attempt<T> attempt) throws TransactionException {
+    private static <T> T repeat(long patienceMs, long endMs, BooleanSupplier mayWait, Attempt<T> attempt)
+            throws TransactionException {
         for (long start = System.nanoTime(), elapsed = 0; ; ) {
             try {
                 return attempt.make(elapsed);
             } catch (TransactionException | RuntimeException e) {
-                if (!isLost(e) || !pause()) throw e;
+                if (!isLost(e) || !mayWait.getAsBoolean() || !pause()) throw e;
                 elapsed = (System.nanoTime() - start) / 1_000_000;
                 endMs = Math.min(endMs, elapsed + patienceMs);
                 if (elapsed >= endMs) throw e;
@@ -89,6 +119,28 @@ public class RepeatingTransactionManager extends DefaultTransactionManager {
         // Only the text tells a refused client from a failed connection.
         boolean isRefused = text.contains("the registration is refused") && !text.contains("takes no clients now");
         return !isRefused && !(e.getCause() instanceof InterruptedException);
+    }
+
+    /** False if every address refuses connections. Seata's error names only one, and not always its cause. */
+    private static boolean mayFailOver() {
+        try {
+            String group = TmNettyRemotingClient.getInstance().getTransactionServiceGroup();
+            for (Object address : RegistryFactory.getInstance().lookup(group))
+                if (!refuses((InetSocketAddress) address)) return true;
+            return false;
+        } catch (Exception e) {
+            // An address is only silent, or the registry does not answer. Both can be a part of a failover.
+            return true;
+        }
+    }
+
+    private static boolean refuses(InetSocketAddress address) throws IOException {
+        try (Socket socket = new Socket(Proxy.NO_PROXY)) {
+            socket.connect(address, PAUSE_MS);
+            return false;
+        } catch (ConnectException | UnknownHostException e) {
+            return true;
+        }
     }
 
     private static boolean pause() {

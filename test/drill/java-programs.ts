@@ -35,7 +35,7 @@ function provide(folder: string, service: string, example: string): void {
 export async function buildProgram(
   t: TestContext,
   version: string,
-  main: 'Order' | 'Caller' | 'Choices' | 'Shop' | 'Saga'
+  main: 'Order' | 'Begins' | 'Caller' | 'Choices' | 'Shop' | 'Saga'
 ): Promise<JavaProgram> {
   const cwd = temporaryDirectory(t)
   const group = groupOf(version)

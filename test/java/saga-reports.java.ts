@@ -13,7 +13,9 @@ import { buildProgram } from '../drill/java-programs.ts'
 import { bodyOf } from '../gateway/fake-upstream.ts'
 import { ALL_VERSIONS } from '../interop/rounds.ts'
 import { startApp } from '../support/app.ts'
-import { longTest } from '../support/long-test.ts'
+import { eventually } from '../support/eventually.ts'
+import { longTest, longUnless } from '../support/long-test.ts'
+import { freePort } from '../support/ports.ts'
 import { Dialogue } from './java-client.ts'
 
 const VERSION = '2.6.0'
@@ -49,14 +51,20 @@ async function startProxy(t: ExecutionContext, port: number) {
     from.on('data', (chunk: Buffer) => frames.push(chunk))
     from.on('error', () => {}).on('close', () => to.destroy())
   }
+  const clients: Socket[] = []
   const server = createServer((client) => {
+    clients.push(client)
     const coordinator = connect(port, '127.0.0.1')
     relay(client, coordinator)
     relay(coordinator, client)
   }).listen(0, '127.0.0.1')
   t.teardown(() => void server.close())
   await once(server, 'listening')
-  return { faults, address: `127.0.0.1:${(server.address() as AddressInfo).port}` }
+  function stop(): void {
+    server.close()
+    for (const client of clients) client.destroy()
+  }
+  return { faults, stop, address: `127.0.0.1:${(server.address() as AddressInfo).port}` }
 }
 
 async function startShop(t: ExecutionContext, repeats: boolean, ...flags: string[]) {
@@ -123,6 +131,38 @@ test.serial('a successful saga stays so if a request or an answer is lost, and r
   t.regex(await shop.order([m.GlobalReport, 'SEATA_OTHER_APPLICATION']), /not confirmed.*another application/)
   t.regex(await shop.order([m.GlobalBegin, 'close'], [m.RegisterTM, 'SEATA_CLIENT_REFUSED']), /registration is refused/)
 })
+
+for (const version of [VERSION, '1.8.0', '1.6.1'])
+  longUnless(version === VERSION)(
+    `limit: with Java ${version}, few begins wait, and none if all addresses refuse`,
+    async (t) => {
+      const program = await buildProgram(t, version, 'Begins')
+      const { port } = await startApp(t)
+      const { faults, address, stop } = await startProxy(t, port)
+      // The first address refuses connections all the time.
+      const addresses = `127.0.0.1:${await freePort()};${address}`
+      const limits = ['-DrepeatingTransactionManager.maxBegins=2', '-DrepeatingTransactionManager.beginMs=3600000']
+      const java = new Dialogue('java', [...FLAGS, ...limits, ...program('file', addresses, true)])
+      t.teardown(() => java.child.kill('SIGKILL'))
+      const ended = () => java.lines.filter((line) => line.startsWith('ended '))
+      async function nextEnds(count: number): Promise<string[]> {
+        await eventually(() => ended().length >= count, `the end of ${count} transactions`)
+        return java.lines.splice(0).filter((line) => line.startsWith('ended '))
+      }
+
+      // The second round shows that the places are given back.
+      for (let round = 0; round < 2; round++) {
+        faults.push(...Array<Fault>(10_000).fill([m.GlobalBegin, 'SEATA_UNAVAILABLE']))
+        await java.ask('5')
+        t.deepEqual(await nextEnds(3), Array(3).fill('ended error'))
+        faults.length = 0
+        t.deepEqual(await nextEnds(2), Array(2).fill('ended success'))
+      }
+      stop()
+      await java.ask('2')
+      t.deepEqual(await nextEnds(2), Array(2).fill('ended error'))
+    }
+  )
 
 longTest('limit: a saga whose report is never confirmed is not returned as successful', async (t) => {
   const shop = await startShop(t, true, '-DrepeatingTransactionManager.reportMs=0')
