@@ -48,6 +48,9 @@ export class LabelSet {
     if (!LABEL_NAME.test(name))
       return warn('a label is left out: its name must be a letter, and then at most 31 letters, digits, _, . or -')
     if (!TYPES.includes(typeof value)) return warn('a label is left out: its value must be a string, number or boolean')
+    // JSON.parse rounds such an id, so the label could name another order.
+    if (Number.isInteger(value) && !Number.isSafeInteger(value))
+      return warn('a label is left out: its number is too large to be exact, so give it as a string or bigint')
     if (this.#all.size >= MAX_LABELS && !this.#all.has(name))
       return warn(`a label is left out: a transaction has at most ${MAX_LABELS}`)
     if (String(value).length > MAX_LABEL_VALUE) warn(`a label is cut to ${MAX_LABEL_VALUE} characters`)
