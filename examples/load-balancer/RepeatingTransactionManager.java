@@ -76,6 +76,7 @@ public class RepeatingTransactionManager extends DefaultTransactionManager {
             return repeat(REPORT_MS, Long.MAX_VALUE, () -> true, elapsed -> report(xid, status));
         } catch (TransactionException | RuntimeException e) {
             // The engine would only log a TransactionException, and return a success.
+            // After startAsync, nobody gets this exception, and the callback is never called.
             throw new IllegalStateException("The outcome of saga " + xid + " is not confirmed: " + e.getMessage(), e);
         }
     }
