@@ -11,7 +11,7 @@ import {
   histogram,
   SECONDS
 } from '../../tc-core/telemetry/metrics.ts'
-import { type Failure, isLockConflict } from '../../tc-core/wire/failure.ts'
+import { type Failure, isLockConflict, serviceBehind } from '../../tc-core/wire/failure.ts'
 import { BranchStatus, GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
 import {
   BranchRegister,
@@ -124,8 +124,8 @@ export class GatewayMetrics {
     if (option && !isDeliberate) this.overLimits.count(option, 'request-limit', reason)
   }
 
-  heldBack(service: string, { message }: Failure): void {
-    this.overLimits.count(service, 'backlog', message)
+  heldBack({ message }: Failure): void {
+    this.overLimits.count(serviceBehind(message), 'backlog', message)
   }
 
   registered(type: number): void {

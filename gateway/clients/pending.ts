@@ -86,6 +86,7 @@ export class Pending implements LinkRequest {
   number = 0
   isRetry = false
   mayWait = false
+  isRemoteAction = false
   /** For a begin under load control: the fragment of its name. Otherwise -1. */
   listedAt = -1
   waited = 0

@@ -1,7 +1,7 @@
 // What Seata's clients need because of their flaws and their age. It is chosen when a connection tells who it is, so
 // that no other part of the gateway compares versions.
 import type { Dialect } from '../../tc-core/base/fields.ts'
-import { V0_7_1, V1_6_0, V1_7_0, V2_3_0 } from '../../tc-core/wire/messages/version.ts'
+import { V0_7_1, V1_6_0, V1_7_0, V2_1_0, V2_3_0 } from '../../tc-core/wire/messages/version.ts'
 import {
   asPlainRollback,
   BY_GO,
@@ -23,6 +23,8 @@ export interface Workarounds {
   readonly needsSilence: boolean
   /** It registers its resources once in its life, over any one of its connections. See go-client.ts. */
   readonly registersOnce: boolean
+  /** Over Dubbo or SOFA, it registers the TCC branches of the services that it calls. See remote-action.ts. */
+  readonly registersRemoteActions: boolean
   /** The timeout of its sagas is a million times too short. See go-client.ts. */
   readonly shortensSagas: boolean
   /** It connects again after a reset, but never after an orderly close. */
@@ -56,6 +58,7 @@ export function workaroundsFor(version: number, dialect: Dialect, isTm: boolean,
     rollsBackLate: isJava16,
     needsSilence: isGo,
     registersOnce: isGo,
+    registersRemoteActions: !isGo && version < V2_1_0,
     shortensSagas: isGo,
     needsReset: isGo,
     hidesFailures: isGo,

@@ -252,7 +252,9 @@ export class JavaUpstream {
       if (type === GlobalCommit.code && result.globalStatus === Status.TimeoutRollbacking)
         return void this.#checkTimeout(request, Buffer.from(body))
       if (type === GlobalBegin.code) this.#remember(xid, server)
-      if (type === BranchRegister.code) this.#clientIds.set(branchId!, request.client.clientId)
+      // For a remote action, the server chooses the application, and calls that one's connection.
+      if (type === BranchRegister.code && !request.isRemoteAction)
+        this.#clientIds.set(branchId!, request.client.clientId)
       if (result.globalStatus !== undefined) body = this.#withOutcome(type, xidOf(request), body)
     }
     request.answer(answerFor(request, result, body, server.version))

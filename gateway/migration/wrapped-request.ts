@@ -45,6 +45,9 @@ export class WrappedRequest implements LinkRequest {
   get mayWait(): boolean {
     return this.#request.mayWait ?? false
   }
+  get isRemoteAction(): boolean {
+    return this.#request.isRemoteAction ?? false
+  }
   get isAbandoned(): boolean {
     return this.#request.isAbandoned ?? false
   }

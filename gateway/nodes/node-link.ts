@@ -206,7 +206,7 @@ export class NodeLink {
       shortMsg: dialect.shortMsg,
       codec,
       idempotencyKey,
-      proposed,
+      proposed: request.isRemoteAction ? f.REMOTE_ACTION : proposed,
       trace,
       origin,
       body: request.bytes.subarray(request.start, request.end)

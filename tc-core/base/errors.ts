@@ -127,6 +127,10 @@ export const ERRORS = {
   ),
   SEATA_BRANCH_TYPE_UNKNOWN: runtime('unsupported type:%s'),
   SEATA_RESOURCE_ID_MISSING: transaction('FailedToAddBranch', 'Failed to store branch xid = %s , resourceId is empty'),
+  SEATA_ACTION_AMBIGUOUS: transaction(
+    'FailedToAddBranch',
+    'Failed to store branch xid = %s , the remote action %s is offered by several applications: %s'
+  ),
   SEATA_TOO_MANY_TRANSACTIONS: transaction(
     'BeginFailed',
     'Fail to store global session, %s transactions are active and that is the limit'

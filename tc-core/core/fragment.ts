@@ -3,6 +3,7 @@
 import type { AuditRecord } from '../base/audit.ts'
 import { MAX_I32, MAX_RECORD_BYTES } from '../base/limits.ts'
 import type { AnyMessage, MessageOf } from '../base/schema.ts'
+import type { ConnectedRms } from '../link/contract.ts'
 import { GlobalStatus } from '../wire/messages/codes.ts'
 import * as m from '../wire/messages/index.ts'
 import { MAX_XID_BYTES } from '../wire/xid.ts'
@@ -50,6 +51,7 @@ const TICK_EFFECTS = Math.floor(MAX_RECORD_BYTES / (MAX_XID_BYTES + 16))
 const TICK_CALLS = 4096
 /** While memory is short, timers begin no further pass of phase two if there are this many calls. */
 const SHORT_CALLS = 1024
+const NO_RMS: ConnectedRms = { applicationsOffering: () => [] }
 
 type RequestMessage = MessageOf<
   | (typeof m)['GlobalBegin' | 'GlobalCommit' | 'GlobalRollback' | 'GlobalStatus' | 'GlobalReport' | 'GlobalLockQuery']
@@ -60,6 +62,7 @@ export class Fragment implements Context {
   readonly state: State
   readonly settings: Settings
   readonly memory: MemoryBudget
+  readonly rms: ConnectedRms
   readonly timers = new Timers<Session | Call | Due>()
   readonly calls = new Calls(this)
   readonly rounds = new Rounds()
@@ -84,9 +87,10 @@ export class Fragment implements Context {
   readonly #ownership = new Ownership()
 
   /** @param state has been read to the end of the log, and this replica leads */
-  constructor(state: State, settings: Settings, memory = UNLIMITED) {
+  constructor(state: State, settings: Settings, memory = UNLIMITED, rms = NO_RMS) {
     this.state = state
     this.memory = memory
+    this.rms = rms
     // Gateways receive it as a 32-bit number.
     const rpcTcRequestTimeout = Math.min(settings.rpcTcRequestTimeout, MAX_I32)
     this.settings = { ...settings, rpcTcRequestTimeout }

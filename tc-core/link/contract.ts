@@ -39,6 +39,8 @@ export interface LinkRequest {
   readonly waited: number
   /** Load control may delay this begin: no other answer waits for it, and its gateway is not stopping. */
   readonly mayWait?: boolean
+  /** For BranchRegister: the client calls this TCC action, and does not offer it. See core/transactions/remote-actions.ts. */
+  readonly isRemoteAction?: boolean
   /** Nobody would receive the answer. */
   readonly isAbandoned?: boolean
   /** The traceparent of the span that this request belongs to. Empty or undefined: the request is not traced. */
@@ -82,7 +84,7 @@ export interface BranchCall {
   readonly branchId: bigint
   readonly branchType: number
   readonly resourceId: string
-  /** Client id of the connection that registered the branch. */
+  /** Client id of the connection that registered the branch, or that of the provider of a remote action. */
   readonly clientId: string
   readonly applicationData: string
   /** Any application that registered the resource may carry out the call, not only the one that registered the branch. */
@@ -200,8 +202,14 @@ export interface OwnNode {
  */
 export type CallDone = (outcome: CallOutcome, text?: string) => unknown
 
+/** What is known about the RMs that are connected now. */
+export interface ConnectedRms {
+  /** The ids of the applications that have registered the resource. */
+  applicationsOffering(resourceId: string): readonly string[]
+}
+
 /** Delivers phase-two calls to the RMs. */
-export interface Callee {
+export interface Callee extends ConnectedRms {
   /** Delivers a call to a matching RM. `done` is called once, possibly very late. */
   call(call: BranchCall, done: CallDone): void
 }

@@ -128,6 +128,9 @@ export const ClientGone = schema(5, 'clientGone', { client: i32 })
 /** See `isRetry` and `mayWait` of LinkRequest. Versions before 0.4 read MayWait as First. */
 export const Attempt = { First: 0, Retry: 1, MayWait: 2 } as const
 
+/** Stands in `proposed` for `isRemoteAction` of LinkRequest. Versions before 1.0 ignore that field in a registration. */
+export const REMOTE_ACTION = 'remote'
+
 /** A request. `body` is Seata's body, unchanged. */
 export const Request = schema(6, 'request', {
   id: i32,

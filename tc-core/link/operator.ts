@@ -172,7 +172,12 @@ const branch = object(
       )
     )
   },
-  'A branch'
+  'A branch',
+  {
+    provider: orNull(
+      text('Only if `client` has called a TCC action of another application: that one, or null if it is not known')
+    )
+  }
 )
 export type BranchDetail = TypeOf<typeof branch>
 

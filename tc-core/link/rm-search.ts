@@ -81,6 +81,16 @@ export class RmSearch<T extends Rm> {
     for (const [part, ring] of this.#byResource) yield [part, ring.items]
   }
 
+  applicationsOffering(resourceId: string): string[] {
+    const rms = this.#serving(resourceId)?.items.filter((rm) => rm.resources.has(resourceId)) ?? []
+    return [...new Set(rms.map(({ clientId }) => parseClientId(clientId).applicationId))]
+  }
+
+  /** For an id with commas, these are the connections that have its last part. */
+  #serving(resourceId: string): Ring<T> | undefined {
+    return this.#byResource.get(resourceId) ?? this.#byResource.get(splitResourceIds(resourceId).at(-1) ?? '')
+  }
+
   /**
    * Searches in the same order as Seata's Java server: the connection that registered the branch; the same application at the same IP address; the
    * same application anywhere; and if `anyApplication` is set, any connection that serves the resource. Equal candidates are used in turn.
@@ -100,7 +110,7 @@ export class RmSearch<T extends Rm> {
     const serves = (rm: T) => rm.usable && rm.resources.has(resourceId) && isCurrent(rm) && (!fits || fits(rm))
     const exact = this.#byClientId.get(clientId)?.findLast(serves)
     if (exact) return exact
-    const serving = this.#byResource.get(resourceId) ?? this.#byResource.get(splitResourceIds(resourceId).at(-1) ?? '')
+    const serving = this.#serving(resourceId)
     if (!serving) return undefined
     for (const group of groupsOf(clientId)) {
       const found = nextOfBoth(serving, this.#groups.get(group), serves)

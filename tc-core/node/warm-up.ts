@@ -43,6 +43,7 @@ export async function warmUp(logger: Logger): Promise<number> {
   })
   node.downstream = {
     call: (_call, done) => void setImmediate(() => done(BranchStatus.PhaseTwo_Committed)),
+    applicationsOffering: () => [],
     servingChanged: () => {},
     fragmentsChanged: () => {}
   }

@@ -289,7 +289,9 @@ export class Replica {
 
   #lead(view: LogView): void {
     const admission = new Admission(memory, this.#options.fullFollower)
-    const fragment = new Fragment(view.complete(), this.#options.settings, admission)
+    const fragment = new Fragment(view.complete(), this.#options.settings, admission, {
+      applicationsOffering: (resourceId) => this.#options.downstream()?.applicationsOffering(resourceId) ?? []
+    })
     const recorder = this.#history?.lead(view.log, fragment)
     const leader = new Leader({
       ...this.#options,

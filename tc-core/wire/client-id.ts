@@ -1,7 +1,11 @@
-// Formats and parses client ids: `applicationId:ip:port`.
+// Formats and parses client ids: `applicationId:ip:port`. In the branch of a remote action, `>provider` follows the port.
+// No release reads anything behind the last colon, so that needs no new protocol.
 
 /** The application id with which a gateway registers at Java servers. */
 export const GATEWAY_APPLICATION = 'fastify-seata-gateway'
+
+/** The application as which a gateway acts for services that speak HTTP. It is in stored branches, so it must never change. */
+export const HTTP_APPLICATION = 'fastify-seata-http'
 
 /** The parts of a client id, except the port. */
 export interface ClientIdParts {
@@ -18,6 +22,17 @@ export function formatClientId(applicationId: string, ip: string, port: number):
 /** A client id that matches every connection of the application. */
 export function anyClientOf(applicationId: string): string {
   return `${applicationId}:`
+}
+
+/** @param provider the application that offers the action; null if none is known */
+export function withProvider(clientId: string, provider: string | null): string {
+  return `${clientId}>${provider?.replace(/[%:]/g, encodeURIComponent) ?? ''}`
+}
+
+/** The reverse of `withProvider`. Null unless the client id is that of a remote action. */
+export function providerIn(clientId: string): { readonly caller: string; readonly provider: string | null } | null {
+  const at = clientId.indexOf('>', clientId.lastIndexOf(':'))
+  return at < 0 ? null : { caller: clientId.slice(0, at), provider: decodeURIComponent(clientId.slice(at + 1)) || null }
 }
 
 /** The application id may contain colons. */

@@ -17,8 +17,8 @@ export interface Failure {
 /** Seata's results have no field for our codes, and several errors share an exception: only the text tells them apart. Without its number, here. */
 const TOO_MANY_TRANSACTIONS = errorMessage('SEATA_TOO_MANY_TRANSACTIONS')
 
-/** This text up to the name of the service. */
-const RM_BEHIND = errorMessage('SEATA_RM_BEHIND', '|').split('|')[0]!
+/** This text up to the name of the service, and from there to that of the resource. */
+const [RM_BEHIND = '', BEFORE_RESOURCE = ''] = errorMessage('SEATA_RM_BEHIND', '|', '|').split('|')
 
 /** This text ends with a reason and a bracket. */
 const STORE_UNAVAILABLE = errorMessage('SEATA_STORE_UNAVAILABLE', '').slice(0, -1)
@@ -50,6 +50,11 @@ export function failureIn(result: Buffer, dialect: Dialect, version: number): Fa
 
 export function isBacklog(message: string): boolean {
   return message.startsWith(RM_BEHIND)
+}
+
+/** The service that such a message names. For a remote action, that is not the application which was refused. */
+export function serviceBehind(message: string): string {
+  return message.slice(RM_BEHIND.length).split(BEFORE_RESOURCE, 1)[0]!
 }
 
 export function isLockConflict(exception: ExceptionName | undefined): boolean {

@@ -53,6 +53,7 @@ export class Connection {
   readonly #out = new Writer(1024)
   #stream: ByteStream | null = null
   #ready = false
+  #isClosed = false
   #id = 0
   dials = 0
   #turn: number
@@ -72,6 +73,7 @@ export class Connection {
   }
 
   #dial(): void {
+    if (this.#isClosed) return
     const { gateways, applicationId, resources } = this.#options
     const stream = this.#machine.connect(gateways[this.#turn++ % gateways.length]!)
     this.#stream = stream
@@ -112,12 +114,19 @@ export class Connection {
 
   /** Java clients send a heartbeat after 5 s without data. The gateway closes connections that are idle for longer. */
   #beat(): void {
+    if (this.#isClosed) return
     this.#machine.timer(BEAT_MS, () => this.#beat())
     if (this.#ready) this.#send(MessageType.Ping, ++this.#id, new Uint8Array(0))
   }
 
   /** Closes the connection and connects to the next gateway. */
   reconnect(): void {
+    this.#stream?.destroy()
+  }
+
+  /** Closes the connection for good. */
+  close(): void {
+    this.#isClosed = true
     this.#stream?.destroy()
   }
 

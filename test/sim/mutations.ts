@@ -82,6 +82,10 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'told-outcome': /was said to be/,
   'only-branches': /is committed with a branch that its commit did not list/,
   'sure-commit': /is told to commit branch \d+, which it said cannot be/,
+  'remote-action': /there is left: .*transaction/,
+  'own-action': /points is called for a branch of tickets/,
+  'one-provider': /remote action that two applications offer/,
+  'same-provider': /newcomer is called for a branch of stock/,
   'xa-first': /commits before its XA branch/,
   'xa-all-done': /commits before its XA branch/,
   'lead-stays': LOST,
@@ -146,6 +150,9 @@ export const FAULTS_OF: Partial<Readonly<Record<Mutation, readonly string[]>>> =
   'named-report': [],
   'yield-to-rollback': [],
   'short-wait': [],
+  'remote-action': ['crashLeader'],
+  'one-provider': [],
+  'same-provider': [],
   'lead-stays': ['island'],
   'claim-checks': ['sleepyClaim'],
   'snapshot-wins': ['sleepyClaim'],
@@ -182,6 +189,8 @@ const GROWING = { growing: true, large: false, old: false }
 
 const WAITING = { waiting: true, unstable: false, large: false, old: false }
 
+const REMOTE = { remote: true, unstable: false, large: false, old: false }
+
 const MISSED = { wide: true, longTransactions: true, unstable: false, large: false, old: false }
 const MOVING = { moving: true, wide: true, large: false, old: false }
 
@@ -213,6 +222,10 @@ export const SITUATION_OF: Partial<Readonly<Record<Mutation, Partial<Situation>>
   'xa-first': { xa: true },
   'xa-all-done': { xa: true },
   'own-rollback': { unstable: true },
+  'remote-action': REMOTE,
+  'own-action': REMOTE,
+  'one-provider': REMOTE,
+  'same-provider': REMOTE,
   'whole-xid': { twins: true, unstable: true },
   'whole-key': { odd: true },
   'chunks-go': { old: true },

@@ -40,6 +40,8 @@ export interface Situation {
   readonly backedUp: boolean
   /** Most transactions have several XA branches, whose RMs answer in any order. */
   readonly xa: boolean
+  /** Further services have TCC actions with equal names, and one calls the action of another. */
+  readonly remote: boolean
 }
 
 /** The share of runs with each condition. */
@@ -62,7 +64,8 @@ const SHARES: Readonly<Record<keyof Situation, number>> = {
   many: 0.25,
   tables: 0.5,
   backedUp: 0.3,
-  xa: 0.15
+  xa: 0.15,
+  remote: 0.2
 }
 
 export function situationOf(random: Random, wanted: Partial<Situation> = {}): Situation {

@@ -26,6 +26,7 @@ import { isPeerBug } from './peers/bugs.ts'
 import { PeersWorld } from './peers/world.ts'
 import { AnyIndexKv, CallNumbers, ChainKv, forgetAddresses, forgetSkipped, operateWrongly } from './planted.ts'
 import { findRecorded } from './recorded.ts'
+import { RemoteActions } from './remote-actions.ts'
 import { Repairs } from './repairs.ts'
 import { Replicas } from './replicas.ts'
 import { type Situation, situationOf } from './situation.ts'
@@ -155,6 +156,7 @@ class World implements Stage {
         tables: false,
         backedUp: false,
         xa: false,
+        remote: false,
         ...SITUATION_OF[aim]
       }
     )
@@ -342,6 +344,8 @@ class World implements Stage {
     if (this.#situation.large) this.#crowd()
     if (this.#hasGoClient) this.apps[0]!.endLate().catch((error) => this.#fail(error))
     if (this.#hasOldClients) this.apps[0]!.commitAfterRollbacks(this.apps[1]!).catch((error) => this.#fail(error))
+    // Earlier releases do not deliver the calls of remote actions.
+    if (this.#situation.remote && !this.#options.released) this.#callRemoteActions()
     if (this.#situation.unstable) for (const app of this.apps) app.switchGateways()
     this.#repairs?.begin()
     this.#backups?.takeUntil(end).catch((error) => this.#fail(error))
@@ -350,6 +354,14 @@ class World implements Stage {
     this.#watchReplicas()
     if (this.#loss) this.#loss.schedule(2 * WORK_FROM_MS, () => void (this.#done = true))
     else time.at(end, () => this.#endFaults())
+  }
+
+  #callRemoteActions(): void {
+    const { judges, cluster, network, apps } = this
+    const chance = random(-this.#options.seed)
+    const machine = new Machine('services', '10.0.3.8', network, chance)
+    const services = new RemoteActions({ machine, gateways: cluster.addresses, judges, random: chance, tm: apps[2]! })
+    services.loop().catch((error) => this.#fail(error))
   }
 
   #scheduleFaults(end: number): void {

@@ -26,6 +26,7 @@ export class NodeHarness {
     this.node = new SingleNode({ cluster: 'test', name: 'n1', fragments: 1, logger: this.log, ...options })
     this.node.downstream = {
       call: (call, done) => void this.calls.push({ call, done }),
+      applicationsOffering: () => [],
       servingChanged: (fragment) => void this.serving.push(this.node.serves(fragment)),
       fragmentsChanged: () => {}
     }

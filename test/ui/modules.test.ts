@@ -149,6 +149,13 @@ test('a resource in trouble comes first, with its newest error', async (t) => {
   )
 })
 
+test('for a remote action in trouble, the provider is named, and not its caller', async (t) => {
+  const { troubledResources } = await load('model/troubled.js')
+  const branch = { resource: 'reserve', client: 'orders:10.0.0.1:5', done: false, lastAnswer: null }
+  const branchList = ['stock', null].map((provider) => ({ ...branch, provider }))
+  t.deepEqual(troubledResources([{ missing: ['reserve'], branchList }])[0].services, ['stock'])
+})
+
 test('the versions of an application are sorted part by part', async (t) => {
   const { applicationsOf } = await load('model/clients.js')
   const clients = ['2.10.0', '2.9.0'].map((version) => ({ ...data.clients()[0], version }))

@@ -29,6 +29,7 @@ function sentences(): string[] {
     say(GlobalStatus.Begin, { kind: 'refused', row: 't:1', text: 'h:1:2' }),
     say(GlobalStatus.StopRollbackOrRollbackRetry, null),
     say(LIVE, null, { blockedBy: new Set(['db']), branches: [branch] }),
+    say(LIVE, null, { blockedBy: new Set(['db']), branches: [{ ...branch, clientId: `${branch.clientId}>` }] }),
     say(LIVE, { kind: 'no-answer', text: 'not-connected' }),
     say(LIVE, { kind: 'no-answer', text: 'no-answer' }),
     ...answers.flatMap(([, status]) => ['', 'Xyz'].map((text) => say(LIVE, { kind: 'answer', status, text }))),
@@ -40,7 +41,7 @@ test('each trouble has a Chinese sentence', async (t) => {
   const { fromServer } = await load('texts/server-text.js')
   const { language } = await load('state/state.js')
   const all = sentences()
-  t.is(all.length, 22)
+  t.is(all.length, 23)
   for (const text of all) {
     language.value = 'en'
     t.is(fromServer(text), text)

@@ -1,9 +1,9 @@
 // Which service was at work in phase one. Our client for Node.js reports that. Otherwise it is inferred from the
 // registrations: an AT branch registers after its work, an XA branch in the middle, and any other branch before it.
 import { Attribute, BEGIN, REGISTER } from '../../../tc-core/telemetry/span-names.ts'
+import { HTTP_APPLICATION } from '../../../tc-core/wire/client-id.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { COORDINATOR, parseWork, totalOf, type WorkPart } from '../../../tc-core/wire/work-report.ts'
-import { HTTP_APPLICATION } from '../../security/clients/rules.ts'
 import type { Trace } from './gather.ts'
 import { errorOf, type SpanNode, textOf } from './tree.ts'
 

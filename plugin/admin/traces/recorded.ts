@@ -16,7 +16,7 @@ import { errorOf, textOf } from './tree.ts'
 /** An event and a span of the same request may be this far apart (ms). */
 const SAME_MS = 3
 
-const serviceOf = ({ client }: BranchDetail) => parseClientId(client).applicationId
+const serviceOf = ({ client, provider }: BranchDetail) => provider ?? parseClientId(client).applicationId
 const reasonOf = ({ cause }: Timeline) => (cause?.kind !== 'operator' && cause?.reason) || ''
 const typeOf = ({ mode }: BranchDetail): number => Reflect.get(BranchType, mode) ?? BranchType.SAGA
 

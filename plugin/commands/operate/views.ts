@@ -71,16 +71,18 @@ export function transactionText(transaction: TransactionDetail, now: number): st
     ['trace', plain(trace)],
     ['actions', actions.join(', ')]
   ]
-  const branches = branchList.map(({ id, mode, status, resource, client, rows, rowCount, calls, lastAnswer }) => [
-    id,
-    mode,
-    status,
-    short(resource),
-    short(client),
-    rowText(rows, rowCount),
-    String(calls),
-    short(lastAnswer?.text ?? '')
-  ])
+  const branches = branchList.map(
+    ({ id, mode, status, resource, client, provider, rows, rowCount, calls, lastAnswer }) => [
+      id,
+      mode,
+      status,
+      short(resource),
+      short(provider === undefined ? client : `${provider ?? 'unknown'}, called by ${client}`),
+      rowText(rows, rowCount),
+      String(calls),
+      short(lastAnswer?.text ?? '')
+    ]
+  )
   return [
     ...facts.flatMap(([name, text]) => (text === '' ? [] : [`${name.padEnd(13)} ${text}`])),
     ...(branches.length === 0

@@ -4,9 +4,6 @@ import { anyOf, type Fits, type ResourcePattern, resourcePattern } from './names
 import { Networks } from './networks.ts'
 import type { ClientRule, ClientRules } from './schema.ts'
 
-/** The application as which a gateway acts for services that speak HTTP. It is in stored branches, so it must never change. */
-export const HTTP_APPLICATION = 'fastify-seata-http'
-
 /** What is known of a client that registers. */
 export interface Candidate {
   readonly applicationId: string

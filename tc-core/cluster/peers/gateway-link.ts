@@ -129,6 +129,7 @@ class RemoteRequest implements LinkRequest {
   readonly idempotencyKey: bigint
   readonly isRetry: boolean
   readonly mayWait: boolean
+  readonly isRemoteAction: boolean
   readonly waited: number
   readonly trace: string
   readonly origin: string
@@ -152,6 +153,7 @@ class RemoteRequest implements LinkRequest {
     this.idempotencyKey = idempotencyKey
     this.isRetry = attempt === f.Attempt.Retry
     this.mayWait = attempt === f.Attempt.MayWait
+    this.isRemoteAction = proposed === f.REMOTE_ACTION
     this.waited = waited
     this.trace = trace
     this.origin = origin

@@ -85,6 +85,10 @@ export class RmDirectory {
     for (const [id, pending] of [...this.#pending]) if (pending.gateway === gateway) this.#take(id)?.done('no-answer')
   }
 
+  applicationsOffering(resourceId: string): readonly string[] {
+    return this.#rms.applicationsOffering(resourceId)
+  }
+
   call(call: BranchCall, done: CallDone): void {
     const gateway = this.#rms.find(call)?.gateway
     if (!gateway) {

@@ -2,6 +2,7 @@
 
 import { cut, MAX_DATA } from '../../base/texts.ts'
 import type { BranchDetail, TransactionDetail } from '../../link/operator.ts'
+import { providerIn } from '../../wire/client-id.ts'
 import { branchStatusName, modeName } from '../../wire/messages/codes.ts'
 import { shownResource } from '../../wire/shown-resource.ts'
 import type { Branch, Direction, Session } from '../model/global-session.ts'
@@ -69,12 +70,14 @@ function branchDetail(
   const { branchId, call } = branch
   const { rows, count } = rowsOf(branch, maxRows)
   const done = isDone(session, branch)
+  const remote = providerIn(branch.clientId)
   return {
     id: String(branchId),
     mode: modeName(branch.branchType),
     status: branchStatusName(statusOf(branch, decision)),
     resource: cut(shownResource(branch.resourceId)),
-    client: cut(branch.clientId),
+    client: cut(remote?.caller ?? branch.clientId),
+    ...(remote && { provider: remote.provider && cut(remote.provider) }),
     rows: rows.map((row) => ({ table: cut(row.table), key: cut(shownKey(row.pk)) })),
     rowCount: count,
     applicationData: cut(branch.applicationData, MAX_DATA),

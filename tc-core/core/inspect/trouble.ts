@@ -2,12 +2,12 @@
 
 import { firstLine, inline } from '../../base/texts.ts'
 import { stageOf } from '../../link/operator.ts'
-import { anyClientOf, parseClientId } from '../../wire/client-id.ts'
+import { anyClientOf, parseClientId, providerIn } from '../../wire/client-id.ts'
 import { BranchStatus, BranchType, branchStatusName, GlobalStatus } from '../../wire/messages/codes.ts'
 import { shownResource } from '../../wire/shown-resource.ts'
 import type { Branch, Session } from '../model/global-session.ts'
 import type { Note } from '../model/notes.ts'
-import { failureOf } from '../step/branches.ts'
+import { failureOf, lastFailure } from '../step/branches.ts'
 
 /** Characters of a resource, a row and a message in the sentence. */
 const NAME = 80
@@ -42,17 +42,29 @@ function nameOf(resourceId: string): string {
   return inline(shownResource(resourceId), NAME)
 }
 
-/** The application that registered the branch, and the machine that it ran on. */
-function serviceOf({ branches }: Session, resourceId: string, known?: Branch): string {
+/** The application that is called for the branch, and the machine that it ran on. Null for an unknown provider. */
+function serviceOf(resourceId: string, branch: Branch | undefined): string | null {
   // The engine of a saga is called for the transaction as a whole.
-  const branch = known ?? branches.find((one) => one.resourceId === resourceId)
-  const { applicationId, ip } = parseClientId(branch?.clientId ?? anyClientOf(resourceId.replace(/#[^#]*$/, '')))
+  const clientId = branch?.call?.request.clientId ?? branch?.clientId ?? anyClientOf(resourceId.replace(/#[^#]*$/, ''))
+  const remote = providerIn(clientId)
+  if (remote) return remote.provider && inline(remote.provider, NAME)
+  const { applicationId, ip } = parseClientId(clientId)
   return `${inline(applicationId, NAME)}${ip && ` (${inline(ip, NAME)})`}`
+}
+
+function missingRm(session: Session, resourceId: string): string {
+  // Several applications may have branches with this resource id.
+  const branches = session.branches.filter((branch) => branch.resourceId === resourceId)
+  const missed = branches.find(({ branchId }) => lastFailure(session, branchId)?.text === 'not-connected')
+  const service = serviceOf(resourceId, missed ?? branches[0])
+  return service === null
+    ? `The provider of ${nameOf(resourceId)} is not known: start the service that offers it. Only one may offer it.`
+    : `No RM of ${nameOf(resourceId)} is connected: start ${service}.`
 }
 
 function failure(session: Session): string {
   const [resource] = session.blockedBy ?? []
-  if (resource !== undefined) return `No RM of ${nameOf(resource)} is connected: start ${serviceOf(session, resource)}.`
+  if (resource !== undefined) return missingRm(session, resource)
   const last = failureOf(session)
   return last ? describe(session, last, session.branch(last.branchId)) : ''
 }
@@ -60,10 +72,11 @@ function failure(session: Session): string {
 function describe(session: Session, { kind, text, status }: Note, branch: Branch | undefined): string {
   const resource = branch?.resourceId ?? `${session.applicationId}#${session.transactionServiceGroup}`
   const rm = `The RM of ${nameOf(resource)}`
-  if (kind === 'no-answer')
-    return text === 'not-connected'
-      ? `${rm} was not connected.`
-      : `${rm} did not answer: check ${serviceOf(session, resource, branch)}.`
+  if (kind === 'no-answer') {
+    if (text === 'not-connected') return `${rm} was not connected.`
+    const service = serviceOf(resource, branch)
+    return service === null ? `${rm} did not answer.` : `${rm} did not answer: check ${service}.`
+  }
   const message = inline(firstLine(text), MESSAGE)
   const failed = FAILURES[status] ?? `answered ${branchStatusName(status)}`
   if (message !== '') return `${rm} ${failed}: ${message}`

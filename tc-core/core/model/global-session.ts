@@ -82,7 +82,7 @@ export interface Branch {
   readonly branchType: number
   status: number
   readonly resourceId: string
-  /** `applicationId:ip:port` of the connection that registered it. */
+  /** `applicationId:ip:port` of the connection that registered it, with the provider if it is a remote action. */
   readonly clientId: string
   readonly lockKey: string
   applicationData: string

@@ -15,6 +15,8 @@ export interface Request {
   readonly isRetry?: boolean
   /** For GlobalBegin: the client's trace, which is kept with the session. */
   readonly origin?: string
+  /** See LinkRequest. */
+  readonly isRemoteAction?: boolean
 }
 
 export type Input =

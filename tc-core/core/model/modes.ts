@@ -42,7 +42,7 @@ export function mustNotCommit({ status }: Branch): boolean {
 
 /**
  * Whether any application with the resource can run phase two. It can for AT, which only needs the undo log. TCC and XA need the code of their
- * application.
+ * application, which remote-actions.ts finds for TCC.
  */
 export function servedByAnyApplication(branchType: number): boolean {
   return branchType === BranchType.AT || branchType === BranchType.SAGA

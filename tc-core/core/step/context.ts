@@ -3,6 +3,7 @@
 
 import type { AuditRecord } from '../../base/audit.ts'
 import type { AnyMessage } from '../../base/schema.ts'
+import type { ConnectedRms } from '../../link/contract.ts'
 import type { Effect } from '../model/effects.ts'
 import type { Call, Session } from '../model/global-session.ts'
 import type { Request } from '../model/inputs.ts'
@@ -25,6 +26,7 @@ export interface Context {
   readonly state: State
   readonly settings: Settings
   readonly memory: MemoryBudget
+  readonly rms: ConnectedRms
   /** Sessions to look at again, calls that may time out, and retries of messages to other fragments. */
   readonly timers: Timers<Session | Call | Due>
   readonly calls: Calls

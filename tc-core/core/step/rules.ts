@@ -47,7 +47,11 @@ export const PHASE_TWO_RULES = {
   'late-rollback': 'a rollback that may stand for a late commit gets the status of a timeout, also when repeated',
   'told-outcome': 'an RM that asks for the outcome of an ended transaction hears the one in the log',
   'only-branches': 'a commit that lists its branches commits no other',
-  'sure-commit': 'a transaction is committed only when no branch says that it cannot be, or what nobody understands'
+  'sure-commit': 'a transaction is committed only when no branch says that it cannot be, or what nobody understands',
+  'remote-action': 'the branch of a remote action is called at its provider',
+  'own-action': 'the branch of an application that offers the action itself never goes to another one',
+  'one-provider': 'a remote action that several applications offer gets no branch',
+  'same-provider': 'the branch of a remote action waits for the provider that was known at its registration'
 } as const
 
 export type Rule =

@@ -6,6 +6,7 @@ import { BranchReport, GlobalCommit, GlobalReport, GlobalRollback } from '../../
 import type { Request } from '../model/inputs.ts'
 import { failure } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
+import { calleeOf } from './remote-actions.ts'
 
 const ENDS: readonly number[] = [GlobalCommit.code, GlobalRollback.code, GlobalReport.code]
 /** What the audit log calls the requests that can be refused. */
@@ -22,8 +23,9 @@ export class Ownership {
   /** Refuses the request if it is about something of another application. Returns false if it may go on. */
   refuses(f: Context, request: Request): boolean {
     const { message, client } = request
-    const owner = ownerOf(f, message as MessageOf<typeof BranchReport>)
-    if (owner === undefined || owner === client.applicationId) return false
+    const owners = ownersOf(f, message as MessageOf<typeof BranchReport>)
+    const [owner] = owners
+    if (owner === undefined || owners.includes(client.applicationId)) return false
     const { type, xid, branchId } = message as MessageOf<typeof BranchReport>
     f.reply(request, failure(message, client, 'SEATA_OTHER_APPLICATION', [xid]), 'confirmed')
     // Each one, because the audit log counts repeated refusals itself.
@@ -41,9 +43,12 @@ export class Ownership {
   }
 }
 
-/** The application to which what the message changes belongs; undefined if it changes nothing that exists. */
-function ownerOf(f: Context, { type, xid, branchId }: MessageOf<typeof BranchReport>): string | undefined {
-  if (ENDS.includes(type)) return f.state.live(xid)?.applicationId
-  const branch = type === BranchReport.code ? f.state.live(xid)?.branch(branchId) : undefined
-  return branch && parseClientId(branch.clientId).applicationId
+/** The applications to which what the message changes belongs; none if it changes nothing that exists. */
+function ownersOf(f: Context, { type, xid, branchId }: MessageOf<typeof BranchReport>): string[] {
+  const session = ENDS.includes(type) || type === BranchReport.code ? f.state.live(xid) : undefined
+  if (!session) return []
+  if (type !== BranchReport.code) return [session.applicationId]
+  const branch = session.branch(branchId)
+  // The answer of a remote action's provider arrives as a report if it reaches another gateway than the call.
+  return branch ? [branch.clientId, calleeOf(f, branch)].map((clientId) => parseClientId(clientId).applicationId) : []
 }

@@ -5,6 +5,7 @@ import { MAX_BRANCH_BYTES, MAX_TEXT_BYTES } from '../../base/limits.ts'
 import type { MessageOf } from '../../base/schema.ts'
 import { finalHomes } from '../../link/lock-layout.ts'
 import { SPREAD } from '../../link/table-homes.ts'
+import { providerIn } from '../../wire/client-id.ts'
 import { BranchStatus, BranchType, GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { BranchRegister, BranchReport } from '../../wire/messages/index.ts'
 import { V2_3_0, V2_4_0, V2_7_0 } from '../../wire/messages/version.ts'
@@ -26,6 +27,7 @@ import { conflictCode, failure, NOT_NOW, success } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
 import { keeps } from '../step/rules.ts'
 import { callReported } from './call-results.ts'
+import { clientIdOfBranch } from './remote-actions.ts'
 import { engineOf, isSaga } from './saga.ts'
 
 type Register = MessageOf<typeof BranchRegister>
@@ -35,11 +37,13 @@ type Refusal = [AnswerCode, ...unknown[]]
 /** A branch that can be added, and the rows to lock for it. */
 interface Plan extends Division {
   readonly branchId: bigint
+  readonly clientId: string
   readonly lockKey: string
 }
 
 /** A larger registration does not wait for a row, because it would stay in memory meanwhile (characters). */
 const MAX_WAITING_TEXT = 4_096
+const MAX_NAMED_RIVALS = 5
 
 /**
  * Registers a branch and locks its rows, or does neither.
@@ -53,12 +57,15 @@ export function register(
 ): void {
   const session = f.state.live(message.xid)
   const known = session && registeredBefore(f, session, request)
-  const refusal = check(f, request, message, session, known)
+  const party = clientIdOfBranch(f, request, message.resourceId)
+  const { clientId } = 'rivals' in party ? request.client : party
+  const refusal = check(f, clientId, message, session, known)
   if (refusal) return refuse(f, request, refusal)
   if (known) return registerAgain(f, request, message, session!, known)
-  const backlog = backlogError(f, request, message, session!)
+  if ('rivals' in party) return refuse(f, request, ambiguityError(message, party.rivals))
+  const backlog = backlogError(f, providerIn(clientId)?.provider ?? request.client.applicationId, message, session!)
   if (backlog) return refuse(f, request, backlog)
-  const plan = planBranch(f, message, f.newBranchId())
+  const plan = planBranch(f, message, f.newBranchId(), clientId)
   if (Array.isArray(plan)) return refuse(f, request, plan)
   // Before it waits for a row, because the gateway has to send it again anyway.
   if (plan.here.length > 0 && isBehindOwnFence(f)) return f.reply(request, NOT_NOW, 'now')
@@ -73,7 +80,7 @@ export function register(
   const down = downHome(f, away)
   if (down !== undefined) return refuse(f, request, ['SEATA_LOCK_STORE_DOWN', message.xid, down])
   if (away.size > 0 && f.rounds.full) return tooMany(f, request)
-  if (!mayGrow(f, session!, bytesOf(request, message, plan)))
+  if (!mayGrow(f, session!, bytesOf(message, plan)))
     return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', message.xid])
   add(f, request, message, session!, plan, until > f.now)
 }
@@ -112,8 +119,8 @@ function mayGrow({ memory }: Context, session: Session, bytes: number): boolean 
 }
 
 /** What the branch can need in the memory of this fragment. */
-function bytesOf({ client }: Request, { resourceId, applicationData }: Register, { lockKey, here }: Plan): number {
-  const branch = branchBytes({ resourceId, clientId: client.clientId, lockKey, applicationData })
+function bytesOf({ resourceId, applicationData }: Register, { clientId, lockKey, here }: Plan): number {
+  const branch = branchBytes({ resourceId, clientId, lockKey, applicationData })
   return branch + phaseTwoBytes(0, 1) + holdingBytes({ resourceId, rows: here })
 }
 
@@ -129,7 +136,7 @@ function registeredBefore(f: Context, session: Session, { idempotencyKey = 0n }:
 /** Whether the transaction may get another branch. The checks have the order of Seata's server, because the first failure is the answer. */
 function check(
   f: Context,
-  request: Request,
+  clientId: string,
   message: Register,
   session: Session | undefined,
   known: Branch | undefined
@@ -137,24 +144,28 @@ function check(
   const { xid, branchType } = message
   if (branchType > BranchType.SAGA_ANNOTATION) return ['SEATA_BRANCH_TYPE_UNKNOWN', branchType]
   if (!session) return ['SEATA_GLOBAL_NOT_EXIST', xid]
-  const tooLarge = known ? null : sizeError(f, session, request.client.clientId, message)
+  const tooLarge = known ? null : sizeError(f, session, clientId, message)
   if (tooLarge) return tooLarge
   if (session.status === GlobalStatus.Begin || (joinsAnyTime(branchType) && isSaga(session))) return null
   return ['SEATA_GLOBAL_NOT_ACTIVE', xid, statusName(session.status)]
 }
 
+function ambiguityError({ xid, resourceId }: Register, rivals: readonly string[]): Refusal {
+  return ['SEATA_ACTION_AMBIGUOUS', xid, shownResource(resourceId), rivals.slice(0, MAX_NAMED_RIVALS).join(', ')]
+}
+
 /** Only a saga's first step adds work for its engine. The further ones, and its compensations, help it to end. */
-function backlogError(f: Context, { client }: Request, message: Register, session: Session): Refusal | null {
+function backlogError(f: Context, service: string, message: Register, session: Session): Refusal | null {
   if (isSaga(session)) return null
   const beginsSaga = message.branchType === BranchType.SAGA && session.branches.length === 0
   const resourceId = beginsSaga ? engineOf(session) : message.resourceId
-  const { applicationId } = beginsSaga ? session : client
+  const applicationId = beginsSaga ? session.applicationId : service
   if (f.calls.admit(resourceId, applicationId, session.xid)) return null
   return ['SEATA_RM_BEHIND', applicationId, shownResource(resourceId)]
 }
 
 /** Reads the lock key, and finds the homes of its rows. */
-function planBranch(f: Context, message: Register, branchId: bigint): Plan | Refusal {
+function planBranch(f: Context, message: Register, branchId: bigint, clientId: string): Plan | Refusal {
   const { xid, resourceId, applicationData } = message
   const key = locksRows(message.branchType)
     ? readLockKey(xid, message.lockKey, f.settings.limits.maxLockKeys)
@@ -165,12 +176,12 @@ function planBranch(f: Context, message: Register, branchId: bigint): Plan | Ref
   const isDivided = away.size > (here.length > 0 ? 0 : 1)
   const lockKey = isDivided ? [here, ...away.values()].map(writeLockKey).filter(Boolean).join(';') : key.text
   const tooLarge = lockKey === message.lockKey ? null : bytesError(xid, lockKey, applicationData)
-  return tooLarge ?? { branchId, lockKey, here, away, also }
+  return tooLarge ?? { branchId, clientId, lockKey, here, away, also }
 }
 
 /** Adds the branch. Its RM gets the answer when the log has the branch and all other homes have locked their rows. */
 function add(f: Context, request: Request, message: Register, session: Session, plan: Plan, mayWait: boolean): void {
-  const { branchId, lockKey, here } = plan
+  const { branchId, clientId, lockKey, here } = plan
   const homes = sharesOf(plan)
   notePlace(f, session, message.resourceId, plan)
   f.emit({
@@ -179,7 +190,7 @@ function add(f: Context, request: Request, message: Register, session: Session, 
     branchId,
     branchType: message.branchType,
     resourceId: message.resourceId,
-    clientId: request.client.clientId,
+    clientId,
     lockKey,
     applicationData: message.applicationData,
     rowsLocked: here.length > 0,

@@ -11,7 +11,7 @@ import type { Storage } from '../../storage/common/port.ts'
 import { type CountedNames, noteLongest } from '../../telemetry/counted-names.ts'
 import { SLOW_MS } from '../../telemetry/sampling.ts'
 import { MAX_NAME, shortened } from '../../telemetry/trace-head.ts'
-import { parseClientId } from '../../wire/client-id.ts'
+import { parseClientId, providerIn } from '../../wire/client-id.ts'
 import { BranchType, GlobalStatus } from '../../wire/messages/codes.ts'
 import type { ExampleOf } from '../fragment-history.ts'
 import type { Log } from '../recorder.ts'
@@ -89,7 +89,7 @@ export class LeaderCounts {
       let application = this.#applications.get(clientId)
       if (application === undefined) {
         if (this.#applications.size >= MAX_CLIENTS) this.#applications.clear()
-        application = shortened(parseClientId(clientId).applicationId, MAX_NAME)
+        application = shortened(providerIn(clientId)?.provider ?? parseClientId(clientId).applicationId, MAX_NAME)
         this.#applications.set(clientId, application)
       }
       addService(tally, application)

@@ -42,6 +42,10 @@ export class OpenRequest implements Request {
     return this.link.isRetry
   }
 
+  get isRemoteAction(): boolean {
+    return this.link.isRemoteAction ?? false
+  }
+
   get origin(): string {
     return this.link.origin ?? ''
   }

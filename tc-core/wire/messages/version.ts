@@ -5,6 +5,7 @@ export const V1_5_0 = 1_005_000
 export const V1_6_0 = 1_006_000
 export const V1_7_0 = 1_007_000
 export const V2_0_0 = 2_000_000
+export const V2_1_0 = 2_001_000
 export const V2_3_0 = 2_003_000
 export const V2_4_0 = 2_004_000
 export const V2_5_0 = 2_005_000

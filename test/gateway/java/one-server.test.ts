@@ -23,6 +23,15 @@ test('a transaction with a branch passes through, and phase two reaches the clie
   t.deepEqual(java.applications, ['shop'], 'both clients share one connection')
 })
 
+test('the provider of a remote action gets the call that a server sends to its application', async (t) => {
+  const { world, java, gateway } = await setUp()
+  const provider = await world.client({ gateway, app: 'stock', resources: ['tcc'], version: '1.6.1' })
+  const caller = await world.client({ gateway, resources: ['db'], version: '1.6.1' })
+  await caller.branch(await caller.begin())
+  t.is(await world.settle(java.end({ ...java.branches[0]!, applicationId: 'stock' })), COMMITTED)
+  t.deepEqual([provider.calls.length, caller.calls.length], [1, 0])
+})
+
 test('each pair of application and transaction group has a connection, whatever characters are in the names', async (t) => {
   const { world, java, gateway } = await setUp()
   const names = ['shop', 'shop:10.0.0.1:8091', 'a,b', '"a"', 'ä b/c?d=e&f#g', '__proto__']

@@ -7,6 +7,7 @@ import type { AnyMessage } from '../../../tc-core/base/schema.ts'
 import { Fragment } from '../../../tc-core/core/fragment.ts'
 import { type Effect, writeEffect } from '../../../tc-core/core/model/effects.ts'
 import type { Input } from '../../../tc-core/core/model/inputs.ts'
+import { type MemoryBudget, UNLIMITED } from '../../../tc-core/core/model/memory-budget.ts'
 import type { Release } from '../../../tc-core/core/model/release.ts'
 import { Snapshot } from '../../../tc-core/core/snapshot/snapshot.ts'
 import { State } from '../../../tc-core/core/state/state.ts'
@@ -51,6 +52,9 @@ export class Harness {
   /** The effects of the last step. */
   effects: readonly Effect[] = []
   client: Client
+  /** The applications that are connected with any resource. */
+  offering: readonly string[] = []
+  readonly memory: { -readonly [K in keyof MemoryBudget]: MemoryBudget[K] } = { ...UNLIMITED }
   #id = 0
   /** Sessions and lock owners are packed after each step. */
   readonly #isPacked: boolean
@@ -63,9 +67,13 @@ export class Harness {
     state.led()
     this.#follower = new State(0, this.#settings.limits)
     this.#follower.led()
-    this.fragment = new Fragment(state, this.#settings)
+    this.fragment = this.#fragmentOf(state)
     this.fragment.lead(this.now)
     this.client = clientOf(version)
+  }
+
+  #fragmentOf(state: State): Fragment {
+    return new Fragment(state, this.#settings, this.memory, { applicationsOffering: () => this.offering })
   }
 
   get state(): State {
@@ -212,7 +220,7 @@ export class Harness {
     state.led()
     this.#follower.led()
     this.calls.length = 0
-    this.fragment = new Fragment(state, this.#settings)
+    this.fragment = this.#fragmentOf(state)
     this.fragment.lead(this.now)
     this.pass(0)
   }

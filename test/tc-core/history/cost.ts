@@ -22,6 +22,7 @@ async function run(history: Omit<HistoryOptions, 'fragments'> | undefined): Prom
   const { node } = harness
   node.downstream = {
     call: (_call, done) => void setImmediate(() => done(5)),
+    applicationsOffering: () => [],
     servingChanged: () => {},
     fragmentsChanged: () => {}
   }

@@ -317,6 +317,7 @@ test('if the output of a step causes the next input at once, no answer is lost a
       refusals++
       done('not-connected')
     },
+    applicationsOffering: () => [],
     servingChanged: () => {},
     fragmentsChanged: () => {}
   }

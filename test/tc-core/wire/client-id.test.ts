@@ -1,6 +1,12 @@
 // Client ids: formatting and parsing are inverse, for every application name and address.
 import test from 'ava'
-import { anyClientOf, formatClientId, parseClientId } from '../../../tc-core/wire/client-id.ts'
+import {
+  anyClientOf,
+  formatClientId,
+  parseClientId,
+  providerIn,
+  withProvider
+} from '../../../tc-core/wire/client-id.ts'
 
 const APPLICATIONS = ['shop', 'team:shop', 'a:b:c', 'cafe', '::', 'shop:', 'shop:[x]', '', 'ünï,code;1', '10.0.0.1:80']
 const ADDRESSES = ['10.0.0.1', '2001:db8::1', '::1', 'fe80::1%eth0', '1:2:3:4:5:6:7:8', '']
@@ -34,4 +40,18 @@ test('text that is not a client id is taken for an application id', (t) => {
   t.deepEqual(parseClientId('shop'), { applicationId: 'shop', ip: '' })
   t.deepEqual(parseClientId(''), { applicationId: '', ip: '' })
   t.deepEqual(parseClientId(':5'), { applicationId: '', ip: '' })
+})
+
+test('a client id can carry any provider, and still names its own application and address', (t) => {
+  const names = [...APPLICATIONS.filter(Boolean), 'a>b', '100%3A', ':[']
+  for (const applicationId of names) {
+    for (const ip of ADDRESSES.filter(Boolean)) {
+      const caller = formatClientId(applicationId, ip, 5000)
+      t.deepEqual([providerIn(caller), providerIn(anyClientOf(applicationId))], [null, null])
+      for (const provider of [...names, null]) {
+        t.deepEqual(providerIn(withProvider(caller, provider)), { caller, provider })
+        t.deepEqual(parseClientId(withProvider(caller, provider)), { applicationId, ip })
+      }
+    }
+  }
 })

@@ -5,7 +5,7 @@ import { grouped } from './groups.js'
 
 /**
  * @import { BranchDetail, FragmentOverview, TransactionDetail } from '../../../../tc-core/link/operator.ts'
- * @typedef {{ resource: string, isMissing: boolean, services: string[], last: BranchDetail['lastAnswer'] }} Troubled `services`: those that registered
+ * @typedef {{ resource: string, isMissing: boolean, services: string[], last: BranchDetail['lastAnswer'] }} Troubled `services`: those that are called for
  * its unfinished branches. `last`: the newest error
  */
 
@@ -23,11 +23,12 @@ export function troubledResources(transactions) {
     found.get(resource) ?? { resource, isMissing: false, services: [], last: null }
   for (const { missing, branchList } of transactions) {
     for (const resource of missing) found.set(resource, { ...of(resource), isMissing: true })
-    for (const { resource, client, done, lastAnswer } of branchList) {
+    for (const { resource, client, provider, done, lastAnswer } of branchList) {
       if (done || (lastAnswer === null && !missing.includes(resource))) continue
       const known = of(resource)
       const last = lastAnswer !== null && lastAnswer.at > (known.last?.at ?? 0) ? lastAnswer : known.last
-      const services = [...new Set([...known.services, serviceOf(client)])].filter((service) => service !== '')
+      const called = provider === undefined ? serviceOf(client) : (provider ?? '')
+      const services = [...new Set([...known.services, called])].filter((service) => service !== '')
       found.set(resource, { ...known, services, last })
     }
   }

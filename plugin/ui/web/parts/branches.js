@@ -46,11 +46,11 @@ export function Branches({ of: { xid, status, actions, branchList, branches }, o
 }
 
 /** @param {BranchDetail} branch */
-function Resource({ id, mode, resource, client, applicationData }) {
+function Resource({ id, mode, resource, client, provider, applicationData }) {
   return html`<div class="stack">
     <span class="line"><span class="mode">${mode}</span> <${Name} text=${resource} whole /></span>
     <span class="quiet small-text">${t('branch.id')} <span class="mono">${id}</span></span>
-    <span class="quiet small-text"><${Name} text=${client} /></span>
+    <span class="quiet small-text"><${Name} text=${provider ? `${client} → ${provider}` : client} /></span>
     ${
       applicationData !== '' &&
       html`<details class="data"><summary>${t('branch.data')}</summary><pre tabindex="0">${visible(applicationData)}</pre></details>`

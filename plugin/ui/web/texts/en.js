@@ -403,6 +403,8 @@ export const en = {
   'server.rollbackTooLong': 'The rollback was tried for too long without success.',
   'server.someCommit': 'An RM said that it can never commit.',
   'server.start': 'No RM of {resource} is connected: start {service}.',
+  'server.provider':
+    'The provider of {resource} is not known: start the service that offers it. Only one may offer it.',
   'server.store': 'the store: {rest}',
   'server.unreachableStore': 'the store is not reachable: {reason}',
   'server.opening': 'the store is being opened',

@@ -393,6 +393,7 @@ export const zh = {
   'server.rollbackTooLong': '回滚重试时间过长，仍未成功。',
   'server.someCommit': '有 RM 表示无法提交。',
   'server.start': '资源 {resource} 没有已连接的 RM：请启动 {service}。',
+  'server.provider': '{resource} 的提供方未知：请启动提供它的服务。只能有一个服务提供它。',
   'server.store': '存储：{rest}',
   'server.unreachableStore': '无法连接存储：{reason}',
   'server.opening': '正在打开存储',

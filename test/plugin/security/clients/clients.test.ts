@@ -88,6 +88,20 @@ linuxTest('a client that is not registered can do nothing, whatever the form of 
   await eventually(() => outcome === 5)
 })
 
+test('a caller needs the resource of a remote action, although it does not offer it', async (t) => {
+  const { from, upstream } = await startWith(t, { allow: [{ resources: ['db', 'reserve'] }] })
+  const caller = await from()
+  await caller.request({ ...rm('db'), version: '1.6.1' }, { id: 1 })
+  const action = { ...branch, type: 11, branchType: 1, lockKey: '' }
+  t.like(await caller.request({ ...action, resourceId: 'refund' }, { id: 2 }), { resultCode: 0 })
+  caller.send({ ...action, resourceId: 'reserve' }, { id: 3 })
+  await eventually(() => upstream.requests.length > 0)
+  t.deepEqual(
+    upstream.requests.map(({ isRemoteAction }) => isRemoteAction),
+    [true]
+  )
+})
+
 test('an RM answers only for its own application', async (t) => {
   const { from, gateway } = await startWith(t, {})
   const [called, other, again] = [await from(), await from(), await from()]

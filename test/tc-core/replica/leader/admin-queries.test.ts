@@ -123,7 +123,7 @@ test('what an RM says of its failure reaches the operator', async (t) => {
   const call: Callee['call'] = (_call, done) => {
     setImmediate(() => done(BranchStatus.PhaseTwo_RollbackFailed_Retryable, 'disk full'))
   }
-  const replica = await leader(t, { downstream: () => ({ call }) })
+  const replica = await leader(t, { downstream: () => ({ call, applicationsOffering: () => [] }) })
   const { xid } = (await begin(replica)) as unknown as { xid: string }
   const branch = { xid, branchType: BranchType.TCC, resourceId: 'r', lockKey: '', applicationData: '' }
   await send(replica, { type: 11, ...branch })
