@@ -198,7 +198,7 @@ const KINDS = {
     title: (subjects) => `${they(subjects, 'does', 'do')} not keep up with commits and rollbacks`,
     detail: ({ example }) => `${example}`,
     advice:
-      'Transactions that need this service fail. If its commits or rollbacks fail or hang, repair or restart it, and it is served again. If it is busy, give it or its database more capacity. Transactions that you pause with fastify-seata tx pause do not count.',
+      'At the limit of its backlog, transactions that need this service fail. If its commits or rollbacks fail or hang, repair or restart it, and it catches up. If it is busy, give it or its database more capacity. Transactions that you pause with fastify-seata tx pause do not count.',
     page: 'applications'
   },
   transactions: {

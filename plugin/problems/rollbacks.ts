@@ -11,7 +11,8 @@ const REFUSALS: readonly Kind[] = ['backlog', 'refusals', 'request-limit', 'limi
 /** How a request that the coordinator has refused shows in a reason. Java services give none, or answer with a 5xx. */
 const MAY_BE_REFUSAL = /^$|SEATA_(?!CALL_FAILED)|(?:HTTP|answered) 5\d\d/
 
-export const isRefusal = ({ kind }: Finding): boolean => REFUSALS.includes(kind)
+/** A backlog that leaders report by its `branches` has refused nothing yet. */
+export const isRefusal = ({ kind, values }: Finding): boolean => REFUSALS.includes(kind) && !values?.branches
 
 export interface Rollbacks {
   count: number

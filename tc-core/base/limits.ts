@@ -56,19 +56,16 @@ export const BRANCH_ID_GAP = 2 ** 24
  * Further calls are queued.
  */
 export const MAX_CALLS_PER_RESOURCE = 512
-/**
- * With so many calls in such a queue, that application gets no new branches for that resource. With so many being
- * retried, it gets them only while they succeed (core/model/probation.ts).
- */
+/** With so many calls in such a queue, that application gets no new branches for that resource. */
 export const MAX_CALLS_IN_LINE = 10_000
 /** Nor does it get any while so many callers wait long in the queue, because these take `maxWaiting` from others. */
 export function maxCallersInLine({ maxWaiting }: Pick<Limits, 'maxWaiting'>): number {
   return Math.max(MAX_CALLS_PER_RESOURCE, 0.8 * maxWaiting)
 }
-/** With so many branches being retried, it gets no trials either, so that it leaves room for others' transactions. */
-export function maxRetried({ maxTransactions }: Pick<Limits, 'maxTransactions'>): number {
-  return Math.max(2 * MAX_CALLS_IN_LINE, maxTransactions / 2)
-}
+/** Retries of one service that may fail in each second at one node. Further ones wait for their turn (core/step/retry-budget.ts). */
+export const FAILING_RETRIES_PER_SECOND = 1_000
+/** With so many failing branches of one service in a fragment, operators are alerted. */
+export const ALERTED_BACKLOG = 10_000
 /** Requests of a fragment that wait for the homes of their rows. Further requests are refused. */
 export const MAX_WAITING_FOR_HOMES = 20_000
 /** Bytes of answers in a client's socket above which the gateway stops reading from that client. */

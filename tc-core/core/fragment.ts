@@ -226,7 +226,7 @@ export class Fragment implements Context {
         if (this.calls.size >= SHORT_CALLS && this.memory.isShort)
           this.timers.set(item, this.now + this.settings.retryPeriod)
         else if (item.status === GlobalStatus.Begin) timedOut(this, item)
-        else resume(this, item)
+        else if (this.calls.retried.hasTurn(item)) resume(this, item)
       } else if (item instanceof Call) callTimedOut(this, item)
       else item.due()
     }
@@ -236,7 +236,6 @@ export class Fragment implements Context {
     this.out.effects.push(effect)
     if (effect.type === SessionEnded.code) {
       const session = this.state.sessions.get(effect.xid)!
-      this.calls.ended(effect.xid, effect.status)
       this.out.ended.push({ session, status: effect.status, before: session.previousStatus || session.status })
     }
     this.state.apply(effect)

@@ -69,6 +69,7 @@ type ReplicaParts = Pick<
   /** Default: the first store. */
   readonly store?: StoreAccess
   readonly isStoreDown?: Settings['isStoreDown']
+  readonly ledFragments: () => number
 }
 
 export class ReplicaFactory {
@@ -151,6 +152,7 @@ export class ReplicaFactory {
     nodes,
     store,
     isStoreDown,
+    ledFragments,
     ...parts
   }: ReplicaParts): ReplicaOptions {
     const { settings, snapshots, audit, tracing, metrics, without, recordBytes, inflight = INFLIGHT } = this.#options
@@ -167,6 +169,7 @@ export class ReplicaFactory {
         layout: this.layout,
         protocol,
         isStoreDown,
+        ledFragments,
         ...settings,
         limits
       },

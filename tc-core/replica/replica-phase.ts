@@ -90,6 +90,7 @@ export function healthOf(
   const failure = phase.name === 'stopped' || phase.name === 'starting' ? phase.failure : null
   const stalled =
     leader && !isConfirmed ? ({ kind: 'no-writes', message: 'the store does not confirm writes' } as const) : null
+  const backlogs = leader?.backlogs ?? []
   return {
     fragment,
     role: roleOf(phase),
@@ -103,6 +104,7 @@ export function healthOf(
     requests: leader?.requests ?? 0,
     appends: leader?.log.appends ?? 0,
     inflight: leader?.log.inflight ?? 0,
-    snapshotIndex: position.snapshot
+    snapshotIndex: position.snapshot,
+    ...(backlogs.length > 0 && { backlogs })
   }
 }

@@ -71,6 +71,7 @@ export class Memory {
   refused = 0
   /** The sums of all accounts. */
   readonly #total = { ...NOTHING }
+  #accounts = 0
   /** The heap at the last measurement, without the objects of transactions. */
   #other = 0
   #heapLimit = 0
@@ -84,6 +85,7 @@ export class Memory {
   account(): MemoryAccount {
     let last: Footprint | null = NOTHING
     const total = this.#total
+    this.#accounts++
     const replace = (next: Footprint) => {
       if (!last) return
       total.objects += next.objects - last.objects
@@ -97,6 +99,7 @@ export class Memory {
         this.#logChange()
       },
       close: () => {
+        if (last) this.#accounts--
         replace(NOTHING)
         last = null
       }
@@ -136,6 +139,11 @@ export class Memory {
     if (this.saturation < 1 || this.#isGranted(this.#own * GROWTH_LIMIT)) return null
     const level = this.hasRoomFor(0) ? MemoryLevel.Full : MemoryLevel.Exhausted
     return { level, usedMiB: mib(this.#needed), limitMiB: mib(this.#heapLimit) }
+  }
+
+  /** The memory that transactions may take, in equal shares. Followers count, because they hold the same as their leaders. */
+  get roomPerReplica(): number {
+    return Math.max(this.#limit - this.#other, this.guests > 0 ? GUEST_BYTES : 0) / Math.max(1, this.#accounts)
   }
 
   /** Whether live transactions may grow by this many bytes. */

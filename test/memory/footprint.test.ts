@@ -73,7 +73,7 @@ slowTest('the running totals agree with the contents, whatever happens', (t) => 
     const { sessions, locks } = walk.h.state
     const all = [...sessions.values()]
     const sum = (numbers: number[]) => numbers.reduce((a, b) => a + b, 0)
-    t.is(sessions.objectBytes + sessions.unpackedBytes, sum(all.map(sessionBytes)))
+    t.is(sessions.objectBytes + sessions.unpackedBytes, sum(all.map((session) => sessionBytes(session))))
     t.is(sessions.branches, sum(all.map(({ branches }) => branches.length)))
     t.is(locks.owners.objectBytes + locks.owners.unpackedBytes, sum([...locks.owners.values()].map(ownerBytes)))
   }
@@ -83,7 +83,7 @@ test('a transaction cannot grow beyond the memory that is left, but it can end',
   const h = new Harness()
   const xid = h.begin()
   const branchId = h.tcc(xid)
-  h.fragment = new Fragment(h.state, SETTINGS, { isShort: false, hasRoomFor: (bytes) => bytes < 3000 })
+  h.fragment = new Fragment(h.state, SETTINGS, { ...h.memory, hasRoomFor: (bytes) => bytes < 3000 })
   h.fragment.lead(h.now)
   const FULL = /the memory of the coordinator is full/
   const tables = Array.from({ length: 20 }, (_, n) => `t${n}:1`).join(';')
@@ -101,7 +101,7 @@ test('a transaction cannot grow beyond the memory that is left, but it can end',
 
 /** A new leader has the transactions, but no room for anything more. */
 function exhaust(h: Harness, isShort: boolean): void {
-  h.fragment = new Fragment(h.state, SETTINGS, { isShort, hasRoomFor: () => false })
+  h.fragment = new Fragment(h.state, SETTINGS, { ...h.memory, isShort, hasRoomFor: () => false })
   h.fragment.lead(h.now)
 }
 

@@ -20,10 +20,12 @@ export class Application {
   mode: 'AT' | 'TCC' = 'AT'
   /** Each has its own kind of transaction. */
   tables = 1
+  applicationData = ''
   /** So many transactions begin in each second, however many are waiting. */
   rate = 0
   serve = (answer: (failure?: number) => void, _xid: string) => answer()
   readonly #name: string
+  readonly #resources: readonly string[]
   readonly #machine: Machine
   readonly #addresses: readonly Address[]
   readonly #tms: Client[]
@@ -31,8 +33,9 @@ export class Application {
   #callers = { wanted: 0, running: 0 }
   #rows = 0
 
-  constructor(name: string, machine: Machine, addresses: readonly Address[]) {
+  constructor(name: string, machine: Machine, addresses: readonly Address[], resources = 1) {
     this.#name = name
+    this.#resources = Array.from({ length: resources }, (_, n) => `${name}-db${n || ''}`)
     this.#machine = machine
     this.#addresses = addresses
     this.#tms = this.#connect(m.RegisterTM.code, name)
@@ -51,7 +54,7 @@ export class Application {
       }, xid)
     return this.#addresses.map((address) => {
       const client = connect(this.#machine, address, serve)
-      const names = { applicationId, transactionServiceGroup: 'group', resourceIds: `${this.#name}-db` }
+      const names = { applicationId, transactionServiceGroup: 'group', resourceIds: this.#resources.join() }
       void client.ask({ type, version: '2.6.0', extraData: '', ...names })
       return client
     })
@@ -107,7 +110,8 @@ export class Application {
     const { xid } = await this.#ask(this.#tms, { type: m.GlobalBegin.code, timeout: 60_000, transactionName: table })
     if (!xid) return null
     const lockKey = this.mode === 'AT' ? `${table}:${++this.#rows}` : ''
-    const branch = { branchType: BranchType[this.mode], resourceId: `${this.#name}-db`, lockKey, applicationData: '' }
+    const resourceId = this.#resources[this.#rows % this.#resources.length]
+    const branch = { branchType: BranchType[this.mode], resourceId, lockKey, applicationData: this.applicationData }
     if ((await this.#ask(this.#rms, { type: m.BranchRegister.code, xid, ...branch })).resultCode !== 1) {
       await this.end(xid, m.GlobalRollback.code)
       return null

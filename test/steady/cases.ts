@@ -2,6 +2,7 @@
 import { GlobalCommit, GlobalRollback } from '../../tc-core/wire/messages/index.ts'
 import { LimitedCore, SharedCores } from '../bench/scale/cores.ts'
 import { drawnCases } from './drawn-cases.ts'
+import * as failing from './failing-services.ts'
 import type { Setup } from './site.ts'
 import * as troubles from './troubles.ts'
 
@@ -24,11 +25,19 @@ type Row = [trouble: troubles.Trouble, slowness: number, ...sites: (keyof typeof
 
 const ROWS: Record<string, Row> = {
   'a service is slow': [troubles.slowService, 1, 'peers', 'cluster'],
-  'a service fails': [troubles.failingService, 1, 'cluster', 'peers'],
+  'a service fails': [failing.brokenServices(1), 1, 'one peer', 'peers'],
+  'three services fail': [failing.brokenServices(3), 1, 'one peer'],
+  'a service with much data fails in a small heap': [failing.smallHeap('fails', 20_000, 500, 16), 1, 'one peer'],
+  'a service with much data hangs in a small heap': [failing.smallHeap('hangs', 20_000, 500, 16), 1, 'one peer'],
+  'a service fails in a small heap': [failing.smallHeap('fails', 200, 4_000, 30), 1, 'peers', 'cluster'],
+  'many retries fail': [failing.manyRetries(20_000), 1, 'one peer'],
+  'very many retries fail': [failing.manyRetries(100_000), 1, 'peers', 'cluster', '64 fragments'],
+  'very many retries find no service': [failing.manyRetries(100_000, { isAway: true }), 1, 'one peer', 'cluster'],
+  'retries with much data fail': [failing.manyRetries(2_500, { dataBytes: 30_000 }), 1, 'one peer'],
   'a service is repaired': [troubles.repairedService('AT'), 1, 'cluster', 'peers'],
   'a service is repaired while its callers wait': [troubles.repairedService('TCC'), 1, 'peers'],
   'the old calls of a service hang': [troubles.oldCallsHang, 1, 'peers'],
-  'a service is half repaired': [troubles.halfRepairedService, 1, 'peers'],
+  'a service is partly repaired': [troubles.partlyRepairedService, 1, 'peers'],
   'an idle service has long calls': [troubles.longCalls, 1, 'peers', 'one peer'],
   'a few drawn cases': [drawnCases(1, 4), 1, 'peers'],
   'many drawn cases': [drawnCases(100 * Number(process.env.SEED ?? 1), 20), 1, 'peers', 'one peer', 'cluster'],
@@ -61,7 +70,9 @@ const ROWS: Record<string, Row> = {
 /** These run for every change, and the others with LONG_TESTS=1. */
 const QUICK = [
   'peers: a service is slow',
-  'peers: a service is repaired while its callers wait',
+  'peers: a service is partly repaired',
+  'one peer: a service with much data fails in a small heap',
+  'one peer: many retries fail',
   'peers: the old calls of a service hang',
   'peers: a few drawn cases',
   'cluster: a service hangs',

@@ -5,6 +5,7 @@ import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import { transientName } from '../../tc-core/cluster/metadata/transient.ts'
 import { ClusterNode } from '../../tc-core/node/cluster-node.ts'
 import { NodeBeside } from '../../tc-core/node/node-beside.ts'
+import { memory } from '../../tc-core/telemetry/memory.ts'
 import { LimitedCore } from '../bench/scale/cores.ts'
 import { countEvents, PRICES } from '../bench/scale/counts.ts'
 import { Machine, World } from '../bench/scale/machine.ts'
@@ -21,11 +22,22 @@ export interface Setup {
   /** Work takes so many times as long as on a real core. That way, few transactions saturate a node. */
   readonly slowness?: number
   readonly quotaBytes?: number
+  readonly maxTransactions?: number
+  /** Of each node. Default: memory has no limit. */
+  readonly heapMiB?: number
   readonly withoutAutomation?: boolean
 }
 
 const LINK_PORT = 9091
 const SEATA_PORT = 8091
+/** The heap of a process without transactions. */
+const IDLE_HEAP_MIB = 40
+
+/** All nodes share the accounts of this process, and each holds every fragment, so their heaps add up. */
+function setHeaps(nodes: number, heapMiB = Number.POSITIVE_INFINITY): void {
+  const [heap, heapLimit] = [IDLE_HEAP_MIB * nodes * 2 ** 20, heapMiB * nodes * 2 ** 20]
+  memory.evaluate({ heap, heapLimit, outside: 0, available: Number.POSITIVE_INFINITY }, silentLog)
+}
 
 export class Site {
   readonly world = new World(Number(process.env.SEED ?? 1))
@@ -39,6 +51,7 @@ export class Site {
   bystander!: Application
   readonly #setup: Setup
   readonly #fronts: readonly Machine[]
+  #applications = 0
 
   private constructor(setup: Setup) {
     const { nodes, slowness = 1 } = setup
@@ -55,11 +68,13 @@ export class Site {
     const site = new Site(setup)
     const stop = countEvents((event, n) => site.world.current?.count(event, n))
     try {
+      setHeaps(site.machines.length, setup.heapMiB)
       await site.#start()
       return await work(site)
     } finally {
       stop()
       for (const node of site.nodes) node.abort()
+      setHeaps(1)
     }
   }
 
@@ -69,16 +84,20 @@ export class Site {
     while (this.status.fragments.some(({ leader, nodes }) => leader !== nodes[0]))
     for (const [n, machine] of this.#fronts.entries()) this.#startGateway(machine, n)
     await this.pass(1)
-    const addresses = this.#fronts.map(({ host }) => ({ host, port: SEATA_PORT }))
-    this.shop = new Application('shop', new Machine(this.world, '10.0.3.1', {}), addresses)
-    this.bystander = new Application('tickets', new Machine(this.world, '10.0.3.2', {}), addresses)
+    this.shop = this.addApplication('shop')
+    this.bystander = this.addApplication('tickets')
     await this.pass(1)
     this.bystander.mode = 'TCC'
     this.bystander.rate = 2
   }
 
+  addApplication(name: string, resources = 1): Application {
+    const addresses = this.#fronts.map(({ host }) => ({ host, port: SEATA_PORT }))
+    return new Application(name, new Machine(this.world, `10.0.3.${++this.#applications}`, {}), addresses, resources)
+  }
+
   #startNode(machine: Machine, name: string): void {
-    const { nodes, fragments = nodes ? 8 : 1, withoutAutomation } = this.#setup
+    const { nodes, fragments = nodes ? 8 : 1, withoutAutomation, maxTransactions } = this.#setup
     const cpu = machine.meter('cpu')
     const cores = () => (machine.cores instanceof LimitedCore ? machine.cores.share : 1)
     const node = new ClusterNode({
@@ -86,7 +105,7 @@ export class Site {
       name: nodes ? name : transientName(name),
       host: machine.host,
       port: LINK_PORT,
-      rules: { fragments, lockParts: 1, replicas: 3, settings: {} },
+      rules: { fragments, lockParts: 1, replicas: 3, settings: { ...(maxTransactions && { maxTransactions }) } },
       storage: this.store.storageOf(machine),
       logger: silentLog,
       runtime: machine,
@@ -125,14 +144,21 @@ export class Site {
     )
   }
 
+  /** By fragment. */
+  get transactions(): number[] {
+    return this.status.fragments.map(({ fragment }) =>
+      Math.max(...this.nodes.map((node) => node.fragment(fragment)?.health.transactions ?? 0))
+    )
+  }
+
   pass(seconds: number): Promise<void> {
     return this.world.runFor(seconds * 1000)
   }
 
-  /** The shop's commits per second in the coming seconds. */
-  async rate(seconds: number): Promise<number> {
-    const before = this.shop.committed
+  /** The commits per second in the coming seconds. */
+  async rate(seconds: number, application = this.shop): Promise<number> {
+    const before = application.committed
     await this.pass(seconds)
-    return (this.shop.committed - before) / seconds
+    return (application.committed - before) / seconds
   }
 }

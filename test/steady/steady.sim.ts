@@ -4,13 +4,15 @@ import test from 'ava'
 import { PostponedInput } from '../../gateway/clients/postponed-input.ts'
 import { Homecoming } from '../../tc-core/cluster/automation/homecoming.ts'
 import type { Call } from '../../tc-core/core/model/global-session.ts'
-import { Probation } from '../../tc-core/core/model/probation.ts'
-import { Retried } from '../../tc-core/core/model/retried.ts'
 import { Calls } from '../../tc-core/core/step/calls.ts'
 import { Progress } from '../../tc-core/core/step/progress.ts'
+import { Retried } from '../../tc-core/core/step/retried.ts'
+import { RetryBudget } from '../../tc-core/core/step/retry-budget.ts'
 import { TurnLimit } from '../../tc-core/link/turn-limit.ts'
 import { ClusterNode } from '../../tc-core/node/cluster-node.ts'
+import { ReplicaFactory } from '../../tc-core/node/replica-factory.ts'
 import { StoreBudget } from '../../tc-core/replica/leader/store-budget.ts'
+import { Memory } from '../../tc-core/telemetry/memory.ts'
 import { longTest } from '../support/long-test.ts'
 import { CASES } from './cases.ts'
 import { Verdict } from './verdict.ts'
@@ -50,6 +52,48 @@ function limitTimeInQueue(): void {
   })
 }
 
+type Admits = Parameters<Retried['admits']>
+
+/** Changes what the rule for failing transactions is asked. */
+const admitAs = (change: (...args: Admits) => Admits) => () => {
+  const { admits } = Retried.prototype
+  mock.method(Retried.prototype, 'admits', function (this: Retried, ...args: Admits) {
+    return admits.apply(this, change(...args))
+  })
+}
+
+function countByResource(): void {
+  const { add } = Retried.prototype
+  mock.method(
+    Retried.prototype,
+    'add',
+    function (this: Retried, ...[session, called, , resource]: Parameters<typeof add>) {
+      add.call(this, session, called, resource, resource)
+    }
+  )
+  admitAs((_, resource, ...rest) => [resource, resource, ...rest])()
+}
+
+function ignoreData(): void {
+  const { admits } = RetryBudget.prototype
+  mock.method(RetryBudget.prototype, 'admits', function (this: RetryBudget, ...[session]: Parameters<typeof admits>) {
+    return admits.call(this, session, 1)
+  })
+}
+
+function forgetLeads(): void {
+  const { optionsFor } = ReplicaFactory.prototype
+  mock.method(
+    ReplicaFactory.prototype,
+    'optionsFor',
+    function (this: ReplicaFactory, ...[parts]: Parameters<typeof optionsFor>) {
+      return optionsFor.call(this, { ...parts, ledFragments: () => 1 })
+    }
+  )
+}
+
+const BYSTANDER = "a service's trouble stays with its callers"
+
 const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: string]> = {
   'no work is held back': [
     () => mock.method(Calls.prototype, 'admit', () => true),
@@ -58,23 +102,76 @@ const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: s
   ],
   'retried branches are no backlog': [
     () => mock.method(Retried.prototype, 'add', () => {}),
-    'cluster: a service fails',
+    'one peer: a service fails',
+    BYSTANDER
+  ],
+  'each resource of a service has its own room': [
+    countByResource,
+    'one peer: a service fails',
     'the backlog is bounded'
+  ],
+  'each broken service may take half of all room': [
+    admitAs((service, resource, queued, room) => {
+      const others = Number(/^broken(\d)/.exec(service)?.[1] ?? 0)
+      return [service, resource, queued, { ...room, transactions: room.transactions * (1 + others / 2) }]
+    }),
+    'one peer: three services fail',
+    BYSTANDER
+  ],
+  'only the count of failing transactions is limited': [
+    admitAs((service, resource, queued, room) => [
+      service,
+      resource,
+      queued,
+      { ...room, bytes: Number.POSITIVE_INFINITY }
+    ]),
+    'one peer: a service with much data fails in a small heap',
+    BYSTANDER
+  ],
+  'queued calls take no memory': [
+    admitAs((service, resource, _, room) => [service, resource, 0, room]),
+    'one peer: a service with much data hangs in a small heap',
+    BYSTANDER
+  ],
+  'each fragment may take half of the heap': [
+    () => mock.getter(Memory.prototype, 'roomPerReplica', () => 139 * 2 ** 20),
+    'cluster: a service fails in a small heap',
+    BYSTANDER
+  ],
+  'a service is refused at 10,000 failures': [
+    admitAs((service, resource, queued, room) => [service, resource, queued, { ...room, transactions: 20_000 }]),
+    'peers: a service is partly repaired',
+    'good orders are served beside old failures'
+  ],
+  'failing retries have no budget': [
+    () => mock.method(RetryBudget.prototype, 'admits', () => true),
+    'one peer: many retries fail',
+    'failing retries are hardly felt'
+  ],
+  'each fragment has the whole budget': [
+    forgetLeads,
+    'cluster: very many retries fail',
+    'failing retries stay within their budget'
+  ],
+  'large retries cost no more than others': [
+    ignoreData,
+    'one peer: retries with much data fail',
+    'failing retries stay within their budget'
+  ],
+  'the line of retries stands still': [
+    () => mock.method(RetryBudget.prototype, 'due', () => {}),
+    'one peer: many retries fail',
+    'each failing branch has its turn'
+  ],
+  'retries that succeed use the budget': [
+    () => mock.method(RetryBudget.prototype, 'refund', () => {}),
+    'one peer: many retries fail',
+    'a repaired service catches up at full speed'
   ],
   'time in the queue counts against a service': [
     limitTimeInQueue,
     'peers: many drawn cases',
     'the backlog rule refuses no order that would succeed'
-  ],
-  'new commits prove nothing': [
-    () => mock.method(Probation.prototype, 'ended', () => {}),
-    'peers: a service is repaired',
-    'a repaired service is served again'
-  ],
-  'new failures prove nothing': [
-    () => mock.method(Probation.prototype, 'failed', () => {}),
-    'peers: a service is half repaired',
-    'the backlog is bounded'
   ],
   'a table stays spread': [
     () => mock.method(Homecoming.prototype, 'reasonFor', () => null),

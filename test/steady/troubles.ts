@@ -1,6 +1,6 @@
 // Plants one trouble in a site, and demands that it stays as small as it is.
 import { DEFAULT_SNAPSHOTS } from '../../tc-core/base/defaults.ts'
-import { DEFAULT_LIMITS, MAX_CALLS_IN_LINE } from '../../tc-core/base/limits.ts'
+import { ALERTED_BACKLOG, DEFAULT_LIMITS, MAX_CALLS_IN_LINE } from '../../tc-core/base/limits.ts'
 import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
 import { GlobalCommit } from '../../tc-core/wire/messages/index.ts'
 import { type Cores, OWN_CORE } from '../bench/scale/cores.ts'
@@ -58,13 +58,7 @@ export const slowService = ofService(async (site) => {
   await site.pass(12)
 }, BOUND)
 
-export const failingService = ofService(async (site) => {
-  site.shop.serve = (answer) => answer(BranchStatus.PhaseTwo_CommitFailed_Retryable)
-  site.shop.rate = 4_000
-  await site.pass(5)
-}, BOUND)
-
-/** Leaves more branches than the limit whose commits fail for ever. Of the later ones, each `nth` fails too. */
+/** Leaves more than 10,000 branches whose commits fail for ever. Of the later ones, each `nth` fails too. */
 async function leaveFailures(site: Site, nth: number): Promise<void> {
   const { shop } = site
   const fails = new Map<string, boolean>()
@@ -90,7 +84,7 @@ export const repairedService =
       shop.errors.clear()
       verdict.atLeast('a repaired service is served again', (await site.rate(12)) / shop.rate, 0.95)
       verdict.none('nobody fails', [...shop.errors])
-      verdict.atLeast('the old failures are still there', shop.owed, MAX_CALLS_IN_LINE)
+      verdict.atLeast('the old failures are still there', shop.owed, ALERTED_BACKLOG)
     })
 
 /** The calls for a whole queue of old orders are never answered. */
@@ -112,10 +106,16 @@ export const oldCallsHang: Trouble = (setup, verdict) =>
     verdict.none("a service's trouble stays with its callers", [...site.bystander.errors])
   })
 
-export const halfRepairedService = ofService(async (site) => {
-  await leaveFailures(site, 3)
-  await site.pass(60)
-}, BOUND)
+/** One payment provider in 20 is still down. */
+export const partlyRepairedService: Trouble = (setup, verdict) =>
+  Site.run(setup, async (site) => {
+    const { shop } = site
+    shop.mode = 'TCC'
+    await leaveFailures(site, 20)
+    await site.pass(5)
+    verdict.atLeast('good orders are served beside old failures', (await site.rate(10)) / shop.rate, 0.94)
+    verdict.atLeast('the old failures are still there', shop.owed, ALERTED_BACKLOG)
+  })
 
 /** The service could run far more calls at once than the first window allows. */
 export const longCalls: Trouble = (setup, verdict) =>
@@ -142,24 +142,27 @@ export const hangingService = (mode: 'AT' | 'TCC'): Trouble =>
     for (const answer of calls) answer()
   }, BOUND)
 
-/** @param isAway while the transactions end. Otherwise their callers wait for it */
+/** @param isAway while the transactions end, so that they are retried, and leave the queue to new ones. Otherwise their callers wait for it */
 export const backlog = (decision: number, isAway: boolean): Trouble =>
-  ofService(async (site) => {
-    const { shop } = site
-    const xids: (string | null)[] = []
-    for (let n = 1; n <= BACKLOG; n++) {
-      void shop.begin().then((xid) => xids.push(xid))
-      if (n % 2_000 === 0) await site.pass(0.2)
-    }
-    shop.slowDown(250)
-    if (isAway) shop.stopService()
-    for (const xid of xids) void shop.end(xid!, decision)
-    await site.pass(1.5)
-    if (isAway) shop.startService()
-    await site.pass(1)
-    shop.rate = 500
-    await site.pass(10)
-  }, BACKLOG)
+  ofService(
+    async (site) => {
+      const { shop } = site
+      const xids: (string | null)[] = []
+      for (let n = 1; n <= BACKLOG; n++) {
+        void shop.begin().then((xid) => xids.push(xid))
+        if (n % 2_000 === 0) await site.pass(0.2)
+      }
+      shop.slowDown(250)
+      if (isAway) shop.stopService()
+      for (const xid of xids) void shop.end(xid!, decision)
+      await site.pass(1.5)
+      if (isAway) shop.startService()
+      await site.pass(1)
+      shop.rate = 500
+      await site.pass(10)
+    },
+    BACKLOG + (isAway ? BOUND : 0)
+  )
 
 /**
  * Runs with and without the automation.

@@ -1,7 +1,9 @@
 // What transactions take on the heap, estimated from their contents. The estimates are the same on every replica and do not depend on the garbage
 // collector. They should be a little too high, never too low: `npm run bench:footprint` compares them with the real heap.
 import type { Branch, Session } from './global-session.ts'
+import { parseLockKey } from './lock-key.ts'
 import type { Holding, Owner } from './lock-owner.ts'
+import { locksRows } from './modes.ts'
 
 /** Bytes of each object with its entries in maps and timers, without its texts. */
 export const SESSION_BYTES = 380
@@ -32,11 +34,20 @@ export function storedTextBytes(bytes: Buffer, start: number, end: number): numb
   return ascii === end ? end - start : textBytes(bytes.toString('utf8', start, end))
 }
 
-export function sessionBytes(session: Session): number {
-  const { xid, applicationId, transactionServiceGroup, transactionName, branches } = session
+export function sessionBytes(session: Session, branches: readonly Branch[] = session.branches): number {
+  const { xid, applicationId, transactionServiceGroup, transactionName } = session
   let bytes = SESSION_BYTES + textBytes(xid) + textBytes(transactionName) + textBytes(session.origin)
   bytes += textBytes(applicationId) + textBytes(transactionServiceGroup)
   for (const branch of branches) bytes += branchBytes(branch)
+  return bytes
+}
+
+/** What a decided transaction keeps in memory with these branches. A rollback also keeps its rows, in whichever fragment. */
+export function heldBytes(session: Session, branches: readonly Branch[] = session.branches): number {
+  let bytes = sessionBytes(session, branches) + phaseTwoBytes(1, branches.length)
+  if (!session.isRollback) return bytes
+  for (const { branchType, resourceId, lockKey } of branches)
+    if (locksRows(branchType)) bytes += OWNER_BYTES + holdingBytes({ resourceId, rows: parseLockKey(lockKey) })
   return bytes
 }
 

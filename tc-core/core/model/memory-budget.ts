@@ -3,8 +3,10 @@
 export interface MemoryBudget {
   /** The heap itself is nearly full. Work that needs more memory has to wait, and notes for people are left out. */
   readonly isShort: boolean
+  /** This fragment's share of the memory that transactions may take. */
+  readonly roomBytes: number
   /** Whether live transactions may grow by this many bytes. */
   hasRoomFor(bytes: number): boolean
 }
 
-export const UNLIMITED: MemoryBudget = { isShort: false, hasRoomFor: () => true }
+export const UNLIMITED: MemoryBudget = { isShort: false, roomBytes: Number.POSITIVE_INFINITY, hasRoomFor: () => true }

@@ -1,7 +1,7 @@
 // Phase-two calls to RMs: how many are in flight, how long each may take, and which transactions wait for an RM to register.
 // phase-two.ts decides what is called, call-results.ts what an answer leads to.
 import { SlotMap } from '../../base/collections.ts'
-import { MAX_CALLS_IN_LINE, MAX_CALLS_PER_RESOURCE, maxCallersInLine, maxRetried } from '../../base/limits.ts'
+import { MAX_CALLS_IN_LINE, MAX_CALLS_PER_RESOURCE, maxCallersInLine } from '../../base/limits.ts'
 import type { BranchCall, CallFailure } from '../../link/contract.ts'
 import { parseClientId } from '../../wire/client-id.ts'
 import { GlobalStatus } from '../../wire/messages/codes.ts'
@@ -17,12 +17,13 @@ import {
   recordAnswer,
   waitingCalls
 } from '../model/call-queue.ts'
+import { heldBytes } from '../model/footprint.ts'
 import { type Branch, Call, type Direction, type Pass, type Session } from '../model/global-session.ts'
 import type { MemoryBudget } from '../model/memory-budget.ts'
 import type { Release } from '../model/release.ts'
-import { Retried } from '../model/retried.ts'
-import type { Timers } from '../model/timers.ts'
+import type { Due, Timers } from '../model/timers.ts'
 import type { Outputs } from './outputs.ts'
+import { Retried } from './retried.ts'
 import type { Settings } from './settings.ts'
 
 /** After a timeout the RM may still be at work on the call. It is called again after this many times the timeout. */
@@ -41,14 +42,21 @@ interface Caller {
   readonly now: number
   readonly out: Outputs
   readonly memory: MemoryBudget
-  readonly settings: Pick<Settings, 'rpcTcRequestTimeout' | 'limits'>
-  readonly timers: Pick<Timers<Call>, 'set' | 'remove'>
+  readonly settings: Pick<Settings, 'rpcTcRequestTimeout' | 'limits' | 'ledFragments'>
+  readonly timers: Pick<Timers<Call | Session | Due>, 'set' | 'remove'>
 }
 
 /** What is called: a branch, or a saga as a whole. */
 type Called = Branch | Session
 
 const keyOf = (resourceId: string, applicationId: string): string => `${resourceId}\n${applicationId}`
+
+/** The waiting call is no backlog any more. */
+function uncount(call: Call, queue: CallQueue<Call>): void {
+  queue.callers?.delete(call.session)
+  queue.bytes -= call.bytes
+  call.bytes = 0
+}
 
 export class Calls {
   readonly #f: Caller
@@ -61,47 +69,44 @@ export class Calls {
   }
   /** Sessions whose last pass found no connected RM, by resource. */
   readonly #blocked = new Map<string, Set<Session>>()
-  readonly #retried = new Retried()
+  readonly retried: Retried
   #lastId = 0
   /** Calls that wait in a queue or are in flight. */
   size = 0
 
   constructor(f: Caller) {
     this.#f = f
+    this.retried = new Retried(f)
   }
 
-  /** Backpressure: whether the transaction may bring these RMs new work, or their backlog is too large. */
-  admit(resourceId: string, applicationId: string, xid: string): boolean {
-    if (this.size + this.#retried.size <= MAX_CALLS_PER_RESOURCE) return true
+  /** Backpressure: whether these RMs may get new work, or their backlog is too large. */
+  admit(resourceId: string, applicationId: string): boolean {
+    const { now, settings, memory } = this.#f
+    if (this.size <= MAX_CALLS_PER_RESOURCE && this.retried.isEmpty) return true
     const key = keyOf(resourceId, applicationId)
-    const { limits } = this.#f.settings
     const queue = this.#queues.new.get(key)
     const stalled = this.#queues.stalled.get(key)
+    const room = { transactions: settings.limits.maxTransactions, bytes: memory.roomBytes }
+    if (!this.retried.admits(applicationId, resourceId, (queue?.bytes ?? 0) + (stalled?.bytes ?? 0), room)) return false
     if (callsInLine(queue) + callsInLine(stalled) >= MAX_CALLS_IN_LINE) return false
-    const isCrowded = callersInLine(queue) + callersInLine(stalled) >= maxCallersInLine(limits)
-    if (isCrowded && (stalled || isStanding(queue, this.#f.now))) return false
-    return this.#retried.admit(key, xid, this.#f.now, maxRetried(limits))
-  }
-
-  /** The end of a transaction may show that its services are well again. */
-  ended(xid: string, status: number): void {
-    this.#retried.ended(xid, status === GlobalStatus.Committed)
+    const isCrowded = callersInLine(queue) + callersInLine(stalled) >= maxCallersInLine(settings.limits)
+    return !isCrowded || !(stalled || isStanding(queue, now))
   }
 
   /** The call has failed. Its branch counts towards the backlog until it is done. */
-  willRetry({ branch, session, queue, pass }: Call): void {
+  willRetry({ branch, session, queue, pass, request }: Call): void {
     if (queue && pass && session.pass === pass && !this.#f.memory.isShort)
-      this.#retried.add(branch ?? session, queue.key, session.xid)
+      this.retried.add(session, branch ?? session, parseClientId(request.clientId).applicationId, request.resourceId)
   }
 
   /** Only an operator can end the transaction, so it is no work that its services could catch up on. */
   stopRetries(session: Session): void {
     for (const called of [session, ...session.branches]) {
-      this.#retried.delete(called)
+      this.retried.delete(called)
       const { call } = called
       if (!call?.isWaiting) continue
       const queue = call.queue!
-      queue.callers?.delete(session)
+      uncount(call, queue)
       queue.stopped ??= new Set()
       queue.stopped.add(call)
     }
@@ -160,15 +165,18 @@ export class Calls {
   #enqueue(call: Call): void {
     const { resourceId, clientId } = call.request
     const key = keyOf(resourceId, parseClientId(clientId).applicationId)
-    const isRetry = this.#retried.has(call.branch ?? call.session) || RETRYING.includes(call.session.status)
+    const isRetry = this.retried.has(call.branch ?? call.session) || RETRYING.includes(call.session.status)
     const queue = this.#queueOf(key, isRetry ? 'retries' : 'new')
     call.queue = queue
-    if (isRetry) this.willRetry(call)
+    // With the first call of a pass, a new leader counts what has failed before its time.
+    if (isRetry && !call.pass!.called && !this.retried.counts(call.session)) this.willRetry(call)
     this.size++
     if (queue.inFlight < queue.window) return this.#send(call, queue)
     call.isWaiting = true
     if (call.sent === 0) call.sentAt = this.#f.now
     queue.waiting.push(call)
+    if (!isRetry) call.bytes = heldBytes(call.session, call.branch ? [call.branch] : undefined)
+    queue.bytes += call.bytes
     if (call.pass!.waiting.length === 0) return
     queue.callers ??= new Set()
     queue.callers.add(call.session)
@@ -198,6 +206,7 @@ export class Calls {
 
   /** The RM has answered: the call is over, however late that is. Returns whether a pass waits for the answer. */
   finish(call: Call, isDone: boolean): boolean {
+    if (isDone) this.retried.succeeded(call.session, call.branch ?? call.session)
     this.#remove(call)
     return this.#leave(call, isDone)
   }
@@ -256,7 +265,7 @@ export class Calls {
     while (queue.inFlight < queue.window && waitingCalls(queue) > 0) {
       const next = dequeue(queue)
       next.isWaiting = false
-      queue.callers?.delete(next.session)
+      uncount(next, queue)
       queue.stopped?.delete(next)
       if (next.pass !== null && next.session.pass === next.pass) this.#send(next, queue)
       else {
@@ -291,7 +300,7 @@ export class Calls {
 
   /** The branch is done: a later answer to its call is ignored. */
   drop(called: Called): void {
-    this.#retried.delete(called)
+    this.retried.delete(called)
     const { call } = called
     if (!call) return
     this.#remove(call)

@@ -160,7 +160,7 @@ function backlogError(f: Context, service: string, message: Register, session: S
   const beginsSaga = message.branchType === BranchType.SAGA && session.branches.length === 0
   const resourceId = beginsSaga ? engineOf(session) : message.resourceId
   const applicationId = beginsSaga ? session.applicationId : service
-  if (f.calls.admit(resourceId, applicationId, session.xid)) return null
+  if (f.calls.admit(resourceId, applicationId)) return null
   return ['SEATA_RM_BEHIND', applicationId, shownResource(resourceId)]
 }
 

@@ -21,7 +21,6 @@ export function engineOf(owner: Pick<Session, 'applicationId' | 'transactionServ
 export function startSaga(f: Context, session: Session, pass: Pass, release: Release): void {
   if (skipIfBusy(f, pass, session)) return retryLater(f, session)
   pass.outstanding++
-  pass.called = true
   session.isTried = true
   f.calls.start(
     session,
@@ -39,4 +38,5 @@ export function startSaga(f: Context, session: Session, pass: Pass, release: Rel
     },
     release
   )
+  pass.called = true
 }

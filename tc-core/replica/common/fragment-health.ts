@@ -1,5 +1,5 @@
 // What a replica reports about itself, for health checks, metrics and operators.
-import { object, oneOf, orNull, type TypeOf, text, whole } from '../../base/json-schema.ts'
+import { list, object, oneOf, orNull, type TypeOf, text, whole } from '../../base/json-schema.ts'
 import { STORE_FAILURES } from '../../base/store-failure.ts'
 
 export const REPLICA = object(
@@ -26,6 +26,10 @@ export const REPLICA = object(
     troubleKind: oneOf(
       [...STORE_FAILURES, 'own'],
       'How the store has failed, or `own` if the `trouble` is not that of the store'
+    ),
+    backlogs: list(
+      object({ service: text('Its application id'), branches: whole('Its branches that are retried') }, 'A service'),
+      'At a leader, the services with very many failing branches, if there are any'
     )
   }
 )

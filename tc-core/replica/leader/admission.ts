@@ -23,6 +23,10 @@ export class Admission implements MemoryBudget {
     return this.#memory.isShort
   }
 
+  get roomBytes(): number {
+    return this.#memory.roomPerReplica
+  }
+
   hasRoomFor(bytes: number): boolean {
     return this.#memory.hasRoomFor(bytes) && this.#followers()?.level !== MemoryLevel.Exhausted
   }

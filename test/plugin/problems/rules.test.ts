@@ -6,6 +6,7 @@ import { statusOf } from '../../../plugin/admin/api/status.ts'
 import { found } from '../../../plugin/problems/finding.ts'
 import { KIND_NAMES } from '../../../plugin/problems/kinds.ts'
 import { listOf } from '../../../plugin/problems/list.ts'
+import { isRefusal } from '../../../plugin/problems/rollbacks.ts'
 import { areLedWithout, type Facts, findProblems } from '../../../plugin/problems/rules.ts'
 import { errorText } from '../../../tc-core/base/errors.ts'
 import { UNOPENED } from '../../../tc-core/cluster/stores/store-health.ts'
@@ -22,6 +23,15 @@ test('fragments without a leader name the nodes at fault, in one line', (t) => {
     'Fragments 0 and 1 have no leader: check node n2',
     'Nodes n2 and n3 do not answer: '
   ])
+})
+
+test('a service with very many failing branches is a problem, although nothing is refused yet', (t) => {
+  const replica = { fragment: 2, role: 'leader', backlogs: [{ service: 'stock', branches: 10_000 }] }
+  const facts = { nodes: [{ name: 'n1', up: true, replicas: [replica as never] }] }
+  t.deepEqual(lines(facts), [
+    'Service stock does not keep up with commits and rollbacks: 10000 of its branches in fragment 2 keep failing'
+  ])
+  t.deepEqual([...findProblems(facts), found('backlog', 'service stock')].map(isRefusal), [false, true])
 })
 
 test('a store that is refused is not said to be silent', (t) => {

@@ -66,6 +66,19 @@ test('what transactions take and reserve counts at once, without a measurement',
   t.is(memory.full, null)
 })
 
+test('the replicas of a process have equal shares of the memory that the rest of the heap leaves', (t) => {
+  const { memory, look } = watched()
+  const [first, second] = [memory.account(), memory.account()]
+  first.update({ objects: 200 * MIB, reserved: 50 * MIB, packed: 0 })
+  look(300)
+  t.is(Math.round(memory.roomPerReplica / MIB), 300)
+  for (let n = 0; n < 2; n++) second.close()
+  t.is(Math.round(memory.roomPerReplica / MIB), 600)
+  memory.guests = 1
+  look(950)
+  t.is(memory.roomPerReplica, 16 * MIB)
+})
+
 test('memory is short only when the heap itself is nearly full', (t) => {
   const { memory, look } = watched()
   const account = memory.account()

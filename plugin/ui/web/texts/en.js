@@ -405,6 +405,7 @@ export const en = {
   'server.start': 'No RM of {resource} is connected: start {service}.',
   'server.provider':
     'The provider of {resource} is not known: start the service that offers it. Only one may offer it.',
+  'server.failing': '{number} of its branches in fragment {fragment} keep failing',
   'server.store': 'the store: {rest}',
   'server.unreachableStore': 'the store is not reachable: {reason}',
   'server.opening': 'the store is being opened',

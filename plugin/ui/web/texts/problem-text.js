@@ -33,7 +33,7 @@ export function wordsOf(problem) {
  * @param {string} value
  */
 function textOf(name, value) {
-  if (name === 'reason') return fromServer(value) || '–'
+  if (name === 'reason' || name === 'example') return fromServer(value) || '–'
   if (name === 'resource') return named('capacity', value)
   return name === 'status' ? named('status', value) : value || '–'
 }

@@ -88,7 +88,7 @@ export const PROBLEMS_ZH = {
   'limit-near': ['已使用 {used} 个，上限为 {limit}。', MORE_CLIENTS],
   backlog: [
     '{example}',
-    '需要该服务的事务会失败。如果它的提交或回滚失败或卡住，请修复或重启它，之后会自动恢复。如果它过于繁忙，请为它或其数据库扩容。用 fastify-seata tx pause 暂停的事务不计入积压。'
+    '积压达到上限后，需要该服务的事务会失败。如果它的提交或回滚失败或卡住，请修复或重启它，之后会自动恢复。如果它过于繁忙，请为它或其数据库扩容。用 fastify-seata tx pause 暂停的事务不计入积压。'
   ],
   'request-limit': ['例如 {example}', '请调高该选项，或让服务减少发送量。配置参考说明了它限制的内容。'],
   throttled: [

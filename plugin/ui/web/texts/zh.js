@@ -394,6 +394,7 @@ export const zh = {
   'server.someCommit': '有 RM 表示无法提交。',
   'server.start': '资源 {resource} 没有已连接的 RM：请启动 {service}。',
   'server.provider': '{resource} 的提供方未知：请启动提供它的服务。只能有一个服务提供它。',
+  'server.failing': '它在分片 {fragment} 中有 {number} 个分支持续失败',
   'server.store': '存储：{rest}',
   'server.unreachableStore': '无法连接存储：{reason}',
   'server.opening': '正在打开存储',

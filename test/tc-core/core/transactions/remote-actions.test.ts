@@ -2,6 +2,7 @@
 import test from 'ava'
 import { MAX_TEXT_BYTES } from '../../../../tc-core/base/limits.ts'
 import { HTTP_APPLICATION } from '../../../../tc-core/wire/client-id.ts'
+import { serviceBehind } from '../../../../tc-core/wire/failure.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { BranchRegister, BranchReport } from '../../../../tc-core/wire/messages/index.ts'
 import { clientOf, type HarnessOptions } from '../harness.ts'
@@ -91,6 +92,13 @@ test('a participant over plain HTTP is never the provider', (t) => {
 
 test('limit: the name of the provider must fit into the client id', (t) => {
   t.regex(order(['s'.repeat(MAX_TEXT_BYTES - 10)]).answer.msg!, /clientId of \d+ bytes is above the limit/)
+})
+
+test('the backlog of a remote action is that of its provider', (t) => {
+  const { w, xid } = order(['stock'], { limits: { maxTransactions: 2 } })
+  w.commit(xid)
+  w.fail('not-connected')
+  t.is(serviceBehind(registerRemote(w, w.begin()).msg!), 'stock')
 })
 
 test('with separateApplications, only the caller and the provider may report on the branch', (t) => {

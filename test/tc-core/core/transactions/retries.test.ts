@@ -302,28 +302,6 @@ for (const [decision, done] of [
     t.true(h.agrees)
   })
 
-slowTest('limit: branches that are retried are a backlog too, until they are done or need an operator', (t) => {
-  const h = new Harness()
-  const isRefused = () => h.register(h.begin(), BranchType.TCC).resultCode === 0
-  const owe = () => {
-    const xid = h.begin()
-    h.tcc(xid)
-    h.commit(xid)
-    h.answer(BranchStatus.PhaseTwo_CommitFailed_Retryable)
-    return xid
-  }
-  for (let n = 1; n < MAX_CALLS_IN_LINE; n++) owe()
-  t.false(isRefused())
-  owe()
-  const trial = owe()
-  t.true(isRefused())
-  h.act('pause', trial)
-  h.pass(1_000)
-  t.true(isRefused())
-  h.answer(BranchStatus.PhaseTwo_CommitFailed_Unretryable)
-  t.false(isRefused())
-})
-
 function commitMany(h: Harness, length: number): string[] {
   return Array.from({ length }, () => {
     const xid = h.begin()

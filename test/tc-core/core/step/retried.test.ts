@@ -1,0 +1,206 @@
+// Transactions that keep failing: the room that a service's may take, and the budget for their retries.
+import test from 'ava'
+import { ALERTED_BACKLOG, FAILING_RETRIES_PER_SECOND as BUDGET } from '../../../../tc-core/base/limits.ts'
+import { HTTP_APPLICATION } from '../../../../tc-core/wire/client-id.ts'
+import { BranchStatus, BranchType } from '../../../../tc-core/wire/messages/codes.ts'
+import { slowTest } from '../../../support/slow-test.ts'
+import { clientOf, Harness, type HarnessOptions } from '../harness.ts'
+
+const { PhaseTwo_Committed: DONE, PhaseTwo_CommitFailed_Retryable: FAILED } = BranchStatus
+
+class Shop extends Harness {
+  constructor(options: HarnessOptions = {}) {
+    super({ packed: false, ...options })
+  }
+
+  /** Leaves a transaction whose commit has failed. Returns null if its branch is refused. */
+  owe(service = 'app', resourceId = 'r', applicationData = ''): string | null {
+    this.client = clientOf('2.6.0', service)
+    const xid = this.begin()
+    if (this.register(xid, BranchType.TCC, { resourceId, applicationData }).resultCode !== 1) {
+      this.rollback(xid)
+      return null
+    }
+    this.commit(xid)
+    this.step({ kind: 'answered', call: this.calls.pop()!.id, branchStatus: FAILED })
+    return xid
+  }
+
+  /** Returns how many it could leave. */
+  fill(...args: Parameters<Shop['owe']>): number {
+    let count = 0
+    while (this.owe(...args)) count++
+    return count
+  }
+
+  /** Answers all calls for a while, and returns their XIDs. */
+  serve(ms: number, statusOf: (xid: string) => number): string[] {
+    const called: string[] = []
+    for (let passed = 0; passed < ms; passed += 10) {
+      this.pass(10)
+      while (this.calls.length > 0) {
+        called.push(this.calls[0]!.xid)
+        this.answer(statusOf(this.calls[0]!.xid))
+        this.pass(0)
+      }
+    }
+    return called
+  }
+}
+
+const SMALL = { limits: { maxTransactions: 40 } }
+
+test('safety rule 5: the failing transactions of a service take half of the room that others leave', (t) => {
+  const shop = new Shop(SMALL)
+  t.deepEqual([shop.fill('a'), shop.fill('b'), shop.fill('c')], [20, 10, 5])
+})
+
+test('the resources of a service share its room, and one without failures is still served', (t) => {
+  const shop = new Shop(SMALL)
+  t.deepEqual([shop.fill('a', 'pay'), shop.fill('a', 'refund')], [20, 1])
+})
+
+test('each participant over plain HTTP counts as a service', (t) => {
+  const shop = new Shop(SMALL)
+  t.deepEqual([shop.fill(HTTP_APPLICATION, 'http:pay'), shop.fill(HTTP_APPLICATION, 'http:ship')], [20, 10])
+})
+
+test('limit: the room comes back when transactions end or need an operator, and a new leader counts them', (t) => {
+  const shop = new Shop(SMALL)
+  const first = shop.owe()!
+  shop.fill()
+  shop.restart()
+  t.is(shop.fill(), 0)
+  shop.act('pause', first)
+  shop.calls.shift()
+  shop.answer(BranchStatus.PhaseTwo_CommitFailed_Unretryable)
+  t.is(shop.fill(), 2)
+  for (let round = 0; round < 3; round++) {
+    shop.serve(1_000, () => DONE)
+    t.is(shop.fill(), 20)
+  }
+})
+
+test('limit: failing transactions take half of the memory, and so do queued calls', (t) => {
+  const data = 'x'.repeat(48_000)
+  const failing = new Shop()
+  failing.memory.roomBytes = 980_000
+  t.is(failing.fill('app', 'r', data), 10)
+
+  const hanging = new Shop()
+  hanging.memory.roomBytes = 980_000
+  const commit = (applicationData: string) => {
+    const xid = hanging.begin()
+    const isRegistered = hanging.register(xid, BranchType.TCC, { applicationData }).resultCode === 1
+    hanging.commit(xid)
+    return isRegistered
+  }
+  while (hanging.fragment.calls.size === hanging.calls.length) commit('')
+  for (let round = 0; round < 2; round++) {
+    t.is(Array.from({ length: 20 }, () => commit(data)).filter(Boolean).length, 10)
+    for (let n = 0; n < 11; n++) hanging.answer(DONE)
+    commit('')
+  }
+})
+
+test('the rows of a failing rollback count as its memory', (t) => {
+  const shop = new Shop()
+  shop.memory.roomBytes = 300_000
+  const xid = shop.begin()
+  shop.at(xid, `t:${Array.from({ length: 1_000 }, (_, n) => n)}`)
+  shop.rollback(xid)
+  shop.answer(BranchStatus.PhaseTwo_RollbackFailed_Retryable)
+  t.is(shop.owe(), null)
+})
+
+test('a transaction counts for the service whose call has failed last', (t) => {
+  const shop = new Shop({ limits: { maxTransactions: 2 } })
+  const xid = shop.begin()
+  for (const service of ['a', 'b']) shop.register(xid, BranchType.TCC, { clientId: `${service}:10.0.0.1:1` })
+  shop.commit(xid)
+  shop.fail('not-connected')
+  const admitted = () => ['a', 'b'].filter((service) => shop.fragment.calls.admit('r', service))
+  t.deepEqual(admitted(), ['b'])
+  shop.pass(1_000)
+  shop.fail('not-connected')
+  shop.answer(FAILED)
+  t.deepEqual(admitted(), ['a'])
+  shop.serve(1_000, () => DONE)
+  t.true(shop.atRest && shop.fragment.calls.retried.isEmpty)
+})
+
+/** With so many fragments at the node, each may fail 100 times a second. */
+const TENTH = { ledFragments: () => BUDGET / 100 }
+
+test('below the budget, each failing branch is retried every second', (t) => {
+  const shop = new Shop(TENTH)
+  const xids = Array.from({ length: 100 }, () => shop.owe())
+  for (let second = 0; second < 3; second++) t.deepEqual(shop.serve(1_000, () => FAILED).sort(), xids.toSorted())
+})
+
+test('limit: above the budget, failing branches take turns, and other services do not wait', (t) => {
+  const shop = new Shop(TENTH)
+  for (let n = 0; n < 500; n++) shop.owe()
+  const other = shop.owe('other')
+  const called = shop.serve(10_000, () => FAILED)
+  const own = called.filter((xid) => xid !== other)
+  t.deepEqual([called.length - own.length, own.length, new Set(own.slice(0, 500)).size], [10, 1_000, 500])
+  t.deepEqual(own.slice(500).sort(), own.slice(0, 500).sort())
+})
+
+test('retries that succeed use none of the budget', (t) => {
+  const shop = new Shop(TENTH)
+  for (let n = 0; n < 500; n++) shop.owe()
+  shop.serve(2_000, () => FAILED)
+  t.is(shop.serve(1_000, () => DONE).length, 500)
+  t.true(shop.atRest)
+})
+
+test('a transaction with many failing branches takes a token for each', (t) => {
+  const shop = new Shop(TENTH)
+  const xid = shop.begin()
+  for (let n = 0; n < 400; n++) shop.at(xid, `t:${n}`)
+  shop.commit(xid)
+  shop.serve(10, () => FAILED)
+  t.is(shop.serve(7_500, () => FAILED).length, 2 * 400)
+})
+
+test('a branch takes a further token for each 4 KiB of its data, and gives all back when it succeeds', (t) => {
+  const shop = new Shop(TENTH)
+  for (let n = 0; n < 100; n++) shop.owe('app', 'r', 'x'.repeat(4 * 4_096))
+  t.is(shop.serve(3_000, () => FAILED).length, 3 * 20)
+  t.is(shop.serve(1_000, () => DONE).length, 100)
+})
+
+test('the timer of a waiting transaction, which operators see, is at most a move of the line after its turn', (t) => {
+  const shop = new Shop(TENTH)
+  const xids = Array.from({ length: 200 }, () => shop.owe('app', 'r', 'x'.repeat(4_096))!)
+  const early = shop.serve(1_000, () => FAILED)
+  const waiting = xids.filter((xid) => !early.includes(xid)).map((xid) => shop.state.live(xid)!)
+  const last = waiting.reduce((a, b) => (b.at > a.at ? b : a))
+  t.is(last.at - shop.now, 4_000)
+  t.false(shop.serve(2_990, () => FAILED).includes(last.xid))
+  t.true(shop.serve(1_010, () => FAILED).includes(last.xid))
+})
+
+test('an operator need not wait for the turn of a transaction, and a paused one loses it', (t) => {
+  const shop = new Shop(TENTH)
+  const xids = Array.from({ length: 500 }, () => shop.owe()!)
+  const early = shop.serve(1_000, () => FAILED)
+  const [retried, paused] = xids.filter((xid) => !early.includes(xid))
+  shop.act('pause', paused!)
+  shop.act('retry', retried!)
+  const [call] = shop.calls.splice(0)
+  t.is(call!.xid, retried!)
+  const later = shop.serve(6_000, () => FAILED)
+  t.deepEqual([later.includes(paused!), later.includes(retried!)], [false, false])
+})
+
+slowTest('operators hear of a service from 10,000 failing branches on, and it is still served', (t) => {
+  const shop = new Shop()
+  for (let n = 1; n < ALERTED_BACKLOG; n++) shop.owe()
+  t.deepEqual(shop.fragment.calls.retried.backlogs, [])
+  shop.owe()
+  t.deepEqual(shop.fragment.calls.retried.backlogs, [{ service: 'app', branches: 10_000 }])
+  t.not(shop.owe(), null)
+})
