@@ -12,6 +12,12 @@ import type { App } from './workload.ts'
 /** Without faults, every node knows after this time which services are connected (ms). */
 const SETTLE_MS = 100
 
+/** The services that finish the branches. */
+export const PROVIDERS = [
+  { applicationId: 'stock', resources: ['reserve'] },
+  { applicationId: 'tickets', resources: ['hold'] }
+]
+
 interface Options {
   readonly machine: Machine
   readonly gateways: ConnectionOptions['gateways']
@@ -36,8 +42,7 @@ export class RemoteActions {
     this.#start('orders')
     this.#start('points', 'hold')
     do {
-      this.#start('stock', 'reserve')
-      this.#start('tickets', 'hold')
+      for (const { applicationId, resources } of PROVIDERS) this.#start(applicationId, ...resources)
       await machine.sleep(SETTLE_MS)
       if (!tm.stopping) await this.#transaction()
     } while (!tm.stopping || !this.#running.has('stock'))

@@ -15,6 +15,7 @@ import { Kv, NORMAL } from './kv.ts'
 import { Machine } from './machine.ts'
 import { type Names, SAGA } from './names.ts'
 import { Network } from './network.ts'
+import { PROVIDERS } from './remote-actions.ts'
 import { Replicas } from './replicas.ts'
 import type { Stage } from './stage.ts'
 import { Time } from './time.ts'
@@ -99,11 +100,13 @@ function connectRms({ states, names }: Restored, { apps }: Stage, cluster: Clust
   const uncalled = new Set(
     branches.flatMap(({ status, branchId }) => (status === BranchStatus.Registered ? branchId : []))
   )
-  for (const applicationId of apps.map(({ name }) => names.application(name))) {
+  const rms = apps
+    .map(({ name }) => names.application(name))
+    .map((id) => ({ applicationId: id, resources: [...names.resources, `${id}#${GROUP}`] }))
+  for (const rm of [...rms, ...PROVIDERS]) {
     new Connection(machine, {
-      applicationId,
+      ...rm,
       version: '2.0.0',
-      resources: [...names.resources, `${applicationId}#${GROUP}`],
       gateways: cluster.addresses,
       turn: 0,
       unanswered: () => {},
