@@ -62,7 +62,7 @@ export const MAX_CALLS_IN_LINE = 10_000
 export function maxCallersInLine({ maxWaiting }: Pick<Limits, 'maxWaiting'>): number {
   return Math.max(MAX_CALLS_PER_RESOURCE, 0.8 * maxWaiting)
 }
-/** Retries of one service that may fail in each second at one node. Further ones wait for their turn (core/step/retry-budget.ts). */
+/** Retries of one service that may fail in each second at one node. See core/step/retry-budget.ts. */
 export const FAILING_RETRIES_PER_SECOND = 1_000
 /** With so many failing branches of one service in a fragment, operators are alerted. */
 export const ALERTED_BACKLOG = 10_000

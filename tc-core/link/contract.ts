@@ -39,7 +39,7 @@ export interface LinkRequest {
   readonly waited: number
   /** Load control may delay this begin: no other answer waits for it, and its gateway is not stopping. */
   readonly mayWait?: boolean
-  /** For BranchRegister: the client calls this TCC action, and does not offer it. See core/transactions/remote-actions.ts. */
+  /** For BranchRegister: the client calls this TCC action, and does not offer it. See remote-actions.ts in the core. */
   readonly isRemoteAction?: boolean
   /** Nobody would receive the answer. */
   readonly isAbandoned?: boolean

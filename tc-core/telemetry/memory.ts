@@ -141,7 +141,7 @@ export class Memory {
     return { level, usedMiB: mib(this.#needed), limitMiB: mib(this.#heapLimit) }
   }
 
-  /** The memory that transactions may take, in equal shares. Followers count, because they hold the same as their leaders. */
+  /** The memory that transactions may take, in equal shares. Followers count, because they hold as much as leaders. */
   get roomPerReplica(): number {
     return Math.max(this.#limit - this.#other, this.guests > 0 ? GUEST_BYTES : 0) / Math.max(1, this.#accounts)
   }

@@ -1,10 +1,10 @@
-// Formats and parses client ids: `applicationId:ip:port`. In the branch of a remote action, `>provider` follows the port.
+// Formats and parses client ids: `applicationId:ip:port`. For a remote action, `>provider` follows the port.
 // No release reads anything behind the last colon, so that needs no new protocol.
 
 /** The application id with which a gateway registers at Java servers. */
 export const GATEWAY_APPLICATION = 'fastify-seata-gateway'
 
-/** The application as which a gateway acts for services that speak HTTP. It is in stored branches, so it must never change. */
+/** The application as which a gateway acts for services that speak HTTP. Stored branches have it, so it must stay. */
 export const HTTP_APPLICATION = 'fastify-seata-http'
 
 /** The parts of a client id, except the port. */

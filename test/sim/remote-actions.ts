@@ -1,5 +1,5 @@
-// Services on Java 1.6 with TCC actions. `orders` registers the branches of `reserve`, which only `stock` offers, as over
-// Dubbo. `tickets` and `points` each have an action `hold` of their own. Services stop between the two phases.
+// Services on Java 1.6 with TCC actions. `orders` registers the branches of `reserve`, which only `stock` offers, as
+// over Dubbo. `tickets` and `points` each have an action `hold` of their own. Services stop between the two phases.
 import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { BranchCommit, BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import { Breach } from '../tc-core/core/judge.ts'

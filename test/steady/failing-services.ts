@@ -16,7 +16,7 @@ function breakDown(service: Application, rate: number): void {
   Object.assign(service, { rate, serve: (answer: (failure: number) => void) => answer(FAILED) })
 }
 
-/** One service after the other breaks down, and gets more orders than the coordinator has room for. Each has two resources. */
+/** Services with two resources break down one by one, and get more orders than the coordinator has room for. */
 export const brokenServices =
   (count: number): Trouble =>
   (setup, verdict) =>
@@ -53,7 +53,7 @@ export const smallHeap =
       verdict.notes.push(`${shop.owed} branches are owed`)
     })
 
-/** With `isAway`, the service is not connected while the bystander is measured. Otherwise it answers that it has failed. */
+/** With `isAway`, the service is not connected while the bystander is measured. Otherwise its calls fail. */
 export const manyRetries =
   (backlog: number, { isAway = false, dataBytes = 0 } = {}): Trouble =>
   (setup, verdict) =>

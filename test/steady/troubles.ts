@@ -142,7 +142,10 @@ export const hangingService = (mode: 'AT' | 'TCC'): Trouble =>
     for (const answer of calls) answer()
   }, BOUND)
 
-/** @param isAway while the transactions end, so that they are retried, and leave the queue to new ones. Otherwise their callers wait for it */
+/**
+ * @param isAway while the transactions end, so that they are retried, and leave the queue to new ones. Otherwise their
+ * callers wait for it
+ */
 export const backlog = (decision: number, isAway: boolean): Trouble =>
   ofService(
     async (site) => {

@@ -42,7 +42,7 @@ export function sessionBytes(session: Session, branches: readonly Branch[] = ses
   return bytes
 }
 
-/** What a decided transaction keeps in memory with these branches. A rollback also keeps its rows, in whichever fragment. */
+/** What a decided transaction keeps in memory with these branches. A rollback also keeps its rows, at any home. */
 export function heldBytes(session: Session, branches: readonly Branch[] = session.branches): number {
   let bytes = sessionBytes(session, branches) + phaseTwoBytes(1, branches.length)
   if (!session.isRollback) return bytes

@@ -1,4 +1,4 @@
-// Remote actions in the core: who is called for a TCC branch that its application does not offer, and what operators see.
+// Who is called for a TCC branch that its application does not offer, and what operators see of it.
 import test from 'ava'
 import { MAX_TEXT_BYTES } from '../../../../tc-core/base/limits.ts'
 import { HTTP_APPLICATION } from '../../../../tc-core/wire/client-id.ts'
