@@ -105,10 +105,11 @@ class Plan {
 
   #move(node: NodeLoad, tables: readonly TableWork[], helper: NodeLoad): boolean {
     const gainOf = ({ work }: TableWork) => Math.min(work, this.workOf(node) - this.workOf(helper) - work)
-    const [table] = tables
-      .filter((one) => this.#holdersOf(one).length === 1 && this.#isWholeAndSettled(one))
-      .sort((a, b) => gainOf(b) - gainOf(a))
-    if (!table || gainOf(table) < MIN_GAIN * this.workOf(node)) return false
+    const movable = tables.filter((one) => this.#holdersOf(one).length === 1 && this.#isWholeAndSettled(one))
+    const [table] = movable.sort((a, b) => gainOf(b) - gainOf(a))
+    // Light tables count together, if each leaves the helper with less work than the node. So none of them comes back.
+    const light = sum(movable, (one) => (gainOf(one) === one.work ? one.work : 0))
+    if (!table || Math.max(gainOf(table), light) < MIN_GAIN * this.workOf(node)) return false
     this.#add(node, table, [helper])
     return true
   }
