@@ -39,7 +39,7 @@ export function defineAcceptLoss(command: Command, { env, terminal }: Context): 
         const plan =
           (await acceptLostWal(config.kv, options, defer)) ??
           (await acceptLoss({ ...options, ...(await openSources(config, null, defer, terminal.print)) }))
-        const none = `No loss is recorded for the cluster ${config.cluster} in this store. A process that still reports one needs a restart.`
+        const none = `No loss is recorded for the cluster ${config.cluster} in this store, and its data shows none. A process that still reports one keeps doing so until it ends.`
         if (!plan) for (const line of json ? lossAsJson(null) : [none]) terminal.print(line)
         else if (!json) terminal.print(`The loss is accepted. ${nextStep(plan.loss)}`)
       })

@@ -28,7 +28,8 @@ export function describeLoss(loss: Loss): string[] {
   const { reports, lostRecords, transactions, forgottenStores, recovered, newStoreId } = loss
   const needing = (what: Verdict['needs']) => transactions.filter(({ needs }) => needs === what)
   const settled = needing('nothing').length
-  const isUnread = loss.isOpenEnded || lostRecords.some(({ forgottenUpTo }) => forgottenUpTo !== null)
+  // No report has branches, so any transaction that has not ended may have lost some.
+  const mayLackBranches = loss.isOpenEnded || (lostRecords.length > 0 && needsPerson(loss))
   const when = (isTrue: boolean, line: string) => (isTrue ? [line] : [])
   return [
     ...listOf('The outcome of these transactions is not known. Save this list:', needing('outcome'), outcomeLine),
@@ -37,7 +38,7 @@ export function describeLoss(loss: Loss): string[] {
       needing('branches'),
       branchLine
     ),
-    ...when(isUnread, UNCALLED),
+    ...when(mayLackBranches, UNCALLED),
     ...when(settled > 0, `Transactions with a known outcome that need nothing: ${settled}. --json lists them.`),
     ...reports.map(
       ({ at, node, url, evidence }) =>
@@ -74,8 +75,10 @@ function listOf(title: string, verdicts: readonly Verdict[], lineOf: (verdict: V
 
 function outcomeLine({ outcome, isKept }: Verdict): string {
   if (outcome === 'conflicting')
-    return 'was confirmed both as committed and as rolled back. If it is still open, it is paused.'
-  return isKept ? 'is undecided, and will be rolled back unless its caller still commits.' : 'is missing.'
+    return 'was confirmed both as committed and as rolled back. If it is still open, it is paused until `tx resume` or `tx give-up`.'
+  return isKept
+    ? 'is undecided in the store, and may have been committed. It is rolled back unless you reconcile it.'
+    : 'is missing.'
 }
 
 function branchLine({ outcome, isKept }: Verdict): string {

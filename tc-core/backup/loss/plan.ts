@@ -28,7 +28,7 @@ export interface Verdict {
 export interface Loss {
   readonly reports: readonly (HaltReport & { readonly url: string })[]
   readonly lostRecords: readonly LostRecords[]
-  /** More may be missing than `lostRecords` has, because a report does not say how far the logs had got. */
+  /** More may be missing than `lostRecords` has, because a process that may have known more has not said so. */
   readonly isOpenEnded: boolean
   readonly transactions: readonly Verdict[]
   /** Records of the cluster log that a further store still has. */

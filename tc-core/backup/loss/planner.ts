@@ -37,7 +37,7 @@ export async function planLoss(
   const { whole, lost, plan: clusterLog } = await wholeClusterLog(log, options, calls)
   const id = whole.fullId
   const stores = await findStores(whole, first, await further(whole.state.stores), calls.identityOf)
-  const { recorded, isRepairing } = await readReports(stores, id, calls)
+  const { recorded, isRepairing, isCallOpen } = await readReports(stores, id, calls)
   const own = recorded.filter((report) => whole.version === 0 || isAbout(report, id))
   const sources = await fragmentSources(whole, stores, recorded, calls)
   // A store that can be repaired checks its anchors atomically, so a gap in it is always damage.
@@ -56,11 +56,12 @@ export async function planLoss(
 
   const replicationOf = (storage: Storage) =>
     retry(calls.access(storage, 'meta'), async () => storage.profile.primary?.replication())
+  const concernsFragments = recorded.length > 0 || damaged.length > 0 || options.evidence !== undefined
   const loss: Loss = {
     reports: [...recorded, ...found],
     lostRecords: fragments.flatMap(({ lost }) => lost ?? []),
-    isOpenEnded: options.evidence !== undefined || recorded.some(isOpenEnded),
-    transactions: fragments.flatMap(({ verdicts }) => verdicts),
+    isOpenEnded: options.evidence !== undefined || isCallOpen || isOpenEnded(recorded, whole),
+    transactions: concernsFragments ? fragments.flatMap(({ verdicts }) => verdicts) : [],
     recovered: clusterLog.kind === 'complete' ? clusterLog.writes.length : 0,
     forgottenStores: Math.max(0, ...own.map((report) => (report.stores ?? 0) - stores.length)),
     newStoreId: lost.length > 0 && id !== log.fullId ? id : null,
@@ -87,16 +88,31 @@ export async function readReports(
   stores: readonly Storage[],
   id: string,
   calls: StoreCalls
-): Promise<{ recorded: Loss['reports']; isRepairing: boolean }> {
+): Promise<{ recorded: Loss['reports']; isRepairing: boolean; isCallOpen: boolean }> {
   const reportsOf = async (storage: Storage) =>
     (await calls.identityOf(storage)).reports.map((report) => ({ ...report, url: storage.url }))
   const halts = (await Promise.all(stores.map(reportsOf))).flat()
-  const call = halts.length > 0 ? null : await findOpenCall(calls.access(stores[0]!, 'meta'), id)
-  return { recorded: call ? [{ ...call.report, url: stores[0]!.url }] : halts, isRepairing: call !== null }
+  const call = await findOpenCall(calls.access(stores[0]!, 'meta'), id)
+  const isRepairing = call !== null && halts.length === 0
+  return {
+    recorded: isRepairing ? [{ ...call.report, url: stores[0]!.url }] : halts,
+    isRepairing,
+    isCallOpen: call !== null
+  }
 }
 
-/** The report of an interrupted command is such a one too, because its list is gone with the records that it replaced. */
-const isOpenEnded = ({ kind, fragments }: HaltReport): boolean => kind === 'lost' && fragments.length === 0
+/**
+ * The reports tell the whole loss only if each says how far its logs had got, and every member has made one. That of an
+ * interrupted command does not say it either, because its list is gone with the records that it has replaced.
+ */
+function isOpenEnded(reports: readonly HaltReport[], { state }: ClusterLog): boolean {
+  const losses = reports.filter(({ kind }) => kind === 'lost')
+  const isSilent = (member: string) => !losses.some(({ node }) => node === member)
+  return (
+    losses.some(({ fragments }) => fragments.length === 0) ||
+    (losses.length > 0 && [...state.members.keys()].some(isSilent))
+  )
+}
 
 function lostKeys([first, ...more]: readonly string[]): string[] {
   return first

@@ -41,7 +41,7 @@ test('unknown outcomes and branches come first, and the next step keeps the serv
   const loss = { ...SETTLED, transactions, lostRecords: [{ fragment: 1, runs, forgottenUpTo: 13 }] }
   const expected = [
     /^The outcome of these transactions is not known/,
-    /x:5 is undecided, and will be rolled back/,
+    /x:5 is undecided in the store, and may have been committed/,
     /x:6 is missing\.$/,
     /x:7 was confirmed both/,
     /may have branches that nobody will call/,
@@ -56,6 +56,13 @@ test('unknown outcomes and branches come first, and the next step keeps the serv
   for (const [i, pattern] of expected.entries()) t.regex(describeLoss(loss)[i]!, pattern)
   t.regex(nextStep(loss), /keep them out/)
   t.notRegex(nextStep(loss), /restart/i)
+})
+
+test('an undecided transaction may have lost branches, also if the reports cover all lost records', (t) => {
+  const transactions = [verdict('x:5', 'unknown', 'outcome')]
+  t.regex(describeLoss({ ...SETTLED, transactions }).join(), /Search your services/)
+  t.regex(describeLoss({ ...SETTLED, lostRecords: [], isOpenEnded: true }).join(), /Search your services/)
+  t.notRegex(describeLoss({ ...SETTLED, lostRecords: [], transactions }).join(), /Search your services/)
 })
 
 test('the JSON has every transaction, and says if there is no loss', (t) => {

@@ -1,7 +1,7 @@
 // Runs accept-loss, often with a kill in the middle, and judges its plan and the servers afterwards:
 // 1. A decision that an intact record, the history or a report has is continued. Its caller hears it again, its known
 //    branches get it, and its rows are free after a commit, but locked during a rollback.
-// 2. Every other transaction that has left a trace is listed as unknown. If one has left none, a person is called.
+// 2. If any record is lost, every other transaction with a trace is listed as unknown. One without calls a person.
 // 3. A transaction that is said to need nothing is finished in all its branches.
 import { inflateSync } from 'node:zlib'
 import { acceptLoss } from '../../../tc-core/backup/loss/accept-loss.ts'
@@ -90,15 +90,19 @@ export class Recovery {
   #judgePlan(values: ReadonlyMap<string, Buffer>): void {
     const { loss, fragments } = this.#plan
     const effects: Effect[] = []
+    const isKept = (key: string, bytes: Buffer) =>
+      values.get(key)?.equals(bytes) || numberIn(key) <= fragments[Number(/:(\d+)}/.exec(key)![1])]!.has
     for (const [key, bytes] of this.#site.records) {
-      const index = numberIn(key)
-      if (!values.get(key)?.equals(bytes) && index > fragments[Number(/:(\d+)}/.exec(key)![1])]!.has) continue
-      for (const r = new Reader(decodeRecord(bytes, index, key).payload); r.left > 0; ) effects.push(readEffect(r))
+      if (!isKept(key, bytes)) continue
+      for (const r = new Reader(decodeRecord(bytes, numberIn(key), key).payload); r.left > 0; )
+        effects.push(readEffect(r))
     }
     const history = [...values].flatMap(([key, bytes]) => (key.includes(':h:') ? linesOf(bytes) : [])).join()
     const reported = [...values]
       .flatMap(([key, note]) => (key.endsWith(':halt') ? reportsOf(note) : []))
       .flatMap(({ fragments }) => fragments.flatMap(unpackTransactions))
+
+    const isWhole = [...this.#site.records].every(([key, bytes]) => isKept(key, bytes))
 
     for (const order of this.#orders.all) {
       const { xid, decision } = order
@@ -114,7 +118,8 @@ export class Recovery {
       // A home's record of a release is a trace in another fragment only.
       const hasTrace = own.some(({ type }) => type !== 6) || told.length > 0 || verdict !== undefined
       if (!hasTrace && !hasDecision && !needsPerson(loss)) throw new Breach(`${xid} is lost, and no person is called`)
-      if (hasTrace && !hasDecision && verdict?.needs !== 'outcome') throw new Breach(`${xid} is not listed as unknown`)
+      if (hasTrace && !hasDecision && !isWhole && verdict?.needs !== 'outcome')
+        throw new Breach(`${xid} is not listed as unknown`)
       if (hasDecision && verdict?.needs === 'outcome') throw new Breach(`the decision of ${xid} is overlooked`)
       order.isExcused = !hasDecision
       const branches = new Set(own.flatMap((effect: any) => (effect.type === BRANCH_ADDED ? effect.branchId : [])))

@@ -3,6 +3,7 @@
 import test from 'ava'
 import { needsPerson, type Plan } from '../../../../tc-core/backup/loss/plan.ts'
 import { CHECKPOINT_FORMAT } from '../../../../tc-core/cluster/metadata/checkpoint.ts'
+import { NodeJoined } from '../../../../tc-core/cluster/metadata/cluster-state.ts'
 import { HALT_MS, MAX_REPORTS } from '../../../../tc-core/cluster/metadata/halt.ts'
 import { Keys } from '../../../../tc-core/replication/keys.ts'
 import { decodeRecord, encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
@@ -231,4 +232,24 @@ test('a history that cannot be read is no reason to go on without its decisions'
   const get = (key: string) => (key.includes(':h:') ? Promise.reject(new Error('stopped')) : lane.get(key))
   const first = { ...store.storage, lane: () => Object.assign(store.storage.lane('0'), { get }) }
   await t.throwsAsync(store.accept({ first }), { message: 'stopped' })
+})
+
+test('the reports tell the whole loss only if every member has made one, and no repair waits for another', async (t) => {
+  const isOpenEnded = async (nodes: string[], call?: object) => {
+    const store = new WrittenStore().write([[]])
+    const joined = (name: string) => ({ type: NodeJoined.code, name, link: '', http: '' }) as const
+    putRecord(store.values, 'test', 2, [joined('a'), joined('b')])
+    for (const node of nodes) await store.report(1, [], { node })
+    if (call) store.values.set(META.rollCall, Buffer.from(JSON.stringify(call)))
+    return (await store.accept())!.loss.isOpenEnded
+  }
+  t.false(await isOpenEnded(['a', 'b']))
+  t.true(await isOpenEnded(['a']))
+  t.true(await isOpenEnded(['a', 'b'], { id: '1:1', round: 1, names: ['gone'], age: 5, at: 1 }))
+})
+
+test('damage to the logs of the cluster alone casts no doubt on open transactions', async (t) => {
+  const store = new WrittenStore().write([begin(A)])
+  store.values.set(GROUPS.entry(1), DAMAGED)
+  t.deepEqual((await store.accept())!.loss.transactions, [])
 })

@@ -215,12 +215,15 @@ test('evidence counts only if a second look finds the same', (t) => {
 
 test('a refusal names the way out, and accepting the loss deletes only a log that is not the own one', (t) => {
   const { db, write, checkpoint, file, wal } = open(t)
+  const oldFile = file()
   stamp(db)
   const old = wal()
   stamp(db)
   checkpoint()
   write(10)
+  stamp(db)
   const cases = [
+    { path: pathWith(t, oldFile, wal()), advice: /Keep that log, which is the newer file/, keepsLog: false },
     { path: pathWith(t, undefined, wal()), advice: /empty the folder/, keepsLog: false },
     { path: pathWith(t, file(), old), advice: /cleanly stopped server, delete seata.db-wal/, keepsLog: false },
     {
