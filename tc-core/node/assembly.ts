@@ -1,4 +1,4 @@
-// What a node of a cluster is made from: its options, and the parts that cluster-node.ts builds.
+// What a node of a cluster is made from: its options, and the parts that cluster-node.ts lists.
 import type { Runtime } from '../base/runtime.ts'
 import type { Secret } from '../base/secrets.ts'
 import type { Automation } from '../cluster/automation/automation.ts'
