@@ -103,6 +103,17 @@ test('a table that alone keeps its home busy is spread step by step, says why, a
   t.deepEqual(s.state.layout.tables, [])
 })
 
+test('many light tables leave a busy node together, and then stay where they are', (t) => {
+  const s = new Script(4)
+  const names = Array.from({ length: 64 }, (_, i) => `table${i}`)
+  s.rates = Object.fromEntries(names.map((name) => [name, 100]))
+  s.samples(100)
+  const held = [0, 1, 2, 3].map((home) => names.filter((name) => s.homesOf(name).includes(home)).length)
+  t.true(Math.max(...held) <= 26, `tables by fragment: ${held}`)
+  t.true(names.every((name) => s.homesOf(name).length === 1))
+  t.deepEqual(s.samples(70), [])
+})
+
 test('a table whose load comes in waves stays spread between them', (t) => {
   const s = new Script(4)
   const wave = () => [5_000, 100].flatMap((stock) => kinds(Object.assign(s, { rates: { stock } }).samples(25)))
