@@ -6,7 +6,7 @@ import type { ExecutionContext } from 'ava'
 import { parse, stringify } from 'yaml'
 import { assertCommits } from '../deploy/transaction.ts'
 import { blocksOf } from '../docs/markdown.ts'
-import { longTest } from '../support/long-test.ts'
+import { longTest, longUnless } from '../support/long-test.ts'
 import { EXAMPLES, Project } from './compose.ts'
 import { ENGINE, folderWith, IMAGE } from './engine.ts'
 
@@ -104,8 +104,10 @@ function open(t: ExecutionContext, { seata, files, needs = {} }: Deployment): Pr
   return Project.open(t, join(folder, 'compose.yaml'))
 }
 
+const MAIN = 'db mode from application.yml, on other ports'
+
 for (const [name, deployment] of Object.entries(DEPLOYMENTS))
-  longTest(`${name}: it serves, and the app that waits for it starts`, async (t) => {
+  longUnless(name === MAIN)(`${name}: it serves, and the app that waits for it starts`, async (t) => {
     const project = await open(t, deployment)
     await project.up()
     const seata = await project.container('seata')

@@ -38,7 +38,7 @@ podman build --layers=false --pull=never --format docker --network host -v "$(np
   -f examples/compose/Dockerfile -t "$TEST_IMAGE" . > "$work/build.log" 2>&1 || { cat "$work/build.log"; exit 1; }
 
 # The rest is for Compose. Podman 4.3 has removed the image of etcd, as if it were a stage of the build.
-bash test/containers/stand-ins.sh "$work" etcd ${LONG_TESTS:+mariadb}
+bash test/containers/stand-ins.sh "$work" etcd mariadb
 podman system service --time 0 "$DOCKER_HOST" 2> /dev/null &
 # Podman leaves the timers of health checks to systemd. Compose only waits for the first success.
 while sleep 2; do

@@ -1,5 +1,6 @@
 // Follows the guide of docs/guides/operate/security.md, literally: afterwards a stranger is refused at every port, each role can do what it should, and Seata's own Java
 // client works with its access key.
+
 import { execFile } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
@@ -7,11 +8,11 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { connect as connectSecurely } from 'node:tls'
-import type { ExecutionContext } from 'ava'
+import test, { type ExecutionContext } from 'ava'
 import { blocksOf, commandsOf } from '../docs/markdown.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { longTest } from '../support/long-test.ts'
+import { eventually } from '../support/eventually.ts'
 import { ServerProcess } from '../support/processes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -143,9 +144,9 @@ async function rolesDoWhatTheyShould(t: ExecutionContext, guide: Guide, token: s
   }
 }
 
-longTest('a cluster that was locked down as the guide says', async (t) => {
+test('a cluster that was locked down as the guide says', async (t) => {
   const { guide, token } = await follow(t)
-  t.is(await statusOf(guide, 'https://10.0.0.21:7091/health'), 200)
+  await eventually(async () => (await statusOf(guide, 'https://10.0.0.21:7091/health')) === 200, 'a ready gateway')
   await refusesStrangers(t, guide)
   await rolesDoWhatTheyShould(t, guide, token)
 

@@ -89,11 +89,11 @@ async function concurrentRequests(t: ExecutionContext, database: AtDatabase, nam
   )
 }
 
-for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
+for (const name of IS_LONG ? Object.keys(ORMS) : ['Prisma']) {
   atTest(
     `${name}: of ${REQUESTS} requests over 2 connections, each row is in its own transaction or in none`,
     (t, database) => concurrentRequests(t, database, name),
-    name === 'Prisma' || !IS_LONG ? 'postgres' : undefined
+    name === 'Prisma' ? 'postgres' : undefined
   )
 }
 
