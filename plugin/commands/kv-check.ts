@@ -52,7 +52,8 @@ export async function kvCheck(
 ): Promise<boolean> {
   const { url: shown, profile, prefixes } = await new KvCheck(open).about()
   out(`Checks the store ${shown}`)
-  const unsafe = await new KvCheck(open).unsafeSettings()
+  const { unsafe, unknown } = await new KvCheck(open).settings()
+  const missing = new Set<string>()
   let kept = 0
   let failed = 0
   let undecided = 0
@@ -60,7 +61,8 @@ export async function kvCheck(
   for (const [shard, prefix] of prefixes) {
     if (prefixes.size > 1) out(`The shard at ${shard}:`)
     const check = new KvCheck(open, prefix)
-    for await (const { name, why, ms, error, isUndecided } of check.conformance()) {
+    for await (const { name, why, ms, error, isUndecided, missingCommand } of check.conformance()) {
+      if (missingCommand) missing.add(missingCommand)
       if (error === null) kept++
       else if (isUndecided) undecided++
       else failed++
@@ -77,9 +79,12 @@ export async function kvCheck(
   const words = [profile.linearizableReads ? LINEARIZABLE : STALE, shown.startsWith('memory:') ? MEMORY : BEYOND]
   for (const line of words.join('\n').split('\n')) out(line)
   if (!isClean) out('The keys of this check, {kv-check:…}, could not be deleted: delete them by hand.')
+  for (const member of unknown) out(`Could not read the settings of the member ${member}`)
   for (const setting of unsafe) out(`UNSAFE  ${setting}`)
   const all = kept + failed + undecided
-  if (failed > 0)
+  if (missing.size > 0)
+    out(`NOT USABLE: the store lacks or does not allow ${[...missing].join(', ')}, which the coordinator needs.`)
+  else if (failed > 0)
     out(`NOT SAFE: ${failed} of ${all} promises are broken. Do not use this store until that is repaired.`)
   else if (unsafe.length > 0) out('NOT SAFE: with these settings, the store can lose confirmed writes (store-unsafe).')
   else if (undecided > 0)

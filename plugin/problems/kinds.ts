@@ -345,7 +345,7 @@ const KINDS = {
     title: (subjects) => `${stores(subjects)} can lose confirmed data`,
     detail: ({ member, reason }) => `member ${member}: ${reason}`,
     advice:
-      'Transactions and locks can be forgotten without a trace. Change the setting, also in the configuration file. That does not bring back what the store has already lost or evicted.'
+      'Transactions and locks can be forgotten without a trace. Change the setting so that it also holds after a restart. That does not bring back what the store has already lost or evicted.'
   },
   'store-login': {
     ...WARNING,

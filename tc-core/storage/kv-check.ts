@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { systemRuntime } from '../base/runtime.ts'
 import { withDeadline } from '../base/timing.ts'
-import { type Lane, type Storage, StorageError } from './common/port.ts'
+import { CommandMissing, type Lane, type Storage, StorageError } from './common/port.ts'
 import { CHECKS, isOutage, isWrongReply } from './conformance.ts'
 import { openStorage } from './open.ts'
 
@@ -15,6 +15,8 @@ export interface CheckResult {
   readonly error: string | null
   /** The store failed or was too slow, so the error says nothing about the promise. */
   readonly isUndecided: boolean
+  /** The command without which the store could not be checked. */
+  readonly missingCommand: string | null
 }
 
 export interface Rate {
@@ -76,11 +78,18 @@ export class KvCheck {
     return { url: storage.url, profile: storage.profile, prefixes: prefixesOf(storage) }
   }
 
-  /** The settings that can lose confirmed writes, which a running server reports as the problem `store-unsafe`. */
-  unsafeSettings(): Promise<string[]> {
+  /**
+   * The settings that can lose confirmed writes, which a running server reports as the problem `store-unsafe`, and the
+   * members whose settings are unknown, because they do not answer.
+   */
+  settings(): Promise<{ readonly unsafe: string[]; readonly unknown: string[] }> {
     return this.#withStorage(async (storage) => {
       const members = (await storage.members?.())?.flat() ?? []
-      return members.flatMap(({ name, unsafe = [] }) => unsafe.map((reason) => `${name}: ${reason}`))
+      const silent = members.filter(({ role, trouble }) => role === 'unknown' && trouble !== null)
+      return {
+        unsafe: members.flatMap(({ name, unsafe = [] }) => unsafe.map((reason) => `${name}: ${reason}`)),
+        unknown: silent.map(({ name, trouble }) => `${name}: ${trouble}`)
+      }
     })
   }
 
@@ -144,15 +153,16 @@ export class KvCheck {
   }
 }
 
-async function failureOf(check: Promise<void>): Promise<Pick<CheckResult, 'error' | 'isUndecided'>> {
+async function failureOf(check: Promise<void>): Promise<Pick<CheckResult, 'error' | 'isUndecided' | 'missingCommand'>> {
   try {
     await withDeadline(systemRuntime, CHECK_MS, check, () => {
       throw new StorageError(`the check did not end within ${CHECK_MS / 1000} s`)
     })
-    return { error: null, isUndecided: false }
+    return { error: null, isUndecided: false, missingCommand: null }
   } catch (error) {
     const failed = error instanceof StorageError ? 'the store failed: ' : ''
     const prefix = isWrongReply(error) ? 'replies seem to come out of order: ' : failed
-    return { error: prefix + (error as Error).message, isUndecided: isOutage(error) }
+    const missingCommand = error instanceof CommandMissing ? error.command : null
+    return { error: prefix + (error as Error).message, isUndecided: isOutage(error), missingCommand }
   }
 }

@@ -156,13 +156,15 @@ export abstract class StorageWrapper implements Storage {
   }
 }
 
+export type StorageErrorOptions = ErrorOptions & { readonly kind?: StoreFailureKind | undefined }
+
 /** A call failed. Whether a rejected write took effect is unknown, whatever the cause; {@link ValueTooLarge} is the exception. */
 export class StorageError extends Error {
   override readonly name: string = 'StorageError'
   readonly kind: StoreFailureKind
 
   /** Without a kind, it has that of its cause. */
-  constructor(message?: string, options: ErrorOptions & { readonly kind?: StoreFailureKind | undefined } = {}) {
+  constructor(message?: string, options: StorageErrorOptions = {}) {
     super(message, options)
     this.kind = options.kind ?? kindOfError(options.cause) ?? 'unreachable'
   }
@@ -192,6 +194,17 @@ export class ValueTooLarge extends StorageError {
 /** The value that a write builds on is missing or different. As with other errors, the write may have taken effect. */
 export class ValueMissing extends StorageError {
   override readonly name = 'ValueMissing'
+}
+
+/** The store lacks a command, or does not allow it. Only another product or other permissions can help. */
+export class CommandMissing extends StorageError {
+  override readonly name = 'CommandMissing'
+  readonly command: string
+
+  constructor(command: string, message: string, options?: StorageErrorOptions) {
+    super(message, options)
+    this.command = command
+  }
 }
 
 /** No server answers, or the store has no leader. As the cause of SEATA_STORE_OPEN_FAILED, it means that waiting may help. */

@@ -6,7 +6,14 @@
 
 import type { StoreFailure } from '../../base/store-failure.ts'
 import { backoff } from '../../base/timing.ts'
-import { failureOf, kindOfError, StorageError, ValueTooLarge } from '../common/port.ts'
+import {
+  CommandMissing,
+  failureOf,
+  kindOfError,
+  StorageError,
+  type StorageErrorOptions,
+  ValueTooLarge
+} from '../common/port.ts'
 import { type Connection, NodeError, type Reply } from './connection.ts'
 import type { Leader } from './leader.ts'
 import { interpretError, isUnknownCommand, Redirect } from './replies.ts'
@@ -26,6 +33,8 @@ interface Call {
   ended: boolean
   /** Why it was last refused. */
   refusal?: StoreFailure
+  /** The command that the store lacks, if that was the reason. */
+  missing?: string | undefined
 }
 
 export class Channel {
@@ -153,18 +162,28 @@ export class Channel {
     this.#inFlight.shift()
     const verdict = error instanceof NodeError ? interpretError(error.message, node) : null
     if (verdict?.done === 'no') this.#isOutdated = true
-    if (this.#hasMget !== false && isMget(call) && isUnknownCommand(error.message)) this.#hasMget = false
-    else if (verdict?.done === 'no' && verdict.leader) this.#leader.redirect(node, verdict.leader, error.message)
-    else this.#leader.tryNext(node, error.message, kindOfError(error))
-    call.refusal = failureOf(error)
-    if (call.read || verdict?.done === 'no') this.#refused.push(call)
+    const isMissing = error instanceof NodeError && isUnknownCommand(error.message)
+    if (isMissing && this.#hasMget !== false && isMget(call)) this.#hasMget = false
     else {
-      const Kind = verdict?.done === 'never' ? ValueTooLarge : StorageError
-      call.end(new Kind(`${node}: ${error.message}`, { cause: error }))
+      this.#leave(node, error)
+      call.missing = isMissing ? (isMget(call) ? 'GET' : String(call.args[0])) : undefined
     }
+    call.refusal = failureOf(error)
+    const message = `${node}: ${error.message}`
+    if (call.read || verdict?.done === 'no') this.#refused.push(call)
+    else if (verdict?.done === 'never') call.end(new ValueTooLarge(message, { cause: error }))
+    else call.end(errorOf(call, message, { cause: error }))
     if (this.#inFlight.length > 0) return
     this.#queue = [...this.#refused.splice(0).filter(({ ended }) => !ended), ...this.#queue]
     this.#pause()
+  }
+
+  /** Turns to the leader that the node has named in this error or its cause, or else to the next node. */
+  #leave(node: string, error: Error): void {
+    const reply = error instanceof NodeError ? error : error.cause
+    const verdict = reply instanceof NodeError ? interpretError(reply.message, node) : null
+    if (verdict?.done === 'no' && verdict.leader) this.#leader.redirect(node, verdict.leader, error.message)
+    else this.#leader.tryNext(node, error.message, kindOfError(error))
   }
 
   /** Connects to the current leader. */
@@ -177,7 +196,7 @@ export class Channel {
     try {
       this.#connection = await this.#connect(node)
     } catch (error) {
-      this.#leader.tryNext(node, (error as Error).message, kindOfError(error))
+      this.#leave(node, error as Error)
       return this.#pause()
     }
     this.#suspended = false
@@ -202,7 +221,7 @@ export class Channel {
     // Reads that succeed clear the last failure, while a read-only server keeps refusing this call.
     const failure = this.#leader.lastFailure ?? call.refusal
     const last = failure?.message ?? `${this.#leader.node} has not answered yet`
-    call.end(new StorageError(`not done within ${this.#tuning.operationMs} ms; ${last}`, { kind: failure?.kind }))
+    call.end(errorOf(call, `not done within ${this.#tuning.operationMs} ms; ${last}`, { kind: failure?.kind }))
   }
 
   /** Accepts no more calls, and resolves when the remaining ones have ended, which takes a limited time. */
@@ -219,6 +238,10 @@ export class Channel {
 }
 
 const isMget = (call: Call | undefined): boolean => call?.args[0] === 'MGET'
+
+function errorOf({ missing }: Call, message: string, options: StorageErrorOptions): StorageError {
+  return missing ? new CommandMissing(missing, message, options) : new StorageError(message, options)
+}
 
 function refuse(why: string): Promise<never> {
   return Promise.reject(new StorageError(why))

@@ -76,7 +76,7 @@ export function bytesIn(command: string, reply: Reply): Buffer | null {
   return reply
 }
 
-function unexpectedReply(command: string, reply: Reply): StorageError {
+export function unexpectedReply(command: string, reply: Reply): StorageError {
   return new StorageError(`the answer to ${command} cannot be understood: ${String(reply).slice(0, 100)}`, {
     kind: 'replies'
   })

@@ -2,7 +2,8 @@
 import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts'
 
 export class Leader {
-  readonly #nodes: readonly string[]
+  readonly #given: readonly string[]
+  #nodes: readonly string[]
   readonly #follow: boolean
   #index: number
   /** The node to use. */
@@ -12,10 +13,16 @@ export class Leader {
 
   /** @param follow false: ignore a node that this one names. Reads count as linearizable only because this node is the only copy. */
   constructor(nodes: readonly string[], node: string, follow: boolean) {
+    this.#given = nodes
     this.#nodes = nodes
     this.#follow = follow
     this.#index = nodes.indexOf(node)
     this.node = node
+  }
+
+  /** Nodes that the store has named. They are tried after the given ones. */
+  setFurtherNodes(nodes: readonly string[]): void {
+    this.#nodes = [...new Set([...this.#given, ...nodes])]
   }
 
   /** Node `from` says that `to` leads. Ignored if `from` is no longer in use: of two contradicting views, the older one would win just as often. */

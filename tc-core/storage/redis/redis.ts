@@ -2,7 +2,8 @@
 // for a plain Redis that flushes every write. A Redis Cluster may have several shards; elsewhere one node leads for all keys.
 //
 // It uses SETNX, SET, GET, DEL, PING and AUTH in RESP 2, and MGET and CLUSTER SLOTS if the store has them. A Redis
-// Cluster also gets CLUSTER MYID and ASKING, and INFO tells the memory of a node that has it.
+// Cluster also gets CLUSTER MYID and ASKING, and INFO tells the memory of a node that has it. QuarkDB has other
+// commands and rules, which are in quarkdb.ts.
 //
 // Reads count as linearizable in two cases. Either the user says so with ?reads=linearizable, which is right for RedisRaft with quorum reads,
 // MemoryDB and ElastiCache. Or there is only one copy: the URL has one node, and that node has no CLUSTER SLOTS. (A user without permission for that
@@ -24,6 +25,8 @@ import { Channel } from './channel.ts'
 import { Connection, CredentialsRefused, NodeError } from './connection.ts'
 import { RedisLane } from './lane.ts'
 import { Leader } from './leader.ts'
+import { isQuarkDb, openQuarkDb } from './quarkdb.ts'
+import { isUnknownCommand } from './replies.ts'
 import { ShardedLane } from './sharded-lane.ts'
 import { Shards } from './shards.ts'
 import { rangesIn, SLOTS, type SlotRange } from './slots.ts'
@@ -38,8 +41,9 @@ import { parseRedisUrl, type RedisAddress, splitNode } from './url.ts'
 export async function openRedis(url: string, given?: RedisTuning, signal?: AbortSignal): Promise<Storage> {
   const address = parseRedisUrl(url)
   const tuning = given ?? (address.tls ? TLS_TUNING : REDIS_TUNING)
-  const { first, ranges, isCluster } = await findLeader(address, tuning, signal)
-  if (isCluster) return sharded(address, ranges!, tuning)
+  const { first, ranges, kind } = await findLeader(address, tuning, signal)
+  if (kind === 'quarkdb') return openQuarkDb(address, first, tuning)
+  if (kind === 'cluster') return sharded(address, ranges!, tuning)
   const single = address.nodes.length === 1 && ranges === null && address.reads === null
   const leader = new Leader(address.nodes, ranges?.[0]?.nodes[0] ?? first, !single)
   const connect = (node: string) => Connection.open(node, address, tuning)
@@ -85,8 +89,8 @@ interface Found {
   readonly first: string
   /** Null if the node does not support CLUSTER SLOTS. */
   readonly ranges: readonly SlotRange[] | null
-  /** It has several shards, or may get more at any time. */
-  readonly isCluster: boolean
+  /** A `cluster` has several shards, or may get more at any time. */
+  readonly kind: 'unsharded' | 'cluster' | 'quarkdb'
 }
 
 /** A simple hash that gives consecutive numbers, such as fragment numbers, consecutive results. */
@@ -122,16 +126,18 @@ async function probeNode(node: string, address: RedisAddress, tuning: RedisTunin
   try {
     await connection.ping()
     const slots = await connection.send(['CLUSTER', 'SLOTS']).catch((error) => {
-      if (error instanceof NodeError) return MAY_HAVE_COPIES.test(error.message) ? REFUSED : null
-      throw error
+      if (!(error instanceof NodeError)) throw error
+      if (MAY_HAVE_COPIES.test(error.message)) return REFUSED
+      return isUnknownCommand(error.message) ? UNKNOWN : null
     })
-    const ranges = slots === null ? null : rangesIn(slots, node)
+    if (slots === UNKNOWN && (await isQuarkDb(connection))) return { first: node, ranges: null, kind: 'quarkdb' }
+    const ranges = slots === null || slots === UNKNOWN ? null : rangesIn(slots, node)
     const shards = new Set(ranges?.map(({ nodes }) => nodes[0])).size
     const isCluster = shards > 1 || (ranges !== null && (await isClusterNode(connection)))
-    if (!isCluster || shards > 0) return { first: node, ranges, isCluster }
+    if (!isCluster || shards > 0) return { first: node, ranges, kind: isCluster ? 'cluster' : 'unsharded' }
     if (slots !== REFUSED) throw new Error('the Redis Cluster is not formed yet: no node has slots')
     // Redirects tell where the slots are.
-    return { first: node, ranges: [{ first: 0, last: SLOTS - 1, nodes: [node] }], isCluster }
+    return { first: node, ranges: [{ first: 0, last: SLOTS - 1, nodes: [node] }], kind: 'cluster' }
   } finally {
     connection.drop('closed')
   }
@@ -144,6 +150,7 @@ async function isClusterNode(connection: Connection): Promise<boolean> {
 }
 
 const REFUSED = Symbol('refused')
+const UNKNOWN = Symbol('unknown command')
 
 /** Errors that do not tell whether there are other copies. */
 const MAY_HAVE_COPIES = /^(?:NOPERM|LOADING|CLUSTERDOWN|NOCLUSTER)|permission/i

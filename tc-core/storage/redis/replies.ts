@@ -10,6 +10,7 @@
 // | CLUSTERDOWN with "leadership lost" or "shutdown" in it | uhaha | unknown |
 // | … not leader, not the leader, not cluster leader | Kiwi, uhaha, SugarDB, ZanRedisDB | not executed |
 // | Protocol error: invalid bulk length | Redis: the value is above its proto-max-bulk-len | not executed, and never will be |
+// | MOVED 0 h:p, ERR unavailable | QuarkDB | unknown: see quarkdb.ts, which never passes them on as they are |
 // | TIMEOUT, and everything else | all | unknown |
 //
 // A write that was not executed is sent to the next node. This is safe even if uhaha's MOVED hides one that was executed: an entry of the old leader

@@ -1,37 +1,29 @@
-// Asks every node of a Redis-compatible store whether it lives, how much memory it uses, and whether it is safe. The protocol has no common way to ask for the lag.
+// Asks every node of a Redis-compatible store whether it lives, how much memory it uses, and whether it is safe.
+// The protocol has no common way to ask for the lag.
 
 import type { StoreMember } from '../common/port.ts'
-import { type Connection, CredentialsRefused } from './connection.ts'
+import type { Connection } from './connection.ts'
+import { type Session, SurveyConnections, silentMember } from './survey-connections.ts'
 import { unsafeSettings } from './unsafe.ts'
 import type { RedisAddress } from './url.ts'
 
-/** Only a new connection shows that the password has changed, or that a name leads to another server. */
-export const ROUNDS_PER_CONNECTION = 5
-const SILENT = { role: 'unknown', lag: null, usedBytes: null, quotaBytes: null } as const
-
 export class RedisSurvey {
-  readonly #connect: (node: string) => Promise<Connection>
-  readonly #connections = new Map<string, Connection>()
+  readonly #connections: SurveyConnections
   readonly #address: RedisAddress
-  /** Each refusal would add to the server's log of denied commands. */
-  readonly #withoutConfig = new WeakSet<Connection>()
-  /** Why the login that should have replaced a connection was refused. */
-  readonly #refusals = new WeakMap<Connection, string>()
+  /** Each refusal of CONFIG would add to the server's log of denied commands. */
+  readonly #withoutConfig = new WeakSet<Session>()
   readonly #isCluster: boolean
-  #rounds = 0
-  #isClosed = false
 
   /** @param isCluster INFO does not tell, because RedisRaft reports `cluster_enabled:1` too */
   constructor(connect: (node: string) => Promise<Connection>, address: RedisAddress, isCluster: boolean) {
     this.#isCluster = isCluster
     this.#address = address
-    this.#connect = connect
+    this.#connections = new SurveyConnections(connect)
   }
 
   /** @param shards the nodes of each shard */
   members(shards: readonly (readonly string[])[], leads: (node: string) => boolean): Promise<StoreMember[][]> {
-    this.#rounds++
-    for (const node of this.#connections.keys()) if (!shards.flat().includes(node)) this.#drop(node)
+    this.#connections.beginRound(shards.flat())
     return Promise.all(
       shards.map(async (nodes) => {
         const members = (await Promise.all(nodes.map((node) => this.#ask(node, leads(node))))).flat()
@@ -43,16 +35,15 @@ export class RedisSurvey {
 
   /** The node, and the failed replicas of a leader. */
   async #ask(node: string, leads: boolean): Promise<StoreMember[]> {
-    const about = { name: node, address: node, lag: null }
     try {
-      const connection = await this.#connectionTo(node)
+      const session = await this.#connections.sessionWith(node)
+      const { connection, refusedLogin } = session
       const info = String(await connection.sendOptional(['INFO']))
       const bytes = (field: string) => Number(new RegExp(`^${field}:(\\d+)`, 'm').exec(info)?.[1]) || null
-      const config = /^aof_enabled:/m.test(info) ? await this.#configOf(connection) : null
-      const refusedLogin = this.#refusals.get(connection)
+      const config = /^aof_enabled:/m.test(info) ? await this.#configOf(session) : null
       const { validity } = connection
       const member: StoreMember = {
-        ...about,
+        ...silentMember(node),
         role: leads ? 'leader' : 'follower',
         trouble: null,
         usedBytes: bytes('used_memory'),
@@ -66,47 +57,19 @@ export class RedisSurvey {
       const nodes = this.#isCluster && leads ? await connection.sendOptional(['CLUSTER', 'NODES']) : ''
       return [member, ...failedReplicasIn(String(nodes))]
     } catch (error) {
-      this.#drop(node)
-      const trouble = (error as Error).message
-      return [{ ...about, ...SILENT, trouble, ...(error instanceof CredentialsRefused && { refusedLogin: trouble }) }]
+      return [this.#connections.giveUp(node, error as Error)]
     }
   }
 
-  async #configOf(connection: Connection): Promise<unknown> {
-    if (this.#withoutConfig.has(connection)) return null
-    const config = await connection.sendOptional(['CONFIG', 'GET', '*appendfsync*'])
-    if (config === null) this.#withoutConfig.add(connection)
+  async #configOf(session: Session): Promise<unknown> {
+    if (this.#withoutConfig.has(session)) return null
+    const config = await session.connection.sendOptional(['CONFIG', 'GET', '*appendfsync*'])
+    if (config === null) this.#withoutConfig.add(session)
     return config
   }
 
-  async #connectionTo(node: string): Promise<Connection> {
-    const known = this.#connections.get(node)
-    if (known?.up && this.#rounds % ROUNDS_PER_CONNECTION !== 0) return known
-    let connection: Connection | undefined
-    try {
-      connection = await this.#connect(node)
-      await connection.ping()
-    } catch (error) {
-      connection?.drop('closed')
-      if (!known?.up) throw error
-      if (error instanceof CredentialsRefused) this.#refusals.set(known, error.message)
-      return known
-    }
-    if (known?.up && this.#withoutConfig.has(known)) this.#withoutConfig.add(connection)
-    this.#drop(node)
-    this.#connections.set(node, connection)
-    if (this.#isClosed) this.close()
-    return connection
-  }
-
-  #drop(node: string): void {
-    this.#connections.get(node)?.drop('closed')
-    this.#connections.delete(node)
-  }
-
   close(): void {
-    this.#isClosed = true
-    for (const node of this.#connections.keys()) this.#drop(node)
+    this.#connections.close()
   }
 }
 
@@ -125,6 +88,6 @@ function failedReplicasIn(nodes: string): StoreMember[] {
   return lines.flatMap(([, at = '', flags = '', leader]) => {
     const address = at.split('@')[0]!
     const hasFailed = leader === own && flags.split(',').includes('fail')
-    return hasFailed ? { ...SILENT, name: address, address, trouble: 'its cluster reports it as failed' } : []
+    return hasFailed ? { ...silentMember(address), trouble: 'its cluster reports it as failed' } : []
   })
 }

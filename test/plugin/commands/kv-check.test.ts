@@ -7,10 +7,12 @@ import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { CHECKS } from '../../../tc-core/storage/conformance.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
+import { openRedis } from '../../../tc-core/storage/redis/redis.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { longTest } from '../../support/long-test.ts'
 import { storeWith } from '../../support/profile.ts'
 import { slowTest } from '../../support/slow-test.ts'
+import { PATIENT, start } from '../../tc-core/storage/redis/harness.ts'
 
 const MEASURE_MS = 30
 
@@ -175,3 +177,20 @@ test('a reply of the wrong kind breaks a promise, and is no reason to try again'
   )
   t.regex(text, /^FAILED .*out of order.*^NOT SAFE/ms)
 })
+
+for (const [command, line] of [
+  ['SETNX', "-ERR unknown command 'SETNX'"],
+  ['DEL', "-NOPERM User u has no permissions to run the 'del' command"]
+])
+  slowTest(`a store without ${command} is not usable, and that is no reason to try again`, async (t) => {
+    const store = await start(t)
+    store.fault = ({ name }) => (name === command ? { line: line! } : null)
+    const url = `redis://${store.hosts}`
+    const { good, text } = await checked(url, () => openRedis(url, PATIENT))
+    t.false(good)
+    t.regex(
+      text,
+      new RegExp(`\nNOT USABLE: the store lacks or does not allow ${command}, which the coordinator needs.$`)
+    )
+    t.notRegex(text, /try again/i)
+  })

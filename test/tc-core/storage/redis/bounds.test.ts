@@ -93,6 +93,7 @@ test('only commands that all such stores support are sent, in RESP 2', async (t)
     'GET',
     'MGET',
     'PING',
+    'QUARKDB-VERSION',
     'SET',
     'SETNX'
   ])

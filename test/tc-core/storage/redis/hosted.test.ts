@@ -7,7 +7,7 @@ import { findProblems } from '../../../../plugin/problems/rules.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { MemberWatch } from '../../../../tc-core/cluster/stores/member-watch.ts'
 import type { Storage } from '../../../../tc-core/storage/common/port.ts'
-import { ROUNDS_PER_CONNECTION } from '../../../../tc-core/storage/redis/survey.ts'
+import { ROUNDS_PER_CONNECTION } from '../../../../tc-core/storage/redis/survey-connections.ts'
 import { bytes, open, start } from './harness.ts'
 
 const READONLY = "-READONLY You can't write against a read only replica."

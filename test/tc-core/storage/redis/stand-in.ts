@@ -32,6 +32,12 @@ export interface StandInOptions {
   readonly tls?: { readonly key: string; readonly cert: string }
 }
 
+/** What a node knows of one connection. */
+export interface Session {
+  trusted: boolean
+  close(): void
+}
+
 class NodeOf {
   readonly server: Server
   readonly sockets = new Set<Socket>()
@@ -58,18 +64,22 @@ export class StandIn {
   fault: (command: Seen) => Fault | null | undefined | Promise<Fault | null> = () => null
   #connections = 0
 
-  private constructor(options: StandInOptions) {
+  constructor(options: StandInOptions) {
     this.options = options
   }
 
-  static async start(options: StandInOptions = {}): Promise<StandIn> {
-    const cluster = new StandIn(options)
-    for (let i = 0; i < (options.nodes ?? 3); i++) {
-      const take = (socket: Socket) => cluster.#serve(i, socket)
-      cluster.nodes.push(new NodeOf(options.tls ? createTlsServer(options.tls, take) : createServer(take)))
-      await cluster.up(i)
+  static start(options: StandInOptions = {}): Promise<StandIn> {
+    return new StandIn(options).listen()
+  }
+
+  async listen(): Promise<this> {
+    const { nodes = 3, tls } = this.options
+    for (let i = 0; i < nodes; i++) {
+      const take = (socket: Socket) => this.#serve(i, socket.setNoDelay())
+      this.nodes.push(new NodeOf(tls ? createTlsServer(tls, take) : createServer(take)))
+      await this.up(i)
     }
-    return cluster
+    return this
   }
 
   name(node: number): string {
@@ -108,7 +118,7 @@ export class StandIn {
     sockets.add(socket)
     socket.on('close', () => sockets.delete(socket))
     socket.on('error', () => {})
-    const session = { trusted: this.options.password === undefined }
+    const session: Session = { trusted: this.options.password === undefined, close: () => socket.destroy() }
     let rest = Buffer.alloc(0)
     let turn: Promise<void> = Promise.resolve()
     socket.on('data', (chunk: Buffer) => {
@@ -121,7 +131,7 @@ export class StandIn {
           if (socket.destroyed) return
           this.seen.push(command)
           const fault = await this.fault(command)
-          const result = !fault || fault.apply ? this.#answer(command, session, fault?.apply === true) : ''
+          const result = !fault || fault.apply ? this.answer(command, session, fault?.apply === true) : ''
           const line = fault && 'line' in fault ? fault.line : result
           if (line !== null && line !== undefined && !socket.destroyed) {
             socket.write(Buffer.concat([Buffer.from(line), Buffer.from('\r\n')]))
@@ -132,7 +142,7 @@ export class StandIn {
     })
   }
 
-  #answer({ node, name, args }: Seen, session: { trusted: boolean }, whoeverLeads: boolean): string | Buffer {
+  protected answer({ node, name, args }: Seen, session: Session, whoeverLeads: boolean): string | Buffer {
     const { username, password, slots } = this.options
     const key = args[0]?.toString() ?? ''
     if (name === 'AUTH') {
@@ -166,13 +176,13 @@ export class StandIn {
   }
 }
 
-function bulk(value: Buffer | undefined): Buffer {
+export function bulk(value: Buffer | undefined): Buffer {
   if (!value) return Buffer.from('$-1')
   return Buffer.concat([Buffer.from(`$${value.length}\r\n`), value])
 }
 
 /** Combines lines into one, each without its line end. */
-function list(items: readonly (string | Buffer)[]): Buffer {
+export function list(items: readonly (string | Buffer)[]): Buffer {
   const lines = items.flatMap((item) => [Buffer.from('\r\n'), Buffer.from(item)])
   return Buffer.concat([Buffer.from(`*${items.length}`), ...lines])
 }

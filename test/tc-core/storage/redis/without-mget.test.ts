@@ -1,5 +1,6 @@
 // A store that lacks MGET, such as elastickv.
 import test from 'ava'
+import { eventually } from '../../../support/eventually.ts'
 import { bytes, laneTo, start } from './harness.ts'
 
 const UNSUPPORTED = "-ERR unsupported command 'MGET'"
@@ -45,4 +46,14 @@ test('a node that refuses GET too is left for the next one', async (t) => {
     return { line: "-NOPERM User u has no permissions to run the 'get' command" }
   }
   t.deepEqual(await lane.getMany(['a']), [bytes('1')])
+})
+
+test('if no node knows GET either, the error of a read names that command', async (t) => {
+  const cluster = await start(t)
+  cluster.fault = ({ name }) => (name.endsWith('GET') ? { line: `-ERR unknown command '${name}'` } : null)
+  const lane = await laneTo(t, cluster, { operationMs: 50 })
+  const read = () => lane.getMany(['a']).catch((error) => error.command)
+  // A busy machine may end a read before any node has answered.
+  await eventually(async () => (await read()) === 'GET', 'the name of the command')
+  t.is(cluster.count('MGET'), 1)
 })
