@@ -21,6 +21,8 @@ import { runs } from '../support/runs.ts'
 import { contradictionsIn, statesIn } from '../tc-core/backup/restored.ts'
 import { EtcdServers } from './etcd.ts'
 import { ManagedNodes } from './managed.ts'
+import { QuarkDbServers } from './quarkdb/servers.ts'
+import { withQuarkDb } from './quarkdb/with-quarkdb.ts'
 import { RedisServer } from './redis-server.ts'
 
 const OFTEN = ['--snapshot-records', String(runs(100, 300))]
@@ -142,6 +144,15 @@ longTest('open transactions, locks and the history move from SQLite to etcd, Red
   for (const [i, kv] of stores.slice(1).entries())
     await journey.move(['--kv', stores[i]!], ['--kv', kv], () => single(t, kv))
   await journey.backUp(['--kv', stores[3]!])
+  await journey.end()
+})
+
+withQuarkDb('one process moves from SQLite to QuarkDB, and back', async (t) => {
+  const folder = temporaryDirectory(t)
+  const stores = [`sqlite:${folder}/first`, (await QuarkDbServers.start(t)).url, `sqlite:${folder}/last`]
+  const journey = await new Journey(t, await single(t, stores[0]!)).begin()
+  for (const [i, kv] of stores.slice(1).entries())
+    await journey.move(['--kv', stores[i]!], ['--kv', kv], () => single(t, kv))
   await journey.end()
 })
 

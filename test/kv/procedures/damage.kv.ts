@@ -14,6 +14,7 @@ import { longUnless } from '../../support/long-test.ts'
 import { connect } from '../../support/processes.ts'
 import { SqlServer } from '../../support/sql-server.ts'
 import { EtcdServers } from '../etcd.ts'
+import { QUARKDB, QuarkDbServers } from '../quarkdb/servers.ts'
 import { buildRaftkv, RaftkvServers } from '../raftkv-servers.ts'
 import { RedisServer } from '../redis-server.ts'
 
@@ -25,6 +26,7 @@ const STORES: Record<string, (t: ExecutionContext) => Promise<string>> = {
   MariaDB: async (t) => (await SqlServer.start(t, 'MariaDB')).createDatabase(),
   PostgreSQL: async (t) => (await SqlServer.start(t, 'PostgreSQL')).createDatabase(),
   raftkv: async (t) => (await RaftkvServers.start(t, buildRaftkv(t))).url,
+  ...(QUARKDB && { QuarkDB: async (t) => (await QuarkDbServers.start(t)).url }),
   async etcd(t) {
     const etcd = await EtcdServers.start(1)
     t.teardown(() => etcd.stop())
@@ -62,7 +64,7 @@ async function damage(t: ExecutionContext, kv: string, peer: Peer): Promise<stri
 }
 
 for (const [name, create] of Object.entries(STORES))
-  longUnless(name === 'etcd')(
+  longUnless(name === 'etcd' || name === 'QuarkDB')(
     `${name}: a gap is refused, and a half-committed order goes on once that is accepted`,
     async (t) => {
       const kv = await create(t)
