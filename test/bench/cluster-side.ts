@@ -1,6 +1,8 @@
 // Our cluster as a side of the bench: nodes and one gateway as processes, over a store that is started for it and counted with it.
 import { EtcdServers } from '../kv/etcd.ts'
+import { QuarkDbServers } from '../kv/quarkdb/servers.ts'
 import { buildRaftkv, RaftkvServers } from '../kv/raftkv-servers.ts'
+import type { TestContext } from '../support/context.ts'
 import { type Server, type Side, startGateway, startNode } from './servers.ts'
 import { pausable } from './turns.ts'
 
@@ -17,24 +19,31 @@ const ETCD_FLAGS = [
   '--snapshot-count=2000'
 ]
 
-async function startRaftkv(cwd?: string) {
+/** Starts a store that is made for tests, which end it in their teardown. */
+async function outsideTests(start: (t: TestContext) => Promise<{ url: string; pids: number[] }>) {
   const ends: (() => unknown)[] = []
   const t = { teardown: (end: () => unknown) => void ends.unshift(end) }
   process.once('exit', () => ends.forEach((end) => void end()))
-  const { url, pids } = await RaftkvServers.start(t, buildRaftkv(t, cwd))
+  const { url, pids } = await start(t)
   const stop = async () => {
     for (const end of ends.splice(0)) await end()
   }
   return { url, pids, stop }
 }
 
+const STORES = {
+  etcd: () => EtcdServers.start(3, ETCD_FLAGS),
+  raftkv: (cwd?: string) => outsideTests((t) => RaftkvServers.start(t, buildRaftkv(t, cwd))),
+  QuarkDB: () => outsideTests((t) => QuarkDbServers.start(t, { policy: 'always' }))
+}
+
 /** @param cwd the checkout that it runs from; default: this one */
-export function ourCluster(store: 'etcd' | 'raftkv', cwd?: string): Side {
+export function ourCluster(store: keyof typeof STORES, cwd?: string): Side {
   return {
     name: 'cluster',
     what: `fastify-seata, three nodes and a gateway on three members of ${store}`,
     async start() {
-      const kv = await (store === 'etcd' ? EtcdServers.start(3, ETCD_FLAGS) : startRaftkv(cwd))
+      const kv = await STORES[store](cwd)
       const killStore = () => kv.pids.forEach(kill)
       process.once('exit', killStore)
       const started: Server[] = []

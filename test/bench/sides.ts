@@ -28,6 +28,8 @@ export const SIDES = {
   peers: () => oursOnMariaDb(DATA),
   cluster: () => ourCluster('etcd'),
   raftkv: () => ourCluster('raftkv'),
+  /** It needs the variable QUARKDB. */
+  quarkdb: () => ourCluster('QuarkDB'),
   released: () => ours(DATA, { cwd: checkout(RELEASED.at(-1)!), what: 'the last release' }),
   'released-cluster': () => ourCluster('etcd', checkout(RELEASED.at(-1)!)),
   'released-raftkv': () => ourCluster('raftkv', checkout(RELEASED.at(-1)!)),
