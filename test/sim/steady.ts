@@ -33,6 +33,8 @@ export interface SteadyOptions {
   readonly nodes?: number
   /** Each branch locks a row of its own in two tables. Default: branches are of TCC. */
   readonly locks?: boolean
+  /** Default: 0, which spreads the rows of a table as release 0.1 did. */
+  readonly lockParts?: 0 | 1
   /** Settings of the cluster. */
   readonly shared?: Partial<ClusterSettings>
   /** Default: the rules of production. */
@@ -64,7 +66,7 @@ export class Steady {
   constructor(
     seed: number,
     fragments: number,
-    { nodes = 3, locks = false, shared = {}, automation }: SteadyOptions = {}
+    { nodes = 3, locks = false, lockParts = 0, shared = {}, automation }: SteadyOptions = {}
   ) {
     this.#locks = locks
     const chance = (purpose: number) => random(seed * 16 + purpose)
@@ -75,7 +77,7 @@ export class Steady {
       nodes,
       gateways: 2,
       fragments,
-      lockParts: 0 as const,
+      lockParts,
       inflight: 1,
       snapshots: {},
       settings: {},

@@ -78,10 +78,15 @@ export class Site {
     }
   }
 
+  get #hasSettled(): boolean {
+    const { fragments } = this.status
+    return fragments.length >= (this.#setup.nodes ?? 1) && fragments.every(({ leader, nodes }) => leader === nodes[0])
+  }
+
   async #start(): Promise<void> {
     for (const [n, machine] of this.machines.entries()) this.#startNode(machine, `n${n}`)
     do await this.pass(5)
-    while (this.status.fragments.some(({ leader, nodes }) => leader !== nodes[0]))
+    while (!this.#hasSettled)
     for (const [n, machine] of this.#fronts.entries()) this.#startGateway(machine, n)
     await this.pass(1)
     this.shop = this.addApplication('shop')
@@ -97,7 +102,9 @@ export class Site {
   }
 
   #startNode(machine: Machine, name: string): void {
-    const { nodes, fragments = nodes ? 8 : 1, withoutAutomation, maxTransactions } = this.#setup
+    const { nodes, withoutAutomation, maxTransactions } = this.#setup
+    // A new cluster begins with one fragment, and its automation adds one for each further node.
+    const fragments = this.#setup.fragments ?? (withoutAutomation && nodes ? nodes : 1)
     const cpu = machine.meter('cpu')
     const cores = () => (machine.cores instanceof LimitedCore ? machine.cores.share : 1)
     const node = new ClusterNode({
