@@ -30,6 +30,10 @@ export class OwnAnswer {
     return this.#state.kind === 'success'
   }
 
+  get isNotModified(): boolean {
+    return this.#state.kind === 'success' && this.#state.status === 304
+  }
+
   refuse(cause: Error): void {
     this.#refusal ??= cause
   }

@@ -69,6 +69,11 @@ export class CallLog {
     return this.#calls.length + this.#waits.length === 0 && !this.lacksCalls && !this.hasSlowBegin
   }
 
+  /** A called service has reported a refusal, which one of its hooks has turned into a 304. */
+  get hasHiddenRefusal(): boolean {
+    return this.#calls.some(({ status, reason }) => status === 304 && reason !== '')
+  }
+
   /** Returns a function that ends the wait. The console has its own words for one that ends in a lock conflict. */
   awaitCoordinator(): (isConflict: boolean) => void {
     const wait = { origin: COORDINATOR, start: this.#clock.steady(), end: Infinity, work: '' }

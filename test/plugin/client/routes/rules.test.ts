@@ -205,6 +205,19 @@ test('commitIf also judges a body that a hook has removed, as the serializer wou
   t.deepEqual(await Promise.all([0, 1, 2, 3].map(fate)), ['committed', 'rolled back', 'committed', 'rolled back'])
 })
 
+for (const key of ['200', '2xx', 'default'])
+  test(`commitIf gets a removed body as the schema of its content type for ${key} makes it`, async (t) => {
+    const { app, work, fate } = await createService(t, server())
+    addNotModified(app)
+    const schema = { type: 'object', properties: { code: { type: 'number' } } }
+    const response = { [key]: { content: { 'application/json': { schema } } } }
+    app.post('/:code', { schema: { response }, config: { transaction: { commitIf } } }, ({ params }) =>
+      work().then(() => params)
+    )
+    for (const url of ['/0', '/1']) t.is((await app.inject({ ...CONDITIONAL, url })).statusCode, 304)
+    t.deepEqual(await Promise.all([0, 1].map(fate)), ['committed', 'rolled back'])
+  })
+
 test('a caller cannot hide a stream from commitIf', async (t) => {
   const { app, work, fate } = await createService(t, server())
   addNotModified(app)
@@ -228,18 +241,26 @@ for (const [status, code, transaction, expected, answered] of [
   })
 }
 
-for (const [title, options, expected] of [
-  ['passes on', {}, 'rolled back'],
-  ['makes up for', { onResponse: (_: unknown, reply: any) => reply.code(200).send('instead') }, 'committed']
+const forwardWith = (onResponse?: (reply: any, response: any) => void) => (_base: string, _request: any, reply: any) =>
+  reply.from('/', onResponse && { onResponse: (_: unknown, reply: any, response: any) => onResponse(reply, response) })
+const fetchWithTag = (base: string, { headers }: any) =>
+  fetch(base, { method: 'POST', headers: { 'if-none-match': headers['if-none-match'] } })
+
+for (const [title, status, handler, expected] of [
+  ['passes on the hidden refusal', 402, forwardWith(), 'rolled back'],
+  ['streams the hidden refusal', 402, forwardWith((reply, { stream }) => reply.send(stream)), 'rolled back'],
+  ['makes up for the hidden refusal', 402, forwardWith((reply) => reply.code(200).send('instead')), 'committed'],
+  ['fetches the hidden refusal', 402, fetchWithTag, 'rolled back'],
+  ['fetches the unmodified success', 200, fetchWithTag, 'committed']
 ] as const) {
-  test(`a route that ${title} the hidden refusal of its upstream is ${expected}`, async (t) => {
+  test(`a route that ${title} of its upstream is ${expected}`, async (t) => {
     const backend = await createService(t, server(), { trust: () => true })
     addNotModified(backend.app)
-    route(backend, (_, reply) => reply.code(402).send())
+    route(backend, (_, reply) => reply.code(status).send())
     const base = await backend.listen()
     const { app } = await createService(t, server(), { propagateTo: [base] })
     await app.register(from, { base })
-    app.post('/', TRANSACTIONAL, (_, reply) => reply.from('/', options))
+    app.post('/', TRANSACTIONAL, (request, reply) => handler(base, request, reply))
     await app.inject(CONDITIONAL)
     t.is(await backend.fate(), expected)
   })
