@@ -42,7 +42,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "Many transactions fail: {{ $labels.kind }}. Run fastify-seata status"
+          summary: "Many transactions fail or cannot finish: {{ $labels.kind }}. Run fastify-seata status"
 
       - alert: SeataLocksSplit
         expr: max by (namespace, job) (seata_open_problems{kind="split-locks"}) > 0

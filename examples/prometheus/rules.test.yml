@@ -261,4 +261,4 @@ tests:
         alertname: SeataCallersFailing
         exp_alerts:
           - exp_labels: { job: seata, kind: backlog, severity: critical }
-            exp_annotations: { summary: "Many transactions fail: backlog. Run fastify-seata status" }
+            exp_annotations: { summary: "Many transactions fail or cannot finish: backlog. Run fastify-seata status" }

@@ -15,6 +15,7 @@ import { type LockHomes, onlyHome } from '../link/lock-homes.ts'
 import { LockLayout } from '../link/lock-layout.ts'
 import type { NodeMetrics } from '../replica/common/metrics.ts'
 import type { ReplicaOptions, SnapshotPolicy } from '../replica/common/replica-options.ts'
+import type { Replica } from '../replica/replica.ts'
 import { DataLost } from '../replication/anchor.ts'
 import { WINDOW } from '../replication/context.ts'
 import { Journal } from '../replication/journal.ts'
@@ -69,7 +70,8 @@ type ReplicaParts = Pick<
   /** Default: the first store. */
   readonly store?: StoreAccess
   readonly isStoreDown?: Settings['isStoreDown']
-  readonly ledFragments: () => number
+  /** All replicas of the node. */
+  readonly replicas: () => readonly Replica[]
 }
 
 export class ReplicaFactory {
@@ -152,7 +154,7 @@ export class ReplicaFactory {
     nodes,
     store,
     isStoreDown,
-    ledFragments,
+    replicas,
     ...parts
   }: ReplicaParts): ReplicaOptions {
     const { settings, snapshots, audit, tracing, metrics, without, recordBytes, inflight = INFLIGHT } = this.#options
@@ -169,7 +171,7 @@ export class ReplicaFactory {
         layout: this.layout,
         protocol,
         isStoreDown,
-        ledFragments,
+        failingFragments: (service) => replicas().filter((replica) => replica.isFailing(service)).length,
         ...settings,
         limits
       },

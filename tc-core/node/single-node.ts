@@ -133,7 +133,7 @@ export class SingleNode implements Upstream {
           protocol: options.protocol ?? { inUse: NEWEST_PROTOCOL },
           historySettings,
           room: () => this.#members.logRoom / this.#fragments.length,
-          ledFragments: () => this.#fragments.length,
+          replicas: () => this.#fragments.map(({ replica }) => replica),
           downstream: () => this.downstream,
           // Deferred, because the other fragment may be in the middle of a step.
           sendHomeMessage: (from, to, term, message, trace) =>

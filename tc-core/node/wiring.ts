@@ -174,7 +174,7 @@ function replica(node: Wired, fragment: number, homes: LockHomes | null): Replic
     homes,
     store,
     isStoreDown: (home) => stores.count > 1 && stores.isDown(state.stores.of(home)) && !peers.leaderOf(home),
-    ledFragments: () => node.replicas.all().filter(([, { role }]) => role === 'leader').length,
+    replicas: () => node.replicas.all().map(([, replica]) => replica),
     protocol,
     limits: sharedLimits(factory.limits, state.settings),
     readRate: READ_RATE,

@@ -90,7 +90,7 @@ export function healthOf(
   const failure = phase.name === 'stopped' || phase.name === 'starting' ? phase.failure : null
   const stalled =
     leader && !isConfirmed ? ({ kind: 'no-writes', message: 'the store does not confirm writes' } as const) : null
-  const backlogs = leader?.backlogs ?? []
+  const backlogs = leader?.retried.backlogs ?? []
   return {
     fragment,
     role: roleOf(phase),

@@ -441,6 +441,11 @@ export class Replica {
     return leaderOf(this.#phase)?.snapshots.isRepairing ?? false
   }
 
+  /** Whether this replica leads, and retries failing calls of the service. */
+  isFailing(service: string): boolean {
+    return leaderOf(this.#phase)?.retried.isFailing(service) ?? false
+  }
+
   /** Lets an idle leader notice a store that has lost records. */
   checkLog(): void {
     leaderOf(this.#phase)?.proof.verify(true)

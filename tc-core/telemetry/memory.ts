@@ -141,9 +141,18 @@ export class Memory {
     return { level, usedMiB: mib(this.#needed), limitMiB: mib(this.#heapLimit) }
   }
 
-  /** The memory that transactions may take, in equal shares. Followers count, because they hold as much as leaders. */
+  /** The memory that transactions may take. */
+  get #room(): number {
+    return Math.max(this.#limit - this.#other, this.guests > 0 ? GUEST_BYTES : 0)
+  }
+
+  /** Followers get a share of the room too, because they hold as much as leaders. */
   get roomPerReplica(): number {
-    return Math.max(this.#limit - this.#other, this.guests > 0 ? GUEST_BYTES : 0) / Math.max(1, this.#accounts)
+    return this.#room / Math.max(1, this.#accounts)
+  }
+
+  get isHalfFull(): boolean {
+    return this.#own >= this.#room / 2
   }
 
   /** Whether live transactions may grow by this many bytes. */

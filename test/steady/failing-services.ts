@@ -72,7 +72,8 @@ export const manyRetries =
       breakDown(shop, 5_000 / weight)
       await site.pass(backlog / shop.rate)
       shop.rate = 0
-      await site.pass(1)
+      // The first retries of the newest transactions need no turn.
+      await site.pass(3)
       const { fragments } = site.status
       const leads = [...Map.groupBy(fragments, ({ leader }) => leader).values()].map(({ length }) => length)
       const perNode = FAILING_RETRIES_PER_SECOND / weight

@@ -87,7 +87,7 @@ function forgetLeads(): void {
     ReplicaFactory.prototype,
     'optionsFor',
     function (this: ReplicaFactory, ...[parts]: Parameters<typeof optionsFor>) {
-      return optionsFor.call(this, { ...parts, ledFragments: () => 1 })
+      return optionsFor.call(this, { ...parts, replicas: () => [] })
     }
   )
 }
@@ -129,7 +129,7 @@ const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: s
     BYSTANDER
   ],
   'queued calls take no memory': [
-    admitAs((service, resource, _, room) => [service, resource, 0, room]),
+    admitAs((service, resource, _, room) => [service, resource, false, room]),
     'one peer: a service with much data hangs in a small heap',
     BYSTANDER
   ],

@@ -161,7 +161,8 @@ export const backlog = (decision: number, isAway: boolean): Trouble =>
       await site.pass(1.5)
       if (isAway) shop.startService()
       await site.pass(1)
-      shop.rate = 500
+      // Without a limit, either rate would exceed the bound.
+      shop.rate = isAway ? 2_000 : 500
       await site.pass(10)
     },
     BACKLOG + (isAway ? BOUND : 0)

@@ -17,8 +17,6 @@ export interface CallQueue<Call> {
   /** Calls that are not in flight yet. Those before `head` have left the queue. */
   waiting: Call[]
   head: number
-  /** The memory that the transactions of the waiting calls take. Retries are counted elsewhere, see retried.ts. */
-  bytes: number
   /** The shortest time that a successful call has taken (ms). */
   fastest: number
   /** The transactions whose caller waits for one of the waiting calls. Null until there is one. */
@@ -47,7 +45,6 @@ export function newCallQueue<Call>(key: string, kind: QueueKind, now: number): C
     intervalStart: now,
     waiting: [],
     head: 0,
-    bytes: 0,
     fastest: Number.POSITIVE_INFINITY,
     callers: null,
     stopped: null
@@ -88,8 +85,6 @@ export function moveWaiting<Call extends { queue: CallQueue<Call> | null }>(
   for (const caller of from.callers ?? []) (to.callers ??= new Set()).add(caller)
   for (const call of from.stopped ?? []) (to.stopped ??= new Set()).add(call)
   from.callers = from.stopped = null
-  to.bytes += from.bytes
-  from.bytes = 0
 }
 
 /** Removes and returns the first waiting call. There must be one. */

@@ -47,8 +47,8 @@ export class Call implements Timed {
   /** The queue in which it waits or counts as in flight. */
   queue: CallQueue<Call> | null = null
   isWaiting = false
-  /** What it adds to the `bytes` of its queue. */
-  bytes = 0
+  /** The memory that counts for its service while it waits for its first attempt: see retried.ts. */
+  queued: { readonly service: string; readonly bytes: number } | null = null
   /** How often it was sent, and how many of these may still be answered. */
   sent = 0
   open = 0

@@ -17,7 +17,6 @@ import {
   recordAnswer,
   waitingCalls
 } from '../model/call-queue.ts'
-import { heldBytes } from '../model/footprint.ts'
 import { type Branch, Call, type Direction, type Pass, type Session } from '../model/global-session.ts'
 import type { MemoryBudget } from '../model/memory-budget.ts'
 import type { Release } from '../model/release.ts'
@@ -42,7 +41,7 @@ interface Caller {
   readonly now: number
   readonly out: Outputs
   readonly memory: MemoryBudget
-  readonly settings: Pick<Settings, 'rpcTcRequestTimeout' | 'limits' | 'ledFragments'>
+  readonly settings: Pick<Settings, 'rpcTcRequestTimeout' | 'limits' | 'failingFragments'>
   readonly timers: Pick<Timers<Call | Session | Due>, 'set' | 'remove'>
 }
 
@@ -50,13 +49,6 @@ interface Caller {
 type Called = Branch | Session
 
 const keyOf = (resourceId: string, applicationId: string): string => `${resourceId}\n${applicationId}`
-
-/** The waiting call is no backlog any more. */
-function uncount(call: Call, queue: CallQueue<Call>): void {
-  queue.callers?.delete(call.session)
-  queue.bytes -= call.bytes
-  call.bytes = 0
-}
 
 export class Calls {
   readonly #f: Caller
@@ -87,8 +79,10 @@ export class Calls {
     const queue = this.#queues.new.get(key)
     const stalled = this.#queues.stalled.get(key)
     const room = { transactions: settings.limits.maxTransactions, bytes: memory.roomBytes }
-    if (!this.retried.admits(applicationId, resourceId, (queue?.bytes ?? 0) + (stalled?.bytes ?? 0), room)) return false
-    if (callsInLine(queue) + callsInLine(stalled) >= MAX_CALLS_IN_LINE) return false
+    const inLine = callsInLine(queue) + callsInLine(stalled)
+    // A healthy service has queued calls in a burst, so these count only when the memory is needed.
+    if (!this.retried.admits(applicationId, resourceId, inLine > 0 && memory.isHalfFull, room)) return false
+    if (inLine >= MAX_CALLS_IN_LINE) return false
     const isCrowded = callersInLine(queue) + callersInLine(stalled) >= maxCallersInLine(settings.limits)
     return !isCrowded || !(stalled || isStanding(queue, now))
   }
@@ -106,7 +100,7 @@ export class Calls {
       const { call } = called
       if (!call?.isWaiting) continue
       const queue = call.queue!
-      uncount(call, queue)
+      this.#uncount(call, queue)
       queue.stopped ??= new Set()
       queue.stopped.add(call)
     }
@@ -164,22 +158,31 @@ export class Calls {
 
   #enqueue(call: Call): void {
     const { resourceId, clientId } = call.request
-    const key = keyOf(resourceId, parseClientId(clientId).applicationId)
+    const { applicationId } = parseClientId(clientId)
+    const key = keyOf(resourceId, applicationId)
     const isRetry = this.retried.has(call.branch ?? call.session) || RETRYING.includes(call.session.status)
     const queue = this.#queueOf(key, isRetry ? 'retries' : 'new')
     call.queue = queue
     // With the first call of a pass, a new leader counts what has failed before its time.
-    if (isRetry && !call.pass!.called && !this.retried.counts(call.session)) this.willRetry(call)
+    if (isRetry && !call.pass!.called && !this.retried.counts(call.session)) {
+      this.willRetry(call)
+      this.retried.noteOld(call.session)
+    }
     this.size++
     if (queue.inFlight < queue.window) return this.#send(call, queue)
     call.isWaiting = true
     if (call.sent === 0) call.sentAt = this.#f.now
     queue.waiting.push(call)
-    if (!isRetry) call.bytes = heldBytes(call.session, call.branch ? [call.branch] : undefined)
-    queue.bytes += call.bytes
+    if (!isRetry) this.retried.addQueued(call, applicationId)
     if (call.pass!.waiting.length === 0) return
     queue.callers ??= new Set()
     queue.callers.add(call.session)
+  }
+
+  /** The waiting call is no backlog any more. */
+  #uncount(call: Call, queue: CallQueue<Call>): void {
+    queue.callers?.delete(call.session)
+    this.retried.deleteQueued(call)
   }
 
   #send(call: Call, queue: CallQueue<Call>): void {
@@ -265,7 +268,7 @@ export class Calls {
     while (queue.inFlight < queue.window && waitingCalls(queue) > 0) {
       const next = dequeue(queue)
       next.isWaiting = false
-      uncount(next, queue)
+      this.#uncount(next, queue)
       queue.stopped?.delete(next)
       if (next.pass !== null && next.session.pass === next.pass) this.#send(next, queue)
       else {

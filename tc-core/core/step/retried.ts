@@ -1,10 +1,16 @@
 // The transactions whose phase two has failed and is retried: how much room they take, and whose turn it is. Between
-// their attempts, they are in no queue of calls. Each is counted for the service whose call has failed last.
+// their attempts, they are in no queue of calls. Each is counted for the service whose call has failed last. The memory
+// of queued first calls is counted here too, because calls that hang take long to fail.
 import { ALERTED_BACKLOG } from '../../base/limits.ts'
 import { HTTP_APPLICATION } from '../../wire/client-id.ts'
 import { heldBytes } from '../model/footprint.ts'
-import type { Branch, Session } from '../model/global-session.ts'
+import type { Branch, Call, Session } from '../model/global-session.ts'
 import { type Retrier, RetryBudget, tokensOf } from './retry-budget.ts'
+
+/** So many retries of a transaction need no turn. Most failures pass quickly, and a rollback may hold rows meanwhile. */
+const FREE_RETRIES = 2
+/** At least this share of the room counts as left, so that a few old failures never stop a service. */
+const LEAST_LEFT = 1 / 32
 
 /** An amount of both kinds of room. */
 export interface Room {
@@ -26,11 +32,17 @@ interface Failing {
   readonly bytes: number
   /** A saga counts as one. */
   branches: number
+  retries: number
 }
 
 /** All participants over plain HTTP have the same application id. */
 const serviceOf = (applicationId: string, resourceId: string): string =>
   applicationId === HTTP_APPLICATION ? resourceId : applicationId
+
+/** @param all includes `own` */
+function isBelowHalf(own: number, all: number, room: number): boolean {
+  return own < Math.max(room - (all - own), room * LEAST_LEFT) / 2
+}
 
 export class Retried {
   readonly #f: Retrier
@@ -38,6 +50,8 @@ export class Retried {
   readonly #transactions = new Map<Session, Failing>()
   readonly #services = new Map<string, Service>()
   #bytes = 0
+  readonly #queuedBytes = new Map<string, number>()
+  #allQueuedBytes = 0
 
   constructor(f: Retrier) {
     this.#f = f
@@ -58,23 +72,53 @@ export class Retried {
   /**
    * Whether the service may get new work for this resource. Its failing transactions may take half of the room that
    * those of other services leave, so that several broken services do not fill the fragment either.
-   * @param queuedBytes those of the first calls that wait for the resource. Calls that hang take long to fail
+   * @param countsQueue first calls wait for the resource, and the memory of all queued calls is needed
    */
-  admits(applicationId: string, resourceId: string, queuedBytes: number, room: Room): boolean {
-    const own = this.#services.get(serviceOf(applicationId, resourceId))
-    if (queuedBytes === 0 && !own?.resources.has(resourceId)) return true
-    const { transactions, bytes } = own ?? { transactions: 0, bytes: 0 }
-    const left = {
-      transactions: room.transactions - (this.#transactions.size - transactions),
-      bytes: room.bytes - (this.#bytes - bytes)
-    }
-    return transactions < left.transactions / 2 && bytes + queuedBytes < left.bytes / 2
+  admits(applicationId: string, resourceId: string, countsQueue: boolean, room: Room): boolean {
+    const name = serviceOf(applicationId, resourceId)
+    const service = this.#services.get(name)
+    if (!countsQueue && !service?.resources.has(resourceId)) return true
+    const ownBytes = (service?.bytes ?? 0) + (countsQueue ? (this.#queuedBytes.get(name) ?? 0) : 0)
+    const allBytes = this.#bytes + (countsQueue ? this.#allQueuedBytes : 0)
+    return (
+      isBelowHalf(service?.transactions ?? 0, this.#transactions.size, room.transactions) &&
+      isBelowHalf(ownBytes, allBytes, room.bytes)
+    )
+  }
+
+  isFailing(service: string): boolean {
+    return this.#services.has(service)
+  }
+
+  addQueued(call: Call, applicationId: string): void {
+    const { session, branch, request } = call
+    const bytes = heldBytes(session, branch ? [branch] : undefined)
+    call.queued = { service: serviceOf(applicationId, request.resourceId), bytes }
+    this.#countQueued(call.queued.service, bytes)
+  }
+
+  deleteQueued(call: Call): void {
+    if (call.queued) this.#countQueued(call.queued.service, -call.queued.bytes)
+    call.queued = null
+  }
+
+  #countQueued(service: string, bytes: number): void {
+    const sum = (this.#queuedBytes.get(service) ?? 0) + bytes
+    if (sum > 0) this.#queuedBytes.set(service, sum)
+    else this.#queuedBytes.delete(service)
+    this.#allQueuedBytes += bytes
+  }
+
+  /** The transaction has failed before this leader's time, so its free retries are used up. */
+  noteOld(session: Session): void {
+    const failing = this.#transactions.get(session)
+    if (failing) failing.retries = FREE_RETRIES
   }
 
   /** Whether the transaction, whose timer has fired, may be retried now. See RetryBudget. */
   hasTurn(session: Session): boolean {
     const failing = this.#transactions.get(session)
-    if (!failing) return true
+    if (!failing || ++failing.retries <= FREE_RETRIES) return true
     let tokens = 0
     for (const called of [session, ...session.branches]) if (this.has(called)) tokens += tokensOf(called)
     return failing.service.budget.admits(session, tokens)
@@ -91,8 +135,8 @@ export class Retried {
     let failing = this.#transactions.get(session)
     if (failing?.service.name !== name || failing.resourceId !== resourceId) {
       const before = failing
-      const { bytes, branches } = before ?? { bytes: heldBytes(session), branches: 0 }
-      failing = { service: this.#serviceNamed(name), resourceId, bytes, branches }
+      const { bytes, branches, retries } = before ?? { bytes: heldBytes(session), branches: 0, retries: 0 }
+      failing = { service: this.#serviceNamed(name), resourceId, bytes, branches, retries }
       this.#transactions.set(session, failing)
       this.#count(failing, 1)
       if (before) this.#leave(session, before)
@@ -104,7 +148,8 @@ export class Retried {
   }
 
   succeeded(session: Session, called: Branch | Session): void {
-    if (this.has(called)) this.#transactions.get(session)!.service.budget.refund(tokensOf(called))
+    const failing = this.has(called) && this.#transactions.get(session)!
+    if (failing && failing.retries > FREE_RETRIES) failing.service.budget.refund(tokensOf(called))
   }
 
   delete(called: Branch | Session): void {
@@ -121,7 +166,14 @@ export class Retried {
   #serviceNamed(name: string): Service {
     let service = this.#services.get(name)
     if (!service) {
-      service = { name, transactions: 0, bytes: 0, branches: 0, resources: new Map(), budget: new RetryBudget(this.#f) }
+      service = {
+        name,
+        transactions: 0,
+        bytes: 0,
+        branches: 0,
+        resources: new Map(),
+        budget: new RetryBudget(this.#f, name)
+      }
       this.#services.set(name, service)
     }
     return service

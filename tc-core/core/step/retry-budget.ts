@@ -1,6 +1,6 @@
 // Limits the failing retries of one service, so that a large backlog does not keep the coordinator busy. It is a token
 // bucket: a retry takes tokens for its failing branches, and a branch that succeeds gives its own back. Without
-// tokens, transactions wait in line. Each fragment that the node leads gets an equal share of the tokens.
+// tokens, transactions wait in line. The node's fragments in which the service fails get equal shares of the tokens.
 import { FAILING_RETRIES_PER_SECOND } from '../../base/limits.ts'
 import type { Branch, Session } from '../model/global-session.ts'
 import type { Due, Timers } from '../model/timers.ts'
@@ -20,7 +20,7 @@ export function tokensOf(called: Branch | Session): number {
 
 export interface Retrier {
   readonly now: number
-  readonly settings: Pick<Settings, 'ledFragments'>
+  readonly settings: Pick<Settings, 'failingFragments'>
   readonly timers: Pick<Timers<Session | Due>, 'set'>
 }
 
@@ -28,6 +28,7 @@ export class RetryBudget implements Due {
   at = 0
   heapIndex = -1
   readonly #f: Retrier
+  readonly #service: string
   /** A transaction with many branches can leave a debt here. */
   #tokens = FAILING_RETRIES_PER_SECOND
   #perSecond = FAILING_RETRIES_PER_SECOND
@@ -40,8 +41,9 @@ export class RetryBudget implements Due {
   /** These have left the line, and their timers are due. */
   readonly #released = new Set<Session>()
 
-  constructor(f: Retrier) {
+  constructor(f: Retrier, service: string) {
     this.#f = f
+    this.#service = service
   }
 
   /** Whether the transaction, whose timer has fired, may be retried now. If not, its timer fires again at its turn. */
@@ -98,7 +100,7 @@ export class RetryBudget implements Due {
     const ms = this.#filledAt === null ? FILL_MS : Math.abs(now - this.#filledAt)
     if (ms < FILL_MS) return
     this.#filledAt = now
-    this.#perSecond = FAILING_RETRIES_PER_SECOND / Math.max(1, settings.ledFragments?.() ?? 1)
+    this.#perSecond = FAILING_RETRIES_PER_SECOND / Math.max(1, settings.failingFragments?.(this.#service) ?? 1)
     this.#tokens = Math.min(Math.max(this.#perSecond, BATCH), this.#tokens + (this.#perSecond * ms) / 1_000)
   }
 }

@@ -40,8 +40,8 @@ export interface Settings extends OperatorSettings {
   readonly protocol: { readonly inUse: number }
   /** Whether a fragment cannot answer for a long time, because it has no leader and its store is down. Default: never. */
   readonly isStoreDown?: ((fragment: number) => boolean) | undefined
-  /** How many fragments this node leads now. They share the budget for failing retries. Default: one. */
-  readonly ledFragments?: (() => number) | undefined
+  /** In how many fragments that this node leads the service fails. They share its budget for retries. Default: one. */
+  readonly failingFragments?: ((service: string) => number) | undefined
   /** For tests only: a rule to break. */
   readonly without?: Rule
 }

@@ -23,6 +23,10 @@ export class Admission implements MemoryBudget {
     return this.#memory.isShort
   }
 
+  get isHalfFull(): boolean {
+    return this.#memory.isHalfFull
+  }
+
   get roomBytes(): number {
     return this.#memory.roomPerReplica
   }

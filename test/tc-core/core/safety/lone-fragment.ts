@@ -16,7 +16,12 @@ export const answerIn = ({ replies }: Outputs): Answer => replies[0]!.message as
 export const sentIn = ({ sends }: Outputs): HomeMessage[] => sends.map(({ message }) => message)
 
 export class LoneFragment {
-  readonly memory = { isShort: false, roomBytes: Number.POSITIVE_INFINITY, hasRoomFor: (): boolean => true }
+  readonly memory = {
+    isShort: false,
+    isHalfFull: false,
+    roomBytes: Number.POSITIVE_INFINITY,
+    hasRoomFor: (): boolean => true
+  }
   readonly state = new State(0, DEFAULT_LIMITS)
   readonly fragment: Fragment
   #now = 1

@@ -1,6 +1,10 @@
 // Transactions that keep failing: the room that a service's may take, and the budget for their retries.
 import test from 'ava'
-import { ALERTED_BACKLOG, FAILING_RETRIES_PER_SECOND as BUDGET } from '../../../../tc-core/base/limits.ts'
+import {
+  ALERTED_BACKLOG,
+  FAILING_RETRIES_PER_SECOND as BUDGET,
+  MAX_CALLS_PER_RESOURCE
+} from '../../../../tc-core/base/limits.ts'
 import { HTTP_APPLICATION } from '../../../../tc-core/wire/client-id.ts'
 import { BranchStatus, BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { slowTest } from '../../../support/slow-test.ts'
@@ -31,6 +35,11 @@ class Shop extends Harness {
     let count = 0
     while (this.owe(...args)) count++
     return count
+  }
+
+  /** Lets the first two retries fail, which need no turn. */
+  age(): void {
+    this.serve(2_000, () => FAILED)
   }
 
   /** Answers all calls for a while, and returns their XIDs. */
@@ -88,7 +97,7 @@ test('limit: failing transactions take half of the memory, and so do queued call
   t.is(failing.fill('app', 'r', data), 10)
 
   const hanging = new Shop()
-  hanging.memory.roomBytes = 980_000
+  Object.assign(hanging.memory, { roomBytes: 980_000, isHalfFull: true })
   const commit = (applicationData: string) => {
     const xid = hanging.begin()
     const isRegistered = hanging.register(xid, BranchType.TCC, { applicationData }).resultCode === 1
@@ -101,6 +110,30 @@ test('limit: failing transactions take half of the memory, and so do queued call
     for (let n = 0; n < 11; n++) hanging.answer(DONE)
     commit('')
   }
+})
+
+test('the queued calls of all resources of a service count, but only while the memory is half full', (t) => {
+  const shop = new Shop()
+  shop.memory.roomBytes = 980_000
+  const commit = (resourceId: string, applicationData = '') => {
+    const xid = shop.begin()
+    const isRegistered = shop.register(xid, BranchType.TCC, { resourceId, applicationData }).resultCode === 1
+    shop.commit(xid)
+    return isRegistered
+  }
+  for (const resourceId of ['a', 'b']) for (let n = 0; n <= MAX_CALLS_PER_RESOURCE; n++) commit(resourceId)
+  for (let n = 0; n < 11; n++) t.true(commit('a', 'x'.repeat(48_000)))
+  t.true(commit('a'))
+  shop.memory.isHalfFull = true
+  t.deepEqual([commit('a'), commit('b'), commit('c')], [false, false, true])
+})
+
+test('a few old failures do not stop a service, although another one has taken all the room', (t) => {
+  const shop = new Shop()
+  for (let n = 0; n < 30; n++) shop.owe('large', 'r', 'x'.repeat(48_000))
+  shop.memory.roomBytes = 1_000_000
+  const count = shop.fill('small', 'r', 'x'.repeat(1_000))
+  t.true(count > 3 && count < 15, `${count}`)
 })
 
 test('the rows of a failing rollback count as its memory', (t) => {
@@ -129,8 +162,8 @@ test('a transaction counts for the service whose call has failed last', (t) => {
   t.true(shop.atRest && shop.fragment.calls.retried.isEmpty)
 })
 
-/** With so many fragments at the node, each may fail 100 times a second. */
-const TENTH = { ledFragments: () => BUDGET / 100 }
+/** If the service fails in so many fragments of the node, each may fail 100 times a second. */
+const TENTH = { failingFragments: () => BUDGET / 100 }
 
 test('below the budget, each failing branch is retried every second', (t) => {
   const shop = new Shop(TENTH)
@@ -142,15 +175,35 @@ test('limit: above the budget, failing branches take turns, and other services d
   const shop = new Shop(TENTH)
   for (let n = 0; n < 500; n++) shop.owe()
   const other = shop.owe('other')
+  shop.age()
   const called = shop.serve(10_000, () => FAILED)
   const own = called.filter((xid) => xid !== other)
   t.deepEqual([called.length - own.length, own.length, new Set(own.slice(0, 500)).size], [10, 1_000, 500])
   t.deepEqual(own.slice(500).sort(), own.slice(0, 500).sort())
 })
 
+test('the first two retries of a transaction need no turn, and their successes add no tokens', (t) => {
+  const shop = new Shop(TENTH)
+  for (let n = 0; n < 2_000; n++) shop.owe()
+  shop.age()
+  shop.serve(1_000, () => FAILED)
+  const failing = shop.owe()!
+  const passing = new Set(Array.from({ length: 300 }, () => shop.owe()))
+  const called = shop.serve(5_000, (xid) => (passing.has(xid) ? DONE : FAILED))
+  t.deepEqual([called.filter((xid) => xid === failing).length, called.length], [2, 2 + 300 + 500])
+})
+
+test('a new leader grants no free retries to old failures', (t) => {
+  const shop = new Shop(TENTH)
+  for (let n = 0; n < 500; n++) shop.owe()
+  shop.restart()
+  t.is(shop.serve(2_500, () => FAILED).length, 500 + 200)
+})
+
 test('retries that succeed use none of the budget', (t) => {
   const shop = new Shop(TENTH)
   for (let n = 0; n < 500; n++) shop.owe()
+  shop.age()
   shop.serve(2_000, () => FAILED)
   t.is(shop.serve(1_000, () => DONE).length, 500)
   t.true(shop.atRest)
@@ -162,12 +215,14 @@ test('a transaction with many failing branches takes a token for each', (t) => {
   for (let n = 0; n < 400; n++) shop.at(xid, `t:${n}`)
   shop.commit(xid)
   shop.serve(10, () => FAILED)
+  shop.age()
   t.is(shop.serve(7_500, () => FAILED).length, 2 * 400)
 })
 
 test('a branch takes a further token for each 4 KiB of its data, and gives all back when it succeeds', (t) => {
   const shop = new Shop(TENTH)
   for (let n = 0; n < 100; n++) shop.owe('app', 'r', 'x'.repeat(4 * 4_096))
+  shop.age()
   t.is(shop.serve(3_000, () => FAILED).length, 3 * 20)
   t.is(shop.serve(1_000, () => DONE).length, 100)
 })
@@ -175,6 +230,7 @@ test('a branch takes a further token for each 4 KiB of its data, and gives all b
 test('the timer of a waiting transaction, which operators see, is at most a move of the line after its turn', (t) => {
   const shop = new Shop(TENTH)
   const xids = Array.from({ length: 200 }, () => shop.owe('app', 'r', 'x'.repeat(4_096))!)
+  shop.age()
   const early = shop.serve(1_000, () => FAILED)
   const waiting = xids.filter((xid) => !early.includes(xid)).map((xid) => shop.state.live(xid)!)
   const last = waiting.reduce((a, b) => (b.at > a.at ? b : a))
@@ -186,6 +242,7 @@ test('the timer of a waiting transaction, which operators see, is at most a move
 test('an operator need not wait for the turn of a transaction, and a paused one loses it', (t) => {
   const shop = new Shop(TENTH)
   const xids = Array.from({ length: 500 }, () => shop.owe()!)
+  shop.age()
   const early = shop.serve(1_000, () => FAILED)
   const [retried, paused] = xids.filter((xid) => !early.includes(xid))
   shop.act('pause', paused!)
