@@ -33,6 +33,8 @@ type Values = Record<string, unknown>
 const PORT_ABOVE_HTTP = 1_000
 const LINK_ABOVE_HTTP = 1_900
 
+const FRAGMENTS_FOR_PARTS = 8
+
 /**
  * Fills in defaults and checks the options. Throws SEATA_OPTION_INVALID with all mistakes: the key, the value and what is allowed.
  * @param nameOf how the user wrote a key: as a flag, a variable or a key
@@ -52,6 +54,8 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   ]
   followHttpPort(config, known, kind)
   if (kind === 'node') followJoin(config, known)
+  // The parts of a table are spread only over the fragments with which a cluster starts.
+  if (kind === 'node' && Number(config.lockParts) > 1 && !('fragments' in known)) config.fragments = FRAGMENTS_FOR_PARTS
   const store = 'kv' in known ? locateStore(given.kv, String(config.kv)) : null
   if (store && 'mistake' in store) mistakes.push(`${nameOf('kv')} ${store.mistake}`)
   else if (store) config.kv = store.kv

@@ -80,7 +80,7 @@ export type PluginOptions = {
   alertSecret?: string
   /** Address at which people open the web console, such as `https://seata.example.com/ui/`. Links in alerts and traces use this address. If you do not set this option, each process links to its own console, if it has one. Allowed: http://… or https://…. */
   consoleUrl?: string
-  /** Number of fragments with which a new cluster starts. An existing cluster ignores this option, and adds fragments by itself. Allowed: a whole number, 1 to 128. Default: `1`. */
+  /** Number of fragments with which a new cluster starts. The cluster adds more by itself, at least one for each node. With `lockParts` above 1, the default of a node is 8. An existing cluster ignores this option. Allowed: a whole number, 1 to 128. Default: `1`. */
   fragments?: Integer
   /** Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different fragment (docs/reference/glossary.md), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need to set the option, because the cluster spreads the locks of busy tables automatically. Allowed: a whole number, 1 to 1024. Default: `1`. */
   lockParts?: Integer

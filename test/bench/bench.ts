@@ -37,8 +37,8 @@ These also take:
   --seconds S      the length of a measurement
   --max-warmup S   gives up warming a process after this time; default 600
   --publish        writes to test/bench/results, if every side was warm and all changes are committed
-npm run bench -- scale [--only LIST] [--nodes LIST] [--seed N] [--lock-wait MS] [--grown] [--uneven] [--events] [--prices]
-  clusters of 3, 6 and 12 nodes on virtual time: tcc, tables, hot, order, and row if named. --grown: from a single fragment.
+npm run bench -- scale [--only LIST] [--nodes LIST] [--seed N] [--lock-wait MS] [--fragments N] [--uneven] [--events] [--prices]
+  clusters of 3, 6 and 12 nodes on virtual time: tcc, tables, hot, order, and row if named. --fragments: at their start.
   --uneven: all clients at one gateway. --events: what the cluster changes. --prices: instead, check the prices of the simulation against real processes on Redis`
 
 const comparison = (name: keyof typeof COMPARISONS) => (options: string[]) => compare(name, options)

@@ -64,6 +64,9 @@ function same(t: ExecutionContext, theirs: () => object, ours: () => object, opt
   const said = `${option.key} ${JSON.stringify(value)}`
   const now: Record<string, unknown> = {}
   t.notThrows(() => Object.assign(now, ours()), said)
+  // Before 1.0, a new cluster of nodes began with eight fragments. It now adds them as it needs them.
+  const keepsFragments = option.key === 'fragments' || (option.key === 'lockParts' && Number(value) > 1)
+  if ('fragments' in before && !keepsFragments) before.fragments = 1
   t.deepEqual(Object.fromEntries(Object.keys(before).map((key) => [key, now[key]])), before, said)
 }
 

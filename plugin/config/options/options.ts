@@ -387,17 +387,14 @@ const TABLE = [
     doc: 'Makes this node a learner, which keeps a copy of all transactions but processes none itself. To turn a learner into an ordinary node, run `fastify-seata promote`, or restart the node without this option.',
     of: ['node']
   },
-  {
-    ...integer(
-      'fragments',
-      1,
-      1,
-      128,
-      'Number of fragments with which a new cluster starts. An existing cluster ignores this option, and adds fragments by itself.',
-      CORE
-    ),
-    defaults: { node: 8 }
-  },
+  integer(
+    'fragments',
+    1,
+    1,
+    128,
+    'Number of fragments with which a new cluster starts. The cluster adds more by itself, at least one for each node. With `lockParts` above 1, the default of a node is 8. An existing cluster ignores this option.',
+    CORE
+  ),
   integer(
     'lockParts',
     1,

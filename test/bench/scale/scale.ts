@@ -12,7 +12,7 @@ const OPTIONS = {
   nodes: { type: 'string', default: '3,6,12' },
   seed: { type: 'string', default: '1' },
   'lock-wait': { type: 'string' },
-  grown: { type: 'boolean', default: false },
+  fragments: { type: 'string', default: '1' },
   uneven: { type: 'boolean', default: false },
   events: { type: 'boolean', default: false },
   prices: { type: 'boolean', default: false }
@@ -41,7 +41,7 @@ export async function measureScale(args: string[]): Promise<boolean> {
         nodes,
         callers: isRow ? HOT_ROW_CALLERS : CALLERS_PER_NODE * nodes,
         window: isRow ? 30 : 10,
-        fragments: values.grown ? 1 : 8,
+        fragments: Number(values.fragments),
         ...(values['lock-wait'] && { settings: { lockWait: Number(values['lock-wait']) } }),
         isUneven: values.uneven,
         seed: Number(values.seed),
