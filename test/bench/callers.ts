@@ -210,8 +210,9 @@ export class Callers {
 
   /** The next branch, or the end. */
   #goOn(caller: Caller): void {
-    if (caller.branches.length < this.#options.workload.branches) {
-      caller.lockKey = this.#rows.next(caller.table)
+    const { branches, branchTables } = this.#options.workload
+    if (caller.branches.length < branches) {
+      caller.lockKey = this.#rows.next(branchTables?.[caller.branches.length] ?? caller.table)
       caller.tries = 0
       this.#register(caller)
     } else {

@@ -31,6 +31,7 @@ export const SIDES = {
   /** It needs the variable QUARKDB. */
   quarkdb: () => ourCluster('QuarkDB'),
   released: () => ours(DATA, { cwd: checkout(RELEASED.at(-1)!), what: 'the last release' }),
+  'released-peers': () => oursOnMariaDb(DATA, DIRECTLY, checkout(RELEASED.at(-1)!)),
   'released-cluster': () => ourCluster('etcd', checkout(RELEASED.at(-1)!)),
   'released-raftkv': () => ourCluster('raftkv', checkout(RELEASED.at(-1)!)),
   'seata-file': seataFile,
@@ -51,7 +52,11 @@ export const SIDES = {
 /** What is published for each mode of Seata's server. The manual compares ours with the fastest of its sides. */
 export const COMPARISONS = {
   db: { sides: 'peers,seata-db,gateway-db', only: 'at', seconds: '10' },
-  raft: { sides: 'cluster,seata-raft,raftkv', only: 'at', seconds: '10' },
+  raft: {
+    sides: `cluster,seata-raft,raftkv${process.env.QUARKDB ? ',quarkdb' : ''}`,
+    only: 'at,order,crowd',
+    seconds: '10'
+  },
   sync: { sides: 'ours,seata-sync,seata-sync-other-batches', only: 'at,unmerged', seconds: '10' },
   file: { sides: 'ours,seata-file,seata-file-other-batches', only: 'at,tcc', seconds: '10' },
   gateway: { sides: 'gateway-file,seata-file', only: 'at', seconds: '10' }

@@ -2,7 +2,8 @@
 import { DIRECTLY, STORES } from './peer-side.ts'
 import { makeDir, ours, removeDir, type Side } from './servers.ts'
 
-export function oursOnMariaDb(root: string, way = DIRECTLY): Side {
+/** @param cwd the checkout that they run from; default: this one */
+export function oursOnMariaDb(root: string, way = DIRECTLY, cwd?: string): Side {
   const name = 'mariadb'
   return {
     name,
@@ -10,7 +11,7 @@ export function oursOnMariaDb(root: string, way = DIRECTLY): Side {
     async start() {
       const dir = makeDir(root, name)
       const store = await STORES.db!(dir)
-      const side = ours(root, { name, kv: `mysql://root@127.0.0.1:${await way(store.port)}/seata` })
+      const side = ours(root, { name, cwd, kv: `mysql://root@127.0.0.1:${await way(store.port)}/seata` })
       const [first, second] = [await side.start(), await side.start()]
       const pids = [...first.pids, ...second.pids]
       return {

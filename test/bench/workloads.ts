@@ -13,6 +13,8 @@ export interface Workload {
   readonly hot: number
   /** Each belongs to transactions of a name of its own. */
   readonly tables: number
+  /** The table of each branch. Default: that of the transaction. */
+  readonly branchTables?: readonly string[]
   /** Whether requests are sent in MergedWarps. By default, Java's RM does so and its TM does not. */
   readonly mergeRm: boolean
   readonly mergeTm: boolean
@@ -47,6 +49,13 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   empty: EMPTY,
   tcc: { ...EMPTY, what: 'begin, one TCC branch, commit', callers: 32, branches: 1, branchType: BranchType.TCC },
   at: AT,
+  order: {
+    ...AT,
+    what: 'as `at`, but with two branches, which lock one row each in two tables',
+    branches: 2,
+    branchTables: ['orders', 'stock']
+  },
+  crowd: { ...AT, what: 'as `at`, but with 256 callers', callers: 256 },
   unmerged: { ...AT, what: 'as `at`, but the RM does not merge its requests', mergeRm: false },
   slow: { ...AT, what: 'as `at`, but one caller has a TCC branch that needs 200 ms to commit', slowMs: 200 },
   at4: {

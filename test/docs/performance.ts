@@ -20,6 +20,12 @@ const SETUPS: readonly { part: string; ours: string; en: string[]; zh?: string[]
     en: ['raft', 'a gateway and three nodes on etcd'],
     zh: ['raft', '一个网关和 etcd 上的三个节点']
   },
+  {
+    part: 'raft',
+    ours: 'quarkdb',
+    en: ['raft', 'the same on QuarkDB'],
+    zh: ['raft', '同上，存储改用 QuarkDB']
+  },
   { part: 'raft', ours: 'raftkv', en: ['raft', 'the same on the trial store `raftkv`'] },
   {
     part: 'sync',
@@ -44,6 +50,8 @@ const HEADS = {
 
 const BRANCHES: Readonly<Record<string, string>> = {
   at: 'AT',
+  order: 'AT, in two tables',
+  crowd: 'AT, with 256 callers',
   unmerged: 'AT, without batches',
   tcc: 'TCC',
   empty: 'none'
@@ -85,6 +93,7 @@ function comparisons(folder: string): PartResult[] {
 function casesOf(parts: readonly PartResult[]) {
   return SETUPS.flatMap((setup) => {
     const { sides = [], result = {} } = parts.find(({ part }) => part === setup.part) ?? {}
+    if (!sides.some(({ name }) => name === setup.ours)) return []
     return Object.entries(result).map(([workload, { rounds }]) => {
       const rate = (server: string) => Math.round(spreadOf(rounds, server, FINISHED)!.median)
       const ofSeata = sides.map(({ name }) => name).filter((name) => name.startsWith('seata'))
