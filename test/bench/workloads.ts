@@ -53,7 +53,8 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...AT,
     what: 'as `at`, but with two branches, which lock one row each in two tables',
     branches: 2,
-    branchTables: ['orders', 'stock']
+    // Among eight fragments, these two have different first homes, as seven of eight pairs do.
+    branchTables: ['orders', 'payment']
   },
   crowd: { ...AT, what: 'as `at`, but with 256 callers', callers: 256 },
   unmerged: { ...AT, what: 'as `at`, but the RM does not merge its requests', mergeRm: false },
