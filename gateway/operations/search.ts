@@ -1,14 +1,15 @@
 // Searches the live and the ended transactions of all fragments for a text, and says what that has covered.
-import { isPeriod, joinPeriods } from '../../tc-core/link/gaps.ts'
-import type { Cursor, Gap, Searched, TransactionFilter, TransactionSummary } from '../../tc-core/link/operator.ts'
+
+import type { Cursor, Omission, Searched, TransactionFilter, TransactionSummary } from '../../tc-core/link/operator.ts'
 import { compareNewest } from '../../tc-core/link/operator-lists.ts'
+import { isPeriod, joinPeriods } from '../../tc-core/link/periods.ts'
 import { type AdminQueries, QUERY_TIMEOUT_MS, SEARCH_MS } from './admin-queries.ts'
 import { page } from './merge.ts'
 import type { Operations, TransactionPage } from './operations.ts'
 
 type Paging = Parameters<Operations['transactions']>[1]
 
-/** Of each kind, so that people can read them all. */
+/** A result lists at most this many periods of one kind, so that people can read them all. */
 const MAX_PERIODS = 3
 const NO_HISTORY: Searched = { since: null, gaps: [{ kind: 'no-history' }] }
 
@@ -47,11 +48,11 @@ function searchedOf(parts: readonly Searched[], filter: TransactionFilter, next:
   const { from = 0, to = Number.POSITIVE_INFINITY } = filter
   const begins = parts.flatMap(({ since }) => since ?? [])
   const since = next?.begun ?? (begins.length > 0 ? Math.max(from, Math.min(...begins)) : null)
-  const isMet = (gap: Gap) => (gap.from ?? 0) < to && (gap.to ?? to) >= (next?.begun ?? from)
-  const gaps = parts.flatMap((part) => part.gaps.filter(isMet))
-  const others = gaps.filter((gap) => !isPeriod(gap)).sort((a, b) => (a.to ?? 0) - (b.to ?? 0))
-  const latest = new Map(others.map((gap) => [gap.kind, gap]))
-  return { since, gaps: [...joinPeriods(gaps.filter(isPeriod), MAX_PERIODS), ...latest.values()] }
+  const isMet = (one: Omission) => (one.from ?? 0) < to && (one.to ?? to) >= (next?.begun ?? from)
+  const omissions = parts.flatMap((part) => part.gaps.filter(isMet))
+  const others = omissions.filter((one) => !isPeriod(one)).sort((a, b) => (a.to ?? 0) - (b.to ?? 0))
+  const latest = new Map(others.map((one) => [one.kind, one]))
+  return { since, gaps: [...joinPeriods(omissions.filter(isPeriod), MAX_PERIODS), ...latest.values()] }
 }
 
 /** Adds transactions of Java servers to a page of a search. */
@@ -69,7 +70,7 @@ export function withFound(
     ],
     limit
   )
-  const gaps = own.searched?.gaps.filter(({ kind }) => kind !== 'java') ?? []
+  const omissions = own.searched?.gaps.filter(({ kind }) => kind !== 'java') ?? []
   const since = all.next?.begun ?? own.searched?.since ?? null
-  return { ...own, ...all, searched: { since, gaps: [...gaps, { kind: 'java' }] } }
+  return { ...own, ...all, searched: { since, gaps: [...omissions, { kind: 'java' }] } }
 }

@@ -1,6 +1,6 @@
 // What there is in the history, and what is merged or deleted next. Every segment contains the catalog of its time, so the newest one tells everything,
 // and one write changes it.
-import type { Period } from '../link/gaps.ts'
+import type { Period } from '../link/periods.ts'
 
 /** Ordinary transactions were committed at the first attempt, and soon. All others are notable, and kept longer. */
 export const ORDINARY = 0
@@ -21,7 +21,7 @@ export interface Row {
   /** The times in its XIDs are within seconds of that range. Versions before 0.5 allowed ten minutes. */
   readonly isTight?: boolean
   /** Its writer has noted in the catalog what it left out. Versions before 0.11 did not. */
-  readonly notesGaps?: boolean
+  readonly notesOmissions?: boolean
   /** Some of its transactions lack rows or arguments. */
   readonly hasShortened?: boolean
   /** Its size in the store, and unpacked, in bytes. */
@@ -43,7 +43,7 @@ export interface Catalog {
   /** See `reachOf`. */
   readonly forgotten?: readonly [number, number]
   /** When the transactions began that were left out. */
-  readonly gaps?: readonly Period[]
+  readonly omissions?: readonly Period[]
   /** Only for counts: the ids of the last writes. */
   readonly writes?: readonly string[]
 }

@@ -5,7 +5,7 @@ import type { End } from '../core/inspect/summary.ts'
 import { textBytes } from '../core/model/footprint.ts'
 import { type Branch, branchOf, Session } from '../core/model/global-session.ts'
 import type { Kind } from './catalog.ts'
-import { Omissions } from './gaps.ts'
+import { Omissions } from './omissions.ts'
 
 export interface Ended {
   readonly session: Session

@@ -23,11 +23,13 @@ interface Stored {
   readonly dead: Numbers
   readonly deleted: Numbers
   readonly swept: number
+  /** The omissions, under the name that 0.11 gave them. */
+  readonly gaps?: Catalog['omissions']
 }
 
 export async function encodeSegment(catalog: Catalog, lines: Buffer, packer: Packer): Promise<Buffer> {
-  const { rows, ...rest } = catalog
-  const stored: Stored = { ...rest, rows: rows.map(numbersOf) }
+  const { rows, omissions, ...rest } = catalog
+  const stored: Stored = { ...rest, rows: rows.map(numbersOf), gaps: omissions }
   const packed = await packer.pack(Buffer.from(JSON.stringify(stored)))
   const head = Buffer.alloc(HEAD)
   head[0] = FORMAT
@@ -40,8 +42,10 @@ export async function decodeCatalog(bytes: Buffer, packer: Packer): Promise<Cata
   if (bytes.equals(TAKEN)) return null
   const end = endOfCatalog(bytes)
   try {
-    const stored = JSON.parse((await packer.unpack(bytes.subarray(HEAD, end), MAX_CATALOG_BYTES)).toString()) as Stored
-    return { ...stored, rows: stored.rows.map(rowOf) }
+    const { gaps, rows, ...rest } = JSON.parse(
+      (await packer.unpack(bytes.subarray(HEAD, end), MAX_CATALOG_BYTES)).toString()
+    ) as Stored
+    return { ...rest, rows: rows.map(rowOf), ...(gaps && { omissions: gaps }) }
   } catch (error) {
     throw new Unreadable(`the catalog of the history is damaged: ${(error as Error).message}`)
   }
@@ -86,7 +90,7 @@ function numbersOf({
   bytes,
   unpacked,
   isTight,
-  notesGaps,
+  notesOmissions,
   hasShortened
 }: Row): Numbers {
   return [
@@ -99,12 +103,12 @@ function numbersOf({
     bytes,
     unpacked,
     isTight ? 1 : 0,
-    notesGaps ? 1 : 0,
+    notesOmissions ? 1 : 0,
     hasShortened ? 1 : 0
   ]
 }
 
-function rowOf([n, kind, level, count, from, length, bytes, unpacked, tight, gaps, shortened]: Numbers): Row {
+function rowOf([n, kind, level, count, from, length, bytes, unpacked, tight, noted, shortened]: Numbers): Row {
   return {
     n: n!,
     kind: kind as Kind,
@@ -115,7 +119,7 @@ function rowOf([n, kind, level, count, from, length, bytes, unpacked, tight, gap
     bytes: bytes!,
     unpacked: unpacked!,
     ...(tight === 1 && { isTight: true }),
-    ...(gaps === 1 && { notesGaps: true }),
+    ...(noted === 1 && { notesOmissions: true }),
     ...(shortened === 1 && { hasShortened: true })
   }
 }

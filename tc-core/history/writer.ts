@@ -10,8 +10,8 @@ import type { LeaderView } from '../core/inspect/leader-view.ts'
 import type { TransactionDetail } from '../link/operator.ts'
 import { type CatalogLimits, dueMerge, KINDS, type Kind, ORDINARY, type Row, withSegment } from './catalog.ts'
 import type { Ended, EndedList } from './ended.ts'
-import { withGaps } from './gaps.ts'
 import { lineOf } from './lines.ts'
+import { withOmissions } from './omissions.ts'
 import { timesOf } from './search.ts'
 import { linesIn } from './segment.ts'
 import type { Segments } from './segments.ts'
@@ -26,7 +26,7 @@ const MAX_UNPACKED_BYTES = 8 * 1024 * 1024
 const SLICE = 32
 const SLICE_CHARACTERS = 64 * 1024
 
-const NEW_ROW = { level: 0, isTight: true, notesGaps: true }
+const NEW_ROW = { level: 0, isTight: true, notesOmissions: true }
 
 type Extent = Pick<Row, 'count' | 'from' | 'to' | 'hasShortened'>
 
@@ -114,7 +114,7 @@ export class Writer {
     const { periods } = ended.omissions
     const isWritten = await segments.add(packed, (catalog, n) => {
       const next = withSegment(catalog, { ...row, n }, replaced, limits)
-      return { ...withGaps(next, periods, limits.since), upTo: Math.max(upTo, next.upTo) }
+      return { ...withOmissions(next, periods, limits.since), upTo: Math.max(upTo, next.upTo) }
     })
     if (isWritten) ended.omissions.noted(periods)
     return isWritten
@@ -179,8 +179,8 @@ export class Writer {
     const text = Buffer.concat(parts.filter((lines) => lines !== null))
     const packed = await packer.pack(text)
     const row = { ...rows[0]!, level: rows[0]!.level + 1, bytes: packed.length, unpacked: text.length, ...extent(rows) }
-    const notesGaps = rows.every((one) => one.notesGaps)
-    await this.#put(packed, { ...row, notesGaps, isTight: rows.every(({ isTight }) => isTight) }, rows)
+    const notesOmissions = rows.every((one) => one.notesOmissions)
+    await this.#put(packed, { ...row, notesOmissions, isTight: rows.every(({ isTight }) => isTight) }, rows)
     return true
   }
 }

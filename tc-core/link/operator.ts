@@ -121,7 +121,7 @@ const MATCH = object(
 )
 export type Match = TypeOf<typeof MATCH>
 
-const GAP = object(
+const OMISSION = object(
   {
     kind: oneOf(
       ['commits-left-out', 'left-out', 'commits-deleted', 'deleted', 'shortened', 'unknown', 'no-history', 'java'],
@@ -131,12 +131,13 @@ const GAP = object(
   'Transactions that a search cannot find',
   { from: time('The first of them began no earlier'), to: time('The last of them began no later') }
 )
-export type Gap = TypeOf<typeof GAP>
+/** What a search cannot find. The API calls it a gap; in the source, a gap is a missing record of a log. */
+export type Omission = TypeOf<typeof OMISSION>
 
 export const SEARCHED = object(
   {
     since: orNull(time('How far back this page and those before it have looked; null if the history is empty')),
-    gaps: list(GAP, 'What may be missing; empty if nothing is')
+    gaps: list(OMISSION, 'What may be missing; empty if nothing is')
   },
   'What a search has covered'
 )

@@ -1,8 +1,8 @@
 // What a search has covered, in words.
-import type { Gap, Searched } from '../../../tc-core/link/operator.ts'
+import type { Omission, Searched } from '../../../tc-core/link/operator.ts'
 import { localTime } from './views.ts'
 
-const GAPS: Readonly<Record<Gap['kind'], (from: string, to: string) => string>> = {
+const OMISSIONS: Readonly<Record<Omission['kind'], (from: string, to: string) => string>> = {
   'commits-left-out': (from, to) => `The history has left out some ordinary commits from ${from} to ${to}.`,
   'left-out': (from, to) => `The history may lack transactions of any outcome from ${from} to ${to}.`,
   'commits-deleted': (_, to) => `The history has deleted ordinary commits up to ${to}.`,
@@ -19,14 +19,14 @@ const GAPS: Readonly<Record<Gap['kind'], (from: string, to: string) => string>> 
 export const SEARCH_HINT = 'The search finds whole words. XA needs a label.'
 
 /** A later page does not read the same transactions again, so it may not know that one of them was shortened. */
-export function withEarlierGaps({ since, gaps }: Searched, before?: Searched): Searched {
-  const earlier = before?.gaps.filter(({ kind }) => !gaps.some((gap) => gap.kind === kind)) ?? []
+export function withEarlierOmissions({ since, gaps }: Searched, before?: Searched): Searched {
+  const earlier = before?.gaps.filter(({ kind }) => !gaps.some((one) => one.kind === kind)) ?? []
   return { since, gaps: [...gaps, ...earlier] }
 }
 
 /** @param isComplete all fragments have answered */
 export function searchedText({ since, gaps }: Searched, isComplete: boolean): string[] {
-  const lines = gaps.map(({ kind, from = 0, to = 0 }) => GAPS[kind]?.(localTime(from), localTime(to)) ?? kind)
+  const lines = gaps.map(({ kind, from = 0, to = 0 }) => OMISSIONS[kind]?.(localTime(from), localTime(to)) ?? kind)
   if (gaps.length === 0 && isComplete)
     lines.push(since === null ? 'The history is empty.' : 'The history has left out nothing in that period.')
   return since === null ? lines : [`Searched back to ${localTime(since)}.`, ...lines]

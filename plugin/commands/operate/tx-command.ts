@@ -10,7 +10,7 @@ import { act, type Call } from './act.ts'
 import { callsApi } from './api-command.ts'
 import { withActor } from './common-options.ts'
 import { filterOf, ms, withFilters } from './filters.ts'
-import { SEARCH_HINT, searchedText, withEarlierGaps } from './search-view.ts'
+import { SEARCH_HINT, searchedText, withEarlierOmissions } from './search-view.ts'
 import { traceText } from './trace-view.ts'
 import {
   clientTable,
@@ -151,7 +151,7 @@ async function list(call: Call): Promise<void> {
     items.push(...page.items)
     for (const fragment of page.unavailable) unavailable.add(fragment)
     for (const reason of page.reasons ?? []) reasons.add(reason)
-    searched = page.searched && withEarlierGaps(page.searched, searched)
+    searched = page.searched && withEarlierOmissions(page.searched, searched)
     next = page.next
   } while (next !== null && items.length < limit)
   const missing = { unavailable: [...unavailable], ...(reasons.size > 0 && { reasons: [...reasons] }) }

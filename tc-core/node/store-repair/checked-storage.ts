@@ -122,7 +122,7 @@ export class CheckedStorage extends StorageWrapper {
     }
   }
 
-  /** Closes the gaps in the history and the counts, and deletes again what the failover has brought back. */
+  /** Fills the holes in the history and the counts, and deletes again what the failover has brought back. */
   async repeatChores(): Promise<void> {
     const { journal, clock, abandoned } = this.#options
     const lane = this.inner.lane('chores')

@@ -2,9 +2,9 @@
 import test from 'ava'
 import { traceIdOf } from '../../../tc-core/base/trace-context.ts'
 import { NOTHING } from '../../../tc-core/history/catalog.ts'
-import { coverageOf, withGaps } from '../../../tc-core/history/gaps.ts'
+import { coverageOf, withOmissions } from '../../../tc-core/history/omissions.ts'
 import { Sieve } from '../../../tc-core/history/sieve.ts'
-import { joinPeriods } from '../../../tc-core/link/gaps.ts'
+import { joinPeriods } from '../../../tc-core/link/periods.ts'
 import { isShortened, TextSearch } from '../../../tc-core/link/text-search.ts'
 import { BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { slowTest } from '../../support/slow-test.ts'
@@ -118,15 +118,15 @@ test('says what was left out or is damaged, also after a snapshot and a restart'
   await world.answer(world.snapshot())
   t.deepEqual(await searchedIn(world), { since: begun, gaps: [] })
   world.end(0, 1, { begun: begun + 5 })
-  const gap = { kind: 'commits-left-out', from: begun + 5, to: begun + 5 }
-  t.deepEqual((await searchedIn(world)).gaps, [gap])
+  const omission = { kind: 'commits-left-out', from: begun + 5, to: begun + 5 }
+  t.deepEqual((await searchedIn(world)).gaps, [omission])
   await world.pass(20)
   await world.answer(world.snapshot())
   for (const i of [1, 2, 0]) world.kill(i)
-  t.deepEqual((await searchedIn(world)).gaps, [gap])
+  t.deepEqual((await searchedIn(world)).gaps, [omission])
   const key = world.keys.sort()[0]!
   world.kv.values.set(key, world.kv.values.get(key)!.subarray(0, -9))
-  t.deepEqual((await searchedIn(world)).gaps, [gap, { kind: 'left-out', from: begun, to: begun }])
+  t.deepEqual((await searchedIn(world)).gaps, [omission, { kind: 'left-out', from: begun, to: begun }])
 })
 
 test('says that a large transaction was searched only in part, also after merges and a restart', async (t) => {
@@ -149,7 +149,7 @@ test('says that a large transaction was searched only in part, also after merges
   }
 })
 
-slowTest('through failovers and overload, each transaction is found or lies in a gap', async (t) => {
+slowTest('through failovers and overload, each transaction is found or lies in an omission', async (t) => {
   let missing = 0
   for (let seed = 1; seed <= 20; seed++) {
     const world = new HistoryWorld(seed, seed % 2 === 0 ? {} : { ordinaryPerSecond: 3 })
@@ -168,7 +168,7 @@ slowTest('through failovers and overload, each transaction is found or lies in a
   t.true(missing > 0)
 })
 
-test('what was deleted, or written by an earlier release, is a gap too, and the list stays short', (t) => {
+test('what was deleted, or written by an earlier release, is an omission too, and the list stays short', (t) => {
   const rows = [{ n: 1, kind: 0, level: 0, count: 1, from: 10, to: 20, bytes: 1, unpacked: 1 }] as const
   const { gaps } = coverageOf({ ...NOTHING, rows, forgotten: [9, 0] }, { periods: [], begins: [] }, () => false)
   t.deepEqual(gaps, [
@@ -181,8 +181,8 @@ test('what was deleted, or written by an earlier release, is a gap too, and the 
 
 test('a period that was left out is remembered until its end is forgotten', (t) => {
   const period = { kind: 'left-out', from: 10, to: 30 } as const
-  t.deepEqual(withGaps(NOTHING, [period], 30).gaps, [period])
-  t.deepEqual(withGaps(NOTHING, [period], 31).gaps, [])
+  t.deepEqual(withOmissions(NOTHING, [period], 30).omissions, [period])
+  t.deepEqual(withOmissions(NOTHING, [period], 31).omissions, [])
 })
 
 test('details that lack branches count as shortened', (t) => {

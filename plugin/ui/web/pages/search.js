@@ -27,8 +27,8 @@ export function SearchPage() {
 /** @param {{ text: string }} props */
 function Results({ text }) {
   const { data, error, busy, goOn } = useSearch(text)
-  const { items = [], next, searched: { since = null, gaps = [] } = {} } = data ?? {}
-  const isWhole = data?.unavailable.length === 0 && !data.reasons?.length && gaps.length === 0
+  const { items = [], next, searched: { since = null, gaps: omissions = [] } = {} } = data ?? {}
+  const isWhole = data?.unavailable.length === 0 && !data.reasons?.length && omissions.length === 0
   const sentences = [
     items.length > 0 && t('search.found', { count: items.length, number: count(items.length) }),
     since !== null && t('search.since', { time: dated(since) }),
@@ -52,9 +52,9 @@ function Results({ text }) {
     />
     ${next && html`<div class="pages"><button type="button" aria-disabled=${busy} onClick=${() => busy || goOn()}>${t('search.more')}</button></div>`}
     ${
-      gaps.length > 0 &&
+      omissions.length > 0 &&
       html`<${Notice} tone=${items.length > 0 ? 'info' : 'warn'}>
-        ${gaps.map(({ kind, from, to }) => html`<div>${t(`gap.${kind}`, { from: dated(from), to: dated(to) })}</div>`)}
+        ${omissions.map(({ kind, from, to }) => html`<div>${t(`omission.${kind}`, { from: dated(from), to: dated(to) })}</div>`)}
       <//>`
     }
     ${data && !busy && items.length === 0 && html`<p class="quiet">${t('search.hint')}</p>`}

@@ -17,7 +17,7 @@ const labelOf = ({ phase, kind }) => (phase === 'wait' && kind !== 'rm' ? t(`tim
 /** @param {{ of: TraceView }} props */
 export function Timeline({ of }) {
   const { state, spans, shares, unavailable } = of
-  const gaps = [
+  const caveats = [
     state === 'open' ? t('trace.running') : spans.some((span) => span.missing) && t('trace.missing'),
     state === 'stuck' && !of.recorded && t('trace.lastSeen'),
     of.dropped > 0 && t('trace.dropped', { number: count(of.dropped) }),
@@ -28,7 +28,7 @@ export function Timeline({ of }) {
       <p class="cause"><${Linked} text=${causeText(of.cause)} /></p>
       <${TimeShares} of=${shares} inline />
     </div>
-    ${gaps.length > 0 && html`<${Notice} tone="warn">${gaps.join(' ')}<//>`}
+    ${caveats.length > 0 && html`<${Notice} tone="warn">${caveats.join(' ')}<//>`}
     <${ServiceLanes} of=${of} />
   `
 }

@@ -51,7 +51,7 @@ export function useSearch(text) {
  */
 function joined(before, page) {
   const { since = null, gaps = [] } = page.searched ?? {}
-  const earlier = before.searched?.gaps.filter(({ kind }) => !gaps.some((gap) => gap.kind === kind)) ?? []
+  const earlier = before.searched?.gaps.filter(({ kind }) => !gaps.some((one) => one.kind === kind)) ?? []
   return {
     ...page,
     searched: { since, gaps: [...gaps, ...earlier] },

@@ -22,15 +22,15 @@ export const search = {
   'match.argument': 'Argument',
   'match.name': 'Name',
   'match.reason': 'Reason',
-  'gap.commits-left-out': 'The history has left out some ordinary commits from {from} to {to}.',
-  'gap.left-out': 'The history may lack transactions of any outcome from {from} to {to}.',
-  'gap.commits-deleted': 'The history has deleted ordinary commits up to {to}.',
-  'gap.deleted': 'The history has deleted rollbacks and other unusual transactions up to {to}.',
-  'gap.shortened':
+  'omission.commits-left-out': 'The history has left out some ordinary commits from {from} to {to}.',
+  'omission.left-out': 'The history may lack transactions of any outcome from {from} to {to}.',
+  'omission.commits-deleted': 'The history has deleted ordinary commits up to {to}.',
+  'omission.deleted': 'The history has deleted rollbacks and other unusual transactions up to {to}.',
+  'omission.shortened':
     'Some large transactions were searched only in part: at most 100 rows and 1,000 characters of arguments per branch.',
-  'gap.unknown':
+  'omission.unknown':
     'From {from} to {to}, an earlier release kept no labels, and did not note whether it left out transactions.',
-  'gap.no-history': 'The history is off, so ended transactions cannot be found.',
-  'gap.java':
+  'omission.no-history': 'The history is off, so ended transactions cannot be found.',
+  'omission.java':
     'Java servers keep no history. The search covers their open transactions without rows, and the traces that gateways still have in memory.'
 }

@@ -23,12 +23,12 @@ export const search = {
   'match.argument': '参数',
   'match.name': '名称',
   'match.reason': '原因',
-  'gap.commits-left-out': '从 {from} 到 {to}，历史记录略去了部分正常提交的事务。',
-  'gap.left-out': '从 {from} 到 {to}，历史记录可能缺少任何结果的事务。',
-  'gap.commits-deleted': '历史记录已删除 {to} 之前正常提交的事务。',
-  'gap.deleted': '历史记录已删除 {to} 之前的回滚和其他异常事务。',
-  'gap.shortened': '部分大事务只搜索了一部分：每个分支最多 100 行和参数的前 1,000 个字符。',
-  'gap.unknown': '从 {from} 到 {to}，旧版本没有保存标签，也没有记录是否略去了事务。',
-  'gap.no-history': '历史记录已关闭，因此找不到已结束的事务。',
-  'gap.java': 'Java 服务器不保存历史记录。搜索范围是其未结束的事务（不含行），以及网关内存中仍保留的链路。'
+  'omission.commits-left-out': '从 {from} 到 {to}，历史记录略去了部分正常提交的事务。',
+  'omission.left-out': '从 {from} 到 {to}，历史记录可能缺少任何结果的事务。',
+  'omission.commits-deleted': '历史记录已删除 {to} 之前正常提交的事务。',
+  'omission.deleted': '历史记录已删除 {to} 之前的回滚和其他异常事务。',
+  'omission.shortened': '部分大事务只搜索了一部分：每个分支最多 100 行和参数的前 1,000 个字符。',
+  'omission.unknown': '从 {from} 到 {to}，旧版本没有保存标签，也没有记录是否略去了事务。',
+  'omission.no-history': '历史记录已关闭，因此找不到已结束的事务。',
+  'omission.java': 'Java 服务器不保存历史记录。搜索范围是其未结束的事务（不含行），以及网关内存中仍保留的链路。'
 }

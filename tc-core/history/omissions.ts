@@ -1,12 +1,14 @@
 // What the history lacks. Without this, a search that finds nothing would prove nothing.
-import { joinPeriods, type Period } from '../link/gaps.ts'
-import type { Gap, Searched } from '../link/operator.ts'
+
+import type { Omission, Searched } from '../link/operator.ts'
+import { joinPeriods, type Period } from '../link/periods.ts'
 import { type Catalog, type Kind, ORDINARY, type Row, reachOf } from './catalog.ts'
 
-/** Of each kind. The catalog is in every segment, so it must stay small. */
-export const MAX_GAPS = 32
+/** The catalog keeps at most this many periods of one kind: it is in every segment, so it must stay small. */
+const MAX_PERIODS = 32
 
-interface Omission {
+/** An omission that the catalog does not have yet. */
+interface Pending {
   readonly kind: Period['kind']
   from: number
   to: number
@@ -16,7 +18,7 @@ interface Omission {
 
 /** The transactions that a replica has left out, until the catalog says so, or another leader has recorded them. */
 export class Omissions {
-  #list: Omission[] = []
+  #list: Pending[] = []
 
   get periods(): Period[] {
     return this.#list.map(({ kind, from, to }) => ({ kind, from, to }))
@@ -53,10 +55,10 @@ export class Omissions {
 }
 
 /** @param since periods that have ended before are forgotten, unless a segment is as old */
-export function withGaps(catalog: Catalog, added: readonly Period[], since: number): Catalog {
+export function withOmissions(catalog: Catalog, added: readonly Period[], since: number): Catalog {
   const oldest = Math.min(since, ...catalog.rows.map(({ from }) => from))
-  const gaps = [...(catalog.gaps ?? []), ...added].filter(({ to }) => to >= oldest)
-  return { ...catalog, gaps: joinPeriods(gaps, MAX_GAPS) }
+  const omissions = [...(catalog.omissions ?? []), ...added].filter(({ to }) => to >= oldest)
+  return { ...catalog, omissions: joinPeriods(omissions, MAX_PERIODS) }
 }
 
 /**
@@ -74,12 +76,12 @@ export function coverageOf(
 ): Searched {
   const { rows } = catalog
   const of = (kind: Period['kind'], some: readonly Row[]) => some.map(({ from, to }) => ({ kind, from, to }))
-  const unknown = rows.filter(({ notesGaps }) => !notesGaps)
-  const periods = [...(catalog.gaps ?? []), ...unwritten.periods, ...of('left-out', rows.filter(isLost))]
-  const gaps: Gap[] = [...joinPeriods(periods, MAX_GAPS), ...joinPeriods(of('unknown', unknown), 1)]
+  const unknown = rows.filter(({ notesOmissions }) => !notesOmissions)
+  const periods = [...(catalog.omissions ?? []), ...unwritten.periods, ...of('left-out', rows.filter(isLost))]
+  const omissions: Omission[] = [...joinPeriods(periods, MAX_PERIODS), ...joinPeriods(of('unknown', unknown), 1)]
   for (const [kind, to] of reachOf(catalog).entries())
-    if (to > 0) gaps.push({ kind: kind === ORDINARY ? 'commits-deleted' : 'deleted', to })
-  if (unwritten.hasShortened || rows.some(({ hasShortened }) => hasShortened)) gaps.push({ kind: 'shortened' })
+    if (to > 0) omissions.push({ kind: kind === ORDINARY ? 'commits-deleted' : 'deleted', to })
+  if (unwritten.hasShortened || rows.some(({ hasShortened }) => hasShortened)) omissions.push({ kind: 'shortened' })
   const begins = rows.map(({ from }) => from).concat(unwritten.begins)
-  return { since: begins.length > 0 ? begins.reduce((a, b) => Math.min(a, b)) : null, gaps }
+  return { since: begins.length > 0 ? begins.reduce((a, b) => Math.min(a, b)) : null, gaps: omissions }
 }

@@ -1,12 +1,12 @@
 // Joins the periods in which a search cannot find everything, so that their list stays short.
-import type { Gap } from './operator.ts'
+import type { Omission } from './operator.ts'
 
-export type Period = Required<Gap>
+export type Period = Required<Omission>
 
 /** Periods with less time between them are one (ms). */
 const NEAR_MS = 60_000
 
-export const isPeriod = (gap: Gap): gap is Period => gap.from !== undefined
+export const isPeriod = (omission: Omission): omission is Period => omission.from !== undefined
 
 /** At most `max` of each kind. The nearest are joined first, so the result covers all that was given. */
 export function joinPeriods(periods: readonly Period[], max: number): Period[] {
