@@ -15,7 +15,7 @@ const statusAt = async (port: number) => JSON.parse(await run(port, ['--json']))
 
 longTest('one command shows the cluster, changes its settings, and says who did it', async (t) => {
   const cluster = new Cluster(t)
-  for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
+  for (const name of ['n1', 'n2', 'n3']) await cluster.node(name, undefined, { args: ['--fragments', '8'] })
   const gateway = (await cluster.gateway()).httpPort
   await cluster.settled()
   const n1 = cluster.nodes.get('n1')!.httpPort

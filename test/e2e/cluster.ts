@@ -131,28 +131,32 @@ export class Cluster {
     )
   }
 
-  /** The name of each fragment's leader, according to the nodes. */
-  async leaders(): Promise<Map<number, string>> {
-    const leaders = new Map<number, { name: string; term: number }>()
+  /** The replicas of all nodes that run and answer. */
+  async #replicas(): Promise<(FragmentState & { readonly name: string })[]> {
+    const replicas = []
     for (const node of this.nodes.values()) {
       if (node.process.child.exitCode !== null || node.process.child.signalCode !== null) continue
-      for (const { fragment, role, term } of await node.fragments(SILENT_MS).catch(() => [])) {
-        if (role === 'leader' && term > (leaders.get(fragment)?.term ?? -1))
-          leaders.set(fragment, { name: node.name, term })
-      }
+      for (const state of await node.fragments(SILENT_MS).catch(() => [])) replicas.push({ ...state, name: node.name })
     }
-    return new Map([...leaders].map(([fragment, { name }]) => [fragment, name]))
+    return replicas
+  }
+
+  /** The name of each fragment's leader, according to the nodes. */
+  async leaders(): Promise<Map<number, string>> {
+    const leading = (await this.#replicas()).filter(({ role }) => role === 'leader')
+    return new Map(leading.toSorted((a, b) => a.term - b.term).map(({ fragment, name }) => [fragment, name]))
   }
 
   /**
    * Resolves when every fragment has a leader and every node leads its share.
-   * @param exactly the number of fragments. Default: 8, and those that busy leaders have added while a node was starting
+   * @param exactly the number of fragments. Default: those that the nodes know, and at least one for each node
    */
   async settled(exactly?: number): Promise<void> {
     await eventually(
       async () => {
         const leaders = await this.leaders()
-        const fragments = exactly ?? Math.max(7, ...leaders.keys()) + 1
+        const known = (await this.#replicas()).map(({ fragment }) => fragment + 1)
+        const fragments = exactly ?? Math.max(this.nodes.size, ...known)
         const share = fragments / this.nodes.size
         const countOf = (name: string) => [...leaders.values()].filter((leader) => leader === name).length
         return leaders.size === fragments && [...this.nodes.keys()].every((name) => Math.abs(countOf(name) - share) < 1)

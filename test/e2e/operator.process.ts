@@ -21,7 +21,7 @@ async function command(t: TestContext, args: readonly string[], env: NodeJS.Proc
 longTest(
   'nodes are drained and removed under load, by commands to a node and to a gateway, and nothing is lost',
   async (t) => {
-    const cluster = new Cluster(t)
+    const cluster = new Cluster(t, undefined, ['--fragments', '8'])
     for (const name of ['n1', 'n2', 'n3', 'n4']) await cluster.node(name)
     const gateway = await cluster.gateway()
     await cluster.settled()

@@ -28,7 +28,7 @@ function followsRing(begun: number[], firstBatch: number, own: number[]): boolea
 }
 
 test("begins follow the ring, and skip the fragments of the other gateway's node", async (t) => {
-  const cluster = new Cluster(t)
+  const cluster = new Cluster(t, undefined, ['--fragments', `${RING.fragments.length}`])
   for (const name of ['n1', 'n2']) await cluster.node(name)
   const gateways = await Promise.all(['g1', 'g2'].map((name) => cluster.gateway(0, ['--name', name])))
   await cluster.settled()

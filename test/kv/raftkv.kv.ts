@@ -19,7 +19,7 @@ import { buildRaftkv, command, RaftkvServers } from './raftkv-servers.ts'
 const NODES = ['n1', 'n2', 'n3']
 const CALLERS = 8
 const TRANSACTIONS = 100
-/** The fewest, from the default of 8 on, that four stores and three nodes can share equally. */
+/** The fewest, from the first 8 on, that four stores and three nodes can share equally. */
 const FRAGMENTS = 12
 
 async function statusOf(cluster: Cluster): Promise<ClusterStatus> {
@@ -93,7 +93,7 @@ longTest('four groups: nothing is lost while leaders are killed, and a whole sto
   const program = buildRaftkv(t)
   const stores = await Promise.all([3, 3, 1, 1].map((size) => RaftkvServers.start(t, program, size)))
   const [first, ...further] = stores.map(({ url }) => url)
-  const cluster = new Cluster(t, first)
+  const cluster = new Cluster(t, first, ['--fragments', '8'])
   // Each node has the further stores in another order.
   for (const [i, name] of NODES.entries())
     await cluster.node(name, undefined, {

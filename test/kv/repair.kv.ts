@@ -46,7 +46,7 @@ longTest(
   async (t) => {
     const etcd = await EtcdServers.start()
     t.teardown(() => etcd.stop())
-    const cluster = new Cluster(t, etcd.url)
+    const cluster = new Cluster(t, etcd.url, ['--fragments', `${FRAGMENTS}`])
     const [n1, n2, n3] = [await cluster.node('n1'), await cluster.node('n2'), await cluster.node('n3')]
     await set(n1, { replaceAfter: REPLACE_AFTER })
     const gateway = await cluster.gateway()
