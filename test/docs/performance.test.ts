@@ -24,20 +24,20 @@ const workload = (...ours: number[]) => ({
   rounds: [...roundsOf('ours', ours), ...roundsOf('seata-slower', [40, 4, 40]), ...roundsOf('seata', [100, 10, 100])]
 })
 
-function save(folder: string, part: string, commit: string): void {
+function save(folder: string, part: string, seata: string): void {
   const sides = ['ours', 'seata-slower', 'seata'].map((name) => ({ name, what: name }))
   const result = { at: workload(200, 30, 400), tcc: workload(200, 20, 200) }
-  writeResult({ part, date: '', machine: { commit, cores: 2, seata: '2.6.0' } as Machine, sides, result }, folder)
+  writeResult({ part, date: '', machine: { commit: 'a', cores: 2, seata } as Machine, sides, result }, folder)
 }
 
-test('the README shows the ratio of finished AT transactions of one commit, and the manual also the rates', (t) => {
+test('the README shows the ratio of finished AT transactions for one version of Seata, and the manual also the rates', (t) => {
   const folder = temporaryDirectory(t)
-  save(folder, 'file', 'a')
+  save(folder, 'file', '2.6.0')
   t.deepEqual(gains('en', folder).split('\n').slice(2), ['| file | one process | 4.0 × |'])
   t.is(
     comparison(folder).split('\n')[2],
     '| file | one process | AT | 100 → 200 | 50 → 200 | 4.0 × (4.0–8.0) | 3 → 3 | 1.00 → 1.00 | 7 → 7 |'
   )
-  save(folder, 'db', 'b')
-  t.throws(() => gains('en', folder), { message: /different commits/ })
+  save(folder, 'db', '2.7.0')
+  t.throws(() => gains('en', folder), { message: /different versions of Seata/ })
 })

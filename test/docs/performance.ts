@@ -84,8 +84,9 @@ export function runs(parts: readonly string[]): string {
 
 function comparisons(folder: string): PartResult[] {
   const parts = MODES.flatMap((mode) => readResult(mode, folder) ?? [])
-  if (new Set(parts.map(({ machine }) => machine.commit)).size > 1)
-    throw new Error('the comparisons are of different commits: measure all of them again')
+  // The README names one version for its whole table. Our commits may differ, because the manual lists them by mode.
+  if (new Set(parts.map(({ machine }) => machine.seata)).size > 1)
+    throw new Error('the comparisons are with different versions of Seata: measure all of them again')
   return parts
 }
 
