@@ -92,21 +92,27 @@ export class EtcdCluster {
   }
 
   /**
-   * Changes to the leader that the survey has found, if its address may be used. Otherwise writes would go through a
-   * follower until that one fails. Never rejects.
+   * Changes to the leader, if it has a usable address. Otherwise writes would go through a follower until that one
+   * fails. Only the current member says who leads, because a server may have come back as a cluster of its own.
+   * Never rejects.
    */
   async followLeader(): Promise<void> {
-    const { leader } = this.survey
+    const { leaders } = this.survey
     const current = this.#member
-    if (!leader || !current || current.id === leader.member) return
-    const address = this.#usable.find((one) => one === leader.address || this.#ids.get(one) === leader.member)
-    if (!address || address === current.address) return
-    const next = new EtcdMember(address, this.#address)
-    await this.#askStatus(next, this.#connectMs).catch(() => {})
-    if (!next.isLeader || this.#member !== current) return next.close()
-    this.#member = next
+    const leader = current && leaders.get(current.id)
+    if (!leader || leader === current.id) return
+    const mayLead = (id = '') => id === leader || !leaders.has(id)
+    const candidates = this.#usable
+      .filter((address) => address !== current.address && mayLead(this.#ids.get(address)))
+      .map((address) => new EtcdMember(address, this.#address))
+    const asked = candidates.map(async (member) => {
+      await this.#askStatus(member, this.#connectMs)
+      return member.id === leader ? member : Promise.reject(new StorageError('it does not lead'))
+    })
+    const next = await Promise.any(asked).catch(() => current)
+    if (this.#member === current) this.#member = next
     // Calls in flight continue.
-    current.close()
+    for (const member of [current, ...candidates]) if (member !== this.#member) member.close()
   }
 
   /** Members may have been replaced since the start. With the id of the cluster, no stranger can pass for a new one. */

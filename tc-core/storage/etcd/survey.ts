@@ -29,8 +29,8 @@ interface Answer {
 }
 
 export class EtcdSurvey {
-  /** The member that said in the last round that it leads, and the address at which it answered. */
-  leader: Pick<Answer, 'member' | 'address'> | undefined
+  /** By the id of each server that has answered in the last round: the id of its leader. Empty if it names none. */
+  leaders: ReadonlyMap<string, string> = new Map()
   readonly #address: EtcdAddress
   readonly #login: () => Metadata
   readonly #connections = new Map<string, Connected>()
@@ -71,7 +71,7 @@ export class EtcdSurvey {
     // The advertised address may be for another network. The URL comes last, because it may also name nodes that have no member.
     if (missing().length > 0) await ask(this.#address.members)
     this.#reached = answers().map(({ address }) => address)
-    this.leader = answers().find(({ member, status }) => status?.leader === member)
+    this.leaders = new Map(answers().map(({ member, status }) => [member, status?.leader ?? '']))
     for (const address of this.#connections.keys()) if (!results.has(address)) this.#drop(address)
     const newest = Math.max(...answers().map(({ status }) => status?.index ?? 0))
     return this.#listed.map((listed) => {

@@ -149,3 +149,29 @@ for (const isListed of [true, false])
     t.true(await storage.lane('a').setIfAbsent('k2', Buffer.from('v')))
     t.is(data.calls.at(-1)!.server, isListed ? last! : first!)
   })
+
+test.serial(
+  'a server that has become a cluster of its own is not followed, although it says that it leads',
+  async (t) => {
+    const { data, members, url } = await cluster(t, 3)
+    use(t, new TestClock())
+    const [first, stranger, last] = members as [StandIn, StandIn, StandIn]
+    data.leader = first
+    const storage = await open(t, url)
+    Object.assign(stranger, { cluster: 2, believes: stranger })
+    // The true leader answers after the stranger.
+    let strangerAsked = Promise.withResolvers<void>()
+    data.fate = async ({ method, server }) => {
+      if (method === 'Status' && server === stranger) setImmediate(strangerAsked.resolve)
+      else if (method === 'Status' && server === data.leader) await strangerAsked.promise
+      return null
+    }
+    for (const leader of [first, last]) {
+      data.leader = leader
+      strangerAsked = Promise.withResolvers()
+      await storage.members!()
+      await storage.lane('a').set('k', Buffer.from('v'))
+      t.is(data.calls.at(-1)!.server, leader)
+    }
+  }
+)
