@@ -38,7 +38,14 @@ export const PAGE = object(
     ...incomplete
   },
   'A page of transactions',
-  { ...reasons, searched: SEARCHED }
+  {
+    ...reasons,
+    searched: SEARCHED,
+    suggestions: list(
+      text('A text to search for'),
+      'For a search: the numbers and e-mail addresses in its text, to try if no page has a result'
+    )
+  }
 )
 /** The API turns the cursor into a text. */
 export type TransactionPage = Omit<TypeOf<typeof PAGE>, 'next'> & { readonly next: Cursor | null }

@@ -223,7 +223,7 @@ export class Recorder {
     cause,
     sampledSegments
   }: Omit<Extract<FragmentRequest, { ask: 'history' }>, 'ask'>): Promise<
-    Found<ReturnType<typeof summaryIn>> & { searched?: Searched }
+    Found<ReturnType<typeof summaryIn>> & { searched?: Searched; triedPlain?: true }
   > {
     const most = Math.max(1, Math.min(limit, MAX_ITEMS))
     const wanted = { ...filter, withTimeouts, cause }
@@ -238,7 +238,8 @@ export class Recorder {
       begins: [...ended].map(({ session }) => session.beginTime),
       hasShortened: textSearch.hasShortened
     }
-    return { ...found, searched: coverageOf(this.#segments.catalog, unwritten, (row) => this.#unread.has(row)) }
+    const searched = coverageOf(this.#segments.catalog, unwritten, (row) => this.#unread.has(row))
+    return { ...found, searched, triedPlain: true }
   }
 
   /** Since when the history has ordinary and notable transactions (Unix ms); 0 if it has deleted none. */

@@ -2,12 +2,23 @@
 // every line in which TextSearch would find the text. It reads bytes as Latin-1, which needs no decoding.
 
 import { hasTraceId } from '../base/trace-context.ts'
+import { FULL_WIDTH_OFFSET } from '../link/pasted-text.ts'
 import type { TextSearch } from '../link/text-search.ts'
 
 const NEWLINE = 0x0a
 /** V8 needs a system call for each string that is much longer. */
 const SLICE_BYTES = 64 * 1024
 const XID = '"xid":"'
+/** A full-width digit or letter, as UTF-8 or as an escape. */
+const FULL_WIDTH = /\xef\xbc[\x90-\x99\xa1-\xba]|\xef\xbd[\x81-\x9a]|\\{1,16}u([fF]{2}(?:1\d|[2-5][\da-fA-F]))/g
+const FULL_WIDTH_STARTS = [Buffer.of(0xef), Buffer.from('uff'), Buffer.from('uFF')]
+
+function narrowed(line: string): string {
+  return line.replace(FULL_WIDTH, (bytes, hex?: string) => {
+    const code = hex ? Number.parseInt(hex, 16) : Buffer.from(bytes, 'latin1').toString().charCodeAt(0)
+    return String.fromCharCode(code - FULL_WIDTH_OFFSET)
+  })
+}
 
 /** The JSON of a client may have any other character as an escape, to whose backslash each nesting adds further ones. */
 function patternOf(character: string): string {
@@ -19,10 +30,12 @@ function patternOf(character: string): string {
   return `(?:${forms.join('|')})`
 }
 
+const patternOfLetters = (word: string) => new RegExp([...word].map(patternOf).join(''), 'gi')
+
 /** Most numbers occur inside of times and ids. But the digit before a number may also be the end of an escape. */
 function patternOfWord(word: string): RegExp {
   if (/^\d+$/.test(word)) return new RegExp(String.raw`${word}(?!\d)(?<=(?:\D|\\u....)${word})`, 'g')
-  return new RegExp([...word].map(patternOf).join(''), 'gi')
+  return patternOfLetters(word)
 }
 
 export class Sieve {
@@ -30,7 +43,9 @@ export class Sieve {
   readonly #isOfTrace: ((xid: string) => boolean) | null
   /** A line needs all of these. The first is likely the rarest. */
   readonly #words: readonly RegExp[]
-  /** Digits have only one spelling, so bytes without them need not even become a string. */
+  /** The same for a line with full-width characters, in which narrowing can join two numbers. */
+  readonly #looseWords: readonly RegExp[]
+  /** Bytes without these digits, and without full-width characters, need not even become a string. */
   readonly #digits: Buffer
 
   constructor({ text, traceId }: TextSearch) {
@@ -39,6 +54,7 @@ export class Sieve {
     const numbers = (traceId === '' && text.match(/\d+/g)) || ['']
     this.#digits = Buffer.from(numbers.findLast(({ length }) => length > 3) ?? numbers[0]!)
     this.#words = words.sort((a, b) => Number(/\d/.test(b)) - Number(/\d/.test(a))).map(patternOfWord)
+    this.#looseWords = words.map(patternOfLetters)
   }
 
   /** @param chunks the lines of a segment, divided anywhere */
@@ -49,10 +65,14 @@ export class Sieve {
         // The rest of a divided line is read alone, because joining two strings copies both.
         const end = chunk.indexOf(NEWLINE, rest === '' ? at + SLICE_BYTES : at) + 1 || chunk.length
         const slice = chunk.subarray(at, end)
-        if (rest === '' && !slice.includes(this.#digits)) at += slice.lastIndexOf(NEWLINE) + 1
+        const mayBeWide = rest !== '' || FULL_WIDTH_STARTS.some((bytes) => slice.includes(bytes))
+        if (!mayBeWide && !slice.includes(this.#digits)) at += slice.lastIndexOf(NEWLINE) + 1
         const text = rest + chunk.toString('latin1', at, end)
         const whole = text.lastIndexOf('\n') + 1
-        for (const line of this.#pick(text.slice(0, whole))) yield Buffer.from(line, 'latin1').toString()
+        const lines = text.slice(0, whole)
+        const isWide = mayBeWide && lines.search(FULL_WIDTH) >= 0
+        for (const line of isWide ? this.#pickWide(lines) : this.#pick(lines))
+          yield Buffer.from(line, 'latin1').toString()
         rest = text.slice(whole)
         at = end
       }
@@ -72,6 +92,14 @@ export class Sieve {
       const line = text.slice(start, text.indexOf('\n', start))
       if ((mayHaveWords && this.#words.every((word) => line.search(word) >= 0)) || this.#hasTrace(line)) yield line
       start += line.length + 1
+    }
+  }
+
+  *#pickWide(text: string): Generator<string> {
+    for (const line of text.split('\n').slice(0, -1)) {
+      const narrow = narrowed(line)
+      const words = narrow === line ? this.#words : this.#looseWords
+      if (words.every((word) => narrow.search(word) >= 0 || line.search(word) >= 0) || this.#hasTrace(line)) yield line
     }
   }
 

@@ -426,6 +426,8 @@ export interface FragmentAnswers {
     readonly next?: Cursor
     /** That search has seen only a part of some transaction. */
     readonly hasShortened?: boolean
+    /** That search has also tried the text without what pasting has added. Leaders before 1.0 do not. */
+    readonly triedPlain?: true
   }
   readonly decided: { readonly xids: readonly string[] }
   readonly transaction: { readonly transaction: TransactionDetail | null }
@@ -438,6 +440,7 @@ export interface FragmentAnswers {
     readonly more: boolean
     readonly total?: number
     readonly searched?: Searched
+    readonly triedPlain?: true
   }
   /** Null for what is turned off. `reach`: since when the history has ordinary and unusual transactions (Unix ms). */
   readonly counts: { readonly counts: CountReport | null; readonly reach: readonly [number, number] | null }

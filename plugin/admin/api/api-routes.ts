@@ -5,6 +5,7 @@ import { CLIENTS_PATH } from '../../../gateway/operations/clients.ts'
 import { CLIENTS, type ClientView, LOCKS, OVERVIEW, PAGE, RANKING } from '../../../gateway/operations/operations.ts'
 import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
 import { type Action, type ActionPlan, type LockFilter, PLAN, TRANSACTION } from '../../../tc-core/link/operator.ts'
+import { suggestionsFor } from '../../../tc-core/link/pasted-text.ts'
 import { actorOf, addressOf, requireKey } from '../../http/caller.ts'
 import { about, needs } from '../../http/route-options.ts'
 import { Refused, useValidation } from '../../http/validation.ts'
@@ -67,7 +68,8 @@ function questions(scope: FastifyInstance, options: ApiOptions): void {
     if (filter.search?.trim() === '') throw new Refused(400, 'querystring/search must have a text to search for')
     const cursor = after === undefined ? {} : { after: parseCursor(after) }
     const { next, ...page } = await transactions(filter, { ended, limit, ...cursor })
-    return { ...page, next: next && cursorText(next) }
+    const suggestions = filter.search !== undefined && { suggestions: suggestionsFor(filter.search) }
+    return { ...page, next: next && cursorText(next), ...suggestions }
   })
 
   const one = { ...about('A transaction with its branches and events', TRANSACTION), params: XID_PARAM }

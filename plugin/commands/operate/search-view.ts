@@ -1,5 +1,6 @@
 // What a search has covered, in words.
 import type { Omission, Searched } from '../../../tc-core/link/operator.ts'
+import { numbersIn } from '../../../tc-core/link/pasted-text.ts'
 import { localTime } from './views.ts'
 
 const OMISSIONS: Readonly<Record<Omission['kind'], (from: string, to: string) => string>> = {
@@ -17,6 +18,12 @@ const OMISSIONS: Readonly<Record<Omission['kind'], (from: string, to: string) =>
 }
 
 export const SEARCH_HINT = 'The search finds whole words. XA needs a label.'
+
+/** @param suggestions those of the server. One before 1.0 has none, and has not tried the plain text either */
+export function suggestionText(search: string, suggestions?: readonly string[]): string {
+  const texts = suggestions ?? numbersIn(search).filter((text) => text !== search)
+  return texts.length === 0 ? '' : ` Try ${texts.map((text) => `--search ${text}`).join(' or ')}`
+}
 
 /** A later page does not read the same transactions again, so it may not know that one of them was shortened. */
 export function withEarlierOmissions({ since, gaps }: Searched, before?: Searched): Searched {

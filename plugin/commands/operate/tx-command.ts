@@ -10,7 +10,7 @@ import { act, type Call } from './act.ts'
 import { callsApi } from './api-command.ts'
 import { withActor } from './common-options.ts'
 import { filterOf, ms, withFilters } from './filters.ts'
-import { SEARCH_HINT, searchedText, withEarlierOmissions } from './search-view.ts'
+import { SEARCH_HINT, searchedText, suggestionText, withEarlierOmissions } from './search-view.ts'
 import { traceText } from './trace-view.ts'
 import {
   clientTable,
@@ -156,7 +156,10 @@ async function list(call: Call): Promise<void> {
   } while (next !== null && items.length < limit)
   const missing = { unavailable: [...unavailable], ...(reasons.size > 0 && { reasons: [...reasons] }) }
   if (values.json) return terminal.print(JSON.stringify({ ...page, items, searched, ...missing }))
-  if (items.length === 0) terminal.print('No transaction fits.')
+  if (items.length === 0)
+    terminal.print(
+      `No transaction fits.${search === undefined ? '' : suggestionText(String(search), page.suggestions)}`
+    )
   else for (const line of transactionTable(items, Date.now())) terminal.print(line)
   if (next !== null)
     terminal.print(

@@ -59,6 +59,7 @@ export function* searchLive(
   return {
     items,
     matches: items.length,
+    triedPlain: true,
     ...(search.hasShortened && { hasShortened: true }),
     ...(next && { next: { begun: next.begun, xid: next.xid } })
   }

@@ -25,7 +25,7 @@ const CASES: readonly (readonly [has: Partial<Wanted>, found: string, by: string
   [
     { traceparent: TRACEPARENT, labels: '\na=b' },
     `trace ${TRACE}`,
-    [TRACE.toUpperCase(), `traceparent: ${TRACEPARENT}`]
+    [TRACE.toUpperCase(), `traceparent: ${TRACEPARENT}`, `"traceparent": "${TRACEPARENT}",`, `[${TRACE}]`]
   ],
   [tcc('{"ids":[7,9007199254740993]}'), 'argument ids=9007199254740993', ['9007199254740993'], ['9007199254740992']],
   [tcc('{"no":"订单4711号"}'), 'argument no=订单4711号', ['4711', '订单', '单4711'], ['no']],
@@ -37,6 +37,34 @@ const CASES: readonly (readonly [has: Partial<Wanted>, found: string, by: string
   ],
   [{ labels: '\nref=42:4711' }, 'label ref=42:4711', ['4711', '42:4711', '\u200e4711\u200b']],
   [tcc('{"no":"shop1:4711","at":"12:47:11","to":"10.0.0.1:4712"}'), 'argument no=shop1:4711', ['4711'], ['47', '4712']],
+  [
+    { labels: '\norder=4711' },
+    'label order=4711',
+    [
+      '#4711,',
+      '"4711"',
+      '4711.',
+      '「４７１１」。',
+      '“4711”',
+      '(order = 4711)',
+      'order＝４７１１',
+      'order="4711"',
+      '*4711*✔️'
+    ]
+  ],
+  [{ labels: '\norder=14711' }, 'label order=14711', ['#14711'], ['#4711', '４７１１', '1471.', 'order = 4711', '#']],
+  [{ labels: '\nto=a@x.cn' }, 'label to=a@x.cn', ['<a@x.cn>', 'ａ＠ｘ．ｃｎ']],
+  [{ labels: '\nref=ORD-4711' }, 'label ref=ORD-4711', ['ORD\u20114711', '【ORD–4711】']],
+  [
+    { labels: '\nref=＃ＯＲＤ－４７１１' },
+    'label ref=＃ＯＲＤ－４７１１',
+    ['4711', 'ord-4711', '４７１１', 'ref=ord-4711'],
+    ['711']
+  ],
+  [{ labels: '\nref=１4711' }, 'label ref=１4711', ['14711'], ['4711']],
+  [tcc(String.raw`{"no":"\uFF14\uFF17\uFF11\uFF11"}`), 'argument no=４７１１', ['4711']],
+  [tcc(String.raw`{"no":"\uff41\uff17"}`), 'argument no=ａ７', ['A7']],
+  [{ cause: { kind: 'requested', reason: 'no id = 4711' } }, 'reason no id = 4711', ['id=4711', 'id = 4711']],
   [tcc('{"no":"주문4711번"}'), 'argument no=주문4711번', ['4711']],
   [tcc('{"note":"[1] ref A4711"}'), 'argument note=ref A4711', ['A4711'], ['4711']],
   [tcc('{"byId":{"4711":true}}'), 'argument 4711', ['4711']],
@@ -71,7 +99,7 @@ test('finds whole words in each field, and says where', async (t) => {
     for (const when of ['unwritten', 'written']) {
       for (const text of by) t.deepEqual(await matches(text), [found], `${text}, ${when}`)
       for (const text of [...notBy, xid.slice(-5), '8091']) t.deepEqual(await matches(text), [], `${text}, ${when}`)
-      for (const text of [xid, xid.split(':')[2]!]) t.deepEqual(await matches(text), [`xid ${xid}`])
+      for (const text of [xid, `(${xid}).`, xid.split(':')[2]!]) t.deepEqual(await matches(text), [`xid ${xid}`])
       t.is((await matches(traceIdOf(xid))).length, has.traceparent ? 0 : 1)
       await world.pass(11_000)
     }

@@ -7,7 +7,7 @@ import { repeats } from '../parts/search-box.js'
 import { Table } from '../parts/table.js'
 import { shownColumns, transactionColumns } from '../parts/transaction-columns.js'
 import { useSearch } from '../server/search.js'
-import { route } from '../state/route.js'
+import { route, searchLink } from '../state/route.js'
 import { count, time } from '../texts/format.js'
 import { named, t, visible } from '../texts/text.js'
 
@@ -27,7 +27,7 @@ export function SearchPage() {
 /** @param {{ text: string }} props */
 function Results({ text }) {
   const { data, error, busy, goOn } = useSearch(text)
-  const { items = [], next, searched: { since = null, gaps: omissions = [] } = {} } = data ?? {}
+  const { items = [], next, suggestions = [], searched: { since = null, gaps: omissions = [] } = {} } = data ?? {}
   const isWhole = data?.unavailable.length === 0 && !data.reasons?.length && omissions.length === 0
   const sentences = [
     items.length > 0 && t('search.found', { count: items.length, number: count(items.length) }),
@@ -41,6 +41,7 @@ function Results({ text }) {
       <span class="grow quiet" role="status">${sentences.filter(Boolean).join(' ')}</span>
       ${items.length > 0 && html`<${ExportMenu} query=${new URLSearchParams({ search: text })} />`}
     </div>
+    ${!busy && items.length === 0 && suggestions.length > 0 && html`<${Suggestions} texts=${suggestions} />`}
     <${Table}
       label=${t('page.transactions')}
       columns=${columnsOf(items)}
@@ -59,6 +60,13 @@ function Results({ text }) {
     }
     ${data && !busy && items.length === 0 && html`<p class="quiet">${t('search.hint')}</p>`}
   `
+}
+
+/** @param {{ texts: readonly string[] }} props */
+function Suggestions({ texts }) {
+  return html`<${Notice} tone="info">
+    ${texts.map((text) => html`<div><a href=${searchLink(text)}>${t('search.suggestion', { text })}</a></div>`)}
+  <//>`
 }
 
 /**

@@ -6,6 +6,7 @@ export const search = {
   'search.running': 'Searching…',
   'search.none': 'No transaction has this text.',
   'search.unsure': 'Not found in the transactions that were searched.',
+  'search.suggestion': 'Search for {text} instead',
   'search.since': 'Searched back to {time}.',
   'search.whole': 'The history has left out nothing in that period.',
   'search.empty': 'The history is empty.',

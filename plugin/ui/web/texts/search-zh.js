@@ -8,6 +8,7 @@ export const search = {
   'search.running': '正在搜索…',
   'search.none': '没有事务包含该文本。',
   'search.unsure': '在已搜索的事务中未找到。',
+  'search.suggestion': '改为搜索 {text}',
   'search.since': '已向前搜索至 {time}。',
   'search.whole': '这段时间的历史记录没有遗漏。',
   'search.empty': '历史记录为空。',

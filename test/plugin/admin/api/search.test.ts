@@ -48,6 +48,8 @@ test('a label finds open, ended and timed-out transactions together, and shows e
     )
     t.deepEqual(items[0].match, { field: 'label', text: 'order=4711', start: 6, end: 10 })
     t.deepEqual(searched, { since: items[2].begun, gaps: [] })
+    t.deepEqual((await search('#４７１１,')).items, items)
+    t.like(await search('订单号：4711'), { items: [], suggestions: ['4711'] })
     t.deepEqual((await search('4711', '&ended=true')).items, items.slice(1))
     t.deepEqual((await search('4711', `&after=${(await search('4711', '&limit=1')).next}`)).items, items.slice(1))
   })
@@ -65,7 +67,8 @@ test('a label finds open, ended and timed-out transactions together, and shows e
     await run('list', '--search', '张三'),
     /T\d\d:\d\d:\d\d.*label 客户=张三.*Searched back to.*left out nothing/s
   )
-  t.regex(await run('list', '--search', '471'), /No transaction fits.*whole words/s)
+  t.regex(await run('list', '--search', '471'), /No transaction fits\.,.*whole words/s)
+  t.regex(await run('list', '--search', 'order 4711'), /No transaction fits\. Try --search 4711,/)
   t.regex(await run('show', xid), /labels +order=4711 客户=张三/)
 })
 

@@ -1,0 +1,40 @@
+// Text as people paste it from tickets, mail and chats: what they mean by it, and what else they may be looking for.
+
+/** Chinese and Japanese keyboards type full-width forms of ASCII, and mail programs replace hyphens by dashes. */
+const VARIANT = /[\uff01-\uff5e\u2010-\u2015\u2212]/g
+export const FULL_WIDTH_OFFSET = 0xfee0
+/** A combining mark belongs to the letter before it. */
+const SURROUNDINGS = /^[^\p{L}\p{N}]+|[^\p{L}\p{N}\p{M}][^\p{L}\p{N}]*$/gu
+/** An equals sign, with the spaces and quotes that people put around it. */
+export const EQUALS = /[\s"'“”‘’]*=[\s"'“”‘’#=]*/g
+
+const TIME = /(?<![\w-])\d{4}[-/]\d\d?[-/]\d\d?(?:T[\d:.]+Z?)?(?![\w-])|(?<![\w.:])\d\d?(?::[0-5]\d){1,2}(?![\w:])/g
+/** An e-mail address, an XID, or a word such as ORD-4711 or 47.11. */
+const TOKEN = /\w[\w.+-]*@[\w.-]*\w|\w[\w.-]*:\d+:\d{15,}|[a-z\d]+(?:(?:[-_]|(?<=\d)\.(?=\d))[a-z\d]+)*/gi
+const MAX_NUMBERS = 3
+
+/** Replaces variants of ASCII characters. Unlike NFKC, this moves no character, so a match can be shown in the original. */
+export function fold(text: string): string {
+  return text.replace(VARIANT, (one) =>
+    one < '\uff01' ? '-' : String.fromCharCode(one.charCodeAt(0) - FULL_WIDTH_OFFSET)
+  )
+}
+
+/** The text without what pasting has added: `(order = ４７１１)` becomes `order=4711`. */
+export function plainText(pasted: string): string {
+  return (fold(pasted).replace(SURROUNDINGS, '') || pasted).replace(EQUALS, '=')
+}
+
+/** The numbers and e-mail addresses in a text, the longest first. Dates and times are none. */
+export function numbersIn(pasted: string): string[] {
+  const tokens = (fold(pasted).replace(TIME, ' ').match(TOKEN) ?? []).filter((token) => /[\d@]/.test(token))
+  return [...new Set(tokens)].sort((a, b) => b.length - a.length).slice(0, MAX_NUMBERS)
+}
+
+/** What to search for if a text finds nothing. */
+export function suggestionsFor(pasted: string): string[] {
+  const text = plainText(pasted)
+  const numbers = numbersIn(text)
+  // A single word such as ORD-4711 was searched already. Only its number is left to try.
+  return numbers[0] === text ? (/^[^\d@]+(\d+)$/.exec(text)?.slice(1) ?? []) : numbers
+}
