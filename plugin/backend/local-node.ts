@@ -29,6 +29,7 @@ export function localBackend({ config, logger, metadata, tracing, audit }: Local
     history: {
       days: config.historyDays,
       bytes: config.historyBytes,
+      ordinaryPerSecond: config.historyRate,
       isChosen: config.sources?.historyBytes !== undefined
     },
     logger,

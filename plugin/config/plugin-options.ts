@@ -134,6 +134,8 @@ export type PluginOptions = {
   historyDays?: Duration
   /** Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. In a store that is too small for it, a quarter of the quota is used. The value `0` turns the history off. Allowed: a whole number of bytes, 0 or more. Default: `268435456`. */
   historyBytes?: Size
+  /** Maximum number of ordinary commits that one process records in the history per second. The search (docs/guides/operate/search.md#limits-of-the-history) cannot find those beyond it. Transactions that failed, were rolled back or were slow do not count. Allowed: a whole number, 1 to 1000000. Default: `200`. */
+  historyRate?: Integer
   /** Maximum number of open transactions in one fragment (docs/reference/glossary.md). In an existing cluster, change the cluster setting of the same name (docs/guides/operate/cluster.md#settings) instead. Allowed: a whole number, 1 to 2147483647. Default: `500000`. */
   maxTransactions?: Integer
   /** Maximum number of branches in one transaction. The coordinator refuses further ones. Allowed: a whole number, 1 to 2147483647. Default: `5000`. */

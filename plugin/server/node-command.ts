@@ -124,6 +124,7 @@ export async function openNode(
     historySettings: HistorySettings.of({
       days: config.historyDays,
       bytes: config.historyBytes,
+      ordinaryPerSecond: config.historyRate,
       isChosen: config.sources?.historyBytes !== undefined,
       fragments: config.fragments
     }),

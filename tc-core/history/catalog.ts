@@ -63,18 +63,19 @@ export interface CatalogLimits {
 const MERGED = 8
 const MAX_MERGED_BYTES = 512 * 1024
 const MAX_MERGED_UNPACKED = 8 * 1024 * 1024
-/** The catalog is in every segment, so it must stay small. */
+/** The catalog is in every segment, so it must stay small. Each kind has its own rows, so neither displaces the other. */
 export const MAX_ROWS = 2_000
 
 /** Adds a segment, and takes out those that it replaces, and the oldest ones that exceed a limit. */
 export function withSegment(catalog: Catalog, row: Row, replaced: readonly Row[], limits: CatalogLimits): Catalog {
   const before = catalog.rows.filter((one) => !replaced.includes(one))
-  const left = [0, 0]
+  const bytes = [0, 0]
+  const counts = [0, 0]
   const kept: Row[] = []
   const forgotten = reachOf(catalog)
   for (const one of [...before, row].reverse()) {
-    left[one.kind]! += one.bytes
-    const fits = left[one.kind]! <= limits.bytes[one.kind] && one.to >= limits.since && kept.length < MAX_ROWS
+    bytes[one.kind]! += one.bytes
+    const fits = bytes[one.kind]! <= limits.bytes[one.kind] && one.to >= limits.since && ++counts[one.kind]! <= MAX_ROWS
     // The new segment stays in any case, because it holds the catalog.
     if (one === row || fits) kept.push(one)
     else forgotten[one.kind] = Math.max(forgotten[one.kind], Math.min(one.to, limits.now ?? one.to))

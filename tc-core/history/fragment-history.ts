@@ -21,6 +21,8 @@ import type { HistorySettings } from './settings.ts'
  */
 const KEEP_MS = 60_000
 const MAX_PAUSE_MS = 10_000
+/** Ordinary commits may fill this share of the memory for waiting transactions. */
+const ORDINARY_MEMORY = 7 / 8
 
 /** Whether the counts name a slow transaction as an example, and of which period. The history then has to keep it. */
 export type ExampleOf = 'minute' | 'hour' | null
@@ -118,7 +120,7 @@ export class FragmentHistory {
   #tellLimit(): void {
     const { settings, logger } = this.#options
     const [ordinary, notable] = settings.perSecond
-    logger.info({ ordinary, notable }, 'more transactions end per second than the history records')
+    logger.info({ ordinary, notable }, 'more transactions end per second than the history records: see historyRate')
   }
 
   /** The last record whose transactions are all in the store, as far as this node knows; 0 unless it leads. */
@@ -146,6 +148,12 @@ export class FragmentHistory {
     return (this.#replayed = Math.max(this.#replayed, beginTime))
   }
 
+  /** While a leader's writes fall behind, further commits are left out before they displace waiting rollbacks. */
+  #hasRoomFor(kind: Kind): boolean {
+    const { held } = this.#options.settings
+    return kind === NOTABLE || !this.#recorder || held.bytes < held.max * ORDINARY_MEMORY
+  }
+
   #rateOf(kind: Kind): TokenBucket {
     const { leading, following } = this.#options.settings
     return (this.#recorder ? leading : this.#isReplaying ? this.#rates : following)[kind]
@@ -163,12 +171,14 @@ export class FragmentHistory {
     if (!recorder) recall(session)
     const at = this.#endOf(session.beginTime, ago)
     const kind = kindOf(session.notes, status, example === 'hour' || at - session.beginTime > settings.slow)
-    if (!this.#rateOf(example ? NOTABLE : kind).pass(this.#isReplaying ? at : clock.steady())) {
+    const share = example ? NOTABLE : kind
+    const hasRoom = this.#hasRoomFor(share)
+    if (!hasRoom || !this.#rateOf(share).pass(this.#isReplaying ? at : clock.steady())) {
       this.#ended.omissions.add(kind, session.beginTime, recorder ? undefined : index)
       if (!recorder) return
       recorder.collected()
       this.#options.metrics?.historyLeftOut()
-      if (settings.leftOut === 1) this.#tellLimit()
+      if (hasRoom && settings.leftOut === 1) this.#tellLimit()
       return
     }
     this.#busy += Math.min(MAX_PAUSE_MS, Math.max(0, at - this.#lastAt))

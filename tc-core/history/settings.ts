@@ -29,8 +29,8 @@ export const DEFAULT_HISTORY: HistoryLimits = { days: 30, bytes: 256 * 1024 * 10
 
 const DAY_MS = 86_400_000
 const SLOW_MS = 10_000
-/** Recording a thousand takes about two percent of a core, garbage collection included. */
-const ORDINARY_PER_SECOND = 200
+/** The default of the option `historyRate`. */
+export const ORDINARY_PER_SECOND = 200
 const NOTABLE_PER_SECOND = 2_000
 /** The share of ordinary transactions in the space. There are far more of them, so all others last longer in theirs. */
 const ORDINARY_SHARE = 0.5

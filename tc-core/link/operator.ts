@@ -125,7 +125,7 @@ const OMISSION = object(
   {
     kind: oneOf(
       ['commits-left-out', 'left-out', 'commits-deleted', 'deleted', 'shortened', 'unknown', 'no-history', 'java'],
-      'left-out: the history could not record all. deleted: it has no room for them any more. With commits-, that concerns only ordinary commits. shortened: some have more rows or longer arguments than are searched; a later page may not repeat this. unknown: a release before 0.11 has written it, kept no labels, and did not note what it left out. no-history: it is off. java: of Java servers, only open transactions and the traces in memory are known'
+      'left-out: the history could not record all. deleted: it has no room for them any more. With commits-, that concerns only ordinary commits, of which the option historyRate sets how many are recorded per second. shortened: some have more rows or longer arguments than are searched; a later page may not repeat this. unknown: a release before 0.11 has written it, kept no labels, and did not note what it left out. no-history: it is off. java: of Java servers, only open transactions and the traces in memory are known'
     )
   },
   'Transactions that a search cannot find',

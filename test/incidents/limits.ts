@@ -19,7 +19,7 @@ export const WITHOUT_PROBLEM: Readonly<Record<string, readonly string[]>> = {
     'snapshotBytes',
     'historyDays'
   ],
-  'it limits only what is observed, and no caller notices': ['countedNames', 'traceLimit'],
+  'it limits only what is observed, and no caller notices': ['countedNames', 'traceLimit', 'historyRate'],
   'it is reached only in an outage or a failover, which has its own problem': ['outageWait', 'maxParked'],
   'it slows one connection down, and by default maxWaiting is reached first': ['maxInFlight'],
   'the cause is a service, which the problem transactions names': [

@@ -4,7 +4,8 @@ import { numbersIn } from '../../../tc-core/link/pasted-text.ts'
 import { localTime } from './views.ts'
 
 const OMISSIONS: Readonly<Record<Omission['kind'], (from: string, to: string) => string>> = {
-  'commits-left-out': (from, to) => `The history has left out some ordinary commits from ${from} to ${to}.`,
+  'commits-left-out': (from, to) =>
+    `The history has left out some ordinary commits from ${from} to ${to}. The option historyRate sets how many it records per second.`,
   'left-out': (from, to) => `The history may lack transactions of any outcome from ${from} to ${to}.`,
   'commits-deleted': (_, to) => `The history has deleted ordinary commits up to ${to}.`,
   deleted: (_, to) => `The history has deleted rollbacks and other unusual transactions up to ${to}.`,

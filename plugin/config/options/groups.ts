@@ -55,6 +55,7 @@ const GROUPS: Readonly<Record<string, readonly (keyof Config)[]>> = {
   'History and traces': [
     'historyDays',
     'historyBytes',
+    'historyRate',
     'consoleTraces',
     'countedNames',
     'traceUrl',

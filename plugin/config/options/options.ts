@@ -4,7 +4,7 @@
 import { DEFAULT_NAMES, DEFAULT_POLICY, DEFAULT_SNAPSHOTS, MAX_NAMES } from '../../../tc-core/base/defaults.ts'
 import { DEFAULT_LIMITS, MAX_LOCK_PARTS } from '../../../tc-core/base/limits.ts'
 import { STORE_FORMS, storePattern } from '../../../tc-core/base/store-kinds.ts'
-import { DEFAULT_HISTORY } from '../../../tc-core/history/settings.ts'
+import { DEFAULT_HISTORY, ORDINARY_PER_SECOND } from '../../../tc-core/history/settings.ts'
 import { DECISION_MS, OUTAGE_WAIT_MS } from '../../../tc-core/link/failover-times.ts'
 import { MAX_XID_BYTES } from '../../../tc-core/wire/xid.ts'
 import { type Command, hasOption, type Option } from './option.ts'
@@ -627,6 +627,14 @@ const TABLE = [
     'Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. In a store that is too small for it, a quarter of the quota is used. The value `0` turns the history off.',
     CORE,
     'bytes'
+  ),
+  integer(
+    'historyRate',
+    ORDINARY_PER_SECOND,
+    1,
+    1_000_000,
+    'Maximum number of ordinary commits that one process records in the history per second. The [search](guides/operate/search.md#limits-of-the-history) cannot find those beyond it. Transactions that failed, were rolled back or were slow do not count.',
+    CORE
   ),
   limit(
     'maxTransactions',

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { TokenBucket } from '../../../tc-core/base/token-bucket.ts'
 import { detailOf } from '../../../tc-core/core/inspect/detail.ts'
-import { ORDINARY } from '../../../tc-core/history/catalog.ts'
+import { MAX_ROWS, NOTABLE, NOTHING, ORDINARY, withSegment } from '../../../tc-core/history/catalog.ts'
 import { type Ended, EndedList } from '../../../tc-core/history/ended.ts'
 import { lineRangesOf } from '../../../tc-core/history/fits.ts'
 import { detailIn, lineOf, MAX_LINE } from '../../../tc-core/history/lines.ts'
@@ -43,6 +43,29 @@ test('what exceeds the rate is left out, and that is said once', async (t) => {
   t.is((await world.all({ status: 'Committed' })).items.length, 10)
   t.is((await world.all({ status: 'Rollbacked' })).items.length, 20)
   t.is(world.lines.length, 1)
+})
+
+test('each kind has its own rows in the catalog', (t) => {
+  const row = (n: number) =>
+    ({ n, kind: n === 1 ? NOTABLE : ORDINARY, level: 0, count: 1, from: n, to: n, bytes: 1, unpacked: 1 }) as const
+  const rows = Array.from({ length: MAX_ROWS + 1 }, (_, i) => row(i + 1))
+  const catalog = withSegment({ ...NOTHING, rows }, row(MAX_ROWS + 2), [], { bytes: [1e9, 1e9], since: 0 })
+  t.deepEqual(catalog.dead, [2])
+})
+
+test('memory: commits that wait for the store displace no rollback', async (t) => {
+  const world = new HistoryWorld(7)
+  const large = { applicationData: 'x'.repeat(1_000_000) }
+  world.end(0, 1, {}, GlobalStatus.Rollbacked)
+  world.end(0, 100, large)
+  world.end(0, 1, {}, GlobalStatus.Rollbacked)
+  const filter = { search: 'tx', status: 'Rollbacked' }
+  const { items, searched } = await world.answer(world.recorder.list({ filter, limit: 10 }))
+  t.is(items.length, 2)
+  t.deepEqual(
+    searched!.gaps.map(({ kind }) => kind),
+    ['commits-left-out']
+  )
 })
 
 test('memory: the oldest transactions that wait are dropped at the limit, which all fragments share', (t) => {

@@ -23,7 +23,8 @@ export const search = {
   'match.argument': 'Argument',
   'match.name': 'Name',
   'match.reason': 'Reason',
-  'omission.commits-left-out': 'The history has left out some ordinary commits from {from} to {to}.',
+  'omission.commits-left-out':
+    'The history has left out some ordinary commits from {from} to {to}. The option historyRate sets how many it records per second.',
   'omission.left-out': 'The history may lack transactions of any outcome from {from} to {to}.',
   'omission.commits-deleted': 'The history has deleted ordinary commits up to {to}.',
   'omission.deleted': 'The history has deleted rollbacks and other unusual transactions up to {to}.',

@@ -24,7 +24,8 @@ export const search = {
   'match.argument': '参数',
   'match.name': '名称',
   'match.reason': '原因',
-  'omission.commits-left-out': '从 {from} 到 {to}，历史记录略去了部分正常提交的事务。',
+  'omission.commits-left-out':
+    '从 {from} 到 {to}，历史记录略去了部分正常提交的事务。每秒记录多少个，由选项 historyRate 决定。',
   'omission.left-out': '从 {from} 到 {to}，历史记录可能缺少任何结果的事务。',
   'omission.commits-deleted': '历史记录已删除 {to} 之前正常提交的事务。',
   'omission.deleted': '历史记录已删除 {to} 之前的回滚和其他异常事务。',

@@ -72,6 +72,15 @@ test('a label finds open, ended and timed-out transactions together, and shows e
   t.regex(await run('show', xid), /labels +order=4711 客户=张三/)
 })
 
+test('historyRate limits the commits that are found, and the result names it', async (t) => {
+  const { app, shop, search } = await start(t, { historyRate: 1 })
+  await shop.ready()
+  await Promise.all(Array.from({ length: 100 }, () => shop.seata.transaction({ name: 'checkout' }, () => {})))
+  t.like((await search('checkout')).searched.gaps, [{ kind: 'commits-left-out' }])
+  const at = await app.listen({ host: '127.0.0.1', port: 0 })
+  t.regex(String(await runCommand(['tx', 'list', '--search', '4711', '--at', at])), /left out some .* historyRate/)
+})
+
 test('a stuck transaction keeps all labels and its reason through a restart', async (t) => {
   const options = { kv: `sqlite:${temporaryDirectory(t)}`, historyDays: 0 }
   const { app, shop } = await start(t, options)
