@@ -18,6 +18,7 @@ import { decodeRecord, encodeRecord, type Record, RecordKind } from '../../repli
 import { readAll } from '../../replication/slot.ts'
 import type { Storage } from '../../storage/common/port.ts'
 import type { StoreCalls } from '../store-calls.ts'
+import { readState } from '../stored-state.ts'
 import type { Writes } from './plan.ts'
 import { type Remains, readRemains } from './remains.ts'
 
@@ -52,7 +53,8 @@ export async function mendClusterLog(
       const copy = bytes && unlessDamaged(() => decodeRecord(bytes, index, ''))
       if (copy) return copy
     }
-    const effects = index === 1 ? initialLayout({ fragments: Math.max(1, Math.min(used, ...added)), lockParts }) : []
+    const effects =
+      index === 1 ? await founding(calls, stores[0]!, Math.max(1, Math.min(used, ...added)), lockParts) : []
     const known = state.stores.known || used
     for (let fragment = known; isLast && fragment < used; fragment++)
       effects.push({ type: FragmentAdded.code, fragment })
@@ -60,6 +62,29 @@ export async function mendClusterLog(
     writeClusterEffects(w, effects)
     return substitute(index, w.written)
   })
+}
+
+/**
+ * The effects that create a cluster with so many fragments. The lost records may have added all but the first, which
+ * then guards all rows. With more homes, nobody would ask it for the locks that open transactions hold there.
+ */
+async function founding(
+  calls: StoreCalls,
+  storage: Storage,
+  count: number,
+  lockParts: number
+): Promise<ClusterEffect[]> {
+  const homes = new Set<number>()
+  for (let fragment = 0; fragment < count; fragment++) {
+    const { locks, sessions } = (await readState(calls.access(storage, fragment), fragment)).state
+    if (locks.count > 0) homes.add(fragment)
+    for (const { branches } of sessions.values())
+      for (const { home } of branches.flatMap((branch) => branch.homes)) homes.add(home)
+  }
+  const fragments = homes.size === 1 && homes.has(0) ? 1 : count
+  const effects = initialLayout({ fragments, lockParts })
+  for (let fragment = fragments; fragment < count; fragment++) effects.push({ type: FragmentAdded.code, fragment })
+  return effects
 }
 
 /** Each record has the whole state, so a lost one repeats the one before it. */

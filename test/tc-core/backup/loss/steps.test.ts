@@ -5,6 +5,7 @@ import { needsPerson, type Plan } from '../../../../tc-core/backup/loss/plan.ts'
 import { CHECKPOINT_FORMAT } from '../../../../tc-core/cluster/metadata/checkpoint.ts'
 import { NodeJoined } from '../../../../tc-core/cluster/metadata/cluster-state.ts'
 import { HALT_MS, MAX_REPORTS } from '../../../../tc-core/cluster/metadata/halt.ts'
+import type { Effect } from '../../../../tc-core/core/model/effects.ts'
 import { Keys } from '../../../../tc-core/replication/keys.ts'
 import { decodeRecord, encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
 import { decodeHint, encodeHint } from '../../../../tc-core/replication/snapshots.ts'
@@ -166,6 +167,24 @@ test('substitutes in the cluster log replace its checkpoint', async (t) => {
   store.values.set(META.checkpoint(CHECKPOINT_FORMAT), Buffer.from('the state with record 2'))
   t.like(await store.accept(), { loss: { newStoreId: null }, clusterLog: { kind: 'mend' } })
   t.deepEqual([store.values.has(META.entry(2)), store.values.has(META.checkpoint(CHECKPOINT_FORMAT))], [true, false])
+})
+
+test('without the cluster log, fragment 0 stays the only home if all open locks are there', async (t) => {
+  const B = xidOf(2, 1)
+  const homesAfter = async (first: Effect[], second: Effect[]) => {
+    const store = new WrittenStore(0).write([first]).write([second], { fragment: 1 }).write([[]], { fragment: 2 })
+    await store.accept()
+    const log = store.calls.clusterLog(store.storage, 'test')
+    await log.readOn()
+    t.is(log.state.total, 3)
+    return log.state.fragments
+  }
+  const holding = [begin(A), branch(A, 1, 't:1')]
+  t.is(await homesAfter(holding, []), 1)
+  t.is(await homesAfter([], [begin(B), branch(B, 1, 't:2', 0)]), 1)
+  t.is(await homesAfter(holding, [begin(B), branch(B, 1, 'u:1')]), 3)
+  t.is(await homesAfter(holding, [begin(B), branch(B, 1, 'u:1', 2)]), 3)
+  t.is(await homesAfter([], []), 3)
 })
 
 test('a repair that waits is ended without a halt, unless a log has to be replaced', async (t) => {
