@@ -41,7 +41,6 @@ function Results({ text }) {
       <span class="grow quiet" role="status">${sentences.filter(Boolean).join(' ')}</span>
       ${items.length > 0 && html`<${ExportMenu} query=${new URLSearchParams({ search: text })} />`}
     </div>
-    ${!busy && items.length === 0 && suggestions.length > 0 && html`<${Suggestions} texts=${suggestions} />`}
     <${Table}
       label=${t('page.transactions')}
       columns=${columnsOf(items)}
@@ -51,6 +50,7 @@ function Results({ text }) {
       busy=${busy && items.length === 0}
       empty=${t(isWhole && !next ? 'search.none' : 'search.unsure')}
     />
+    ${!busy && items.length === 0 && suggestions.length > 0 && html`<${Suggestions} texts=${suggestions} />`}
     ${next && html`<div class="pages"><button type="button" aria-disabled=${busy} onClick=${() => busy || goOn()}>${t('search.more')}</button></div>`}
     ${
       omissions.length > 0 &&
