@@ -17,7 +17,7 @@ const reserve = app.seata.tcc('stock', {
 app.post<{ Body: { count: number } }>('/orders', { config: { transaction: { timeout: 10_000 } } }, async (request) => {
   console.log(`order of ${request.body.count} in transaction ${request.transaction.xid}`)
   await reserve(request.body.count)
-  if (request.body.count > 3) throw new Error('the payment failed')
+  if (request.body.count > 3) throw Object.assign(new Error('the payment failed'), { code: 'PAYMENT_FAILED' })
   return { message: 'thank you' } // sent only after the commit
 })
 

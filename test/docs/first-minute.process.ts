@@ -33,7 +33,7 @@ test('the program of the README prints a commit, a rollback and the address of i
   t.is(output, blocksOf('README.md', 'text')[0]!.replace(/:\d+/, `:${new URL(url!).port}`))
   t.regex(await (await fetch(url!)).text(), /<!doctype html>/i)
   const traces = await fetch(new URL('/api/v1/traces', url))
-  t.like(await traces.json(), { total: { count: 2 } })
+  t.like(await traces.json(), { total: { count: 2 }, causes: { items: [{ subject: 'CARD_EXPIRED' }] } })
 })
 
 test('the start prints what the tutorial shows, and SIGTERM to npm stops the server', async (t) => {
