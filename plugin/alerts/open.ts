@@ -6,6 +6,7 @@ import type { Gateway } from '../../gateway/gateway.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { storeKindOf } from '../../tc-core/base/store-kinds.ts'
+import { processOf } from '../../tc-core/cluster/metadata/transient.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
 import type { Attempts } from '../../tc-core/telemetry/attempts.ts'
 import type { EndedAttempts } from '../../tc-core/telemetry/ended-attempts.ts'
@@ -15,6 +16,7 @@ import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
 import { folderOf } from '../config/options/values.ts'
 import type { AtGateway, Finding } from '../problems/finding.ts'
+import { rollbackSharesOf } from '../problems/rollback-shares.ts'
 import type { Facts } from '../problems/rules.ts'
 import type { Tls } from '../security/tls/tls.ts'
 import { httpUsageOf } from '../system/open-files.ts'
@@ -181,9 +183,16 @@ async function watchJavaServers(context: GatewayContext): Promise<Watcher[]> {
   return [watchTransactions(context, 'java', javaSource(lists)), consoles]
 }
 
-function watchCallers({ shutdown }: AlertsContext, attempts: Pick<Attempts, 'take'>, advice?: Advice): FailingCallers {
-  const callers = new FailingCallers(advice)
-  shutdown.add(
+function watchCallers(
+  context: NodeContext | GatewayContext,
+  attempts: Pick<Attempts, 'take'>,
+  advice?: Advice
+): FailingCallers {
+  const rollbackShares = rollbackSharesOf(context.config.alertRollbacks)
+  const isAlone = 'backend' in context && context.backend.local
+  const countedAt = isAlone ? '' : processOf(context.name)
+  const callers = new FailingCallers({ advice, rollbackShares, countedAt })
+  context.shutdown.add(
     'background',
     every(systemRuntime, SAMPLE_MS, () => callers.add(attempts.take()))
   )

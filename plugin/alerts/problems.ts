@@ -1,6 +1,6 @@
 // Turns repeated findings into two notices for each problem: that it has begun, and that it is solved. Several processes find the same problem, and
 // one of them, the reporter, sends new ones. A process that has reported a problem owns it and also reports its end; if it dies, the reporter takes over.
-import { type Finding, hidesOthers } from '../problems/finding.ts'
+import { type Finding, hidesOthers, subjectsOf } from '../problems/finding.ts'
 import { describe, KIND_NAMES, type Kind } from '../problems/kinds.ts'
 
 export interface Notice {
@@ -30,7 +30,7 @@ export interface Observation {
 
 /** If the reporter has not reported a problem or its end after this time, it may not see it, so any other process does (ms). */
 const REPORTER_TIMEOUT_MS = 10_000
-/** An open problem that gets new subjects is reported again, at most this often (ms). */
+/** An open problem that gets new subjects is reported again, at most this often, unless its kind has `furtherMs` (ms). */
 const REPEAT_MS = 300_000
 /** If a problem comes back within this time, its `resolveMs` doubles, up to this time (ms). So a flapping problem is reported as one. */
 const FLAPPING_MS = 300_000
@@ -53,6 +53,8 @@ class Problem {
   orphanSince = 0
   reported: ReadonlySet<string> = new Set()
   reportedAt = 0
+  /** When each subject that was reported was last found (ms). Until it is forgotten, its return is only flapping. */
+  readonly #known = new Map<string, number>()
 
   constructor(kind: Kind) {
     this.kind = kind
@@ -64,6 +66,23 @@ class Problem {
     if (isFound) this.findings = findings
     this.foundSince = isFound ? this.foundSince || now : 0
     this.goneSince = isFound ? 0 : this.goneSince || now
+    for (const { subject } of findings) if (this.#known.has(subject)) this.#known.set(subject, now)
+    for (const [subject, at] of this.#known) if (now - at >= FLAPPING_MS) this.#known.delete(subject)
+  }
+
+  noteReported(subjects: readonly string[], now: number): void {
+    this.reported = new Set(subjects)
+    this.reportedAt = now
+    for (const subject of subjects) this.#known.set(subject, now)
+  }
+
+  /** Whether it has subjects that the last notice lacked, or that have come back, and that notice is old enough. */
+  needsUpdate(now: number): boolean {
+    const { furtherMs = REPEAT_MS } = describe(this.kind)
+    const age = now - this.reportedAt
+    return this.findings.some(({ subject }) =>
+      this.#known.has(subject) ? age >= REPEAT_MS && !this.reported.has(subject) : age >= furtherMs
+    )
   }
 
   open(now: number): void {
@@ -76,6 +95,7 @@ class Problem {
     this.owner = ''
     this.foundSince = this.openSince = 0
     this.solvedAt = now
+    this.#known.clear()
   }
 
   /** Another process has reported it. */
@@ -83,8 +103,7 @@ class Problem {
     this.owner = owner
     this.orphanSince = 0
     this.openSince ||= now - age
-    this.reported = new Set(subjects)
-    this.reportedAt = now
+    this.noteReported(subjects, now)
     if (this.foundSince === 0) this.findings = subjects.map((subject) => ({ kind: this.kind, subject, detail: '' }))
   }
 
@@ -174,12 +193,10 @@ export class Problems {
       problem.open(now)
     }
     const isReported = problem.owner === this.#me
-    const isNew = !isReported || problem.findings.some(({ subject }) => !problem.reported.has(subject))
-    if (!isNew || (isReported && now - problem.reportedAt < REPEAT_MS)) return null
+    if (isReported && !problem.needsUpdate(now)) return null
     if (!isReported && !isReporter && now - problem.openSince < REPORTER_TIMEOUT_MS) return null
     problem.owner = this.#me
-    problem.reported = new Set(problem.findings.map(({ subject }) => subject))
-    problem.reportedAt = now
+    problem.noteReported(subjectsOf(problem.findings), now)
     return problem.notice('open', now)
   }
 }

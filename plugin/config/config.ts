@@ -6,6 +6,7 @@ import { MAX_STORES } from '../../tc-core/base/limits.ts'
 import { withoutLogin } from '../../tc-core/base/secrets.ts'
 import { storeKindOf } from '../../tc-core/base/store-kinds.ts'
 import { isListOfNames } from '../../tc-core/base/transaction-names.ts'
+import { isListOfShares } from '../problems/rollback-shares.ts'
 import { invalid } from '../system/invalid.ts'
 import { ANY_NAME, PEER_ABOVE_LINK } from './options/managed-etcd.ts'
 import {
@@ -69,6 +70,7 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
     mistakes.push(`${nameOf('stores')} may have at most ${MAX_STORES - 1} URLs`)
   mistakes.push(...pastedFiles(config).map((key) => `${nameOf(key)} must be the name of a file, not its contents`))
   if (!isListOfNames(String(config.loadControl))) mistakes.push(wrong('loadControl', config, nameOf))
+  if (!isListOfShares(String(config.alertRollbacks))) mistakes.push(wrong('alertRollbacks', config, nameOf))
   const hasUpstream = config.nodes !== '' || config.upstream !== ''
   if (kind === 'gateway' && !hasUpstream)
     mistakes.push('a gateway needs --nodes HOST:PORT,… for the nodes of a cluster, or --upstream for Java servers')

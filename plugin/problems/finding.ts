@@ -17,7 +17,8 @@ export interface AtGateway {
 }
 
 export function found(kind: Kind, subject: string, values: Values = {}): Finding {
-  return { kind, subject, values, detail: describe(kind).detail(values) }
+  const place = values.countedAt ? ` (counted at ${values.countedAt})` : ''
+  return { kind, subject, values, detail: describe(kind).detail(values) + place }
 }
 
 /** Several processes may have found the same. */

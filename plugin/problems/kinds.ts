@@ -13,6 +13,8 @@ interface Description {
   readonly openMs: number
   /** The alert is solved when nothing is found for this long (ms). */
   readonly resolveMs: number
+  /** An open alert is sent again this soon for a further subject (ms). Default: as for any other change. */
+  readonly furtherMs?: number
   /** It cannot be seen while a store does not answer or a leader is missing, which does not solve it. */
   readonly needsStore?: boolean
   /** It is logged as an error, because data may be wrong already, and no request fails for it. */
@@ -63,10 +65,16 @@ function transactions(xids: readonly string[], one: string, many: string): strin
 }
 
 /** Our own reasons are clauses, whereas those of applications are mostly codes. */
-function because(given: string, isOnly: boolean): string {
+export function because(given: string): string {
   const reason = given.replace(/^SEATA_CALL_FAILED: /, '')
   const isClause = /^(the|they|a row) |^\S+ (did not|answered) /.test(reason)
-  return reason && `, ${isOnly ? '' : 'most often '}because ${isClause ? '' : 'of '}${reason}`
+  return `because ${isClause ? '' : 'of '}${reason}`
+}
+
+/** Reasons with an order number all differ, so the most frequent one may be rare. Only its count shows that. */
+function rollbacksDetail({ count, total, reason, times }: Values): string {
+  const some = times === count ? '' : `at least ${times} of them `
+  return `${count} of ${total} rolled back${reason && `, ${some}${because(String(reason))}`}`
 }
 
 const OUTAGES: Readonly<Record<StoreFailureKind, readonly [one: string, many: string, rest: string]>> = {
@@ -297,11 +305,13 @@ const KINDS = {
     severity: 'warning',
     // A problem that names the cause may be found a little later.
     openMs: 5_000,
-    title: (names) => `Nearly all transactions ${names.length > 1 ? `with ${names.length} names` : names[0]} roll back`,
-    detail: ({ name, count, total, reason, times }) =>
-      `${name}: ${count} of ${total} rolled back${because(String(reason), times === count)}`,
+    // A name is found after half a minute, and must be sent within a minute.
+    furtherMs: 20_000,
+    title: (names) =>
+      `Transactions ${names.length > MAX_NAMED ? `with ${names.length} names` : names.join(' and ')} keep rolling back`,
+    detail: rollbacksDetail,
     advice:
-      'If that is not intended, as in a sale that is sold out, check the service that the reason names, or else the log of the application. `tx list --ended` shows these transactions.',
+      '`tx list --ended` shows these transactions, and `tx trace` the services that one of them called. Look for the error in the log of the application. If they roll back on purpose, turn this warning off for their name with the option alertRollbacks.',
     page: 'traces'
   },
   registry: {

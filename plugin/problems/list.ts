@@ -40,7 +40,9 @@ export function listOf(findings: readonly Finding[]): Problem[] {
 }
 
 /** Rows and counts differ from one to the next. Elsewhere numbers are parts of names. */
-function causeOf({ kind, detail }: Finding): string {
+function causeOf({ kind, subject, detail }: Finding): string {
+  // Two names may have the same counts by chance.
+  if (kind === 'rollbacks') return subject
   return kind === 'transactions' || kind === 'saturation' ? detail.replace(/\d+/g, '#') : detail
 }
 

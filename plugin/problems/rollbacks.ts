@@ -1,9 +1,9 @@
 // Decides whether the rollbacks of a name are a problem. Each leader sees only a part of them, so this needs the
 // findings of all.
-import { addReason } from '../../tc-core/telemetry/attempts.ts'
+import { addReason, type Reasons } from '../../tc-core/telemetry/attempts.ts'
 import { isDatabaseLock, OWN_REASONS } from '../../tc-core/telemetry/ended-attempts.ts'
 import { type Finding, found, hidesOthers } from './finding.ts'
-import type { Kind } from './kinds.ts'
+import type { Kind, Values } from './kinds.ts'
 
 /** Fewer may be a customer who tries a declined card again and again. */
 export const MIN_ROLLBACKS = 20
@@ -17,12 +17,19 @@ export const isRefusal = ({ kind, values }: Finding): boolean => REFUSALS.includ
 export interface Rollbacks {
   count: number
   total: number
-  readonly reasons: Map<string, number>
+  readonly reasons: Reasons
 }
 
-export function foundRollbacks(application: string, name: string, { count, total, reasons }: Rollbacks): Finding {
-  const [reason, times] = [...reasons].reduce((a, b) => (b[1] > a[1] ? b : a))
-  return found('rollbacks', `"${name}" of ${application}`, { application, name, count, total, reason, times })
+export function foundRollbacks(application: string, name: string, sum: Rollbacks, countedAt: string): Finding {
+  const { count, total, reasons } = sum
+  const [reason, { times }] = [...reasons].reduce((a, b) => (b[1].times > a[1].times ? b : a))
+  const values = { application, name, count, total, reason, times, atLeast: times, ...(countedAt && { countedAt }) }
+  return found('rollbacks', `"${name}" of ${application}`, values)
+}
+
+/** Nodes of 0.11 send only `times`, which can be too high unless there was a single reason. */
+function certainTimes({ atLeast, times, count }: Values): number {
+  return Number(atLeast ?? (times === count ? times : 1))
 }
 
 /**
@@ -36,10 +43,13 @@ export function judgeRollbacks(findings: readonly Finding[], elsewhere: readonly
     for (const { values = {} } of same) {
       sum.count += Number(values.count)
       sum.total += Number(values.total)
-      addReason(sum.reasons, String(values.reason), Number(values.times))
+      addReason(sum.reasons, String(values.reason), certainTimes(values))
     }
     const { application, name } = same[0]!.values!
-    return sum.count >= MIN_ROLLBACKS ? foundRollbacks(String(application), String(name), sum) : []
+    // Leaders at which the name does well send nothing, so the sum says whose counts it has.
+    const places = new Set(same.map(({ values }) => values?.countedAt))
+    const countedAt = places.has(undefined) && places.size > 1 ? 'some nodes' : [...places].sort().join(', ')
+    return sum.count >= MIN_ROLLBACKS ? foundRollbacks(String(application), String(name), sum, countedAt) : []
   })
   return withoutExplained([...findings.filter(({ kind }) => kind !== 'rollbacks'), ...sums], elsewhere)
 }

@@ -11,8 +11,13 @@ export const FAILURE_KINDS = [
 ] as const
 export type FailureKind = (typeof FAILURE_KINDS)[number]
 
-/** `reasons`: rollbacks by their reason. */
-export type Tried = { total: number; reasons?: Map<string, number> } & {
+/**
+ * Rollbacks by their reason. `times` counts those since the reason got its place, so it is a lower bound. `weight` also
+ * has those of the reasons that it has replaced, and only decides which one leaves next.
+ */
+export type Reasons = Map<string, { times: number; weight: number }>
+
+export type Tried = { total: number; reasons?: Reasons } & {
   [Kind in FailureKind]?: { count: number; readonly example: string }
 }
 
@@ -21,15 +26,17 @@ export const MAX_SUBJECTS = 500
 const MAX_EXAMPLE = 300
 const MAX_REASONS = 16
 
-/** If there are too many, a new reason takes the place and the count of the rarest, so a frequent one always gets in. */
-export function addReason(reasons: Map<string, number>, reason: string, count: number): void {
-  let before = reasons.get(reason) ?? 0
-  if (before === 0 && reasons.size >= MAX_REASONS) {
-    const rarest = [...reasons].reduce((a, b) => (b[1] < a[1] ? b : a))
-    reasons.delete(rarest[0])
-    before = rarest[1]
+/** If there are too many, a new reason takes the place and the weight of the rarest, so a frequent one always gets in. */
+export function addReason(reasons: Reasons, reason: string, times: number): void {
+  const counts = reasons.get(reason) ?? { times: 0, weight: 0 }
+  if (!reasons.has(reason) && reasons.size >= MAX_REASONS) {
+    const [rarest, { weight }] = [...reasons].reduce((a, b) => (b[1].weight < a[1].weight ? b : a))
+    reasons.delete(rarest)
+    counts.weight = weight
   }
-  reasons.set(reason, before + count)
+  counts.times += times
+  counts.weight += times
+  reasons.set(reason, counts)
 }
 
 export class Attempts {

@@ -327,7 +327,7 @@ const OF_SERVICES: readonly Incident[] = [
   {
     title: 'all orders roll back',
     cause: callers({ decision: 'rollback' }),
-    first: /^rollbacks.*"order" of orders.*order: (\d+) of \1 rolled back/,
+    first: /^rollbacks.*"order" of orders.*: (\d+) of \1 rolled back/,
     severity: 'warning'
   }
 ]

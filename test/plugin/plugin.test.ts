@@ -143,6 +143,7 @@ function sample(key: string): string {
     auditLog: file,
     allowedHosts: 'seata.example,proxy.example:8443',
     alertUrl: 'https://a.example/b?token=1',
+    alertRollbacks: 'checkout=30,price-preview=off',
     alertSecret: 'only we two know',
     consoleUrl: 'https://a.example/ui/',
     acceptedClusterKey: 'only we knew',

@@ -51,7 +51,7 @@ const GROUPS: Readonly<Record<string, readonly (keyof Config)[]>> = {
     'participantsGroup',
     'upstream'
   ],
-  Alerts: ['alertUrl', 'alertFormat', 'alertSecret', 'consoleUrl'],
+  Alerts: ['alertUrl', 'alertFormat', 'alertSecret', 'alertRollbacks', 'consoleUrl'],
   'History and traces': [
     'historyDays',
     'historyBytes',

@@ -375,6 +375,12 @@ const TABLE = [
     doc: 'Secret with which the process signs alerts, so that the receiver can verify the sender. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
   }),
   text({
+    key: 'alertRollbacks',
+    holds: 'transactions',
+    form: 'a list of NAME=PERCENT (1 to 100) or NAME=off with commas between them, where the name * stands for all others',
+    doc: 'Share of rollbacks at which a transaction name gets [the warning `rollbacks`](reference/alerts.md#rollbacks), as in `checkout=30, price-preview=off`. Other names get it at 90 %. Set it on all peers, nodes and gateways.'
+  }),
+  text({
     key: 'consoleUrl',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',

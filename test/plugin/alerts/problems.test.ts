@@ -145,3 +145,21 @@ test('a store at risk that stops altogether is not said to be solved', (t) => {
   world.run(5_000, [])
   t.deepEqual(world.words.slice(2).sort(), ['n1 solved outage', 'n1 solved risk'])
 })
+
+test('a further name that rolls back is sent after 20 s, and one that flaps is not', (t) => {
+  const problems = new Problems('me')
+  let now = 0
+  /** The seconds at which notices are sent while these names fail. */
+  const sentIn = (seconds: number, ...names: string[]) =>
+    Array.from({ length: seconds }, (_, i) => i + 1).filter(() => {
+      const findings = names.map((name) => of(name, 'rollbacks'))
+      return problems.observe({ findings, isReporter: true, others: new Map(), now: (now += 1_000) }).length > 0
+    })
+  t.deepEqual(sentIn(6, 'preview'), [6])
+  t.deepEqual(sentIn(30, 'preview', 'a'), [20])
+  t.deepEqual(sentIn(30, 'preview', 'b'), [10])
+  const flaps = Array.from({ length: 22 }, (_, i) => sentIn(30, 'preview', i % 2 === 0 ? 'a' : 'b'))
+  t.is(flaps.flat().length, 2, 'once in five minutes')
+  t.deepEqual(sentIn(300, 'preview'), [])
+  t.deepEqual(sentIn(1, 'preview', 'b'), [1], 'a name that was quiet for five minutes begins anew')
+})

@@ -83,6 +83,7 @@ export const en = {
   'overview.oldest': 'Oldest transaction',
   'overview.capacity': 'Highest utilization',
   'problem.alert': 'Alert:',
+  'problem.countedAt': ' (counted at {countedAt})',
   'problem.start': 'Start {services}.',
 
   curves: 'All gateways',

@@ -17,10 +17,11 @@ export function wordsOf(problem) {
   const values = /** @type {Record<string, unknown> | undefined} */ (problem.values)
   const names = /** @type {(keyof typeof ADVICE_ZH)[]} */ (String(values?.advice).split(' '))
   const more = count > MAX_SUBJECTS ? ` ${t('act.moreRows', { count: count - MAX_SUBJECTS })}` : ''
+  const place = values?.countedAt ? t('problem.countedAt', values) : ''
   return {
     title: `${named('alert', code)}：${listFromServer(subjects.slice(0, MAX_SUBJECTS))}${more}`,
     detail: values
-      ? detail.replace(/\{(\w+)\}/g, (_, name) => textOf(name, String(values[name] ?? '')))
+      ? detail.replace(/\{(\w+)\}/g, (_, name) => textOf(name, String(values[name] ?? ''))) + place
       : problem.detail,
     advice: names.every((name) => Object.hasOwn(ADVICE_ZH, name))
       ? names.map((name) => ADVICE_ZH[name]).join('')

@@ -69,8 +69,8 @@ export const PROBLEMS_ZH = {
     '全局锁页面会显示这些行及其持有者。请缩短这些事务，或用 loadControl 选项让它们排队。'
   ],
   rollbacks: [
-    '{name}：{total} 个事务中有 {count} 个回滚，最常见的原因：{reason}',
-    '如果这不是预期的情况（例如商品售罄），请检查原因中提到的服务，或查看应用的日志。`tx list --ended` 会列出这些事务。'
+    '{total} 个事务中有 {count} 个回滚，其中至少 {times} 个的原因是：{reason}',
+    '`tx list --ended` 会列出这些事务，`tx trace` 会显示某个事务调用了哪些服务。请在应用的日志中查找错误。如果这些回滚是有意的，请用 alertRollbacks 选项关闭该名称的警告。'
   ],
   refusals: [
     '占 {percent} %，例如 {example}',

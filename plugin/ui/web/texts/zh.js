@@ -83,6 +83,7 @@ export const zh = {
   'overview.oldest': '最早事务的时长',
   'overview.capacity': '最紧张资源的占用',
   'problem.alert': '告警：',
+  'problem.countedAt': '（统计自 {countedAt}）',
   'problem.start': '请启动 {services}。',
 
   curves: '所有网关',
