@@ -2,7 +2,7 @@
 // `app.seata.at`. The demo has no database, so it asks for the locks through the client's inner parts.
 import { setTimeout as sleep } from 'node:timers/promises'
 import Fastify from 'fastify'
-import { SeataError } from '../../plugin/client/index.ts'
+import seataClient, { SeataError } from '../../plugin/client/index.ts'
 import { openClient } from '../../plugin/client/instance/client.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 
@@ -12,11 +12,15 @@ const LOCK_RETRY_MS = 50
 
 /** Resolves with its origin. */
 export async function openStock(port: number): Promise<string> {
-  const { resources, start } = openClient({ applicationId: 'stock', servers: [`127.0.0.1:${port}`] })
+  const options = { applicationId: 'stock', servers: [`127.0.0.1:${port}`] }
+  const { resources, start } = openClient(options)
   const done = async () => 'done' as const
   resources.declare({ id: DATABASE, branchTypes: [BranchType.AT], commit: done, rollback: done })
   await start()
-  const app = Fastify().post('/:product', async ({ headers, url }, reply) => {
+  const app = Fastify()
+  // A transactional route tells its caller its name. Otherwise traces show only its URL.
+  await app.register(seataClient, { ...options, trust: () => true })
+  app.post('/:product', { config: { transaction: true } }, async ({ headers, url }, reply) => {
     const [xid, product] = [String(headers.tx_xid), url.slice(1)]
     for (let attempt = 0; attempt < LOCK_ATTEMPTS; attempt++) {
       try {

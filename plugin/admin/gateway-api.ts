@@ -14,6 +14,7 @@ import type { OpenAlerts } from '../alerts/open-alerts.ts'
 import { type Backend, reachableNodes } from '../backend/backend-port.ts'
 import type { NoteChange } from '../backend/change.ts'
 import type { Config } from '../config/config.ts'
+import { rollbackSharesOf } from '../problems/rollback-shares.ts'
 import type { Shutdown } from '../system/shutdown.ts'
 import { Operator } from './actions/operator.ts'
 import { apiRoutes } from './api/api-routes.ts'
@@ -95,6 +96,7 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
     leaders: new AdminQueries({ ...options, hasNodes: Boolean(backend.httpOf ?? backend.local) }),
     otherGateways: backend.httpOf ? others : workers,
     others: tracers,
+    rollbackShares: rollbackSharesOf(config.alertRollbacks),
     logRefusal
   })
   const status: StatusOptions = {

@@ -65,7 +65,7 @@ function transactions(xids: readonly string[], one: string, many: string): strin
 }
 
 /** Our own reasons are clauses, whereas those of applications are mostly codes. */
-export function because(given: string): string {
+function because(given: string): string {
   const reason = given.replace(/^SEATA_CALL_FAILED: /, '')
   const isClause = /^(the|they|a row) |^\S+ (did not|answered) /.test(reason)
   return `because ${isClause ? '' : 'of '}${reason}`

@@ -78,6 +78,7 @@ function questions(scope: FastifyInstance, fake: Fake): void {
     const answers = { cluster: cluster(), status: data.status(fake.isFine), overview: overview(fake) }
     return { items: problemsOf({ ...answers, conflicts: null, errors: {} }, Date.now()) }
   })
+  scope.get('/api/v1/rollbacks', () => ({ items: [], matches: 0, reasons: [] }))
   scope.get('/api/v1/rates', () => ({ items: data.rates(), unavailable: [] }))
   scope.get('/api/v1/status', () => data.status(fake.isFine))
   scope.get('/api/v1/conflicts', () => ({ ...data.conflicts(fake.isFine ? [] : fake.details), unavailable: [] }))

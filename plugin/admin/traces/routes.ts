@@ -1,4 +1,5 @@
-// GET /api/v1/traces: the dashboard of recent traces, and each of them. The analysis is loaded at the first request, to keep the start short.
+// GET /api/v1/traces: the dashboard of recent traces, and each of them. GET /api/v1/rollbacks has the same sources.
+// The analysis is loaded at the first request, to keep the start short.
 
 import type { FastifyInstance } from 'fastify'
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
@@ -8,10 +9,12 @@ import type { ServerCounts } from '../../../gateway/tracing/server-counts.ts'
 import { traceTime } from '../../../tc-core/telemetry/tracing.ts'
 import { about, needs } from '../../http/route-options.ts'
 import { Refused, useValidation } from '../../http/validation.ts'
+import { failingNames } from '../../problems/failing-names.ts'
+import type { RollbackShares } from '../../problems/rollback-shares.ts'
 import { XID_PARAM } from '../api/inputs.ts'
 import { gatherFrom, type Source, spansRoute } from './gather.ts'
 import { type Sources, shareServerCounts } from './sources.ts'
-import { DASHBOARD, TRACE, TRACE_FILTER, type TraceFilter } from './views.ts'
+import { DASHBOARD, FAILING_NAMES, TRACE, TRACE_FILTER, type TraceFilter } from './views.ts'
 
 const TRACES = '/api/v1/traces'
 const OTLP = { type: 'object', description: 'An ExportTraceServiceRequest of OTLP' }
@@ -22,13 +25,14 @@ export interface TraceRoutesOptions extends Pick<Sources, 'operations' | 'leader
   /** The other gateways and the nodes. */
   readonly others: () => readonly OtherGateway[]
   readonly logRefusal: RefusalLog
+  readonly rollbackShares: RollbackShares
 }
 
 type WithXid = { Params: { xid: string } }
 
 export async function traceRoutes(
   scope: FastifyInstance,
-  { own, others, otherGateways, operations, leaders, logRefusal }: TraceRoutesOptions
+  { own, others, otherGateways, operations, leaders, logRefusal, rollbackShares }: TraceRoutesOptions
 ): Promise<void> {
   useValidation(scope)
   scope.register(spansRoute, own)
@@ -40,6 +44,12 @@ export async function traceRoutes(
   scope.get<{ Querystring: TraceFilter }>(TRACES, { ...needs('viewer'), schema: all }, async ({ query }) => {
     const { dashboardOf } = await import('./dashboard.ts')
     return { recording, ...(await dashboardOf(sources, query, traceTime())) }
+  })
+
+  const failing = about('The names whose recent transactions mostly roll back', FAILING_NAMES)
+  scope.get('/api/v1/rollbacks', { ...needs('viewer'), schema: failing }, async () => {
+    const { nameSources } = await import('./name-sources.ts')
+    return failingNames(nameSources(sources, rollbackShares, traceTime()))
   })
 
   const find = async (xid: string) => {

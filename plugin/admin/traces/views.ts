@@ -155,6 +155,38 @@ const ROLLBACK_CAUSE = object(
   'A cause'
 )
 
+const CAUSES = object(
+  {
+    items: list(ROLLBACK_CAUSE, 'The most frequent first, up to eight'),
+    examined: whole('Rollbacks that were examined'),
+    sampled: flag('They are only a sample of those in the period')
+  },
+  'Why transactions were rolled back'
+)
+
+export const FAILING_NAMES = object(
+  {
+    items: list(
+      object(
+        {
+          name: text('Name'),
+          applications: list(text('Name'), 'Who begins them'),
+          count: figures.count,
+          rolledBack: figures.rolledBack,
+          ms: whole('Length of the period, which ends now (ms)'),
+          causes: CAUSES
+        },
+        'The recent transactions of one name'
+      ),
+      'The most rollbacks first, up to three'
+    ),
+    matches: whole('How many such names there are'),
+    reasons: list(text('A reason'), 'Why the counts are not complete')
+  },
+  'The names of which over half of the recent transactions have rolled back, and at least 20'
+)
+export type FailingNames = TypeOf<typeof FAILING_NAMES>
+
 export const DASHBOARD = object(
   {
     recording: flag('This gateway keeps spans'),
@@ -191,14 +223,7 @@ export const DASHBOARD = object(
     points: list(SUMMARY, 'Up to 1,000 transactions: slow ones, unusual ones and recent ones'),
     slowest: list(SUMMARY, 'The slowest first'),
     nextSkip: orNull(whole('Value of `skip` for the next page of `slowest`')),
-    causes: object(
-      {
-        items: list(ROLLBACK_CAUSE, 'The most frequent first, up to eight'),
-        examined: whole('Rollbacks that were examined'),
-        sampled: flag('They are only a sample of those in the period')
-      },
-      'Why transactions were rolled back'
-    ),
+    causes: CAUSES,
     rolledBack: list(SUMMARY, 'The newest first'),
     next: orNull(text('Value of `after` for the next page of `rolledBack`')),
     stuck: list(SUMMARY, 'The newest first'),

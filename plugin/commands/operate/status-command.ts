@@ -1,6 +1,8 @@
 // `fastify-seata status`: what is wrong now, on one screen, and as an exit code.
 
 import { problemsOf } from '../../admin/api/problems-view.ts'
+import type { Dashboard, FailingNames } from '../../admin/traces/views.ts'
+import { failingNames } from '../../problems/failing-names.ts'
 import type { Command, Context } from '../common/command.ts'
 import type { Call } from './act.ts'
 import { callsApi } from './api-command.ts'
@@ -34,17 +36,31 @@ export function defineStatus(command: Command, context: Context): void {
 async function reportOf({ client }: Call): Promise<Report> {
   const cluster = await client.get<Report['cluster']>('/cluster')
   const errors: Partial<Record<keyof Report, string>> = {}
+  const failed = (part: keyof Report) => (error: Error) => {
+    errors[part] = error.message
+    return null
+  }
   const ask = <Part extends keyof Report>(part: Part, query = {}) =>
-    client.get<Report[Part]>(`/${part}`, query).catch((error: Error) => {
-      errors[part] = error.message
-      return null
-    })
-  const [status, overview, conflicts, rates, events] = await Promise.all([
+    client.get<Report[Part]>(`/${part}`, query).catch(failed(part))
+  const [status, overview, conflicts, rates, events, rollbacks] = await Promise.all([
     ask('status'),
     ask('overview'),
     ask('conflicts', { range: RANGE_MS }),
     ask('rates', { range: RANGE_MS, all: true }),
-    ask('events')
+    ask('events'),
+    rollbacksAt(client).catch(failed('rollbacks'))
   ])
-  return { at: await client.at, cluster, status, overview, conflicts, rates, events, errors }
+  return { at: await client.at, cluster, status, overview, conflicts, rates, events, rollbacks, errors }
+}
+
+/** A gateway of 0.11 lacks the route, but has the same counts on its page Traces. */
+function rollbacksAt(client: Call['client']): Promise<FailingNames> {
+  return client.get<FailingNames>('/rollbacks').catch((error: Error & { status?: number }) => {
+    if (error.status !== 404) throw error
+    return failingNames({
+      figures: (range) => client.get<Dashboard>('/traces', { range }),
+      causes: async (name, range) => (await client.get<Dashboard>('/traces', { name, exact: true, range })).causes,
+      isIntended: () => false
+    })
+  })
 }

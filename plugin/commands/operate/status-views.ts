@@ -7,6 +7,7 @@ import type { Answers } from '../../admin/api/problems-view.ts'
 import { storeDoubts } from '../../admin/api/store-doubts.ts'
 import type { RecentEvent } from '../../admin/events/event-log.ts'
 import type { Rate } from '../../admin/events/rates.ts'
+import type { FailingNames } from '../../admin/traces/views.ts'
 import type { Problem } from '../../problems/list.ts'
 import { duration, plain, short } from '../common/terminal.ts'
 import { inWords, limitsText, rowName } from './views.ts'
@@ -15,6 +16,7 @@ export interface Report extends Answers {
   readonly at: string
   readonly rates: { readonly items: readonly Rate[]; readonly unavailable?: readonly string[] } | null
   readonly events: { readonly items: readonly RecentEvent[] } | null
+  readonly rollbacks: FailingNames | null
 }
 
 const NO_STORE = 'the store cannot be used'
@@ -30,20 +32,48 @@ export function statusScreen(report: Report, problems: readonly Problem[], now: 
     ['store', storeText(cluster)],
     ['transactions', report.overview ? [transactionsText(report.overview, now)] : unknown('overview')],
     ['last minute', report.rates ? [ratesText(report.rates)] : unknown('rates')],
+    ['rollbacks', report.rollbacks ? uncountedText(report.rollbacks) : unknown('rollbacks')],
     ['hot row', report.conflicts ? hotText(report.conflicts, report.overview?.lacksJavaLocks) : unknown('conflicts')],
     ['concurrency', report.conflicts ? limitsText(report.conflicts) : []],
     ['capacity', report.status ? capacityText(report.status, cluster, problems) : unknown('status')],
     ['events', report.events ? eventsText(report.events, now) : unknown('events')]
   ]
+  const failing = report.rollbacks
+    ? failingTexts(report.rollbacks, problems.length === 0 ? ` at ${plain(at)}` : '')
+    : []
+  const first = problems.length > 0 ? `PROBLEMS at ${plain(at)}` : (failing.shift() ?? `No problems at ${plain(at)}`)
   return [
-    `${problems.length === 0 ? 'No problems' : 'PROBLEMS'} at ${plain(at)}`,
+    first,
     ...problems.flatMap((problem, i) => [
       `  ! ${problemText(problem, now)}`,
       ...(problems[i + 1]?.code === problem.code ? [] : [`    ${plain(problem.advice)}`])
     ]),
+    ...failing,
     '',
     ...facts.flatMap(([name, lines]) => lines.map((line, i) => `${(i === 0 ? name : '').padEnd(13)} ${line}`))
   ]
+}
+
+/** The cause comes with its count, because the most frequent one may be rare, as when the others have order numbers. */
+function failingTexts({ items, matches }: FailingNames, where: string): string[] {
+  const lines = items.map(({ name, count, rolledBack, ms, causes }, i) => {
+    const [cause] = causes.items
+    const counts = `${rolledBack} of ${count} in the last ${Math.ceil(ms / 1_000)} s`
+    const some = `${cause?.count}${causes.sampled ? ` in a sample of ${causes.examined}` : ' of them'}`
+    const why = cause ? `. Cause of ${some}: ${short(causeText(cause), 200)}` : ''
+    return `Most transactions "${short(name, 80)}" rolled back${i === 0 ? where : ''}: ${counts}${why}`
+  })
+  const more = matches - items.length
+  return more > 0 ? [...lines, `The same holds for ${more} more ${more === 1 ? 'name' : 'names'}`] : lines
+}
+
+function causeText({ kind, subject }: FailingNames['items'][number]['causes']['items'][number]): string {
+  if (kind === 'requested') return subject || 'requested without a reason'
+  return `${kind.replace('-', ' ')}${subject && ` (${subject})`}`
+}
+
+function uncountedText({ reasons }: FailingNames): string[] {
+  return reasons.length === 0 ? [] : [`not all are counted: ${short(reasons.join('; '), 200)}`]
 }
 
 export function problemText({ title, detail, subjects: [first = ''], count, since }: Problem, now: number): string {

@@ -5,6 +5,7 @@ import { grouped } from '../model/groups.js'
 import { Age, Incomplete, Name, Status, Trouble, toneOf, Xid } from '../parts/basic.js'
 import { capacityText } from '../parts/capacity.js'
 import { Curves } from '../parts/curves.js'
+import { FailingNames, useFailingNames } from '../parts/failing-names.js'
 import { html } from '../parts/html.js'
 import { Problems, useProblems } from '../parts/problems.js'
 import { Ranking } from '../parts/ranking.js'
@@ -30,6 +31,7 @@ export function OverviewPage() {
       useData('api/v1/overview', { event: 'overview' })
     )
   const problems = useProblems()
+  const failing = useFailingNames()
   const status = /** @type {import('../server/live.js').Live<import('../../../admin/api/status-view.ts').Status>} */ (
     useData('api/v1/status')
   )
@@ -42,7 +44,8 @@ export function OverviewPage() {
     )
   const { data, until } = live
   const { tightest } = status.data ?? {}
-  const isFine = live.error === null && problems.error === null && problems.data?.items.length === 0
+  const mayFail = failing.error === null && failing.data?.matches !== 0
+  const isFine = live.error === null && problems.error === null && problems.data?.items.length === 0 && !mayFail
   // A current problem names the cause, so it comes before the error that is its effect.
   const hasProblems = problems.error === null && Boolean(problems.data?.items.length)
   const trouble = html`<${Trouble} of=${live.error === null ? problems : live} />`
@@ -54,6 +57,7 @@ export function OverviewPage() {
     ${!problems.data && problems.error === null && html`<p class="quiet" aria-busy="true">${t('overview.checking')}</p>`}
     ${isFine && html`<p class="fine"><span aria-hidden="true">✓</span> ${t('overview.fine')}</p>`}
     <${Problems} of=${problems.data?.items ?? []} until=${problems.at} />
+    <${FailingNames} of=${failing} />
     ${hasProblems && trouble}
     <${Incomplete} of=${data} />
     <${Groups} title=${t('overview.failed')} stage="failed" of=${data?.failed ?? []} total=${data?.stages.failed ?? 0} until=${until} />

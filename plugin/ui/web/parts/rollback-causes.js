@@ -11,7 +11,7 @@ import { html } from './html.js'
  */
 
 /** @param {Causes['items'][number]} cause */
-function labelOf({ kind, subject }) {
+export function labelOf({ kind, subject }) {
   if (kind === 'requested' && subject !== '') return subject
   return [t(`why.${/** @type {Cause['kind']} */ (kind)}`), subject].filter(Boolean).join(': ')
 }

@@ -54,6 +54,28 @@ slowTest('status names a stuck transaction, whose number is enough to look at it
     await t.throwsAsync(run('locks', ...words), { code: 'SEATA_OPTION_INVALID' })
 })
 
+test('status begins with a name that mostly rolls back, also through a gateway of 0.11, and exits with 0', async (t) => {
+  const api = await startApi(t, { alertRollbacks: 'preview=off' })
+  const run = async (name: string, times: number, end: 'commit' | 'rollback') => {
+    for (let i = 0; i < times; i++) await api.client[end]((await api.client.begin(name)).xid)
+  }
+  await run('buy\x1b', 21, 'rollback')
+  await run('buy\x1b', 7, 'commit')
+  const earlier = Fastify()
+    .get('/api/v1/rollbacks', (_, reply) => reply.callNotFound())
+    .get('/*', async ({ url }) => (await api.app.inject(url)).body)
+  t.teardown(() => earlier.close())
+  const status = async (at: string) => (await runCommand(['status', '--at', at])).join('\n')
+  const line =
+    /^Most transactions "buy\\u001b" rolled back at \S+: 21 of 28 in the last \d+ s. Cause of 21 of them: requested without a reason\n\n/
+  t.regex(await status(await earlier.listen({ host: '127.0.0.1', port: 0 })), line)
+  await run('preview', 22, 'rollback')
+  const text = await status(await api.app.listen({ host: '127.0.0.1', port: 0 }))
+  t.regex(text, line)
+  t.notRegex(text, /exit|No problems/)
+  t.deepEqual((await api.get('/problems')).body, { items: [] })
+})
+
 test('commands find whichever process runs, and a node leads them to a gateway', async (t) => {
   const { host } = await start(t)
   const closed = `127.0.0.1:${await freePort()}`

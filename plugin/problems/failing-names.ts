@@ -1,0 +1,45 @@
+// The names of which most recent transactions have rolled back. That is a fact for the first line of `status` and the
+// console, and no problem. It comes from the counts of the page Traces, which the leaders of earlier versions keep too.
+import type { Dashboard, FailingNames } from '../admin/traces/views.ts'
+import { MIN_ROLLBACKS } from './rollbacks.ts'
+
+/** Periods are widened to whole minutes, so the shortest one is the current minute (ms). */
+const [THIS_MINUTE, LAST_MINUTE, TEN_MINUTES] = [1, 60_000, 600_000]
+/** A name is judged by the shortest period with so many transactions, so that a repair soon shows in a busy shop. */
+const ENOUGH = 2 * MIN_ROLLBACKS
+/** Each name costs a search in the history. */
+export const MAX_FAILING_NAMES = 3
+
+type Figures = Pick<Dashboard, 'from' | 'to' | 'names' | 'reasons'>
+
+export interface NameSources {
+  figures(range: number): Promise<Figures>
+  causes(name: string, range: number): Promise<Dashboard['causes']>
+  /** Whether the transactions of a name roll back on purpose. */
+  isIntended(name: string): boolean
+}
+
+export async function failingNames(sources: NameSources): Promise<FailingNames> {
+  const periods = new Map<number, Figures>()
+  const figuresOf = async (range: number) =>
+    periods.get(range) ?? periods.set(range, await sources.figures(range)).get(range)!
+  const recentOf = async (name: string, countOfLastMinute: number) => {
+    for (const range of countOfLastMinute < ENOUGH ? [TEN_MINUTES] : [THIS_MINUTE, LAST_MINUTE]) {
+      const { from, to, names } = await figuresOf(range)
+      const { applications = [], count = 0, rolledBack = 0 } = names.find((one) => one.name === name) ?? {}
+      if (count >= ENOUGH || range !== THIS_MINUTE)
+        return { name, applications, count, rolledBack, ms: Math.round(to - from), range }
+    }
+  }
+  const failing = []
+  for (const { name, count, rolledBack } of (await figuresOf(LAST_MINUTE)).names) {
+    const recent = rolledBack > 0 && !sources.isIntended(name) && (await recentOf(name, count))
+    if (recent && recent.rolledBack >= MIN_ROLLBACKS && recent.rolledBack > recent.count / 2) failing.push(recent)
+  }
+  failing.sort((a, b) => b.rolledBack - a.rolledBack)
+  const items = []
+  for (const { range, ...one } of failing.slice(0, MAX_FAILING_NAMES))
+    items.push({ ...one, causes: await sources.causes(one.name, range) })
+  const reasons = new Set([...periods.values()].flatMap((figures) => figures.reasons))
+  return { items, matches: failing.length, reasons: [...reasons] }
+}

@@ -1,0 +1,50 @@
+// The names of which most recent transactions have rolled back, each with its counts and its most frequent cause.
+import { useData } from '../server/live.js'
+import { link } from '../state/route.js'
+import { count, duration } from '../texts/format.js'
+import { rich, t, visible } from '../texts/text.js'
+import { Name } from './basic.js'
+import { html } from './html.js'
+import { labelOf } from './rollback-causes.js'
+
+/** @import { FailingNames as Answer } from '../../../admin/traces/views.ts' */
+
+/** @returns {import('../server/live.js').Live<Answer>} */
+export function useFailingNames() {
+  return useData('api/v1/rollbacks', { every: 10_000 })
+}
+
+/** @param {{ of: import('../server/live.js').Live<Answer> }} props */
+export function FailingNames({ of: { data, error } }) {
+  // The page already says that the server is unreachable.
+  if (error) return error.code !== 0 && html`<${Uncounted} reasons=${[error.message]} />`
+  if (!data) return null
+  const more = data.matches - data.items.length
+  return html`
+    ${data.items.map((one) => html`<${FailingName} key=${one.name} of=${one} />`)}
+    ${more > 0 && html`<p>${t('failing.more', { count: more })}</p>`}
+    ${data.reasons.length > 0 && html`<${Uncounted} reasons=${data.reasons} />`}
+  `
+}
+
+/** @param {{ reasons: readonly string[] }} props */
+function Uncounted({ reasons }) {
+  return html`<p class="quiet">${t('failing.incomplete', { reasons: visible(reasons.join('; ')) })}</p>`
+}
+
+/** @param {{ of: Answer['items'][number] }} props */
+function FailingName({ of: { name, count: total, rolledBack, ms, causes } }) {
+  const [cause] = causes.items
+  const title = rich('failing.title', { name: html`<bdi>${visible(name)}</bdi>` })
+  const why =
+    cause &&
+    rich(causes.sampled ? 'failing.sampledCause' : 'failing.cause', {
+      number: count(cause.count),
+      examined: count(causes.examined),
+      cause: html`<${Name} text=${labelOf(cause)} whole />`
+    })
+  return html`<p class="failing">
+    <a href=${link('traces', { name, exact: 'true' })}>${title}</a>${' '}
+    ${t('failing.counts', { number: count(rolledBack), total: count(total), span: duration(ms) })} ${why}
+  </p>`
+}
