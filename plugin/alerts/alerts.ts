@@ -5,7 +5,7 @@ import { safeLine } from '../../tc-core/base/one-line.ts'
 import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 import type { Change } from '../backend/change.ts'
-import { distinct, subjectsOf } from '../problems/finding.ts'
+import { distinct, hasMore, subjectsOf } from '../problems/finding.ts'
 import { adviceOf, describe, KIND_NAMES, type Kind, shownDetail } from '../problems/kinds.ts'
 import { MAX_SUBJECTS } from '../problems/list.ts'
 import type { Alert } from './alert.ts'
@@ -85,7 +85,8 @@ export class Alerts {
     else logger.info({ problem, since }, title)
     webhook?.send(message)
     const event = state === 'open' ? 'opened' : 'solved'
-    note?.({ kind: 'alert', event, subject: notice.kind, text: subjects.slice(0, MAX_NOTED).join(', ') })
+    const noted = subjects.length > MAX_NOTED ? [...subjects.slice(0, MAX_NOTED), '…'] : subjects
+    note?.({ kind: 'alert', event, subject: notice.kind, text: noted.join(', ') })
   }
 
   get open(): OpenAlert[] {
@@ -119,11 +120,13 @@ export class Alerts {
     const { name, cluster, console } = this.#options
     const { title, page } = describe(kind)
     // Subjects and details may contain names from clients.
-    const subjects = subjectsOf(findings).map(safeLine)
+    const subjects = Object.assign(subjectsOf(findings).map(safeLine), { hasMore: hasMore(findings) })
     const details = distinct(findings).filter(({ detail }) => detail !== '')
     const lines = details
       .slice(0, MAX_SUBJECTS)
       .map(({ subject, detail }) => safeLine(`${subject}: ${shownDetail(kind, detail)}`))
+    if (details.length > lines.length)
+      lines.push(`and ${subjects.hasMore ? 'at least ' : ''}${details.length - lines.length} more`)
     const now = this.#runtime.now()
     const isOpen = state === 'open'
     const url = console()

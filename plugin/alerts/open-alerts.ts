@@ -15,7 +15,7 @@ export const OPEN_ALERT = object(
     text: text('What to do, and in further lines the details'),
     since: time('When it began'),
     subjects: list(text('For example `fragment 3`, or an XID'), 'What it is about, at most 20'),
-    count: whole('How many subjects there are'),
+    count: whole('How many subjects are known'),
     page: text('The page of the web console that shows more')
   },
   'An open alert',

@@ -189,14 +189,18 @@ function watchCallers(
   advice?: Advice
 ): FailingCallers {
   const rollbackShares = rollbackSharesOf(context.config.alertRollbacks)
-  const isAlone = 'backend' in context && context.backend.local
-  const countedAt = isAlone ? '' : processOf(context.name)
-  const callers = new FailingCallers({ advice, rollbackShares, countedAt })
+  const callers = new FailingCallers({ advice, rollbackShares, countedAt: placeOf(context) })
   context.shutdown.add(
     'background',
     every(systemRuntime, SAMPLE_MS, () => callers.add(attempts.take()))
   )
   return callers
+}
+
+/** Empty for a single process, whose counts are complete. A gateway before Java servers knows no name of its own. */
+function placeOf(context: NodeContext | GatewayContext): string {
+  if (!('backend' in context) || context.backend.httpOf) return processOf(context.name)
+  return context.backend.local ? '' : 'one gateway'
 }
 
 function watchResources(

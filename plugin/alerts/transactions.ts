@@ -4,7 +4,7 @@ import type { ConflictReport, FragmentOverview } from '../../tc-core/link/operat
 import type { Change } from '../backend/change.ts'
 import { askLed, type LedFragments } from '../backend/led-overviews.ts'
 import type { Finding } from '../problems/finding.ts'
-import { BLOCKING_MS, CONFLICTS_MS, findProblems } from '../problems/rules.ts'
+import { BLOCKING_MS, CONFLICTS_MS, findProblems, listsAreCut } from '../problems/rules.ts'
 
 const PERIOD_MS = 2_000
 /** An overview of very many transactions takes long. Pauses keep that below this share of a fragment's time, but are at most this long (ms). */
@@ -98,7 +98,8 @@ export class TroubledTransactions {
       .filter(({ xid }) => known.has(xid) || this.reported.has(xid) || isLong(xid))
     const all = [...overviews.flatMap(({ failed }) => failed), ...stuck].sort((a, b) => a.begun - b.begun)
     const oldest = fresh.flatMap((overview) => overview.oldest ?? [])
-    this.findings = findProblems({ transactions: { now: at, stuck: all.slice(0, MAX_FOUND), oldest, holders } })
+    const isCut = all.length > MAX_FOUND || overviews.some(listsAreCut) || !this.isComplete
+    this.findings = findProblems({ transactions: { now: at, stuck: all.slice(0, MAX_FOUND), isCut, oldest, holders } })
   }
 
   #noteFailures(overviews: readonly FragmentOverview[]): void {

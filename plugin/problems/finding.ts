@@ -26,6 +26,15 @@ export function distinct(findings: readonly Finding[]): Finding[] {
   return [...new Map(findings.map((one) => [`${one.kind} ${one.subject} ${one.detail}`, one])).values()]
 }
 
+/** Marks a finding as one from a list that was cut. */
+export function withMore(finding: Finding): Finding {
+  return { ...finding, values: { ...finding.values, hasMore: 1 } }
+}
+
+export function hasMore(findings: readonly Finding[]): boolean {
+  return findings.some(({ values }) => values?.hasMore)
+}
+
 export function subjectsOf(findings: readonly Finding[]): string[] {
   return [...new Set(findings.map(({ subject }) => subject))]
 }

@@ -6,6 +6,9 @@ import { outageOf } from './outage-kind.ts'
 /** What is known about a problem. Texts may come from clients. */
 export type Values = Readonly<Record<string, string | number>>
 
+/** `hasMore`: they come from a list that was cut, so there may be further ones. */
+export type Subjects = readonly string[] & { readonly hasMore?: boolean }
+
 interface Description {
   /** critical: requests fail, or data can become wrong. warning: everything still works. */
   readonly severity: 'critical' | 'warning'
@@ -20,7 +23,7 @@ interface Description {
   /** It is logged as an error, because data may be wrong already, and no request fails for it. */
   readonly isError?: boolean
   /** The detail and the values are those of the first subject. */
-  title(subjects: readonly string[], detail: string, values?: Values): string
+  title(subjects: Subjects, detail: string, values?: Values): string
   detail(values: Values): string
   /** What it means, and what to do, unless the finding has advice of its own. */
   readonly advice: string
@@ -33,13 +36,17 @@ const RESOLVE_MS = 1_500
 /** A node is back by then, and has read its logs (ms). */
 const RESTART_MS = 60_000
 
+function amount({ length, hasMore }: Subjects): string {
+  return hasMore ? `at least ${length}` : `${length}`
+}
+
 /** `fragments 1, 2 and 5`, or their number if there are many. */
-function list(subjects: readonly string[]): string {
+function list(subjects: Subjects): string {
   const [first = ''] = subjects
   if (subjects.length === 1) return first
   const word = /^[a-z]+(?= )/.exec(first)?.[0] ?? ''
   const plural = word.endsWith('s') ? `${word}es` : `${word}s`
-  if (subjects.length > MAX_NAMED) return `${subjects.length} ${plural}`
+  if (subjects.length > MAX_NAMED) return `${amount(subjects)} ${plural}`
   const names = subjects.map((subject) => subject.slice(word.length).trim())
   return `${plural} ${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
 }
@@ -55,13 +62,13 @@ function stores(subjects: readonly string[]): string {
 }
 
 /** `Node n1 does`, or `Nodes n1 and n2 do`. */
-function they(subjects: readonly string[], one: string, many: string): string {
+function they(subjects: Subjects, one: string, many: string): string {
   const who = subjects[0]?.startsWith('store') ? stores(subjects) : sentence(list(subjects))
   return `${who} ${subjects.length > 1 ? many : one}`
 }
 
-function transactions(xids: readonly string[], one: string, many: string): string {
-  return xids.length === 1 ? `Transaction ${xids[0]} ${one}` : `${xids.length} transactions ${many}`
+function transactions(xids: Subjects, one: string, many: string): string {
+  return xids.length === 1 ? `Transaction ${xids[0]} ${one}` : sentence(`${amount(xids)} transactions ${many}`)
 }
 
 /** Our own reasons are clauses, whereas those of applications are mostly codes. */
@@ -225,7 +232,7 @@ const KINDS = {
     openMs: 3_000,
     resolveMs: 10_000,
     title: (subjects) =>
-      `The clock of ${subjects.length > MAX_NAMED ? `${subjects.length} processes` : subjects.join(' and ')} differs from the rest`,
+      `The clock of ${subjects.length > MAX_NAMED ? `${amount(subjects)} processes` : subjects.join(' and ')} differs from the rest`,
     detail: ({ seconds, other }) =>
       `${Math.abs(Number(seconds))} s ${Number(seconds) > 0 ? 'ahead of' : 'behind'} ${other}`,
     advice:
@@ -254,7 +261,7 @@ const KINDS = {
     openMs: 60_000,
     title: (xids) => `${transactions(xids, 'blocks', 'block')} others`,
     detail: ({ name, application, refusals, row }) =>
-      `${application && `${name} of ${application}; `}${refusals} requests were refused, the last at row ${row}`,
+      `${application && `${name} of ${application}; `}at least ${refusals} requests were refused, the last at row ${row}`,
     advice:
       'If it is still open, let its application end it, or use `tx rollback`. Otherwise `tx show` says why it is stuck.'
   },
@@ -308,7 +315,7 @@ const KINDS = {
     // A name is found after half a minute, and must be sent within a minute.
     furtherMs: 20_000,
     title: (names) =>
-      `Transactions ${names.length > MAX_NAMED ? `with ${names.length} names` : names.join(' and ')} keep rolling back`,
+      `Many transactions ${names.length > MAX_NAMED ? `with ${amount(names)} names` : names.join(' and ')} roll back`,
     detail: rollbacksDetail,
     advice:
       '`tx list --ended` shows these transactions, and `tx trace` the services that one of them called. Look for the error in the log of the application. If they roll back on purpose, turn this warning off for their name with the option alertRollbacks.',

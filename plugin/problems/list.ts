@@ -1,6 +1,6 @@
 // Findings as a short list for people: one item for all with the same cause, and causes before their effects.
-import { list, object, oneOf, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
-import { type Finding, isPartial, subjectsOf } from './finding.ts'
+import { flag, list, object, oneOf, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
+import { type Finding, hasMore, isPartial, subjectsOf } from './finding.ts'
 import { adviceOf, describe, KIND_NAMES, type Kind, shownDetail } from './kinds.ts'
 
 /** Of one kind, so that all fit on a screen. The last one stands for the rest. */
@@ -25,17 +25,22 @@ export const PROBLEM = object(
     page: text('The page of the web console that shows more')
   },
   'A problem',
-  { values: VALUES, since: time('When the alert of this kind began, if there is one yet') }
+  {
+    values: VALUES,
+    since: time('When the alert of this kind began, if there is one yet'),
+    hasMore: flag('`count` is only a lower bound')
+  }
 )
 export type Problem = TypeOf<typeof PROBLEM>
 
 export function listOf(findings: readonly Finding[]): Problem[] {
   const byKind = Map.groupBy(findings, ({ kind }) => kind)
   return KIND_NAMES.flatMap((kind) => {
-    const groups = [...Map.groupBy(byKind.get(kind) ?? [], causeOf).values()]
+    const all = byKind.get(kind) ?? []
+    const groups = [...Map.groupBy(all, causeOf).values()]
     const rest = groups.length > MAX_ITEMS ? groups.splice(MAX_ITEMS - 1).flat() : []
     if (rest.length > 0) groups.push(rest.map(({ subject }) => ({ kind, subject, detail: '' })))
-    return groups.map((group) => itemOf(kind, group))
+    return groups.map((group) => itemOf(kind, group, hasMore(all)))
   })
 }
 
@@ -46,7 +51,7 @@ function causeOf({ kind, subject, detail }: Finding): string {
   return kind === 'transactions' || kind === 'saturation' ? detail.replace(/\d+/g, '#') : detail
 }
 
-function itemOf(code: Kind, group: readonly Finding[]): Problem {
+function itemOf(code: Kind, group: readonly Finding[], isCut: boolean): Problem {
   const { severity, title, page } = describe(code)
   const { values, detail } = group[0]!
   const all = subjectsOf(group)
@@ -56,11 +61,12 @@ function itemOf(code: Kind, group: readonly Finding[]): Problem {
     severity: isPartial(group[0]!) ? 'warning' : severity,
     subjects,
     count: all.length,
-    title: title(all, detail, values),
+    title: title(Object.assign(all, { hasMore: isCut }), detail, values),
     detail: shownDetail(code, detail),
     advice: adviceOf(code, values),
     // The page Locks has only the coordinator's own locks.
     page: values?.advice === 'database-locks' ? 'traces' : page,
-    ...(values && { values })
+    ...(values && { values }),
+    ...(isCut && { hasMore: true })
   }
 }

@@ -4,12 +4,12 @@ import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
 import { processOf } from '../../../tc-core/cluster/metadata/transient.ts'
 import type { OpenAlert } from '../../alerts/open-alerts.ts'
 import type { ClockReading } from '../../problems/clocks.ts'
-import { type Finding, found, readFindings, subjectsOf } from '../../problems/finding.ts'
+import { type Finding, found, readFindings, subjectsOf, withMore } from '../../problems/finding.ts'
 import { isKind, type Kind } from '../../problems/kinds.ts'
 import { listOf, type Problem } from '../../problems/list.ts'
 import { outageOf } from '../../problems/outage-kind.ts'
 import { withoutExplained } from '../../problems/rollbacks.ts'
-import { type Facts, findProblems, isUsable, linkTroubles, unlessRoom } from '../../problems/rules.ts'
+import { type Facts, findProblems, isUsable, linkTroubles, listsAreCut, unlessRoom } from '../../problems/rules.ts'
 import type { ClusterAnswer } from './cluster-view.ts'
 import type { Status } from './status-view.ts'
 import { storeDoubts } from './store-doubts.ts'
@@ -76,6 +76,7 @@ function factsOf({ cluster, status, overview, conflicts }: Answers, now: number)
     transactions: {
       now,
       stuck: overview ? [...overview.failed, ...overview.retrying] : [],
+      isCut: overview !== null && (listsAreCut(overview) || overview.unavailable.length > 0 || !!overview.reasons),
       // Only the leader knows whether a timeout has passed, because our clock may differ from its clock.
       oldest: overview?.oldest && status?.alerts.some(({ kind }) => kind === 'overdue') ? [overview.oldest] : [],
       holders: conflicts?.holders.filter(({ transaction }) => transaction?.ended === null) ?? []
@@ -90,10 +91,13 @@ function clocksOf(gateway: string, members: ClusterAnswer['members']): ClockRead
 }
 
 /** Processes before version 0.4 send only lines of text. */
-function findingsOf({ kind, findings, subjects, text }: OpenAlert): Finding[] {
+function findingsOf({ kind, findings, subjects, count, text }: OpenAlert): Finding[] {
   const lines = text.split('\n')
   const detailOf = (head: string) => lines.find((line) => line.startsWith(head))?.slice(head.length) ?? ''
-  return readFindings(findings ?? subjects.map((subject) => ({ kind, subject, detail: detailOf(`${subject}: `) })))
+  const listed = readFindings(
+    findings ?? subjects.map((subject) => ({ kind, subject, detail: detailOf(`${subject}: `) }))
+  )
+  return count > subjects.length ? listed.map(withMore) : listed
 }
 
 function ofLaterVersion({ kind: code, title, text, subjects, count, page }: OpenAlert): Problem {

@@ -3,6 +3,7 @@ import { isTransient } from '../../../tc-core/cluster/metadata/transient.ts'
 import { mebibytes, spaceTrouble } from '../../../tc-core/cluster/stores/store-health.ts'
 import { type GatewayAddress, httpAddressOf } from '../../../tc-core/link/contract.ts'
 import { STAGES, type TransactionSummary } from '../../../tc-core/link/operator.ts'
+import { SECONDS } from '../../../tc-core/telemetry/metrics.ts'
 import type { Answers } from '../../admin/api/problems-view.ts'
 import { storeDoubts } from '../../admin/api/store-doubts.ts'
 import type { RecentEvent } from '../../admin/events/event-log.ts'
@@ -10,7 +11,7 @@ import type { Rate } from '../../admin/events/rates.ts'
 import type { FailingNames } from '../../admin/traces/views.ts'
 import type { Problem } from '../../problems/list.ts'
 import { duration, plain, short } from '../common/terminal.ts'
-import { inWords, limitsText, rowName } from './views.ts'
+import { boundOf, inWords, limitsText, rowName } from './views.ts'
 
 export interface Report extends Answers {
   readonly at: string
@@ -77,7 +78,7 @@ function uncountedText({ reasons }: FailingNames): string[] {
 }
 
 export function problemText({ title, detail, subjects: [first = ''], count, since }: Problem, now: number): string {
-  const example = count > 1 && /^\d/.test(title) ? `, such as ${plain(first)}` : ''
+  const example = count > 1 && /^(At least )?\d/.test(title) ? `, such as ${plain(first)}` : ''
   const age = since === undefined ? '' : ` (alert for ${duration(now - since)})`
   return `${plain(title)}${example}${detail && `: ${short(detail, 500)}`}${age}`
 }
@@ -130,25 +131,31 @@ function transactionsText(
   const counts = STAGES.flatMap((stage) => (stages[stage] ? `${stages[stage]} ${stage}` : []))
   if (reasons && counts.length === 0) return `not known: ${plain(reasons.join('; '))}`
   const rows = !reasons && !lacksJavaLocks ? locks : locks > 0 ? `at least ${locks}` : 'not known'
-  return `${reasons ? 'at least ' : ''}${counts.join(', ') || 'none'}; locked rows: ${rows}${oldest ? `; oldest: ${duration(now - oldest.begun)}` : ''}`
+  return `${reasons ? 'at least ' : ''}${counts.join(', ') || 'none'}; locked rows: ${rows}${oldest ? `; oldest: ${reasons ? 'at least ' : ''}${duration(now - oldest.begun)}` : ''}`
 }
 
 function ratesText({ items, unavailable = [] }: NonNullable<Report['rates']>): string {
   if (items.length === 0) return 'not measured yet'
   const mean = (key: 'begun' | 'rolledBack' | 'failures') =>
     (items.reduce((sum, rate) => sum + rate[key], 0) / items.length).toFixed(1)
-  const p99 = Math.max(...items.map(({ p99 }) => p99 ?? 0)).toFixed(1)
-  const text = `per second ${mean('begun')} started, ${mean('rolledBack')} rolled back, ${mean('failures')} failed requests; p99 up to ${p99} ms`
+  const p99 = Math.max(...items.map(({ p99 }) => p99 ?? 0))
+  // Longer times are all counted in the last bucket.
+  const bound = p99 < SECONDS.at(-1)! * 1_000 ? 'up to' : 'at least'
+  const text = `per second ${mean('begun')} started, ${mean('rolledBack')} rolled back, ${mean('failures')} failed requests; p99 ${bound} ${p99.toFixed(1)} ms`
   return unavailable.length === 0 ? text : `${text}; without ${unavailable.map(plain).join(', ')}`
 }
 
-function hotText({ rows: [row], holders, unavailable }: NonNullable<Report['conflicts']>, lacksJava = false): string[] {
+function hotText(
+  { refusals, rows, holders, unavailable }: NonNullable<Report['conflicts']>,
+  lacksJava = false
+): string[] {
+  const [row] = rows
   const incomplete = unavailable.length === 0 ? [] : [`not known of fragments ${unavailable.join(', ')}`]
   if (lacksJava) incomplete.push('not known of Java servers')
   if (!row) return incomplete.length === 0 ? ['none'] : incomplete
   const holder = holders.find(({ xid }) => xid === row.holder)?.transaction
   return [
-    `${rowName(row)}: ${row.refusals} conflicts, last held by ${holder ? nameOf(holder) : plain(row.holder)}`,
+    `${rowName(row)}: ${boundOf(rows, refusals)}${row.refusals} conflicts, last held by ${holder ? nameOf(holder) : plain(row.holder)}`,
     ...incomplete
   ]
 }

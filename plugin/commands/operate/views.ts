@@ -155,13 +155,24 @@ export function rankingText(ranking: Ranking, now: number): string[] {
   return [...limits, ...refusalsText(ranking, now), ...(ranking.refusals > 0 && limits.length === 0 ? ['', hint] : [])]
 }
 
-function refusalsText({ refusals, rows, holders }: Ranking, now: number): string[] {
-  if (refusals === 0) return ['No request was refused a row.']
+/** Leaders forget the rarer rows and holders of each minute, so counts are certain only if they add up to the total. */
+export function boundOf(ranked: readonly { readonly refusals: number }[], total: number): string {
+  return ranked.reduce((sum, { refusals }) => sum + refusals, 0) < total ? 'at least ' : ''
+}
+
+function refusalsText({ refusals: total, rows, holders }: Ranking, now: number): string[] {
+  if (total === 0) return ['No request was refused a row.']
   const ago = (at: number) => `${duration(now - at)} ago`
   return [
     ...table(
       ['HOT ROW', 'RESOURCE', 'CONFLICTS', 'LAST', 'LAST HELD BY'],
-      rows.map((row) => [rowName(row), short(row.resource), String(row.refusals), ago(row.last), plain(row.holder)])
+      rows.map((row) => [
+        rowName(row),
+        short(row.resource),
+        boundOf(rows, total) + row.refusals,
+        ago(row.last),
+        plain(row.holder)
+      ])
     ),
     '',
     ...table(
@@ -171,7 +182,7 @@ function refusalsText({ refusals, rows, holders }: Ranking, now: number): string
         short(application, 30),
         short(name, 40),
         status,
-        String(refusals),
+        boundOf(holders, total) + refusals,
         ago(last),
         rowName(row)
       ])

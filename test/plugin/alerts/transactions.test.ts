@@ -12,7 +12,11 @@ test('a transaction that is retried is reported after a minute, and by the next 
   let answers = 0
   const request = (link: LinkRequest) => {
     answers++
-    const json = JSON.stringify({ failed: [summary('failed', 1)], retrying: [summary('a', 2), summary('b', 3)] })
+    const json = JSON.stringify({
+      stages: { failed: 1 },
+      failed: [summary('failed', 1)],
+      retrying: [summary('a', 2), summary('b', 3)]
+    })
     link.answer(bodyOf({ type: OperateResult.code, json }))
   }
   const runtime = new TestClock()

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import test from 'ava'
 import { problemsOf } from '../../../plugin/admin/api/problems-view.ts'
 import { statusOf } from '../../../plugin/admin/api/status.ts'
+import { boundOf } from '../../../plugin/commands/operate/views.ts'
 import { found } from '../../../plugin/problems/finding.ts'
 import { KIND_NAMES } from '../../../plugin/problems/kinds.ts'
 import { listOf } from '../../../plugin/problems/list.ts'
@@ -123,6 +124,36 @@ test('alerts of other versions are problems too, and so is a process that cannot
       'T: fragment 1: 1 of 3'
     ]
   )
+})
+
+test('a count from a list that was cut says that it is a lower bound', (t) => {
+  const cluster = {
+    ok: true,
+    troubles: [],
+    store: '',
+    stores: [],
+    tables: [],
+    members: [],
+    fragments: [],
+    gateways: []
+  }
+  const process = { name: 'g1', role: 'gateway', cpu: 0, memory: 0, transactions: null } as const
+  const titlesOf = (counts: { failed: number; retrying: number; lost: number }) => {
+    const [failed, retrying] = [[summary('a', 1)], [summary('b', 2)]]
+    const lists = { failed, retrying, retryingCount: counts.retrying, oldest: null, unavailable: [] }
+    const overview = { stages: { failed: counts.failed }, locks: 0, ...lists }
+    const findings = [...'abcd'].map((name) => found('gateway-lost', `gateway ${name}`, { address: 'x' }))
+    const subjects = findings.map(({ subject }) => subject)
+    const alert = { kind: 'gateway-lost', title: '', text: '', since: 0, page: '', subjects, findings }
+    const status = statusOf([{ ...process, alerts: [{ ...alert, count: counts.lost }] }], [])
+    return problemsOf({ cluster, status, overview, conflicts: null, errors: {} }, 9).map(({ title }) => title)
+  }
+  const all = { failed: 1, retrying: 1, lost: 4 }
+  t.deepEqual(titlesOf(all), ['4 gateways are lost', '2 transactions need action'])
+  t.is(titlesOf({ ...all, lost: 5 })[0], 'At least 4 gateways are lost')
+  t.is(titlesOf({ ...all, failed: 2 })[1], 'At least 2 transactions need action')
+  t.is(titlesOf({ ...all, retrying: 2 })[1], 'At least 2 transactions need action')
+  t.deepEqual([boundOf([{ refusals: 2 }], 2), boundOf([{ refusals: 2 }], 3)], ['', 'at least '])
 })
 
 test('a doubt about the store does not pass lost data off as a hiccup', (t) => {

@@ -1,5 +1,5 @@
 // Says in words why a transaction was decided as it was, and what happens next.
-import { duration } from '../texts/format.js'
+import { atLeast, duration } from '../texts/format.js'
 import { named, rich, t, visible } from '../texts/text.js'
 
 /**
@@ -71,7 +71,7 @@ export function causeText(transaction) {
  * @param {Marks} [marks]
  */
 export function outlook(
-  { stage, status, begun, timeout, attempts, nextAttempt, missing, branchList },
+  { stage, status, begun, timeout, attempts, nextAttempt, missing, branches, branchList },
   now,
   marks = PLAIN
 ) {
@@ -94,7 +94,9 @@ export function outlook(
     const time = duration(Math.max(0, nextAttempt - now))
     return rich(nextAttempt > now ? 'next.retry' : 'next.retryNow', { time, attempts, open })
   }
-  return rich('next.running', { open, count: branchList.length })
+  // The list has the unfinished branches first, so it lacks some of them only if it has no others.
+  const isCut = open === branchList.length && open < branches
+  return rich('next.running', { open: atLeast(open, isCut), count: Math.max(branches, branchList.length) })
 }
 
 /** @param {string} status Seata's name */

@@ -12,7 +12,7 @@ import { Ranking } from '../parts/ranking.js'
 import { Table } from '../parts/table.js'
 import { useData } from '../server/live.js'
 import { link, route } from '../state/route.js'
-import { count, duration } from '../texts/format.js'
+import { atLeast, count, duration } from '../texts/format.js'
 import { fromServer } from '../texts/server-text.js'
 import { named, t } from '../texts/text.js'
 
@@ -69,15 +69,15 @@ export function OverviewPage() {
           const value = data?.stages[stage] ?? 0
           const tone = value > 0 && stage === 'failed' ? 'bad-text' : ''
           return html`<li key=${stage}>
-            <a href=${link('transactions', { stage })}><strong class=${tone}>${data && (value > 0 || !data.reasons) ? count(value) : '–'}</strong> ${named('stage', stage)}</a>
+            <a href=${link('transactions', { stage })}><strong class=${tone}>${data && (value > 0 || !data.reasons) ? atLeast(value, Boolean(data.reasons)) : '–'}</strong> ${named('stage', stage)}</a>
           </li>`
         })}
-        <li><a href=${link('locks')}><strong>${data && (data.locks > 0 || !(data.reasons || data.lacksJavaLocks)) ? count(data.locks) : '–'}</strong> ${t('overview.locks')}</a></li>
+        <li><a href=${link('locks')}><strong>${data && (data.locks > 0 || !(data.reasons || data.lacksJavaLocks)) ? atLeast(data.locks, Boolean(data.reasons || data.lacksJavaLocks)) : '–'}</strong> ${t('overview.locks')}</a></li>
         ${
           data?.oldest &&
           html`<li>
             <a href=${link(`transactions/${encodeURIComponent(data.oldest.xid)}`)}>
-              <strong><${Age} at=${data.oldest.begun} until=${until} /></strong> ${t('overview.oldest')}
+              <strong>${data.reasons && '≥ '}<${Age} at=${data.oldest.begun} until=${until} /></strong> ${t('overview.oldest')}
             </a>
           </li>`
         }
@@ -85,7 +85,7 @@ export function OverviewPage() {
           tightest &&
           html`<li>
             <a href=${link('cluster')} title=${capacityText(tightest)}>
-              <strong class=${tightest.level === 'room' ? '' : 'bad-text'}>${tightest.percent} %</strong> ${t('overview.capacity')}
+              <strong class=${tightest.level === 'room' ? '' : 'bad-text'}>${atLeast(tightest.percent, Boolean(status.data?.unavailable.length))} %</strong> ${t('overview.capacity')}
             </a>
           </li>`
         }
@@ -124,9 +124,9 @@ function Groups({ title, of, total = of.length, stage, until }) {
       label: t('column.transactions'),
       kind: 'id',
       cell: ({ count: many, first }) =>
-        many === 1
+        many === 1 && total <= of.length
           ? html`<${Xid} xid=${first.xid} />`
-          : html`<a href=${link('transactions', queryOf(first))}>${t('transactions.count', { count: many, number: count(many) })}</a>`
+          : html`<a href=${link('transactions', queryOf(first))}>${t('transactions.count', { count: many, number: atLeast(many, total > of.length) })}</a>`
     },
     { key: 'name', label: t('column.name'), cell: ({ first }) => html`<${Name} text=${first.name} />` },
     {

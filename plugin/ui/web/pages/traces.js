@@ -153,7 +153,7 @@ function Panels({ of, query }) {
       <${Panel} title=${t('traces.shares')} note=${basis}><${TimeShares} of=${of.shares} /><//>
     </div>
     <div class="panels">
-      <${Panel} title=${t('traces.slowest')} pages=${pages('skip', of.nextSkip)}><${List} of=${of.slowest} /><//>
+      <${Panel} title=${t('traces.slowest')} note=${of.traces < of.total.count && t('traces.slowestBasis')} pages=${pages('skip', of.nextSkip)}><${List} of=${of.slowest} /><//>
       <${Panel} title=${t('traceOutcome.rolled-back')} pages=${pages('after', of.next)}>
         <${RollbackCauses} of=${of.causes} query=${query} />
         <${List} of=${of.rolledBack} />

@@ -131,6 +131,7 @@ function Refused({ of }) {
     <summary>${t('many.refused', { count: of.length, number: count(of.length) })}</summary>
     <ul class="rows">
       ${of.slice(0, MAX_REFUSED).map(({ xid, text }) => html`<li key=${xid}><${Xid} xid=${xid} /> ${visible(text)}</li>`)}
+      ${of.length > MAX_REFUSED && html`<li class="quiet">${t('act.moreRows', { count: of.length - MAX_REFUSED })}</li>`}
     </ul>
   </details>`
 }

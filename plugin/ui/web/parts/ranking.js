@@ -1,6 +1,6 @@
 // The rows and the transactions that block others most.
 import { link } from '../state/route.js'
-import { count } from '../texts/format.js'
+import { atLeast, count } from '../texts/format.js'
 import { rich, t, visible } from '../texts/text.js'
 import { Age, Name, Status, Xid } from './basic.js'
 import { html } from './html.js'
@@ -31,14 +31,23 @@ export function Ranking({ of: { data, error }, span }) {
       data !== null &&
       data.refusals > 0 &&
       html`<div class="spaced">
-        <${Table} label=${t('ranking.rows')} columns=${rowColumns()} rows=${data.rows.slice(0, MAX_SHOWN)}
+        <${Table} label=${t('ranking.rows')} columns=${rowColumns(lacksSome(data.rows, data))} rows=${data.rows.slice(0, MAX_SHOWN)}
           keyOf=${(/** @type {HotRow} */ { resource, table, key }) => JSON.stringify([resource, table, key])} />
-        <${Table} label=${t('ranking.holders')} columns=${holderColumns()} rows=${data.holders.slice(0, MAX_SHOWN)}
+        <${Table} label=${t('ranking.holders')} columns=${holderColumns(lacksSome(data.holders, data))} rows=${data.holders.slice(0, MAX_SHOWN)}
           keyOf=${(/** @type {Holder} */ { xid }) => xid} />
         <${Advice} ranking=${data} />
       </div>`
     }
   </section>`
+}
+
+/**
+ * Leaders forget the rarer rows and holders of each minute, so counts are certain only if they add up to the total.
+ * @param {readonly { refusals: number }[]} ranked
+ * @param {Answer} answer
+ */
+function lacksSome(ranked, answer) {
+  return ranked.reduce((sum, { refusals }) => sum + refusals, 0) < answer.refusals
 }
 
 /** @param {{ ranking: Answer }} props */
@@ -57,10 +66,13 @@ function RowLink({ table, key }) {
   return html`<a class="name mono" href=${link('locks', { table, key })} title=${name}>${name}</a>`
 }
 
-/** @returns {import('./table.js').Column<{ refusals: number, last: number }>[]} */
-function refusalColumns() {
+/**
+ * @param {boolean} isCut
+ * @returns {import('./table.js').Column<{ refusals: number, last: number }>[]}
+ */
+function refusalColumns(isCut) {
   return [
-    { key: 'refusals', label: t('column.refusals'), kind: 'number', cell: ({ refusals }) => count(refusals) },
+    { key: 'refusals', label: t('column.refusals'), kind: 'number', cell: ({ refusals }) => atLeast(refusals, isCut) },
     {
       key: 'last',
       label: t('column.last'),
@@ -91,8 +103,11 @@ function limitColumns() {
   ]
 }
 
-/** @returns {import('./table.js').Column<HotRow>[]} */
-function rowColumns() {
+/**
+ * @param {boolean} isCut
+ * @returns {import('./table.js').Column<HotRow>[]}
+ */
+function rowColumns(isCut) {
   return [
     { key: 'row', label: t('ranking.row'), cell: RowLink },
     {
@@ -102,12 +117,15 @@ function rowColumns() {
       cell: ({ resource }) => html`<${Name} text=${resource} />`
     },
     { key: 'holder', label: t('column.lastHolder'), kind: 'id', cell: ({ holder }) => html`<${Xid} xid=${holder} />` },
-    ...refusalColumns()
+    ...refusalColumns(isCut)
   ]
 }
 
-/** @returns {import('./table.js').Column<Holder>[]} */
-function holderColumns() {
+/**
+ * @param {boolean} isCut
+ * @returns {import('./table.js').Column<Holder>[]}
+ */
+function holderColumns(isCut) {
   return [
     { key: 'xid', label: t('ranking.holder'), kind: 'id', cell: ({ xid }) => html`<${Xid} xid=${xid} />` },
     {
@@ -127,6 +145,6 @@ function holderColumns() {
       cell: ({ transaction }) => (transaction ? html`<${Status} of=${transaction} />` : '–')
     },
     { key: 'row', label: t('column.row'), kind: 'wide', cell: ({ row }) => RowLink(row) },
-    ...refusalColumns()
+    ...refusalColumns(isCut)
   ]
 }

@@ -1,5 +1,5 @@
 // The transactions that were refused a row. Several are folded into a count.
-import { count } from '../texts/format.js'
+import { atLeast, count } from '../texts/format.js'
 import { rich, t } from '../texts/text.js'
 import { Age, Xid } from './basic.js'
 import { html } from './html.js'
@@ -24,7 +24,7 @@ export function Waiting({ of: { waiting, refusals = 0 } }) {
   )
   const number = `${waiting.length}${waiting.length < MAX_WAITING ? '' : '+'}`
   return html`<details class="data">
-    <summary>${t('transactions.count', { count: waiting.length, number })} · ${refused(times, last.at)}</summary>
+    <summary>${t('transactions.count', { count: waiting.length, number })} · ${refused(times, last.at, waiting.length >= MAX_WAITING && refusals < times)}</summary>
     ${list}
   </details>`
 }
@@ -33,6 +33,6 @@ export function Waiting({ of: { waiting, refusals = 0 } }) {
  * @param {number} times
  * @param {number} at
  */
-function refused(times, at) {
-  return html`<span class="quiet">${rich('locks.refused', { count: times, number: count(times), time: html`<${Age} at=${at} />` })}</span>`
+function refused(times, at, isCut = false) {
+  return html`<span class="quiet">${rich('locks.refused', { count: times, number: atLeast(times, isCut), time: html`<${Age} at=${at} />` })}</span>`
 }

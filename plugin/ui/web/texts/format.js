@@ -68,6 +68,14 @@ export function count(value) {
 }
 
 /**
+ * @param {number} value
+ * @param {boolean} isCut it comes from a list that was cut, so it is a lower bound
+ */
+export function atLeast(value, isCut) {
+  return `${isCut ? '≥ ' : ''}${count(value)}`
+}
+
+/**
  * For an input of the type datetime-local.
  * @param {string} ms
  */

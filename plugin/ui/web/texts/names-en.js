@@ -112,7 +112,7 @@ export const names = {
   'alert.store-member': 'Store member down',
   'alert.store-slow': 'Store is slow',
   'alert.timeouts': 'Transactions time out',
-  'alert.rollbacks': 'Transactions keep rolling back',
+  'alert.rollbacks': 'Many transactions roll back',
   'alert.lock-conflicts': 'Transactions fail at locked rows',
   'alert.refusals': 'Requests are refused',
   'alert.store-space': 'Store nearly full',

@@ -113,7 +113,7 @@ export const names = {
   'alert.store-member': '存储失去了一个成员',
   'alert.store-slow': '存储响应缓慢',
   'alert.timeouts': '事务持续超时',
-  'alert.rollbacks': '事务持续回滚',
+  'alert.rollbacks': '大量事务回滚',
   'alert.lock-conflicts': '事务持续因锁冲突失败',
   'alert.refusals': '请求持续被拒绝',
   'alert.store-space': '存储空间即将用尽',

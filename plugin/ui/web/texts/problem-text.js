@@ -1,5 +1,6 @@
 // A problem in the user's language. The server sends it in English, and as a code with values.
 import { language } from '../state/state.js'
+import { atLeast } from './format.js'
 import { ADVICE_ZH, PROBLEMS_ZH } from './problems-zh.js'
 import { fromServer, listFromServer } from './server-text.js'
 import { named, t } from './text.js'
@@ -11,12 +12,12 @@ const MAX_SUBJECTS = 3
  * @returns {{ title: string, detail: string, advice: string }}
  */
 export function wordsOf(problem) {
-  const { code, subjects, count } = problem
+  const { code, subjects, count, hasMore = false } = problem
   if (language.value === 'en' || !Object.hasOwn(PROBLEMS_ZH, code)) return problem
   const [detail, advice] = PROBLEMS_ZH[/** @type {keyof typeof PROBLEMS_ZH} */ (code)]
   const values = /** @type {Record<string, unknown> | undefined} */ (problem.values)
   const names = /** @type {(keyof typeof ADVICE_ZH)[]} */ (String(values?.advice).split(' '))
-  const more = count > MAX_SUBJECTS ? ` ${t('act.moreRows', { count: count - MAX_SUBJECTS })}` : ''
+  const more = count > MAX_SUBJECTS ? ` ${t('problem.more', { number: atLeast(count - MAX_SUBJECTS, hasMore) })}` : ''
   const place = values?.countedAt ? t('problem.countedAt', values) : ''
   return {
     title: `${named('alert', code)}：${listFromServer(subjects.slice(0, MAX_SUBJECTS))}${more}`,

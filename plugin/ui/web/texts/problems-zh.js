@@ -114,7 +114,7 @@ export const PROBLEMS_ZH = {
   saturation: ['现有 {transactions} 个事务，上限为 {limit}。', '请查找迟迟不结束的事务，或调高 maxTransactions。'],
   overload: ['{resource} {percent} %', '请求会变慢或被拒绝。请增加进程或工作进程，或分配更多内存。'],
   blocking: [
-    '{application} 的 {name}：{refusals} 个请求被拒绝，最近一次在行 {row}。',
+    '{application} 的 {name}：至少 {refusals} 个请求被拒绝，最近一次在行 {row}。',
     '如果事务仍在进行，请让应用结束它，或手动回滚；否则请在事务页面查看它卡住的原因。'
   ],
   unknown: ['{reason}', '可能还有未显示的问题。请确认所有进程都在运行，且网关能访问它们的 HTTP 端口。']

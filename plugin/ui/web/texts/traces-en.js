@@ -13,6 +13,7 @@ export const traces = {
   'traces.some': 'Totals cover all transactions. Points show slow transactions and a sample of the rest.',
   'traces.shares': 'Latency breakdown',
   'traces.slowest': 'Slowest',
+  'traces.slowestBasis': 'After the first five, some may be missing.',
   'traces.names': 'By transaction name',
   'traces.rate': 'Rate (/s)',
   'traces.map': 'Service graph',

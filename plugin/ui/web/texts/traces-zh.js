@@ -13,6 +13,7 @@ export const traces = {
   'traces.some': '数字统计全部事务，图中只画出较慢的和抽样的事务。',
   'traces.shares': '时间花在哪里',
   'traces.slowest': '最慢的事务',
+  'traces.slowestBasis': '前五名之后可能有遗漏。',
   'traces.names': '按事务名称',
   'traces.rate': '每秒',
   'traces.map': '应用与资源',
