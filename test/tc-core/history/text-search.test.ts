@@ -3,11 +3,13 @@ import test from 'ava'
 import { traceIdOf } from '../../../tc-core/base/trace-context.ts'
 import { NOTHING } from '../../../tc-core/history/catalog.ts'
 import { coverageOf, withOmissions } from '../../../tc-core/history/omissions.ts'
+import { encodeSegment } from '../../../tc-core/history/segment.ts'
 import { Sieve } from '../../../tc-core/history/sieve.ts'
 import { joinPeriods } from '../../../tc-core/link/periods.ts'
 import { isShortened, TextSearch } from '../../../tc-core/link/text-search.ts'
 import { BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { slowTest } from '../../support/slow-test.ts'
+import { syncPacker } from '../../support/sync-packer.ts'
 import { type Wanted, xidOf } from './sessions.ts'
 import { HistoryWorld } from './world.ts'
 
@@ -211,6 +213,12 @@ test('a period that was left out is remembered until its end is forgotten', (t) 
   const period = { kind: 'left-out', from: 10, to: 30 } as const
   t.deepEqual(withOmissions(NOTHING, [period], 30).omissions, [period])
   t.deepEqual(withOmissions(NOTHING, [period], 31).omissions, [])
+})
+
+test('the catalog stores its omissions under the name that 0.11 reads', async (t) => {
+  const omissions = [{ kind: 'left-out', from: 10, to: 30 }] as const
+  const segment = await encodeSegment({ ...NOTHING, omissions }, Buffer.alloc(0), syncPacker)
+  t.deepEqual(JSON.parse(String(await syncPacker.unpack(segment.subarray(5), 1_000))), { ...NOTHING, gaps: omissions })
 })
 
 test('details that lack branches count as shortened', (t) => {
