@@ -3,14 +3,14 @@
 import test from 'ava'
 import { createService, TRANSACTIONAL } from '../plugin/client/routes/service.ts'
 import { eventually } from '../support/eventually.ts'
-import { IS_LONG } from '../support/runs.ts'
+import { longTest } from '../support/long-test.ts'
 import { openShop, tracesAt } from '../tracing/shop.ts'
 import { closeBrowser, open } from '../ui/browser.ts'
 import { startGateway, startJavaServers } from './java-servers.ts'
 
 test.after.always(closeBrowser)
 
-test('a slow RM and a lock conflict are found, and the server ignores the reports of our client', async (t) => {
+longTest('a slow RM and a lock conflict are found, and the server ignores the reports of our client', async (t) => {
   const port = await startGateway(t, (await startJavaServers(t, 'file')).url)
   const shop = await openShop(t, port)
   await shop.order('earn-points', { rmMs: await shop.longDelay() })
@@ -23,9 +23,7 @@ test('a slow RM and a lock conflict are found, and the server ignores the report
   t.is(await page.locator('.map .resource').count(), 4)
   await page.getByRole('region', { name: 'Slowest' }).getByRole('link', { name: 'earn-points' }).click()
   await page.locator('.verdict .shares li[title=addPoints]').waitFor()
-  // On a busy machine, something else may take even longer.
-  if (IS_LONG)
-    t.regex(await page.locator('.cause').innerText(), /^stock-service took [\d,]+ of [\d,]+ ms to commit addPoints$/)
+  t.regex(await page.locator('.cause').innerText(), /^stock-service took [\d,]+ of [\d,]+ ms to commit addPoints$/)
   t.is(await page.locator('.span.missing').count(), 0)
   t.deepEqual(problems, [])
 

@@ -43,7 +43,7 @@ test.serial('a leader whose last entry was replaced can start again', async (t) 
   t.is(await ask(store, 'MGET', 'a', 'unconfirmed', 'b'), 'a,,b')
 })
 
-test.serial('a member that was killed between two files of its log takes writes again', async (t) => {
+longTest('a member that was killed between two files of its log takes writes again', async (t) => {
   const store = await RaftkvServers.start(t, buildRaftkv(t), 1)
   const logFiles = () => globSync(join(store.folderOf(0), '*.wal')).sort()
   const listFile = join(store.folderOf(0), 'wal-meta.db')

@@ -11,7 +11,7 @@ const SAME = runs(2, 6)
 const RUNS = runs(6, 25)
 /** The long test goes on until every kind of fault has occurred, which depends on how many kinds there are. */
 const MOST_RUNS = runs(RUNS, 200)
-/** CI also runs the seeds from 1 on, with `npm run sim`. */
+/** The release checks also run the seeds from 1 on, with `npm run sim`. */
 const FIRST = 1_000_001
 
 async function outcomes(...args: Parameters<typeof seeds>): Promise<Outcome[]> {

@@ -78,7 +78,6 @@ const QUICK = [
   'cluster: a service hangs',
   'peers: a service returns to commits',
   'cluster: all callers of a service roll back at once',
-  'cluster: other programs take the cores',
   'peers: the only fragment is saturated',
   'peers: a fivefold burst on shared cores',
   'one fragment: the quota is small'
