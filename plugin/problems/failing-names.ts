@@ -8,13 +8,14 @@ const [THIS_MINUTE, LAST_MINUTE, TEN_MINUTES] = [1, 60_000, 600_000]
 /** A name is judged by the shortest period with so many transactions, so that a repair soon shows in a busy shop. */
 const ENOUGH = 2 * MIN_ROLLBACKS
 /** Each name costs a search in the history. */
-export const MAX_FAILING_NAMES = 3
+const MAX_FAILING_NAMES = 3
 
 type Figures = Pick<Dashboard, 'from' | 'to' | 'names' | 'reasons'>
 
 export interface NameSources {
   figures(range: number): Promise<Figures>
-  causes(name: string, range: number): Promise<Dashboard['causes']>
+  /** @param most the rollbacks that were counted: later ones may have been added since */
+  causes(name: string, range: number, most: number): Promise<Dashboard['causes']>
   /** Whether the transactions of a name roll back on purpose. */
   isIntended(name: string): boolean
 }
@@ -38,8 +39,10 @@ export async function failingNames(sources: NameSources): Promise<FailingNames> 
   }
   failing.sort((a, b) => b.rolledBack - a.rolledBack)
   const items = []
-  for (const { range, ...one } of failing.slice(0, MAX_FAILING_NAMES))
-    items.push({ ...one, causes: await sources.causes(one.name, range) })
+  for (const { range, ...one } of failing.slice(0, MAX_FAILING_NAMES)) {
+    const causes = await sources.causes(one.name, range, one.rolledBack)
+    items.push({ ...one, causes: { ...causes, sampled: causes.examined !== one.rolledBack } })
+  }
   const reasons = new Set([...periods.values()].flatMap((figures) => figures.reasons))
   return { items, matches: failing.length, reasons: [...reasons] }
 }

@@ -13,15 +13,14 @@ export function nameSources(sources: Sources, shares: RollbackShares, now: numbe
       const counts = await countsOf(sources, { range }, now, gaps)
       return { ...figuresOf(counts, now), reasons: [...gaps.reasons] }
     },
-    async causes(name, range) {
+    async causes(name, range, most) {
       // Further questions to a leader that does not answer would keep `status` waiting.
       if (gaps.reasons.size > 0) return rankCauses([], true)
       const filter = { name, exact: true, outcome: 'rolled-back', range } as const
       const ignored = new Gaps()
       const counts = await countsOf(sources, filter, now, ignored)
-      const { anyRollbacks, areRollbacksDrawn } = await candidatesOf(sources, filter, counts, now, ignored)
-      const { rolledBack } = figuresOf(counts, now).total
-      return rankCauses(anyRollbacks, areRollbacksDrawn || anyRollbacks.length !== rolledBack)
+      const { anyRollbacks } = await candidatesOf(sources, filter, counts, now, ignored)
+      return rankCauses(anyRollbacks.toSorted((a, b) => a.head.ended - b.head.ended).slice(0, most), true)
     },
     isIntended: (name) => shares(name) === 'off'
   }

@@ -39,9 +39,7 @@ export function statusScreen(report: Report, problems: readonly Problem[], now: 
     ['capacity', report.status ? capacityText(report.status, cluster, problems) : unknown('status')],
     ['events', report.events ? eventsText(report.events, now) : unknown('events')]
   ]
-  const failing = report.rollbacks
-    ? failingTexts(report.rollbacks, problems.length === 0 ? ` at ${plain(at)}` : '')
-    : []
+  const failing = report.rollbacks ? failingTexts(report.rollbacks, problems, at) : []
   const first = problems.length > 0 ? `PROBLEMS at ${plain(at)}` : (failing.shift() ?? `No problems at ${plain(at)}`)
   return [
     first,
@@ -56,14 +54,18 @@ export function statusScreen(report: Report, problems: readonly Problem[], now: 
 }
 
 /** The cause comes with its count, because the most frequent one may be rare, as when the others have order numbers. */
-function failingTexts({ items, matches }: FailingNames, where: string): string[] {
-  const lines = items.map(({ name, count, rolledBack, ms, causes }, i) => {
-    const [cause] = causes.items
-    const counts = `${rolledBack} of ${count} in the last ${Math.ceil(ms / 1_000)} s`
-    const some = `${cause?.count}${causes.sampled ? ` in a sample of ${causes.examined}` : ' of them'}`
-    const why = cause ? `. Cause of ${some}: ${short(causeText(cause), 200)}` : ''
-    return `Most transactions "${short(name, 80)}" rolled back${i === 0 ? where : ''}: ${counts}${why}`
-  })
+function failingTexts({ items, matches }: FailingNames, problems: readonly Problem[], at: string): string[] {
+  const where = problems.length === 0 ? ` at ${plain(at)}` : ''
+  const warned = problems.map(({ code, values }) => code === 'rollbacks' && values?.name)
+  const lines = items
+    .filter(({ name }) => !warned.includes(name))
+    .map(({ name, count, rolledBack, ms, causes }, i) => {
+      const [cause] = causes.items
+      const counts = `${rolledBack} of ${count} in the last ${Math.ceil(ms / 1_000)} s`
+      const some = `${cause?.count}${causes.sampled ? ` in a sample of ${causes.examined}` : ' of them'}`
+      const why = cause ? `. Cause of ${some}: ${short(causeText(cause), 200)}` : ''
+      return `Most transactions "${short(name, 80)}" rolled back${i === 0 ? where : ''}: ${counts}${why}`
+    })
   const more = matches - items.length
   return more > 0 ? [...lines, `The same holds for ${more} more ${more === 1 ? 'name' : 'names'}`] : lines
 }

@@ -57,7 +57,7 @@ export function OverviewPage() {
     ${!problems.data && problems.error === null && html`<p class="quiet" aria-busy="true">${t('overview.checking')}</p>`}
     ${isFine && html`<p class="fine"><span aria-hidden="true">✓</span> ${t('overview.fine')}</p>`}
     <${Problems} of=${problems.data?.items ?? []} until=${problems.at} />
-    <${FailingNames} of=${failing} />
+    <${FailingNames} of=${failing} problems=${problems.data?.items ?? []} />
     ${hasProblems && trouble}
     <${Incomplete} of=${data} />
     <${Groups} title=${t('overview.failed')} stage="failed" of=${data?.failed ?? []} total=${data?.stages.failed ?? 0} until=${until} />

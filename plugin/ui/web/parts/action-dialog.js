@@ -15,6 +15,8 @@ import { useRequest } from './use-request.js'
  */
 
 const MAX_ROWS = 8
+/** Above this, the server counts a row once for each branch that holds it. */
+const MAX_COMPARED = 5_000
 
 /** @param {Wanted} wanted */
 function bodyOf({ xid: _, ...rest }) {
@@ -106,7 +108,7 @@ function Plan({ plan: { refused, dangerous, status, branches, rows, rowCount } }
             ? t('act.noRows')
             : html`<ul class="rows">
                 ${shown.map(({ table, key }, i) => html`<li key=${i}><${Name} text=${`${table}:${key}`} mono /></li>`)}
-                ${rowCount > shown.length && html`<li>${t('act.moreRows', { count: rowCount - shown.length })}</li>`}
+                ${rowCount > shown.length && html`<li>${t('act.moreRows', { count: `${rowCount > MAX_COMPARED ? '≤ ' : ''}${rowCount - shown.length}` })}</li>`}
               </ul>`
         }
       </dd>

@@ -17,12 +17,17 @@ import { html } from './html.js'
 
 const HEIGHT = 150
 
+/** Gateways count all longer times as this one. */
+const LAST_BUCKET_MS = 10_000
+
 /** @param {{ range: number }} props how far back (ms) */
 export function Curves({ range }) {
   const { data, at, error } = /** @type {import('../server/live.js').Live<Rates>} */ (
     useData(`api/v1/rates?all=true&range=${range}`)
   )
   const shown = useMemo(() => (data?.items ?? []).map(({ age, ...point }) => ({ ...point, at: at - age })), [data])
+  const labelOf = (/** @type {'p50' | 'p99'} */ key) =>
+    `${t(`curves.${key}`)}${(shown.at(-1)?.[key] ?? 0) >= LAST_BUCKET_MS ? ' ≥' : ''}`
   const silent = data?.unavailable ?? []
   return html`
     ${error !== null && error.code !== 0 && html`<p class="quiet">${t('error.server', { code: error.code, text: visible(error.message) })}</p>`}
@@ -41,8 +46,8 @@ export function Curves({ range }) {
         title=${t('curves.latency')}
         points=${shown}
         series=${[
-          { key: 'p50', label: t('curves.p50'), tone: '--blue' },
-          { key: 'p99', label: t('curves.p99'), tone: '--amber' }
+          { key: 'p50', label: labelOf('p50'), tone: '--blue' },
+          { key: 'p99', label: labelOf('p99'), tone: '--amber' }
         ]}
       />
       <${Chart}

@@ -7,21 +7,25 @@ import { Name } from './basic.js'
 import { html } from './html.js'
 import { labelOf } from './rollback-causes.js'
 
-/** @import { FailingNames as Answer } from '../../../admin/traces/views.ts' */
+/**
+ * @import { FailingNames as Answer } from '../../../admin/traces/views.ts'
+ * @import { Problem } from '../../../problems/list.ts'
+ */
 
 /** @returns {import('../server/live.js').Live<Answer>} */
 export function useFailingNames() {
   return useData('api/v1/rollbacks', { every: 10_000 })
 }
 
-/** @param {{ of: import('../server/live.js').Live<Answer> }} props */
-export function FailingNames({ of: { data, error } }) {
+/** @param {{ of: import('../server/live.js').Live<Answer>, problems: readonly Problem[] }} props */
+export function FailingNames({ of: { data, error }, problems }) {
   // The page already says that the server is unreachable.
   if (error) return error.code !== 0 && html`<${Uncounted} reasons=${[error.message]} />`
   if (!data) return null
   const more = data.matches - data.items.length
+  const warned = problems.map(({ code, values }) => code === 'rollbacks' && Object(values).name)
   return html`
-    ${data.items.map((one) => html`<${FailingName} key=${one.name} of=${one} />`)}
+    ${data.items.filter(({ name }) => !warned.includes(name)).map((one) => html`<${FailingName} key=${one.name} of=${one} />`)}
     ${more > 0 && html`<p>${t('failing.more', { count: more })}</p>`}
     ${data.reasons.length > 0 && html`<${Uncounted} reasons=${data.reasons} />`}
   `
