@@ -20,8 +20,8 @@ export async function openStock(port: number): Promise<string> {
   const app = Fastify()
   // A transactional route tells its caller its name. Otherwise traces show only its URL.
   await app.register(seataClient, { ...options, trust: () => true })
-  app.post('/:product', { config: { transaction: true } }, async ({ headers, url }, reply) => {
-    const [xid, product] = [String(headers.tx_xid), url.slice(1)]
+  app.post('/:product', { config: { transaction: true } }, async ({ transaction, url }, reply) => {
+    const [xid, product] = [transaction.xid, url.slice(1)]
     for (let attempt = 0; attempt < LOCK_ATTEMPTS; attempt++) {
       try {
         await resources.register({
