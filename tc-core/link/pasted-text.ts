@@ -5,12 +5,20 @@ const VARIANT = /[\uff01-\uff5e\u2010-\u2015\u2212]/g
 export const FULL_WIDTH_OFFSET = 0xfee0
 /** A combining mark belongs to the letter before it. */
 const SURROUNDINGS = /^[^\p{L}\p{N}]+|[^\p{L}\p{N}\p{M}][^\p{L}\p{N}]*$/gu
-/** An equals sign, with the spaces and quotes that people put around it. */
-export const EQUALS = /[\s"'“”‘’]*=[\s"'“”‘’#=]*/g
+const PADDING = String.raw`\s"'\x60“”„‘’«»「」『』【】()[\]`
+/** An equals sign, with the spaces, quotes and brackets that people put around it. */
+export const EQUALS = new RegExp(`[${PADDING}]*=[${PADDING}<#=]*`, 'g')
 
-const TIME = /(?<![\w-])\d{4}[-/]\d\d?[-/]\d\d?(?:T[\d:.]+Z?)?(?![\w-])|(?<![\w.:])\d\d?(?::[0-5]\d){1,2}(?![\w:])/g
-/** An e-mail address, an XID, or a word such as ORD-4711 or 47.11. */
-const TOKEN = /\w[\w.+-]*@[\w.-]*\w|\w[\w.-]*:\d+:\d{15,}|[a-z\d]+(?:(?:[-_]|(?<=\d)\.(?=\d))[a-z\d]+)*/gi
+const DATE = String.raw`\d{4}[-/.]\d\d?[-/.]\d\d?(?:T[\d:.]+Z?)?|\d\d?[/.]\d\d?[/.]\d{4}`
+const CLOCK = String.raw`(?<![\w.:])\d\d?(?::[0-5]\d){1,2}(?![\w:])`
+const TIME = new RegExp(String.raw`(?<![\w-])(?:${DATE})(?![\w-])|(?<!\d)(?:\d{4}年)?\d\d?月\d\d?[日号]|${CLOCK}`, 'g')
+/** Only Latin letters count, because other scripts have no spaces around a number. */
+const LETTERS = String.raw`a-zà-öø-ɏ\d`
+const ADDRESS = `[${LETTERS}_][${LETTERS}_.+-]*@[${LETTERS}_.-]*[${LETTERS}]`
+const XID = String.raw`\w[\w.-]*:\d+:\d{15,}`
+/** Matches a word such as ORD-4711 or 47.11. */
+const WORD = String.raw`[${LETTERS}]+(?:(?:[-_]|(?<=\d)\.(?=\d))[${LETTERS}]+)*`
+const TOKEN = new RegExp(`${ADDRESS}|${XID}|${WORD}`, 'gi')
 const MAX_NUMBERS = 3
 
 /** Replaces variants of ASCII characters. Unlike NFKC, this moves no character, so a match can be shown in the original. */
@@ -25,10 +33,12 @@ export function plainText(pasted: string): string {
   return (fold(pasted).replace(SURROUNDINGS, '') || pasted).replace(EQUALS, '=')
 }
 
-/** The numbers and e-mail addresses in a text, the longest first. Dates and times are none. */
+/** The numbers and e-mail addresses in a text: the longest first, but amounts last. Dates and times are none. */
 export function numbersIn(pasted: string): string[] {
-  const tokens = (fold(pasted).replace(TIME, ' ').match(TOKEN) ?? []).filter((token) => /[\d@]/.test(token))
-  return [...new Set(tokens)].sort((a, b) => b.length - a.length).slice(0, MAX_NUMBERS)
+  const text = fold(pasted).replace(/\p{Cf}/gu, '')
+  const tokens = (text.replace(TIME, ' ').match(TOKEN) ?? []).filter((token) => /[\d@]/.test(token))
+  const isAmount = (token: string) => Number(/^\d+\.\d\d?$/.test(token))
+  return [...new Set(tokens)].sort((a, b) => isAmount(a) - isAmount(b) || b.length - a.length).slice(0, MAX_NUMBERS)
 }
 
 /** What to search for if a text finds nothing. */

@@ -51,6 +51,9 @@ const CASES: readonly (readonly [has: Partial<Wanted>, found: string, by: string
       '(order = 4711)',
       'order＝４７１１',
       'order="4711"',
+      '`order` = `4711`',
+      'order = 「4711」',
+      '[order] = (4711)',
       '*4711*✔️'
     ]
   ],

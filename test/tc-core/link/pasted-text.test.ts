@@ -16,6 +16,10 @@ test('suggests the numbers of a phrase, but not what was searched already', (t) 
     ['"order": "ORD-2027-4711",', 'ORD-2027-4711'],
     ['ORD-4711', '4711'],
     ['2027-01-03 12:30:05 order 42', '42'],
+    ['03.01.2027, 1/3/2027, 2027.01.03 or 2027年1月3日: order 42', '42'],
+    ['129.99 plus 14.50 minus 10.00 for 4711', '4711', '129.99', '14.50'],
+    ['from Jörg.Müller@example.com', 'Jörg.Müller@example.com'],
+    ['47\u200b11', '4711'],
     ['1 of 22 for 4711 or 333', '4711', '333', '22'],
     ['Zhang San <zhang@example.com>', 'zhang@example.com'],
     [`xid: ${xid}`, xid],
@@ -33,6 +37,13 @@ test('the command makes its own suggestion if the server is too old for that', (
     [suggestionText('#4711'), suggestionText('4711'), suggestionText('#4711', [])],
     [' Try --search 4711', '', '']
   )
+})
+
+test('finds an XID whose IPv6 address begins with colons', (t) => {
+  const xid = '::1:8091:2612341069705662465'
+  const transaction = { xid, name: '', trace: '', cause: null, branches: 0, branchList: [] }
+  for (const text of [xid, ` ${xid}`, `"${xid}",`, `(${xid})`])
+    t.is(new TextSearch(text).find(transaction)?.match.field, 'xid', text)
 })
 
 const LETTER = String.raw`[[\p{L}\p{N}…]--[\p{scx=Han}\p{scx=Hiragana}\p{scx=Katakana}\p{sc=Hangul}\p{sc=Thai}]]`
