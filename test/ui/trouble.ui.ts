@@ -71,7 +71,7 @@ longTest('without an answer, nobody says that the action failed or was done', as
   t.is(await page.getByText('Done:').count(), 0)
 })
 
-test('until the problems are known, the overview says that it looks for them', async (t) => {
+test('until the problems are known, the overview says that it looks for them, and then states facts', async (t) => {
   const fake = await startFake(t)
   fake.isFine = true
   const { page } = await open(t, 'about:blank')
@@ -83,6 +83,15 @@ test('until the problems are known, the overview says that it looks for them', a
   answer.resolve()
   await page.getByText('No problems').waitFor()
   t.is(await page.getByText('Looking for problems…').count(), 0)
+
+  const causes = { items: [{ kind: 'requested', subject: '<b>', count: 80 }], examined: 100, sampled: true }
+  const items = [{ name: 'buy', count: 200, rolledBack: 150, ms: 19_000, causes }]
+  await page.route('**/api/v1/rollbacks', (route) => route.fulfill({ json: { items, matches: 1, reasons: [] } }))
+  await page.reload()
+  const line = 'Most transactions "buy" rolled back: 150 of 200 in the last 19 s. Cause of 80 in a sample of 100: <b>'
+  await page.getByText(line).waitFor()
+  await page.getByText('Looking for problems…').waitFor({ state: 'hidden' })
+  t.is(await page.getByText('No problems').count(), 0)
 })
 
 longTest('while parts do not answer, nobody says that all is well', async (t) => {

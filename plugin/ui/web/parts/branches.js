@@ -1,7 +1,7 @@
 // The branches of a transaction: what each RM did, and what it last said.
 
 import { answerText, outcomeOf } from '../model/sentences.js'
-import { count } from '../texts/format.js'
+import { atLeast, count } from '../texts/format.js'
 import { named, rich, t, visible } from '../texts/text.js'
 import { Age, Name } from './basic.js'
 import { html } from './html.js'
@@ -13,15 +13,22 @@ import { Table } from './table.js'
  */
 
 const MAX_ROWS = 100
+/** Calls are counted from the events, of which a leader keeps no more than this. */
+const MAX_EVENTS = 64
 
 /** @param {{ of: TransactionDetail, onAct: (wanted: Wanted) => void }} props */
-export function Branches({ of: { xid, status, actions, branchList, branches }, onAct }) {
+export function Branches({ of: { xid, status, actions, branchList, branches, events }, onAct }) {
   /** @type {import('./table.js').Column<BranchDetail>[]} */
   const columns = [
     { key: 'resource', label: t('column.resource'), kind: 'wide', cell: Resource },
     { key: 'status', label: t('column.status'), kind: 'tight', cell: BranchStatus },
     { key: 'rows', label: t('column.rows'), cell: Rows },
-    { key: 'calls', label: t('column.calls'), kind: 'number', cell: ({ calls }) => calls || '' },
+    {
+      key: 'calls',
+      label: t('column.calls'),
+      kind: 'number',
+      cell: ({ calls }) => (calls ? atLeast(calls, events.length >= MAX_EVENTS) : '')
+    },
     { key: 'answer', label: t('column.answer'), kind: 'wide', cell: Answer }
   ]
   // With a single branch, the button above does the same.
