@@ -24,8 +24,8 @@ export async function failingNames(sources: NameSources): Promise<FailingNames> 
   const periods = new Map<number, Figures>()
   const figuresOf = async (range: number) =>
     periods.get(range) ?? periods.set(range, await sources.figures(range)).get(range)!
-  const recentOf = async (name: string, countOfLastMinute: number) => {
-    for (const range of countOfLastMinute < ENOUGH ? [TEN_MINUTES] : [THIS_MINUTE, LAST_MINUTE]) {
+  const recentOf = async (name: string, isLastMinuteEnough: boolean) => {
+    for (const range of isLastMinuteEnough ? [THIS_MINUTE, LAST_MINUTE] : [TEN_MINUTES]) {
       const { from, to, names } = await figuresOf(range)
       const { applications = [], count = 0, rolledBack = 0 } = names.find((one) => one.name === name) ?? {}
       if (count >= ENOUGH || range !== THIS_MINUTE)
@@ -34,7 +34,9 @@ export async function failingNames(sources: NameSources): Promise<FailingNames> 
   }
   const failing = []
   for (const { name, count, rolledBack } of (await figuresOf(LAST_MINUTE)).names) {
-    const recent = rolledBack > 0 && !sources.isIntended(name) && (await recentOf(name, count))
+    if (rolledBack === 0 || sources.isIntended(name)) continue
+    // Earlier good minutes must not hide a minute that has enough rollbacks by itself.
+    const recent = await recentOf(name, count >= ENOUGH || rolledBack >= MIN_ROLLBACKS)
     if (recent && recent.rolledBack >= MIN_ROLLBACKS && recent.rolledBack > recent.count / 2) failing.push(recent)
   }
   failing.sort((a, b) => b.rolledBack - a.rolledBack)

@@ -11,8 +11,8 @@ const ITEM = /^(.+?)\s*=\s*(?:off|(100|[1-9]\d?)\s*%?)$/i
 
 function itemOf(text: string): [name: string, share: RollbackShare] | null {
   const [, name, percent] = ITEM.exec(text) ?? []
-  // A name with an equals sign is most likely two items without a comma between them.
-  if (!name || !isTransactionName(name) || /=\s*(off|[\d%]+)\s/i.test(name)) return null
+  // A name with an equals sign is most likely two items without an ASCII comma between them.
+  if (!name || !isTransactionName(name) || /=\s*(off|[\d%]+)[\s，；、]/i.test(name)) return null
   return [name, percent ? Number(percent) : 'off']
 }
 

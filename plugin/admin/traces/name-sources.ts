@@ -1,4 +1,5 @@
 // The counts and causes of each name, without the rest of the page Traces.
+import { percentileOf } from '../../../tc-core/counts/tally.ts'
 import type { NameSources } from '../../problems/failing-names.ts'
 import type { RollbackShares } from '../../problems/rollback-shares.ts'
 import { candidatesOf } from './candidates.ts'
@@ -19,8 +20,13 @@ export function nameSources(sources: Sources, shares: RollbackShares, now: numbe
       const filter = { name, exact: true, outcome: 'rolled-back', range } as const
       const ignored = new Gaps()
       const counts = await countsOf(sources, filter, now, ignored)
-      const { anyRollbacks } = await candidatesOf(sources, filter, counts, now, ignored)
-      return rankCauses(anyRollbacks.toSorted((a, b) => a.head.ended - b.head.ended).slice(0, most), true)
+      // The counts go by the end of a transaction, but the history by its begin. So the search begins earlier, or it
+      // would miss the slow rollbacks, and blame the reason of a few quick ones.
+      const tallies = counts.reports.flatMap(({ names }) => names)
+      const from = Math.floor(counts.from - 2 * percentileOf(tallies, 0.9))
+      const { anyRollbacks } = await candidatesOf(sources, filter, { ...counts, from }, now, ignored)
+      const counted = anyRollbacks.filter(({ head }) => head.last >= counts.from)
+      return rankCauses(counted.sort((a, b) => a.head.ended - b.head.ended).slice(0, most), true)
     },
     isIntended: (name) => shares(name) === 'off'
   }

@@ -95,7 +95,19 @@ test('alertRollbacks sets the share of a name, or turns its warning off', (t) =>
     90,
     5
   ])
-  for (const wrong of ['buy', 'off', 50, 'buy=0', 'buy=0.5', 'buy=101', '=5', 'buy*=5', 'a=5 b=off', { buy: 5 }])
+  for (const wrong of [
+    'buy',
+    'off',
+    50,
+    'buy=0',
+    'buy=0.5',
+    'buy=101',
+    '=5',
+    'buy*=5',
+    'a=5 b=off',
+    'a=5，b=off',
+    { buy: 5 }
+  ])
     t.throws(() => configure({ alertRollbacks: wrong }, 'node'), {
       message: /^alertRollbacks is .*, but must be a list of NAME=PERCENT \(1 to 100\) or NAME=off/
     })

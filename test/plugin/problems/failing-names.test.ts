@@ -21,13 +21,14 @@ async function find(counts: Readonly<Record<string, Counts>>) {
   return { matches, shown: items.map(({ name, rolledBack, count }) => `${name} ${rolledBack}/${count}`).join(', ') }
 }
 
-test('a name needs over half of its transactions, and 20, in the shortest period that has 40', async (t) => {
+test('a name needs over half of its transactions, and 20, in the shortest period that has enough', async (t) => {
   for (const [counts, expected] of [
     ['21/40 21/900 21/900', 'buy 21/40'],
     ['20/40 900/920 900/920', ''],
     ['0/39 41/80 41/900', 'buy 41/80'],
     ['0/0 21/40 21/900', 'buy 21/40'],
-    ['0/0 39/39 39/78', ''],
+    ['0/0 20/39 20/900', 'buy 20/39'],
+    ['0/0 19/19 19/900', ''],
     ['1/1 2/2 20/39', 'buy 20/39'],
     ['1/1 2/2 19/19', ''],
     ['0/1 0/2 30/32', '']
