@@ -10,7 +10,7 @@ import { parseCursor } from '../api/cursor.ts'
 import type { Counts } from './figures.ts'
 import { headOf, openTrace } from './recorded.ts'
 import { toExamine } from './rollback-causes.ts'
-import type { Gaps, Sources } from './sources.ts'
+import type { Shortfalls, Sources } from './sources.ts'
 import type { TraceFilter } from './views.ts'
 import { outcomeOf, stateOf } from './waterfall.ts'
 
@@ -44,12 +44,12 @@ export async function candidatesOf(
   filter: TraceFilter,
   counts: Counts,
   now: number,
-  gaps: Gaps
+  shortfalls: Shortfalls
 ): Promise<Candidates> {
   const recorded = (record: Timeline): Candidate => ({ head: headOf(record, now), record })
   const search = async (wanted: TransactionFilter, after?: Cursor, cause?: string) => {
     const request = { filter: wanted, limit: LIMIT, ...(after && { after }), ...(cause && { cause }) }
-    const found = await gaps.of(
+    const found = await shortfalls.of(
       sources.leaders.askAll({ ask: 'history', timelines: true, withTimeouts: true, ...request })
     )
     return page(found?.answers ?? [], LIMIT)
@@ -58,7 +58,7 @@ export async function candidatesOf(
   const ofRollbacks = { ...searchOf(filter, counts, 'rolled-back'), status: 'Rollbacked' }
   const wantsRollbacks = ['rolled-back', 'failed', undefined].includes(filter.outcome)
   const [live, newest, rollbacks, { traces, unavailable }] = await Promise.all([
-    counts.from <= now ? liveOf(sources, filter, gaps) : [],
+    counts.from <= now ? liveOf(sources, filter, shortfalls) : [],
     search(searchOf(filter, counts)),
     search(ofRollbacks, after, filter.cause),
     sources.gather({ since: counts.from })
@@ -92,7 +92,7 @@ export async function candidatesOf(
     )
   const [ended, rolledBack] = [newest.items.map(recorded), rollbacks.items.map(recorded)]
   const unrecorded = sampled.filter(isUnrecorded)
-  const drawn = newest.next ? await sampleOf(sources, filter, counts, gaps) : null
+  const drawn = newest.next ? await sampleOf(sources, filter, counts, shortfalls) : null
   const spread = drawn?.items.length ? drawn.items.map(recorded) : ended
   const typical = fitting(
     unrecorded.filter(({ head }) => !head.isOutline),
@@ -102,7 +102,7 @@ export async function candidatesOf(
   const areRollbacksDrawn = wantsRollbacks && first.next !== null
   const drawnRollbacks =
     areRollbacksDrawn &&
-    (filter.outcome ? drawn : await sampleOf(sources, { ...filter, outcome: 'rolled-back' }, counts, gaps))
+    (filter.outcome ? drawn : await sampleOf(sources, { ...filter, outcome: 'rolled-back' }, counts, shortfalls))
   const ofHistory: Sample<Timeline> =
     drawnRollbacks && drawnRollbacks.items.length > 0 ? drawnRollbacks : { items: first.items }
   const isRolledBack = ({ head }: Candidate) => stateOf(head) === 'rolled-back'
@@ -131,7 +131,7 @@ async function sampleOf(
   { leaders }: Sources,
   filter: TraceFilter,
   counts: Counts,
-  gaps: Gaps
+  shortfalls: Shortfalls
 ): Promise<Sample<Timeline>> {
   const { from = 0, ...wanted } = searchOf(filter, counts)
   // Before this time, the history has only notable transactions left, which are not typical.
@@ -141,7 +141,7 @@ async function sampleOf(
   const busy = counts.reports.filter(({ names }) => names.length > 0).length
   const sampledSegments = Math.max(2, Math.ceil(SAMPLED_SEGMENTS / Math.max(1, busy)))
   const request = { filter: { ...wanted, ...part }, limit: LIMIT, sampledSegments }
-  const found = await gaps.of(leaders.askAll({ ask: 'history', timelines: true, withTimeouts: true, ...request }))
+  const found = await shortfalls.of(leaders.askAll({ ask: 'history', timelines: true, withTimeouts: true, ...request }))
   return mergeSamples(found?.answers ?? [], LIMIT)
 }
 
@@ -176,14 +176,14 @@ function searchOf(filter: TraceFilter, counts: Counts, outcome?: Outcome): Trans
 async function liveOf(
   { operations }: Sources,
   { minMs = 0, name, exact }: TraceFilter,
-  gaps: Gaps
+  shortfalls: Shortfalls
 ): Promise<Timeline[]> {
-  const overview = await gaps.of(operations.overview())
+  const overview = await shortfalls.of(operations.overview())
   if (!overview?.oldest) return []
   const found = [...overview.failed, ...overview.retrying, overview.oldest]
   for (const olderThan of new Set(AGES.map((age) => Math.max(age, Math.floor(minMs))))) {
     const filter = { olderThan, ...(exact && name && { name: withoutEllipsis(name) }) }
-    const some = await gaps.of(operations.transactions(filter, { limit: LIMIT, ended: false }))
+    const some = await shortfalls.of(operations.transactions(filter, { limit: LIMIT, ended: false }))
     found.push(...(some?.items ?? []))
     if (!some?.next) break
   }

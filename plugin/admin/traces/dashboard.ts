@@ -14,7 +14,7 @@ import { inSlices, type Trace } from './gather.ts'
 import { traceOf } from './recorded.ts'
 import { type Contact, contactsOf, mapOf } from './resource-map.ts'
 import { keyOf, rankCauses } from './rollback-causes.ts'
-import { Gaps, type Sources } from './sources.ts'
+import { Shortfalls, type Sources } from './sources.ts'
 import { treeOf } from './tree.ts'
 import type { Dashboard, Share, TraceFilter, TraceSummary } from './views.ts'
 import { explained, stateOf, summaryOf } from './waterfall.ts'
@@ -34,10 +34,10 @@ export async function dashboardOf(
   filter: TraceFilter,
   now: number
 ): Promise<Omit<Dashboard, 'recording'>> {
-  const gaps = new Gaps()
-  const counts = await countsOf(sources, filter, now, gaps)
+  const shortfalls = new Shortfalls()
+  const counts = await countsOf(sources, filter, now, shortfalls)
   const figures = figuresOf(counts, now)
-  const found = await candidatesOf(sources, filter, counts, now, gaps)
+  const found = await candidatesOf(sources, filter, counts, now, shortfalls)
   const { all, typical, anyRollbacks } = found
   const { skip = 0 } = filter
   const byDuration = all.toSorted((a, b) => durationOf(b.head) - durationOf(a.head))
@@ -70,7 +70,7 @@ export async function dashboardOf(
     failed: shown(newestFirst([...stuck, ...refused, ...rolledBack]).slice(0, PAGE)),
     ...(await timeIn(typical.flatMap(({ head }) => traces.get(head.xid) ?? []))),
     unavailable,
-    reasons: [...gaps.reasons]
+    reasons: [...shortfalls.reasons]
   }
 }
 
@@ -100,10 +100,10 @@ async function tracesOf({ gather, operations }: Sources, listed: readonly Candid
   const gathered = await gather({ ranks }, found.unavailable)
   const unknown = listed.filter(({ head, record }) => !record?.events && !head.isRefused)
   // A transaction that cannot be read now is listed without its cause.
-  const gaps = new Gaps()
-  while (unknown.length > 0 && gaps.reasons.size === 0) {
+  const shortfalls = new Shortfalls()
+  while (unknown.length > 0 && shortfalls.reasons.size === 0) {
     const some = unknown.splice(0, LOOK_UPS).map(async ({ head }) => {
-      const record = await gaps.of(operations.transaction(head.xid))
+      const record = await shortfalls.of(operations.transaction(head.xid))
       if (record) wanted.set(head.xid, { head, record })
     })
     await Promise.all(some)

@@ -1,7 +1,7 @@
 // The figures and curves of a period, from the counts of all leaders and gateways.
 import type { CountReport } from '../../../tc-core/counts/report.ts'
 import { HOUR_MS, KEPT_MS, MINUTE_MS, percentileOf, startOf, type Tally } from '../../../tc-core/counts/tally.ts'
-import { countQueryOf, type Gaps, type GatewayReport, type Sources } from './sources.ts'
+import { countQueryOf, type GatewayReport, type Shortfalls, type Sources } from './sources.ts'
 import type { Dashboard, TraceFilter } from './views.ts'
 
 /** Longer periods are shown by the hour. */
@@ -18,20 +18,25 @@ export interface Counts {
   readonly history: Dashboard['history']
 }
 
-export async function countsOf(sources: Sources, filter: TraceFilter, now: number, gaps: Gaps): Promise<Counts> {
+export async function countsOf(
+  sources: Sources,
+  filter: TraceFilter,
+  now: number,
+  shortfalls: Shortfalls
+): Promise<Counts> {
   const end = Math.min(filter.to ?? Number.POSITIVE_INFINITY, Math.floor(now) + 1)
   const start = filter.from ?? Math.max(0, end - filter.range)
   const ask = async (step: number): Promise<Counts> => {
     const period = { from: startOf(start, step), to: Math.ceil(end / step) * step, step }
     const [leaders, { reports: gateways, unavailable }] = await Promise.all([
-      gaps.of(sources.leaders.askAll({ ask: 'counts', ...countQueryOf({ ...filter, ...period }) })),
+      shortfalls.of(sources.leaders.askAll({ ask: 'counts', ...countQueryOf({ ...filter, ...period }) })),
       sources.gateways({ ...filter, ...period })
     ])
     const answers = leaders?.answers ?? []
-    for (const name of unavailable) gaps.reasons.add(`no counts came from ${name}`)
+    for (const name of unavailable) shortfalls.reasons.add(`no counts came from ${name}`)
     const reports = [...answers.flatMap(({ counts }) => counts ?? []), ...gateways]
     if (answers.some(({ counts }) => !counts) || (leaders && reports.length === 0))
-      gaps.reasons.add('a process counts nothing, because its option countedNames is 0')
+      shortfalls.reasons.add('a process counts nothing, because its option countedNames is 0')
     const reaches = answers.flatMap(({ reach }) => (reach ? [reach] : []))
     const latest = (kind: 0 | 1) => Math.max(...reaches.map((reach) => reach[kind]))
     const history = reaches.length > 0 ? { ordinary: latest(0), unusual: latest(1) } : null

@@ -5,20 +5,20 @@ import type { RollbackShares } from '../../problems/rollback-shares.ts'
 import { candidatesOf } from './candidates.ts'
 import { countsOf, figuresOf } from './figures.ts'
 import { rankCauses } from './rollback-causes.ts'
-import { Gaps, type Sources } from './sources.ts'
+import { Shortfalls, type Sources } from './sources.ts'
 
 export function nameSources(sources: Sources, shares: RollbackShares, now: number): NameSources {
-  const gaps = new Gaps()
+  const shortfalls = new Shortfalls()
   return {
     async figures(range) {
-      const counts = await countsOf(sources, { range }, now, gaps)
-      return { ...figuresOf(counts, now), reasons: [...gaps.reasons] }
+      const counts = await countsOf(sources, { range }, now, shortfalls)
+      return { ...figuresOf(counts, now), reasons: [...shortfalls.reasons] }
     },
     async causes(name, range, most) {
       // Further questions to a leader that does not answer would keep `status` waiting.
-      if (gaps.reasons.size > 0) return rankCauses([], true)
+      if (shortfalls.reasons.size > 0) return rankCauses([], true)
       const filter = { name, exact: true, outcome: 'rolled-back', range } as const
-      const ignored = new Gaps()
+      const ignored = new Shortfalls()
       const counts = await countsOf(sources, filter, now, ignored)
       // The counts go by the end of a transaction, but the history by its begin. So the search begins earlier, or it
       // would miss the slow rollbacks, and blame the reason of a few quick ones.

@@ -66,7 +66,7 @@ export function shareServerCounts(
 }
 
 /** The page shows what it can get during an outage, and says what is missing. */
-export class Gaps {
+export class Shortfalls {
   readonly reasons = new Set<string>()
 
   /** Null if nobody answers. */
