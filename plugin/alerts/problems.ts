@@ -30,7 +30,7 @@ export interface Observation {
 
 /** If the reporter has not reported a problem or its end after this time, it may not see it, so any other process does (ms). */
 const REPORTER_TIMEOUT_MS = 10_000
-/** An open problem that gets new subjects is reported again, at most this often, unless its kind has `furtherMs` (ms). */
+/** An open problem with new subjects is reported again at most this often, unless its kind has `furtherMs` (ms). */
 const REPEAT_MS = 300_000
 /** If a problem comes back within this time, its `resolveMs` doubles, up to this time (ms). So a flapping problem is reported as one. */
 const FLAPPING_MS = 300_000

@@ -63,7 +63,7 @@ export interface CatalogLimits {
 const MERGED = 8
 const MAX_MERGED_BYTES = 512 * 1024
 const MAX_MERGED_UNPACKED = 8 * 1024 * 1024
-/** The catalog is in every segment, so it must stay small. Each kind has its own rows, so neither displaces the other. */
+/** The catalog is in every segment, so it must stay small. Each kind has so many rows, and displaces no others. */
 export const MAX_ROWS = 2_000
 
 /** Adds a segment, and takes out those that it replaces, and the oldest ones that exceed a limit. */

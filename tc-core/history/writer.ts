@@ -18,8 +18,8 @@ import type { Segments } from './segments.ts'
 import type { HistorySettings } from './settings.ts'
 
 /**
- * Sessions of a segment (bytes of memory). In the store they take a tenth or less. It is more than the recorder collects
- * for one write, because the catalog has room for only so many segments.
+ * Sessions of a segment (bytes of memory). In the store they take a tenth or less. It is more than the recorder
+ * collects for one write, because the catalog has room for only so many segments.
  */
 const SEGMENT_BYTES = 6 * 1024 * 1024
 /** A larger segment is divided, because some stores take no larger values, and because a search unpacks all of it. */

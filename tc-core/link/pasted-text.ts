@@ -21,7 +21,7 @@ const WORD = String.raw`[${LETTERS}]+(?:(?:[-_]|(?<=\d)\.(?=\d))[${LETTERS}]+)*`
 const TOKEN = new RegExp(`${ADDRESS}|${XID}|${WORD}`, 'gi')
 const MAX_NUMBERS = 3
 
-/** Replaces variants of ASCII characters. Unlike NFKC, this moves no character, so a match can be shown in the original. */
+/** Replaces variants of ASCII characters. Unlike NFKC, this moves none, so a match can be shown in the original. */
 export function fold(text: string): string {
   return text.replace(VARIANT, (one) =>
     one < '\uff01' ? '-' : String.fromCharCode(one.charCodeAt(0) - FULL_WIDTH_OFFSET)

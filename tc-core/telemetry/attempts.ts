@@ -26,7 +26,7 @@ export const MAX_SUBJECTS = 500
 const MAX_EXAMPLE = 300
 const MAX_REASONS = 16
 
-/** If there are too many, a new reason takes the place and the weight of the rarest, so a frequent one always gets in. */
+/** In a full list, a new reason takes the place and the weight of the rarest, so a frequent one always gets in. */
 export function addReason(reasons: Reasons, reason: string, times: number): void {
   const counts = reasons.get(reason) ?? { times: 0, weight: 0 }
   if (!reasons.has(reason) && reasons.size >= MAX_REASONS) {
