@@ -17,8 +17,8 @@ export const RATE = object(
   {
     age: whole('How long ago it was measured (ms)'),
     begun: number('Transactions begun per second'),
-    committed: number('Commits per second'),
-    rolledBack: number('Rollbacks per second'),
+    committed: number('Commit requests per second'),
+    rolledBack: number('Rollback requests per second. A transaction that times out needs none'),
     failures: number('Requests per second that got an error'),
     noAnswer: number('Calls per second that no RM answered'),
     p50: orNull(number('Half of the requests were answered within this time (ms); null if there were none')),

@@ -143,7 +143,7 @@ function ratesText({ items, unavailable = [] }: NonNullable<Report['rates']>): s
   const p99 = Math.max(...items.map(({ p99 }) => p99 ?? 0))
   // Longer times are all counted in the last bucket.
   const bound = p99 < SECONDS.at(-1)! * 1_000 ? 'up to' : 'at least'
-  const text = `per second ${mean('begun')} started, ${mean('rolledBack')} rolled back, ${mean('failures')} failed requests; p99 ${bound} ${p99.toFixed(1)} ms`
+  const text = `per second ${mean('begun')} started, ${mean('rolledBack')} rollback requests, ${mean('failures')} failed requests; p99 ${bound} ${p99.toFixed(1)} ms`
   return unavailable.length === 0 ? text : `${text}; without ${unavailable.map(plain).join(', ')}`
 }
 
