@@ -37,6 +37,8 @@ export async function declareBatch(batch: number): Promise<void> {
   setFlagsFromString('--invocation-count-for-maglev=4000')
   setFlagsFromString('--invocation-count-for-turbofan=60000')
   extendRequestTimeouts()
+  // The apps share this worker with their clients and other tests, whose work they would report as their own overload.
+  performance.eventLoopUtilization = () => ({ idle: 1, active: 0, utilization: 0 })
   // Ava starts to run as soon as the first test is declared. So declarations are recorded until all files are loaded.
   const recorder = new URL('recorded-ava.ts', import.meta.url).href
   const hooks = registerHooks({ resolve: (name, context, next) => next(name === 'ava' ? recorder : name, context) })
