@@ -63,6 +63,8 @@ export const BEST: Readonly<Record<Mode, Tuning>> = {
 function flagsOf(mode: Mode, { isParallel, hasLargePool }: Tuning): string[] {
   const phaseTwo = [
     '-Djava.util.concurrent.ForkJoinPool.common.parallelism=32',
+    // In raft mode, each waiting request blocks a thread too, and 256 callers exceed the default of 256 spare ones.
+    '-Djava.util.concurrent.ForkJoinPool.common.maximumSpares=2048',
     `-Dserver.recovery.asyncCommittingRetryPeriod=${mode === 'db' ? 250 : 100}`
   ]
   return [`-Dseata.server.enable-parallel-request-handle=${isParallel}`, ...(hasLargePool ? phaseTwo : [])]
