@@ -6,7 +6,6 @@ import { MAX_STORES } from '../../tc-core/base/limits.ts'
 import { withoutLogin } from '../../tc-core/base/secrets.ts'
 import { storeKindOf } from '../../tc-core/base/store-kinds.ts'
 import { isListOfNames } from '../../tc-core/base/transaction-names.ts'
-import { isListOfShares } from '../problems/rollback-shares.ts'
 import { invalid } from '../system/invalid.ts'
 import { ANY_NAME, PEER_ABOVE_LINK } from './options/managed-etcd.ts'
 import {
@@ -21,6 +20,7 @@ import {
   type Option,
   optionsFor
 } from './options/options.ts'
+import { isListOfShares } from './options/rollback-shares.ts'
 import { isManagedEtcd, locateStore, parseValue, urlsOf } from './options/values.ts'
 import { suggestion } from './spelling.ts'
 

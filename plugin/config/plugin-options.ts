@@ -78,7 +78,7 @@ export type PluginOptions = {
   alertFormat?: Choice<'auto' | 'json' | 'dingtalk' | 'wecom' | 'feishu' | 'slack' | 'alertmanager'>
   /** Secret with which the process signs alerts, so that the receiver can verify the sender. Pass the secret in an environment variable, because other users of the machine can see command-line flags. */
   alertSecret?: string
-  /** Share of rollbacks at which a transaction name gets the warning `rollbacks` (docs/reference/alerts.md#rollbacks), as in `checkout=30, price-preview=off`. Other names get it at 90 %. Set it on all peers, nodes and gateways. Allowed: a list of NAME=PERCENT (1 to 100) or NAME=off with commas between them, where the name * stands for all others. */
+  /** Share of rollbacks at which a transaction name gets the warning rollbacks (docs/reference/alerts.md#rollbacks), as in `checkout=30, price-preview=off`. Other names get it at 90 %. Set it on all peers, nodes and gateways. Allowed: a list of NAME=PERCENT (1 to 100) or NAME=off with commas between them, where the name * stands for all others. */
   alertRollbacks?: List
   /** Address at which people open the web console, such as `https://seata.example.com/ui/`. Links in alerts and traces use this address. If you do not set this option, each process links to its own console, if it has one. Allowed: http://… or https://…. */
   consoleUrl?: string

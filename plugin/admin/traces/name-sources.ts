@@ -1,8 +1,8 @@
 // The counts and causes of each name, without the rest of the page Traces.
 import { percentileOf } from '../../../tc-core/counts/tally.ts'
-import type { NameSources } from '../../problems/failing-names.ts'
-import type { RollbackShares } from '../../problems/rollback-shares.ts'
+import type { RollbackShares } from '../../config/options/rollback-shares.ts'
 import { candidatesOf } from './candidates.ts'
+import type { NameSources } from './failing-names.ts'
 import { countsOf, figuresOf } from './figures.ts'
 import { rankCauses } from './rollback-causes.ts'
 import { Shortfalls, type Sources } from './sources.ts'

@@ -1,8 +1,8 @@
 // `fastify-seata status`: what is wrong now, on one screen, and as an exit code.
 
 import { problemsOf } from '../../admin/api/problems-view.ts'
+import { failingNames } from '../../admin/traces/failing-names.ts'
 import type { Dashboard, FailingNames } from '../../admin/traces/views.ts'
-import { failingNames } from '../../problems/failing-names.ts'
 import type { Command, Context } from '../common/command.ts'
 import type { Call } from './act.ts'
 import { callsApi } from './api-command.ts'

@@ -378,7 +378,7 @@ const TABLE = [
     key: 'alertRollbacks',
     holds: 'transactions',
     form: 'a list of NAME=PERCENT (1 to 100) or NAME=off with commas between them, where the name * stands for all others',
-    doc: 'Share of rollbacks at which a transaction name gets [the warning `rollbacks`](reference/alerts.md#rollbacks), as in `checkout=30, price-preview=off`. Other names get it at 90 %. Set it on all peers, nodes and gateways.'
+    doc: 'Share of rollbacks at which a transaction name gets the warning [rollbacks](reference/alerts.md#rollbacks), as in `checkout=30, price-preview=off`. Other names get it at 90 %. Set it on all peers, nodes and gateways.'
   }),
   text({
     key: 'consoleUrl',

@@ -1,7 +1,7 @@
 // Which names the first line of `status` and the console mentions, and over which period.
 import test from 'ava'
+import { failingNames } from '../../../plugin/admin/traces/failing-names.ts'
 import type { Dashboard } from '../../../plugin/admin/traces/views.ts'
-import { failingNames } from '../../../plugin/problems/failing-names.ts'
 
 /** The rollbacks and all transactions of the current minute, with the minute before, and with ten minutes. */
 type Counts = `${number}/${number} ${number}/${number} ${number}/${number}`

@@ -1,5 +1,5 @@
 // The option `alertRollbacks`: the share of rollbacks at which each transaction name gets a warning.
-import { isTransactionName, splitNames } from '../../tc-core/base/transaction-names.ts'
+import { isTransactionName, splitNames } from '../../../tc-core/base/transaction-names.ts'
 
 /** In percent. */
 export type RollbackShare = number | 'off'

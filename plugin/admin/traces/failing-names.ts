@@ -1,7 +1,8 @@
 // The names of which most recent transactions have rolled back. That is a fact for the first line of `status` and the
 // console, and no problem. It comes from the counts of the page Traces, which the leaders of earlier versions keep too.
-import type { Dashboard, FailingNames } from '../admin/traces/views.ts'
-import { MIN_ROLLBACKS } from './rollbacks.ts'
+
+import { MIN_ROLLBACKS } from '../../problems/rollbacks.ts'
+import type { Dashboard, FailingNames } from './views.ts'
 
 /** Periods are widened to whole minutes, so the shortest one is the current minute (ms). */
 const [THIS_MINUTE, LAST_MINUTE, TEN_MINUTES] = [1, 60_000, 600_000]
