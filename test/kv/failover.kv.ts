@@ -11,7 +11,7 @@ import { Peers } from '../e2e/peers.ts'
 import { runCommand } from '../support/command.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
-import { longTest } from '../support/long-test.ts'
+import { longTest, longUnless } from '../support/long-test.ts'
 import { connect } from '../support/processes.ts'
 import { runs } from '../support/runs.ts'
 import { type Product, SqlServer } from '../support/sql-server.ts'
@@ -30,34 +30,37 @@ async function clientOf(t: ExecutionContext, peer: { port: number }) {
 }
 
 for (const product of PRODUCTS)
-  test.serial(`${product}: two peers with two fragments survive ${FAILOVERS} failovers that lose writes`, async (t) => {
-    const database = await FailingOver.start(t, product)
-    const peers = new Peers(t, database.url, '--fragments', '2', '--snapshot-records', '100')
-    await peers.growTo(2)
-    await peers.settled()
-    for (let round = 0; round < FAILOVERS; round++) {
-      const failOver = await database.lag()
-      const run = peers.load()
-      await run.load.more(150)
-      const [lost] = run.judge.transactions.keys()
-      await failOver()
-      const since = performance.now()
-      await run.load.more(50)
-      t.log(`50 more transactions ${Math.round(performance.now() - since)} ms after the promotion`)
-      await eventually(
-        async () => (await peers.get('/health/detail')).stores[0].repaired?.xids.includes(lost),
-        'its XID'
-      )
-      // Only processes that read the store from its beginning show that it is whole.
-      if (round === FAILOVERS - 1) {
-        await peers.end('SIGKILL', ...peers.all)
-        await peers.growTo(2)
+  longUnless(product === 'PostgreSQL')(
+    `${product}: two peers with two fragments survive ${FAILOVERS} failovers that lose writes`,
+    async (t) => {
+      const database = await FailingOver.start(t, product)
+      const peers = new Peers(t, database.url, '--fragments', '2', '--snapshot-records', '100')
+      await peers.growTo(2)
+      await peers.settled()
+      for (let round = 0; round < FAILOVERS; round++) {
+        const failOver = await database.lag()
+        const run = peers.load()
+        await run.load.more(150)
+        const [lost] = run.judge.transactions.keys()
+        await failOver()
+        const since = performance.now()
         await run.load.more(50)
+        t.log(`50 more transactions ${Math.round(performance.now() - since)} ms after the promotion`)
+        await eventually(
+          async () => (await peers.get('/health/detail')).stores[0].repaired?.xids.includes(lost),
+          'its XID'
+        )
+        // Only processes that read the store from its beginning show that it is whole.
+        if (round === FAILOVERS - 1) {
+          await peers.end('SIGKILL', ...peers.all)
+          await peers.growTo(2)
+          await run.load.more(50)
+        }
+        await conclude(t, peers, run)
       }
-      await conclude(t, peers, run)
+      await reports(peers, /store-repaired/)
     }
-    await reports(peers, /store-repaired/)
-  })
+  )
 
 test.serial('a process without peers repairs its store too', async (t) => {
   const database = await FailingOver.start(t, 'PostgreSQL')
@@ -92,7 +95,7 @@ longTest('a new peer that finds the new primary first waits for the survivor, an
 })
 
 for (const [declare, signal, fate] of [
-  [test.serial, 'SIGTERM', 'is stopped'],
+  [longTest, 'SIGTERM', 'is stopped'],
   [test.serial, null, 'still waits'],
   [longTest, 'SIGKILL', 'is killed']
 ] as const)

@@ -74,11 +74,9 @@ const QUICK = [
   'one peer: a service with much data fails in a small heap',
   'one peer: many retries fail',
   'peers: the old calls of a service hang',
-  'peers: a few drawn cases',
   'cluster: a service hangs',
   'peers: a service returns to commits',
   'cluster: all callers of a service roll back at once',
-  'peers: the only fragment is saturated',
   'peers: a fivefold burst on shared cores',
   'one fragment: the quota is small'
 ]

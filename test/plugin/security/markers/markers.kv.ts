@@ -15,7 +15,7 @@ import { RedisServer } from '../../../kv/redis-server.ts'
 import { runCommand } from '../../../support/command.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { eventually } from '../../../support/eventually.ts'
-import { longUnless } from '../../../support/long-test.ts'
+import { longTest, longUnless } from '../../../support/long-test.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { silentServer } from '../../../support/ports.ts'
 import { ServerProcess } from '../../../support/processes.ts'
@@ -202,7 +202,7 @@ for (const way of ['flags', 'variables', 'a file']) {
   })
 }
 
-test("secrets in Seata's settings stay in the process", async (t) => {
+longTest("secrets in Seata's settings stay in the process", async (t) => {
   const { collector, refuser, env } = await surroundings(t)
   const database = await SqlServer.start(t, 'PostgreSQL')
   await database.createDatabase('seata')
