@@ -12,6 +12,7 @@ const SITES = {
   cluster: { nodes: 3 },
   'six nodes': { nodes: 6 },
   'one fragment': { nodes: 1, fragments: 1 },
+  'six fragments': { nodes: 3, fragments: 6 },
   '64 fragments': { nodes: 3, fragments: 64 }
 } satisfies Record<string, Setup>
 
@@ -31,7 +32,7 @@ const ROWS: Record<string, Row> = {
   'a service with much data hangs in a small heap': [failing.smallHeap('hangs', 20_000, 500, 16), 1, 'one peer'],
   'a service fails in a small heap': [failing.smallHeap('fails', 200, 4_000, 30), 1, 'peers', 'cluster'],
   'many retries fail': [failing.manyRetries(20_000), 1, 'one peer'],
-  'very many retries fail': [failing.manyRetries(100_000), 1, 'peers', 'cluster', '64 fragments'],
+  'very many retries fail': [failing.manyRetries(100_000), 1, 'peers', 'six fragments', '64 fragments'],
   'very many retries find no service': [failing.manyRetries(100_000, { isAway: true }), 1, 'one peer', 'cluster'],
   'retries with much data fail': [failing.manyRetries(2_500, { dataBytes: 30_000 }), 1, 'one peer'],
   'a service is repaired': [troubles.repairedService('AT'), 1, 'cluster', 'peers'],

@@ -150,7 +150,7 @@ const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: s
   ],
   'each fragment has the whole budget': [
     forgetLeads,
-    'cluster: very many retries fail',
+    'six fragments: very many retries fail',
     'failing retries stay within their budget'
   ],
   'large retries cost no more than others': [
