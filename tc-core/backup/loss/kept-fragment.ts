@@ -6,6 +6,7 @@ import { decodeRecord, type Record } from '../../replication/record.ts'
 import { readAll } from '../../replication/slot.ts'
 import { intactManifest, readHint, readSwept } from '../../replication/snapshots.ts'
 import { readState, readStateBeforeGap, type StoredState } from '../stored-state.ts'
+import { withoutDeposed } from './deposed-records.ts'
 import { type Remains, readRemains } from './remains.ts'
 
 /** After a loss of the newest writes, so many records may still have been on their way: see late-records.ts. */
@@ -44,11 +45,11 @@ export async function readKept(log: LogAccess, fragment: number, mayHaveLateReco
     Math.max(stored.term, manifest?.term ?? 0)
   )
   if (mayHaveLateRecords && stored.isGap && records.length + damaged.length <= LATE_RECORDS)
-    return { ...whole, term, records, damaged }
+    return { ...whole, term, records: withoutDeposed(records, stored.index), damaged }
   return {
     stored,
     damage: evidenceOf(stored.damage),
-    records: [...(await skippedLast(log, stored)), ...records],
+    records: withoutDeposed([...(await skippedLast(log, stored, records)), ...records], stored.index),
     damaged,
     end: Math.max(stored.index + 1, records.at(-1)?.index ?? 0, ...snapshots),
     term,
@@ -59,11 +60,14 @@ export async function readKept(log: LogAccess, fragment: number, mayHaveLateReco
 export const countBehind = ({ stored, records }: KeptFragment): number =>
   records.filter(({ index }) => index > stored.index).length
 
-/** If an earlier version has claimed the lead in a gap, the last record that was read was skipped, although it counts. */
-async function skippedLast(log: LogAccess, { index, term }: StoredState): Promise<Record[]> {
+/**
+ * If an earlier version has claimed the lead in a gap, the last record that was read was skipped, although it counts.
+ * Only a later record of its term tells it from one that a deposed leader had in flight.
+ */
+async function skippedLast(log: LogAccess, { index, term }: StoredState, later: readonly Record[]): Promise<Record[]> {
   const [bytes] = await readAll(log, [log.keys.entry(index)])
   const record = bytes && unlessDamaged(() => decodeRecord(bytes, index, ''))
-  return record && record.term < term ? [record] : []
+  return record && record.term < term && later.some((one) => one.term === record.term) ? [record] : []
 }
 
 /** The hints have no checksum, so they count only if something is where they point. */

@@ -255,14 +255,12 @@ function substituteBegin(xid: string): Effect {
   return { type: SessionBegun.code, xid, ...names, timeout: 0, beginTime: timeOf(xid), idempotencyKey: 0n }
 }
 
-/** The records of deposed leaders have no effects. One with an effect of a later version is left out, like a lost one. */
+/** A record with an effect of a later version is left out, like a lost one. */
 function* readEffects(records: readonly Record[]): Generator<{ index: number; effects: Effect[] }> {
-  let newestTerm = 0
-  for (const { index, term, payload } of records) {
-    newestTerm = Math.max(newestTerm, term)
+  for (const { index, payload } of records) {
     const effects: Effect[] = []
     try {
-      for (const r = new Reader(payload); term === newestTerm && r.left > 0; ) effects.push(readEffect(r))
+      for (const r = new Reader(payload); r.left > 0; ) effects.push(readEffect(r))
     } catch {
       continue
     }

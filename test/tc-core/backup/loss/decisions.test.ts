@@ -93,6 +93,57 @@ test('the record of a deposed leader is no decision', async (t) => {
   t.like(await store.read(), { index: 5, term: 4 })
 })
 
+const [COMMIT, ROLLBACK] = [status(A, S.Committing), status(A, S.TimeoutRollbacking)]
+const inTerm = (term: number) => ({ term })
+/** What follows the begin of A. Only the leader of term 1 writes its commit. */
+const CHANGES_OF_LEADER: [what: string, write: (store: WrittenStore) => unknown, verdict: string, status: number][] = [
+  [
+    'is deposed, and the next record is lost',
+    (store) => store.lead(2).write([COMMIT, null]).write([[]], inTerm(2)),
+    'unknown outcome',
+    S.Begin
+  ],
+  [
+    'is deposed, and the claim of its successor is lost',
+    (store) => store.write([null, COMMIT]).write([ROLLBACK], inTerm(2)),
+    'rollback branches',
+    S.TimeoutRollbacking
+  ],
+  [
+    'is deposed, and only the claim of a third leader is left',
+    (store) => store.write([null, COMMIT]).lead(3),
+    'unknown outcome',
+    S.Begin
+  ],
+  ['leads until just after it', (store) => store.write([null, COMMIT]).lead(2), 'commit branches', S.Committing],
+  [
+    'leads until a later gap',
+    (store) => store.write([null, COMMIT, null]).write([[]], inTerm(2)),
+    'commit branches',
+    S.Committing
+  ],
+  [
+    'has lost an earlier record, whose place an earlier version has claimed',
+    (store) => store.lead(2).write([[], COMMIT]).write([[]], inTerm(2)),
+    'commit branches',
+    S.Committing
+  ],
+  [
+    'has lost two earlier records, whose places an earlier version has claimed and sealed',
+    (store) => store.lead(2).write([[]], inTerm(2)).write([COMMIT]).write([[]], inTerm(2)),
+    'commit branches',
+    S.Committing
+  ]
+]
+
+for (const [what, write, verdict, after] of CHANGES_OF_LEADER)
+  test(`the verdict is "${verdict}" if the writer of a commit ${what}`, async (t) => {
+    const store = new WrittenStore().write([[begin(A), branch(A, 1)]])
+    write(store)
+    t.deepEqual(await store.verdicts(), [verdict])
+    t.deepEqual((await store.read()).open(A), [after, 1])
+  })
+
 test('a record with an effect of a later version counts as lost', async (t) => {
   const store = new WrittenStore().write([[], null, [begin(A), branch(A, 1)], [], status(A, S.Committing)])
   const record = { kind: RecordKind.Data, index: 4, term: 1, writer: 1n, node: 'a', payload: Buffer.of(200) }

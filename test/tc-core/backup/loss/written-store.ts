@@ -63,10 +63,16 @@ export class WrittenStore {
     return this
   }
 
-  put(index: number, effects: readonly Effect[], { fragment = 0, term = 1 } = {}): void {
+  /** Appends the record with which a term begins. */
+  lead(term: number): this {
+    this.put((this.#ends[0] = (this.#ends[0] ?? 0) + 1), [], { term, kind: RecordKind.Lead })
+    return this
+  }
+
+  put(index: number, effects: readonly Effect[], { fragment = 0, term = 1, kind = RecordKind.Data as number } = {}) {
     const w = new Writer(256)
     for (const effect of effects) writeEffect(w, effect)
-    const record = { kind: RecordKind.Data, index, term, writer: 1n, node: 'a', payload: w.written }
+    const record = { kind, index, term, writer: 1n, node: 'a', payload: w.written }
     this.values.set(keysOf(fragment).entry(index), encodeRecord(record))
   }
 
