@@ -52,7 +52,7 @@ export class Salvage {
   /** Everything that was applied to the state. */
   readonly effects: Effect[] = []
   readonly #facts = new Map<string, Facts>()
-  /** Branches that only the homes of their rows know, by XID and in the order of their ids. */
+  /** Branches that the homes of their rows know, by XID and in the order of their ids. */
   #remote = new Map<string, AddedBranch[]>()
   #index: number
 
@@ -70,10 +70,10 @@ export class Salvage {
    */
   replay(records: readonly Record[], remote: readonly AddedBranch[] = []): void {
     const steps = [...readEffects(records)]
-    const idOf = (one: Effect) => (one.type === BranchAdded.code || one.type === BranchRemoved.code ? one.branchId : [])
-    const logged = new Set(steps.flatMap(({ effects }) => effects.flatMap(idOf)))
-    const unlogged = remote.filter(({ branchId }) => !logged.has(branchId))
-    this.#remote = Map.groupBy(unlogged, ({ xid }) => xid)
+    const idIfRemoved = (one: Effect) => (one.type === BranchRemoved.code ? one.branchId : [])
+    const removed = new Set(steps.flatMap(({ effects }) => effects.flatMap(idIfRemoved)))
+    const left = remote.filter(({ branchId }) => !removed.has(branchId))
+    this.#remote = Map.groupBy(left, ({ xid }) => xid)
     this.#passGap()
     for (const { index, effects } of steps) {
       if (index > this.#index + 1) this.#passGap()
@@ -174,8 +174,7 @@ export class Salvage {
     const isStatus = effect.type === StatusChanged.code || effect.type === SessionEnded.code
     this.#note(xid, this.#index, isStatus ? effect.status : 0)
     const session = sessions.get(xid)
-    const isOfBranch = effect.type === BranchChanged.code || effect.type === BranchRemoved.code
-    if (!session || (isOfBranch && !session.branch(effect.branchId))) return
+    if (!session || (effect.type === BranchChanged.code && !session.branch(effect.branchId))) return
     if (effect.type === BranchRemoved.code) this.#freeRows(session, effect.branchId)
     this.emit(effect)
   }

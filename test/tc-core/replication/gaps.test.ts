@@ -1,13 +1,15 @@
 // A gap in a log is told from its end, and a healthy log is never taken for one with a gap.
 
 import test from 'ava'
+import { findLeads, saveSnapshot } from '../../../tc-core/replication/barrier.ts'
 import { claim } from '../../../tc-core/replication/claim.ts'
 import { catchUp } from '../../../tc-core/replication/follow.ts'
 import { deleteMisplaced } from '../../../tc-core/replication/gaps.ts'
 import { mendManifest } from '../../../tc-core/replication/known-snapshot.ts'
 import { findLastAcrossGaps, findNext } from '../../../tc-core/replication/last-key.ts'
+import { encodeHint, encodeIndexes, writeSwept } from '../../../tc-core/replication/snapshots.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
-import { keys, readsAll, replica, snapshot, write } from './replicas.ts'
+import { chunksOf, keys, readsAll, replica, snapshot, write } from './replicas.ts'
 import { newLog, watched } from './watched.ts'
 
 const texts = (length: number) => Array.from({ length }, (_, i) => `r${i}`)
@@ -117,7 +119,8 @@ test('a gap is still refused after an earlier version has claimed the lead in it
   const earlier = Object.assign(replica(data, 'c'), { without: 'no-gap' as const })
   await catchUp(earlier)
   t.true(await claim(earlier))
-  await t.throwsAsync(catchUp(searching(data)), { message: /e:0+4 is damaged: it has replaced a missing record/ })
+  const message = /e:0+4 is damaged: it has replaced a missing record, because the older \S+e:0+6 follows/
+  await t.throwsAsync(catchUp(searching(data)), { message })
 })
 
 test('records with damaged keys keep no healthy replica from leading, and no append meets them', async (t) => {
@@ -125,8 +128,9 @@ test('records with damaged keys keep no healthy replica from leading, and no app
   await write(leader, texts(5))
   const log = searching(data)
   await catchUp(log)
-  for (const key of [keys.entry(54), keys.entry(1_004).replace('1004', 'p004')])
-    data.values.set(key, data.values.get(keys.entry(4))!)
+  t.false(log.position.needsRepair)
+  data.values.set(keys.entry(54), data.values.get(keys.entry(log.position.index))!)
+  data.values.set(keys.entry(1_004).replace('1004', 'p004'), data.values.get(keys.entry(4))!)
   t.deepEqual([await claim(log), log.position.needsRepair], [true, true])
   await snapshot(log, ['repair'])
   await deleteMisplaced(log)
@@ -149,4 +153,83 @@ test('a store that has lost the last record too does not pass for one with a dam
   data.values.delete(keys.entry(last))
   data.values.set(keys.manifest(1), Buffer.from('damaged'))
   t.is(await mendManifest(log), 'unproven')
+})
+
+test('a foreign key among the records hides none of them', async (t) => {
+  for (const before of [6, 7, 1_000]) {
+    const data = new MemoryData()
+    for (const key of [`${keys.entry(before)}.copy`, keys.entry(before + 1)]) data.values.set(key, Buffer.of(1))
+    let searches = 0
+    const firstKey = (first: string, last: string) => {
+      searches++
+      return openMemory(data).profile.firstKey!(first, last)
+    }
+    t.is(await findNext(watched(data, 'a', { firstKey }), (n) => keys.entry(n), 2), before + 1)
+    t.is(searches, 2)
+  }
+})
+
+test('the note of swept chunks reveals a lost manifest, if the hint is lost too', async (t) => {
+  const { data, leader } = await newLog()
+  const index = await snapshot(leader, texts(3))
+  await writeSwept(leader, keys, { index, bases: [] })
+  for (const key of [keys.manifest(1), keys.hint]) data.values.delete(key)
+  await t.throwsAsync(catchUp(replica(data, 'b')), gapAt(2))
+})
+
+for (const hasHint of [true, false])
+  test(`the newest snapshot is found behind a lost manifest; with the hint: ${hasHint}`, async (t) => {
+    const { data, leader } = await newLog()
+    await snapshot(leader, ['one'])
+    await snapshot(leader, ['two'])
+    // Without the hint, only a later record shows that the log goes on.
+    if (!hasHint) await write(leader, ['three'])
+    for (const key of [keys.manifest(1), keys.swept, ...(hasHint ? [] : [keys.hint])]) data.values.delete(key)
+    // Without the search for gaps, only the hint leads there.
+    const log = Object.assign(searching(data), hasHint ? { without: 'no-gap' as const } : {})
+    await catchUp(log)
+    t.deepEqual(log.history, leader.history)
+  })
+
+test('a snapshot that ends at a gap does not cover it', async (t) => {
+  const { data, leader } = await newLog()
+  await snapshot(leader, ['one'])
+  const index = await write(leader, ['two'])
+  const log = searching(data)
+  await catchUp(log)
+  await saveSnapshot(leader, index, leader.position.term, chunksOf(leader))
+  await write(leader, texts(3))
+  // A lost manifest has hidden this one so far.
+  data.values.set(keys.manifest(3), data.values.get(keys.manifest(2))!).delete(keys.manifest(2))
+  data.values.delete(keys.entry(index + 1))
+  await t.throwsAsync(claim(log), gapAt(index + 1))
+})
+
+test('a hint counts for the trim only up to the snapshot', async (t) => {
+  const { data, leader } = await newLog()
+  const index = await snapshot(leader, texts(3))
+  for (const [hinted, trimmed] of [
+    [index, index],
+    [index + 1, 0]
+  ] as const) {
+    data.values.set(keys.hint, encodeHint({ k: 1, trimmed: hinted }))
+    const log = replica(data, 'b')
+    await catchUp(log)
+    t.is(log.position.trimmed, trimmed)
+    log.position.trimmed = 0
+    await findLeads(log)
+    t.is(log.position.trimmed, trimmed)
+  }
+})
+
+test('a damaged note of terms makes no other record a lead record', async (t) => {
+  const { data, leader } = await newLog()
+  const index = await snapshot(leader, ['one'])
+  data.values.set(keys.entry(index), data.deleted.get(keys.entry(index))!).set(keys.terms, encodeIndexes([1, index]))
+  const log = replica(data, 'b')
+  await catchUp(log)
+  t.deepEqual(
+    log.position.terms.map((lead) => lead.index),
+    [1]
+  )
 })

@@ -1,8 +1,9 @@
 // accept-loss continues with each decision that a record, the history or a report has.
 
 import test from 'ava'
-import type { Effect } from '../../../../tc-core/core/model/effects.ts'
-import { encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
+import { transactionsIn } from '../../../../tc-core/backup/loss/known-transactions.ts'
+import { type Effect, RowReleased } from '../../../../tc-core/core/model/effects.ts'
+import { decodeRecord, encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
 import { BranchType, GlobalStatus as S, SAGA_NAME_PREFIX } from '../../../../tc-core/wire/messages/codes.ts'
 import {
   begin,
@@ -370,4 +371,59 @@ test('a home keeps the second lock of a table that moves, whose rows the owner d
   const store = new WrittenStore().write([[begin(A), { ...branch(A, 1, 't:1'), homes: [{ home: 1, rows: 0 }] }]])
   await store.write([locked(A, 1, 't:1'), null, []], { fragment: 1 }).accept()
   t.is((await store.read(1)).holder('1')?.xid, A)
+})
+
+test('of two statuses in one record, the second counts', async (t) => {
+  const store = new WrittenStore().write([[begin(A), branch(A, 1, 't:1')], null])
+  await store.write([[status(A, S.Committing), status(A, S.AsyncCommitting)]]).accept()
+  t.deepEqual((await store.read()).open(A), [S.AsyncCommitting, 1])
+})
+
+test('a row stays with its holder when that reports, or when a branch without locks names it', async (t) => {
+  const store = new WrittenStore().write([[begin(A), branch(A, 1, 't:1')], null])
+  const report: Effect = { type: 3, xid: A, branchId: 1n, status: 2, applicationData: '' }
+  store.write([[report, begin(B), { ...branch(B, 2, 't:1'), rowsLocked: false }, branch(B, 3, 't:2')]])
+  const { effects } = (await store.accept())!.fragments[0]!.replacement!
+  t.is((await store.read()).holder('1')?.xid, A)
+  t.false(effects.some(({ type }) => type === RowReleased.code))
+})
+
+test('only the home of a removed branch is told to free its rows', async (t) => {
+  const store = new WrittenStore(3).write([[begin(A), branch(A, 1, 't:1', 1), branch(A, 2, 't:2', 2), branch(A, 3)]])
+  store.write([null, [status(A, S.Rollbacking), removed(A, 3), removed(A, 2)]])
+  const { effects } = (await store.accept())!.fragments[0]!.replacement!
+  t.deepEqual(effects, [status(A, S.Rollbacking), removed(A, 3), unlocked(A, 2), removed(A, 2)])
+  t.like((await store.read()).state.sessions.get(A), { debts: { length: 1, 0: { branchId: 2n, home: 2 } } })
+})
+
+for (const [from, to, between] of [
+  [S.Begin, S.RollbackRetrying, S.Rollbacking],
+  [S.Begin, S.CommitRetrying, null],
+  [S.TimeoutRollbacking, S.TimeoutRollbackRetrying, null]
+] as const)
+  test(`the way from status ${from} to ${to} leads over ${between ?? 'no other'}`, async (t) => {
+    const store = new WrittenStore().write([[begin(A), branch(A, 1), ...(from === S.Begin ? [] : [status(A, from)])]])
+    await store.report(2, [[A, 2, to]])
+    const { effects } = (await store.accept())!.fragments[0]!.replacement!
+    t.deepEqual(effects, [...(between ? [status(A, between)] : []), status(A, to)])
+  })
+
+test('an outcome is remembered once, so that it pushes no other one out', async (t) => {
+  const store = new WrittenStore().write([[begin(A), begin(B)], null, ended(A, S.Committed)])
+  await store.report(4, [[B, 4, S.Rollbacked]])
+  const { effects } = (await store.accept())!.fragments[0]!.replacement!
+  t.deepEqual(effects, [ended(A, S.Committed), ended(B, S.Rollbacked)])
+})
+
+test('a process reports the last status of each transaction, but none from a deposed leader', (t) => {
+  const store = new WrittenStore().write([[begin(A), begin(B), begin(C)], ended(B, S.Rollbacked)])
+  store.lead(2).write([COMMIT])
+  store.write([[status(C, S.Committing), { type: 13, xid: '', decision: 4, closed: true }], removed(C, 1)], inTerm(2))
+  const records = [1, 2, 3, 4, 5, 6].map((n) => decodeRecord(store.values.get(keysOf().entry(n))!, n, ''))
+  t.deepEqual(transactionsIn(records), [
+    [A, 1, 0],
+    [B, 2, S.Rollbacked],
+    [C, 6, S.Committing]
+  ])
+  t.deepEqual(transactionsIn(records.slice(3)), [[C, 6, S.Committing]], 'without the claim')
 })
