@@ -20,7 +20,7 @@ import type { BackupOptions } from '../backup.ts'
 import { findOpenCall } from '../open-call.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import { toolLog } from '../stored-state.ts'
-import { countBehind, readKept } from './kept-fragment.ts'
+import { readKept } from './kept-fragment.ts'
 import { ACCEPTOR, removeLateClusterRecords, removeLateManifests, removeLateRecords } from './late-records.ts'
 import type { FragmentPlan, Plan, Replacement, Writes } from './plan.ts'
 import { readReports } from './planner.ts'
@@ -93,7 +93,7 @@ async function replaceLog(access: LogAccess, fragment: number, has: number, repl
   const kept = await readKept(access, fragment, false)
   const { state } = kept.stored
   const changed = hasChanged(`the log of fragment ${fragment} has changed meanwhile`)
-  if (kept.stored.index !== has || countBehind(kept) !== salvaged) throw changed
+  if (kept.stored.index !== has || kept.records.length !== salvaged) throw changed
   for (const effect of effects) state.apply(effect)
 
   const lead = encodeRecord({ kind: RecordKind.Lead, index, term, writer: 0n, node: '', payload: Buffer.alloc(0) })

@@ -4,7 +4,7 @@ import type { Catalog } from '../../history/catalog.ts'
 import type { Packer } from '../../history/packer.ts'
 import type { LogAccess } from '../../replication/context.ts'
 import { endedInHistory, readCatalog } from './ended-in-history.ts'
-import { countBehind, type KeptFragment, readKept } from './kept-fragment.ts'
+import { type KeptFragment, readKept } from './kept-fragment.ts'
 import { transactionsIn } from './known-transactions.ts'
 import type { FragmentPlan, LostRecords, Replacement, Run, Verdict } from './plan.ts'
 import { branchesAtHomes, restoreLocks } from './remote-locks.ts'
@@ -140,7 +140,7 @@ function replacementOf({ kept, catalog, salvage }: Inspected): Replacement {
   const strays = [...taken].filter((one) => one > index)
   return {
     effects: salvage.effects,
-    salvaged: countBehind(kept),
+    salvaged: kept.records.length,
     index,
     term: kept.term + 1,
     manifest: kept.manifest,

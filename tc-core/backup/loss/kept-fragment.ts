@@ -39,26 +39,24 @@ export async function readKept(log: LogAccess, fragment: number, mayHaveLateReco
   const last = await findLastAcrossGaps(log, (k) => log.keys.manifest(k), 0)
   const manifest = last && intactManifest(last.n, last.bytes)
   const snapshots = [manifest?.index ?? 0, ...(await hintedSnapshots(log))]
-  const { records, damaged } = await readRemains(log, stored.index, snapshots)
+  const { records: behind, damaged } = await readRemains(log, stored.index, snapshots)
+  const records = withoutDeposed([...(await skippedLast(log, stored, behind)), ...behind], stored.index)
   const term = records.reduce(
     (highest, { term }) => Math.max(highest, term),
     Math.max(stored.term, manifest?.term ?? 0)
   )
-  if (mayHaveLateRecords && stored.isGap && records.length + damaged.length <= LATE_RECORDS)
-    return { ...whole, term, records: withoutDeposed(records, stored.index), damaged }
+  if (mayHaveLateRecords && stored.isGap && behind.length + damaged.length <= LATE_RECORDS)
+    return { ...whole, term, records, damaged }
   return {
     stored,
     damage: evidenceOf(stored.damage),
-    records: withoutDeposed([...(await skippedLast(log, stored, records)), ...records], stored.index),
+    records,
     damaged,
     end: Math.max(stored.index + 1, records.at(-1)?.index ?? 0, ...snapshots),
     term,
     manifest: Math.max(stored.manifest, last?.n ?? 0)
   }
 }
-
-export const countBehind = ({ stored, records }: KeptFragment): number =>
-  records.filter(({ index }) => index > stored.index).length
 
 /**
  * If an earlier version has claimed the lead in a gap, the last record that was read was skipped, although it counts.

@@ -58,7 +58,7 @@ export function needsPerson({ transactions, lostRecords, isOpenEnded, forgottenS
 /** A snapshot that replaces a fragment's log. Its state is that of the kept records, with `effects` applied. */
 export interface Replacement {
   readonly effects: readonly Effect[]
-  /** How many intact records behind the kept ones have gone into the effects. */
+  /** How many intact records have gone into the effects. */
   readonly salvaged: number
   /** The lead record that the snapshot follows. */
   readonly index: number

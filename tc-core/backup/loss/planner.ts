@@ -121,7 +121,7 @@ function lostKeys([first, ...more]: readonly string[]): string[] {
 }
 
 async function fragmentSources(
-  { state, version }: ClusterLog,
+  { state }: ClusterLog,
   stores: readonly Storage[],
   reports: readonly HaltReport[],
   calls: StoreCalls
@@ -138,7 +138,7 @@ async function fragmentSources(
     store: layout.of(fragment),
     reports: known.get(fragment) ?? [],
     seen: Math.max(...seen.map(({ ends }) => ends[fragment] ?? 0)),
-    isInCluster: version > 0 && fragment < layout.known
+    isInCluster: fragment < layout.known
   }))
 }
 

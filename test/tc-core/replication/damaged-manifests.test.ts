@@ -1,10 +1,11 @@
 // A replica that has a state keeps it if a manifest is damaged, and mends the chain.
 
 import test from 'ava'
-import { catchUp } from '../../../tc-core/replication/follow.ts'
+import { saveSnapshot } from '../../../tc-core/replication/barrier.ts'
+import { catchUp, noteManifest } from '../../../tc-core/replication/follow.ts'
 import { mendManifest } from '../../../tc-core/replication/known-snapshot.ts'
 import { encodeManifest } from '../../../tc-core/replication/snapshots.ts'
-import { keys, readsAll, replica, snapshot, write } from './replicas.ts'
+import { chunksOf, keys, readsAll, replica, snapshot, write } from './replicas.ts'
 import { newLog, watched } from './watched.ts'
 
 test('a damaged newest manifest stops a start, but a leader keeps its state and writes the next one', async (t) => {
@@ -47,4 +48,28 @@ test('a manifest in the place of the known one counts only if it is newer, and a
   // With the barrier, the store may have gone back to before the snapshot.
   t.deepEqual(await mended(other(index - 1), true), ['unproven', index, true])
   t.deepEqual(await mended(Buffer.from('damaged'), true), ['rewritten', index, false])
+})
+
+test('an intact manifest is not passed over like a damaged one, although a stale read misses it', async (t) => {
+  const { data, leader } = await newLog()
+  const index = await write(leader, ['one'])
+  const newer = encodeManifest({ k: 1, index: index + 5, term: 2, chunks: 1, checksum: 0 })
+  data.values.set(keys.manifest(1), newer)
+  const getMany = leader.lane.getMany.bind(leader.lane)
+  let isStale = true
+  leader.sleep = async () => void (isStale = false)
+  leader.lane.getMany = async (names) =>
+    (await getMany(names)).map((one) => (isStale && one?.equals(newer) ? null : one))
+  t.is(await saveSnapshot(leader, index, 1, chunksOf(leader)), null)
+  t.false(data.values.has(keys.manifest(2)))
+})
+
+test('a replica that learns of a later manifest while it mends one keeps the later one', async (t) => {
+  const { data, leader } = await newLog()
+  const index = await snapshot(leader, ['one'])
+  await write(leader, ['two'])
+  data.values.set(keys.manifest(1), encodeManifest({ k: 1, index: index + 1, term: 1, chunks: 1, checksum: 0 }))
+  const mending = mendManifest(leader)
+  noteManifest(leader, { k: 2, index: index + 2, term: 1, chunks: 1, checksum: 0 })
+  t.deepEqual([await mending, leader.position.manifest], ['superseded', 2])
 })

@@ -1,7 +1,7 @@
 // A gap in a log is told from its end, and a healthy log is never taken for one with a gap.
 
 import test from 'ava'
-import { findLeads, saveSnapshot } from '../../../tc-core/replication/barrier.ts'
+import { findLeads, saveSnapshot, trim } from '../../../tc-core/replication/barrier.ts'
 import { claim } from '../../../tc-core/replication/claim.ts'
 import { catchUp } from '../../../tc-core/replication/follow.ts'
 import { deleteMisplaced } from '../../../tc-core/replication/gaps.ts'
@@ -156,7 +156,7 @@ test('a store that has lost the last record too does not pass for one with a dam
 })
 
 test('a foreign key among the records hides none of them', async (t) => {
-  for (const before of [6, 7, 1_000]) {
+  for (const before of [6, 7, 1_000, 9 * 10 ** 13]) {
     const data = new MemoryData()
     for (const key of [`${keys.entry(before)}.copy`, keys.entry(before + 1)]) data.values.set(key, Buffer.of(1))
     let searches = 0
@@ -232,4 +232,22 @@ test('a damaged note of terms makes no other record a lead record', async (t) =>
     log.position.terms.map((lead) => lead.index),
     [1]
   )
+})
+
+test('a value that is too short for a record shows a gap too', async (t) => {
+  const { data } = await newLog()
+  data.values.set(keys.entry(9), Buffer.of(1))
+  await t.throwsAsync(catchUp(searching(data)), gapAt(3))
+})
+
+test('only a start follows the hint, so a replica never goes back to an older snapshot', async (t) => {
+  const { data, leader } = await newLog()
+  const index = await write(leader, ['one'])
+  const log = replica(data, 'b')
+  await catchUp(log)
+  await saveSnapshot(leader, index, 1, chunksOf(leader))
+  await trim(leader)
+  log.machine.load = () => t.fail('it loads the snapshot')
+  await catchUp(log)
+  t.like(log.position, { manifest: 1, needsRepair: false })
 })

@@ -6,7 +6,7 @@ import { StoreAdded } from '../../../../tc-core/cluster/metadata/store-layout.ts
 import { LayoutFenced } from '../../../../tc-core/core/model/effects.ts'
 import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { putRecord } from '../../../sim/peers/age.ts'
-import { META, WrittenStore } from './written-store.ts'
+import { begin, branch, META, WrittenStore, xidOf } from './written-store.ts'
 
 const DAMAGED = Buffer.from('damaged')
 const added = (fragment: number) => ({ type: FragmentAdded.code, fragment }) as const
@@ -49,6 +49,24 @@ test('a fragment whose addition is lost stays in the cluster, and the homes of r
   t.regex(loss.reports[0]!.evidence, /e:0+2 and 1 later records are missing or damaged$/)
   t.like(loss, { newStoreId: null, recovered: 0, isEmpty: false })
   t.like((await clusterLog(store)).state, { fragments: 1, total: 4, lastDecision: 3 })
+})
+
+test('only a lost first record changes the homes of rows', async (t) => {
+  const store = withLogs(1, 3)
+  putRecord(store.values, 'test', 3, [])
+  await store.accept()
+  t.like((await clusterLog(store)).state, { fragments: 1, total: 3 })
+})
+
+test('locks in a fragment that was added later say nothing about the first homes', async (t) => {
+  const store = withLogs(0, 3)
+  for (const fragment of [0, 2]) {
+    const xid = xidOf(1, fragment)
+    store.write([[begin(xid), branch(xid, 1, `t${fragment}:1`)]], { fragment })
+  }
+  putRecord(store.values, 'test', 2, [added(2)])
+  await store.accept()
+  t.like((await clusterLog(store)).state, { fragments: 1, total: 3 })
 })
 
 test('without the first record, fragments that were added later are no homes, and the store has a new id', async (t) => {
@@ -102,7 +120,7 @@ test('an emptied first store gets the longest copy, and the stores that it names
   await store.report(0, [], { stores: 2 })
   for (const index of [1, 2, 3]) store.values.delete(META.entry(index))
   const { loss } = (await store.accept({ further: async () => [...(await further()), openMemory(shorter)] }))!
-  t.like(loss, { recovered: 3, isEmpty: false, forgottenStores: 0 })
+  t.like(loss, { recovered: 3, newStoreId: null, isEmpty: false, forgottenStores: 0 })
 })
 
 test('the lost end of the log comes from a further store', async (t) => {

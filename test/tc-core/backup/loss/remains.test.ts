@@ -32,6 +32,15 @@ test('without ordered keys, every record up to a sample is read, and those behin
   )
 })
 
+test('without ordered keys, a record that one sample has met is kept, although later samples miss it', async (t) => {
+  const store = new WrittenStore()
+  let distance = 1
+  while (distance < 5_000) distance += Math.ceil(distance / 10)
+  // The first search begins after a batch of 30.
+  store.put(30 + distance, [])
+  t.like((await readRemains(store.calls.access(unordered(store), 0), 0)).records, [{ index: 30 + distance }])
+})
+
 test('with ordered keys, a gap of any length costs one search', async (t) => {
   const store = new WrittenStore()
   store.put(10 ** 12, [])

@@ -87,7 +87,7 @@ test('the new log begins behind all damaged values that it would meet', async (t
 test('nothing is written to an emptied store, whatever arrives late', async (t) => {
   const store = new WrittenStore(0)
   store.put(40, [begin(A), branch(A, 1), status(A, S.Committing)])
-  await store.report(40, [], { from: 41 })
+  await store.report(40, [], { from: 41, id: 'of the lost data' })
   t.deepEqual(await store.verdicts(), ['lost commit branches'])
   t.deepEqual([...store.values.keys()], [])
 })
@@ -260,10 +260,14 @@ test('the reports tell the whole loss only if every member has made one, and no 
     putRecord(store.values, 'test', 2, [joined('a'), joined('b')])
     for (const node of nodes) await store.report(1, [], { node })
     if (call) store.values.set(META.rollCall, Buffer.from(JSON.stringify(call)))
-    return (await store.accept())!.loss.isOpenEnded
+    if (nodes.length === 0) store.write([null, []])
+    const { loss } = (await store.accept())!
+    t.false(loss.isRepairing)
+    return loss.isOpenEnded
   }
   t.false(await isOpenEnded(['a', 'b']))
-  t.true(await isOpenEnded(['a']))
+  t.false(await isOpenEnded([]), 'the store itself shows where the damage ends')
+  t.true(await isOpenEnded(['a', 'no member']))
   t.true(await isOpenEnded(['a', 'b'], { id: '1:1', round: 1, names: ['gone'], age: 5, at: 1 }))
 })
 
@@ -271,4 +275,17 @@ test('damage to the logs of the cluster alone casts no doubt on open transaction
   const store = new WrittenStore().write([begin(A)])
   store.values.set(GROUPS.entry(1), DAMAGED)
   t.deepEqual((await store.accept())!.loss.transactions, [])
+})
+
+test('a plan that would damage a log is not carried out', async (t) => {
+  const changes: ((plan: any) => unknown)[] = [
+    (plan) => (plan.processes = 'leave'),
+    ({ fragments: [{ replacement, has }] }) => (replacement.index = has),
+    ({ fragments: [{ replacement }] }) => replacement.strays.push(replacement.index + 1)
+  ]
+  for (const change of changes) {
+    const store = new WrittenStore().write([[], null, []])
+    await t.throwsAsync(store.accept({ agree: async (plan) => void change(plan) }), { message: /invariant violated/ })
+    t.false(store.values.has(keysOf().manifest(1)))
+  }
 })
