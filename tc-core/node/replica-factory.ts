@@ -27,7 +27,10 @@ import { type SpaceSettings, spacePlan } from './space-plan.ts'
 import { CheckedStorage } from './store-repair/checked-storage.ts'
 import { StoreRepair } from './store-repair/store-repair.ts'
 
-/** Appends in flight to the store. A second one would only make records smaller, and its hole would look like a gap. */
+/**
+ * Appends in flight to the store, in every release. A second one would only make records smaller. Its hole would look
+ * like a gap, and accept-loss would take it for confirmed (backup/loss/salvage.ts).
+ */
 const INFLIGHT = 1
 /** How long a stop waits for a repair of the store, and for the report of a loss (ms). */
 const REPAIR_MS = 3_000

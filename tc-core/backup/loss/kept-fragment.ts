@@ -6,7 +6,6 @@ import { decodeRecord, type Record } from '../../replication/record.ts'
 import { readAll } from '../../replication/slot.ts'
 import { intactManifest, readHint, readSwept } from '../../replication/snapshots.ts'
 import { readState, readStateBeforeGap, type StoredState } from '../stored-state.ts'
-import { withoutDeposed } from './deposed-records.ts'
 import { type Remains, readRemains } from './remains.ts'
 
 /** After a loss of the newest writes, so many records may still have been on their way: see late-records.ts. */
@@ -40,7 +39,7 @@ export async function readKept(log: LogAccess, fragment: number, mayHaveLateReco
   const manifest = last && intactManifest(last.n, last.bytes)
   const snapshots = [manifest?.index ?? 0, ...(await hintedSnapshots(log))]
   const { records: behind, damaged } = await readRemains(log, stored.index, snapshots)
-  const records = withoutDeposed([...(await skippedLast(log, stored, behind)), ...behind], stored.index)
+  const records = [...(await skippedLast(log, stored)), ...behind]
   const term = records.reduce(
     (highest, { term }) => Math.max(highest, term),
     Math.max(stored.term, manifest?.term ?? 0)
@@ -58,14 +57,11 @@ export async function readKept(log: LogAccess, fragment: number, mayHaveLateReco
   }
 }
 
-/**
- * If an earlier version has claimed the lead in a gap, the last record that was read was skipped, although it counts.
- * Only a later record of its term tells it from one that a deposed leader had in flight.
- */
-async function skippedLast(log: LogAccess, { index, term }: StoredState, later: readonly Record[]): Promise<Record[]> {
+/** If an earlier version has claimed the lead in a gap, the last record that was read was skipped, although it counts. */
+async function skippedLast(log: LogAccess, { index, term }: StoredState): Promise<Record[]> {
   const [bytes] = await readAll(log, [log.keys.entry(index)])
   const record = bytes && unlessDamaged(() => decodeRecord(bytes, index, ''))
-  return record && record.term < term && later.some((one) => one.term === record.term) ? [record] : []
+  return record && record.term < term ? [record] : []
 }
 
 /** The hints have no checksum, so they count only if something is where they point. */

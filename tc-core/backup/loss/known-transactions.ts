@@ -4,14 +4,16 @@ import type { KnownTransaction } from '../../cluster/metadata/halt.ts'
 import { readEffect, SessionEnded, StatusChanged } from '../../core/model/effects.ts'
 import { type Entry, keyOf } from '../../replication/journal.ts'
 import { decodeRecord, type Record } from '../../replication/record.ts'
-import { withoutDeposed } from './deposed-records.ts'
 
 export const recordOf = (entry: Entry): Record => decodeRecord(entry.bytes, entry.n, keyOf(entry))
 
 /** @param records of one fragment, the oldest first. The result is in the order of the last changes */
 export function transactionsIn(records: readonly Record[]): KnownTransaction[] {
   const known = new Map<string, KnownTransaction>()
-  for (const { index, payload } of withoutDeposed(records)) {
+  let newestTerm = 0
+  for (const { index, term, payload } of records) {
+    if (term < newestTerm) continue
+    newestTerm = term
     try {
       for (const r = new Reader(payload); r.left > 0; ) {
         const effect = readEffect(r)

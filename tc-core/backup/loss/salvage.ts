@@ -52,7 +52,7 @@ export class Salvage {
   /** Everything that was applied to the state. */
   readonly effects: Effect[] = []
   readonly #facts = new Map<string, Facts>()
-  /** Branches that the homes of their rows know, by XID and in the order of their ids. */
+  /** Branches that only the homes of their rows know, by XID and in the order of their ids. */
   #remote = new Map<string, AddedBranch[]>()
   #index: number
 
@@ -70,10 +70,10 @@ export class Salvage {
    */
   replay(records: readonly Record[], remote: readonly AddedBranch[] = []): void {
     const steps = [...readEffects(records)]
-    const idIfRemoved = (one: Effect) => (one.type === BranchRemoved.code ? one.branchId : [])
-    const removed = new Set(steps.flatMap(({ effects }) => effects.flatMap(idIfRemoved)))
-    const left = remote.filter(({ branchId }) => !removed.has(branchId))
-    this.#remote = Map.groupBy(left, ({ xid }) => xid)
+    const idOf = (one: Effect) => (one.type === BranchAdded.code || one.type === BranchRemoved.code ? one.branchId : [])
+    const logged = new Set(steps.flatMap(({ effects }) => effects.flatMap(idOf)))
+    const unlogged = remote.filter(({ branchId }) => !logged.has(branchId))
+    this.#remote = Map.groupBy(unlogged, ({ xid }) => xid)
     this.#passGap()
     for (const { index, effects } of steps) {
       if (index > this.#index + 1) this.#passGap()
@@ -254,7 +254,11 @@ function substituteBegin(xid: string): Effect {
   return { type: SessionBegun.code, xid, ...names, timeout: 0, beginTime: timeOf(xid), idempotencyKey: 0n }
 }
 
-/** A record with an effect of a later version is left out, like a lost one. */
+/**
+ * Every record counts, also behind one of a later term. With one append in flight, no leader writes beyond its
+ * successor's claim, and such a claim has only taken the place of a lost or trimmed record.
+ * A record with an effect of a later version is left out, like a lost one.
+ */
 function* readEffects(records: readonly Record[]): Generator<{ index: number; effects: Effect[] }> {
   for (const { index, payload } of records) {
     const effects: Effect[] = []

@@ -2,8 +2,11 @@
 
 import test from 'ava'
 import { transactionsIn } from '../../../../tc-core/backup/loss/known-transactions.ts'
+import { Salvage } from '../../../../tc-core/backup/loss/salvage.ts'
+import { DEFAULT_LIMITS } from '../../../../tc-core/base/limits.ts'
 import { type Effect, RowReleased } from '../../../../tc-core/core/model/effects.ts'
-import { decodeRecord, encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
+import { State } from '../../../../tc-core/core/state/state.ts'
+import { encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
 import { BranchType, GlobalStatus as S, SAGA_NAME_PREFIX } from '../../../../tc-core/wire/messages/codes.ts'
 import {
   begin,
@@ -87,63 +90,31 @@ test('effects for what is lost or there already are passed over, and all others 
   t.like(state.sessions.get(A), { origin: 'trace', branches: [{ status: 3 }] })
 })
 
-test('the record of a deposed leader is no decision', async (t) => {
-  const store = new WrittenStore().write([[begin(A), branch(A, 1)], null]).write([[]], { term: 3 })
-  store.write([status(A, S.Committing)], { term: 2 })
-  t.deepEqual(await store.verdicts(), ['unknown outcome'])
-  t.like(await store.read(), { index: 5, term: 4 })
-})
-
-const [COMMIT, ROLLBACK] = [status(A, S.Committing), status(A, S.TimeoutRollbacking)]
+const COMMIT = status(A, S.Committing)
 const inTerm = (term: number) => ({ term })
-/** What follows the begin of A. Only the leader of term 1 writes its commit. */
-const CHANGES_OF_LEADER: [what: string, write: (store: WrittenStore) => unknown, verdict: string, status: number][] = [
-  [
-    'is deposed, and the next record is lost',
-    (store) => store.lead(2).write([COMMIT, null]).write([[]], inTerm(2)),
-    'unknown outcome',
-    S.Begin
-  ],
-  [
-    'is deposed, and the claim of its successor is lost',
-    (store) => store.write([null, COMMIT]).write([ROLLBACK], inTerm(2)),
-    'rollback branches',
-    S.TimeoutRollbacking
-  ],
-  [
-    'is deposed, and only the claim of a third leader is left',
-    (store) => store.write([null, COMMIT]).lead(3),
-    'unknown outcome',
-    S.Begin
-  ],
-  ['leads until just after it', (store) => store.write([null, COMMIT]).lead(2), 'commit branches', S.Committing],
-  [
-    'leads until a later gap',
-    (store) => store.write([null, COMMIT, null]).write([[]], inTerm(2)),
-    'commit branches',
-    S.Committing
-  ],
-  [
-    'has lost an earlier record, whose place an earlier version has claimed',
-    (store) => store.lead(2).write([[], COMMIT]).write([[]], inTerm(2)),
-    'commit branches',
-    S.Committing
-  ],
-  [
-    'has lost two earlier records, whose places an earlier version has claimed and sealed',
-    (store) => store.lead(2).write([[]], inTerm(2)).write([COMMIT]).write([[]], inTerm(2)),
-    'commit branches',
-    S.Committing
-  ]
-]
 
-for (const [what, write, verdict, after] of CHANGES_OF_LEADER)
-  test(`the verdict is "${verdict}" if the writer of a commit ${what}`, async (t) => {
+// Versions before 0.11 claimed the lead in a gap, and a frozen process can still claim it at a trimmed index.
+for (const [where, write] of Object.entries<(store: WrittenStore) => unknown>({
+  'between a claim and a gap': (store) => store.lead(2).write([COMMIT, null]).write([[]], inTerm(2)),
+  'behind two claims': (store) => store.lead(2).write([[], []]).lead(3).write([[], COMMIT]).lead(4),
+  'behind a gap and a claim': (store) => store.write([null, []]).lead(2).write([[], COMMIT]),
+  'between a gap and a later term': (store) => store.lead(2).write([[], [], null, COMMIT]).lead(3)
+}))
+  test(`a commit of an earlier term counts ${where}`, async (t) => {
     const store = new WrittenStore().write([[begin(A), branch(A, 1)]])
     write(store)
-    t.deepEqual(await store.verdicts(), [verdict])
-    t.deepEqual((await store.read()).open(A), [after, 1])
+    t.deepEqual(await store.verdicts(), ['commit branches'])
+    t.deepEqual((await store.read()).open(A), [S.Committing, 1])
   })
+
+test('the new term is higher than all that are left, and the last kept record is not applied again', async (t) => {
+  const store = new WrittenStore()
+    .write([[begin(A), branch(A, 1), COMMIT], null])
+    .lead(3)
+    .write([[]], inTerm(2))
+  const { replacement } = (await store.accept())!.fragments[0]!
+  t.deepEqual([replacement!.effects, (await store.read()).term], [[], 4])
+})
 
 test('a record with an effect of a later version counts as lost', async (t) => {
   const store = new WrittenStore().write([[], null, [begin(A), branch(A, 1)], [], status(A, S.Committing)])
@@ -415,15 +386,23 @@ test('an outcome is remembered once, so that it pushes no other one out', async 
   t.deepEqual(effects, [ended(A, S.Committed), ended(B, S.Rollbacked)])
 })
 
-test('a process reports the last status of each transaction, but none from a deposed leader', (t) => {
+test('a process reports the last status of each transaction, but none from a record that it has skipped', (t) => {
   const store = new WrittenStore().write([[begin(A), begin(B), begin(C)], ended(B, S.Rollbacked)])
   store.lead(2).write([COMMIT])
   store.write([[status(C, S.Committing), { type: 13, xid: '', decision: 4, closed: true }], removed(C, 1)], inTerm(2))
-  const records = [1, 2, 3, 4, 5, 6].map((n) => decodeRecord(store.values.get(keysOf().entry(n))!, n, ''))
-  t.deepEqual(transactionsIn(records), [
+  t.deepEqual(transactionsIn(store.records(1, 2, 3, 4, 5, 6)), [
     [A, 1, 0],
     [B, 2, S.Rollbacked],
     [C, 6, S.Committing]
   ])
-  t.deepEqual(transactionsIn(records.slice(3)), [[C, 6, S.Committing]], 'without the claim')
+})
+
+test('a lock at another home does not bring back an ended transaction whose outcome is forgotten', (t) => {
+  const remote = branch(A, 1, 't:1', 1)
+  const store = new WrittenStore().write([null, [begin(A), remote, ended(A, S.Committed)]])
+  const later = Array.from({ length: 3_000 }, (_, n) => xidOf(0, 0, NOW + 1 + n))
+  store.write([later.flatMap((xid) => [begin(xid), ended(xid, S.Committed)])])
+  const salvage = new Salvage(new State(0, { ...DEFAULT_LIMITS, maxOutcomes: 1 }), 0)
+  salvage.replay(store.records(2, 3), [remote])
+  t.deepEqual([salvage.state.outcome(A), salvage.state.sessions.has(A)], [0, false])
 })

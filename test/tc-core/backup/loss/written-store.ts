@@ -9,7 +9,7 @@ import { type Effect, writeEffect } from '../../../../tc-core/core/model/effects
 import { NOTHING, withSegment } from '../../../../tc-core/history/catalog.ts'
 import { Segments } from '../../../../tc-core/history/segments.ts'
 import { Keys } from '../../../../tc-core/replication/keys.ts'
-import { encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
+import { decodeRecord, encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
 import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { BranchType, type GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { timeOf, transactionId } from '../../../../tc-core/wire/xid.ts'
@@ -74,6 +74,11 @@ export class WrittenStore {
     for (const effect of effects) writeEffect(w, effect)
     const record = { kind, index, term, writer: 1n, node: 'a', payload: w.written }
     this.values.set(keysOf(fragment).entry(index), encodeRecord(record))
+  }
+
+  /** Of fragment 0. */
+  records(...indexes: number[]) {
+    return indexes.map((index) => decodeRecord(this.values.get(keysOf().entry(index))!, index, ''))
   }
 
   /** Adds a segment to the history of fragment 0. */
