@@ -4,12 +4,15 @@ import { LATE_MS } from './network.ts'
 
 /** An answer that does not wait for a row arrives within this time (ms), also if one message is late. */
 const PROMPT_MS = 60
+/** A home of rows that has changed its leader is asked again after this time (ms): see core/locking/round.ts. */
+const RETRY_MS = 100
 
 interface Waiting {
   readonly xid: string
   readonly rows: readonly string[]
   readonly since: number
   readonly lateBefore: number
+  transfers: number
 }
 
 export class Waits {
@@ -27,12 +30,17 @@ export class Waits {
 
   /** A registration is sent. The returned function is to be called with its answer. */
   registers(xid: string, rows: readonly string[]): () => void {
-    const waiting = { xid, rows, since: this.#now(), lateBefore: this.network.lateMs }
+    const waiting = { xid, rows, since: this.#now(), lateBefore: this.network.lateMs, transfers: 0 }
     if (rows.length === 1) this.#waiting.add(waiting)
     return () => {
       this.#check(waiting)
       this.#waiting.delete(waiting)
     }
+  }
+
+  /** Leaders pass their lead on also in a run without faults. */
+  transferred(): void {
+    for (const waiting of this.#waiting) waiting.transfers++
   }
 
   locked(xid: string, rows: readonly string[]): void {
@@ -53,7 +61,7 @@ export class Waits {
     const { xid, rows, since } = waiting
     const holder = this.#holders.get(rows[0]!)
     if (this.lockWait === null || !this.#waiting.has(waiting) || !holder || holder.xid === xid) return
-    const furtherDelay = Math.max(0, this.network.lateMs - waiting.lateBefore - LATE_MS)
+    const furtherDelay = Math.max(0, this.network.lateMs - waiting.lateBefore - LATE_MS) + waiting.transfers * RETRY_MS
     const isLate = (from = Number.POSITIVE_INFINITY) => this.#now() > Math.max(since, from) + PROMPT_MS + furtherDelay
     if (isLate(holder.rollsBackAt)) throw new Breach(`${xid} waits for ${holder.xid}, which rolls back`)
     if (isLate(holder.since + this.lockWait))

@@ -259,6 +259,7 @@ class World implements Stage {
       if (this.#options.trace) this.trace(`${machine.name}: ${level} ${text} ${describe(fields)}`)
       if (text.includes('is damaged') && !this.#hasLost && !this.#options.without)
         this.#fail(new Breach(`${machine.name} says: ${text}`))
+      if (text === 'transfers the leadership of the fragment') this.judges.waits.transferred()
       if (text === CHANGED) {
         const { event } = fields as { event: string }
         this.#changes.set(event, (this.#changes.get(event) ?? 0) + 1)
