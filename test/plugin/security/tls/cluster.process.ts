@@ -50,9 +50,9 @@ longTest('a running cluster is encrypted process by process, and no request fail
   }
   /** The gateway has links to all nodes, all of them answer its HTTP requests, and all fragments are replicated. */
   const settled = async () => {
-    const { ok, members } = await report()
+    const { ok, members, fragments } = await report()
     const replicated = members.every(
-      ({ up, replicas }) => up && replicas?.length === 8 && replicas.every(({ trouble }) => !trouble)
+      ({ up, replicas }) => up && replicas?.length === fragments.length && replicas.every(({ trouble }) => !trouble)
     )
     return ok && replicated && members.length === NODES.length
   }
