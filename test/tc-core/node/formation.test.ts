@@ -1,19 +1,34 @@
 // How a cluster forms: in any order of starts, with any number of fragments, and with log lines that explain it.
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { eventually } from '../../support/eventually.ts'
 import { linuxTest } from '../../support/linux-test.ts'
 import { stopwatch } from '../../support/measuring.ts'
 import { slowTest } from '../../support/slow-test.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
 
-/** Open connections to a port of this machine according to the kernel, seen from the side that dialled. */
+/** The sockets of this process. One may be closed while they are listed. */
+function ownSockets(): string[] {
+  return readdirSync('/proc/self/fd').flatMap((file) => {
+    try {
+      return readlinkSync(`/proc/self/fd/${file}`)
+    } catch {
+      return []
+    }
+  })
+}
+
+/**
+ * The open connections of this process to a port, according to the kernel. Its table also has those of other processes,
+ * and can repeat a line if it changes while it is read.
+ */
 function connectionsTo(port: number): number {
-  const hex = port.toString(16).toUpperCase().padStart(4, '0')
+  const address = `0100007F:${port.toString(16).toUpperCase().padStart(4, '0')}`
   const lines = readFileSync('/proc/self/net/tcp', 'utf8').split('\n').slice(1)
-  return lines.filter((line) => {
-    const [, , remote, state] = line.trim().split(/\s+/)
-    return remote?.endsWith(`:${hex}`) && state === '01'
-  }).length
+  const sockets = lines.flatMap((line) => {
+    const [, , remote, state, , , , , , inode] = line.trim().split(/\s+/)
+    return remote === address && state === '01' ? `socket:[${inode}]` : []
+  })
+  return ownSockets().filter((socket) => sockets.includes(socket)).length
 }
 
 for (const order of [
