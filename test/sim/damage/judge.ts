@@ -93,7 +93,9 @@ class Run {
     const isLog = /:e:/.test(last)
     const isHidden =
       behind === 0 || (site.flavor === 'redis' && behind < (numberIn(last) - numberIn(changed[0]!) + 1) / 10)
-    const isEndLost = isLog && !values.has(last) && isHidden
+    // The logs of the fragments show that there was a cluster log.
+    const isClusterLost = /meta}:e:/.test(last) && evidence.size === 0
+    const isEndLost = isLog && !values.has(last) && isHidden && !isClusterLost
     if (isEndLost && (!isRolling || /groups/.test(last))) return 'no evidence'
 
     if (isRolling) await this.#roll(isEndLost ? NOTICE_MS : 0)

@@ -13,6 +13,7 @@ import { numberIn } from '../../../tc-core/replication/keys.ts'
 import { decodeRecord } from '../../../tc-core/replication/record.ts'
 import type { Storage } from '../../../tc-core/storage/common/port.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
+import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import { syncPacker } from '../../support/sync-packer.ts'
 import { Breach } from '../../tc-core/core/judge.ts'
 import type { Random } from '../../tc-core/core/random.ts'
@@ -100,7 +101,9 @@ export class Recovery {
     const history = [...values].flatMap(([key, bytes]) => (key.includes(':h:') ? linesOf(bytes) : [])).join()
     const reported = [...values]
       .flatMap(([key, note]) => (key.endsWith(':halt') ? reportsOf(note) : []))
-      .flatMap(({ fragments }) => fragments.flatMap(unpackTransactions))
+      .flatMap(({ fragments }) => fragments)
+      // Like its records, the report of a home has only the locks of another fragment's transaction.
+      .flatMap((known) => unpackTransactions(known).filter(([xid]) => fragmentOf(xid) === known.fragment))
 
     const isWhole = [...this.#site.records].every(([key, bytes]) => isKept(key, bytes))
 
