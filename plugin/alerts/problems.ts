@@ -2,6 +2,7 @@
 // one of them, the reporter, sends new ones. A process that has reported a problem owns it and also reports its end; if it dies, the reporter takes over.
 import { type Finding, hidesOthers, subjectsOf } from '../problems/finding.ts'
 import { describe, KIND_NAMES, type Kind } from '../problems/kinds.ts'
+import { MAX_SUBJECTS } from '../problems/list.ts'
 
 export interface Notice {
   readonly kind: Kind
@@ -110,6 +111,12 @@ class Problem {
   notice(state: Notice['state'], now: number): Notice {
     return { kind: this.kind, state, findings: this.findings, age: now - this.openSince }
   }
+
+  /** An alert lists only its first subjects, so a long update begins with those that the last notice lacked. */
+  newFirst(now: number): Notice {
+    const wasSent = ({ subject }: Finding) => Number(this.reported.has(subject))
+    return { ...this.notice('open', now), findings: this.findings.toSorted((a, b) => wasSent(a) - wasSent(b)) }
+  }
 }
 
 export class Problems {
@@ -196,7 +203,9 @@ export class Problems {
     if (isReported && !problem.needsUpdate(now)) return null
     if (!isReported && !isReporter && now - problem.openSince < REPORTER_TIMEOUT_MS) return null
     problem.owner = this.#me
+    const notice =
+      isReported && problem.findings.length > MAX_SUBJECTS ? problem.newFirst(now) : problem.notice('open', now)
     problem.noteReported(subjectsOf(problem.findings), now)
-    return problem.notice('open', now)
+    return notice
   }
 }
