@@ -21,7 +21,13 @@ import { findOpenCall } from '../open-call.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import { toolLog } from '../stored-state.ts'
 import { readKept } from './kept-fragment.ts'
-import { ACCEPTOR, removeLateClusterRecords, removeLateManifests, removeLateRecords } from './late-records.ts'
+import {
+  ACCEPTOR,
+  removeLateClusterRecords,
+  removeLateManifests,
+  removeLateRecords,
+  withLateRecords
+} from './late-records.ts'
 import type { FragmentPlan, Plan, Replacement, Writes } from './plan.ts'
 import { readReports } from './planner.ts'
 
@@ -88,9 +94,9 @@ async function changeFragment(log: LogAccess, { fragment, has, replacement, late
 /** Writes a lead record, which deposes a leader that was only paused, and the new state as the snapshot after it. */
 async function replaceLog(access: LogAccess, fragment: number, has: number, replacement: Replacement): Promise<void> {
   const { keys, lane } = access
-  const { effects, salvaged, index, term, manifest, strays } = replacement
+  const { effects, salvaged, searchedAround, index, term, manifest, strays } = replacement
   invariant(index > has && strays.every((stray) => stray > index + 1), 'the new log follows the kept one', index)
-  const kept = await readKept(access, fragment, false)
+  const kept = await withLateRecords(access, await readKept(access, fragment, false), searchedAround)
   const { state } = kept.stored
   const changed = hasChanged(`the log of fragment ${fragment} has changed meanwhile`)
   if (kept.stored.index !== has || kept.records.length !== salvaged) throw changed

@@ -6,6 +6,7 @@ import type { LogAccess } from '../../replication/context.ts'
 import { endedInHistory, readCatalog } from './ended-in-history.ts'
 import { type KeptFragment, readKept } from './kept-fragment.ts'
 import { transactionsIn } from './known-transactions.ts'
+import { withLateRecords } from './late-records.ts'
 import type { FragmentPlan, LostRecords, Replacement, Run, Verdict } from './plan.ts'
 import { branchesAtHomes, restoreLocks } from './remote-locks.ts'
 import { Salvage } from './salvage.ts'
@@ -36,6 +37,8 @@ interface Inspected extends FragmentSource {
   readonly catalog: Catalog
   /** The last record that is known to have existed. */
   readonly had: number
+  /** Where late records were searched; null without a halt. */
+  readonly searchedAround: number | null
   readonly salvage: Salvage
 }
 
@@ -71,9 +74,9 @@ export async function planFragments(
   for (const one of all) if (mayWrite(one) && hasLostRecords(one)) restoreLocks(one.salvage, states)
   return settled.map((found, fragment) => {
     const one = all[fragment]!
-    const { store, kept, had, salvage } = one
+    const { store, kept, searchedAround, salvage } = one
     const isChanged = mayWrite(one) && (found.evidence !== null || salvage.effects.length > 0)
-    const lateAround = isHalted && kept.damage === null && found.lost ? had : null
+    const lateAround = kept.damage === null && found.lost ? searchedAround : null
     const replacement = isChanged ? replacementOf(one) : null
     return { ...found, plan: { fragment, store, has: kept.stored.index, replacement, lateAround } }
   })
@@ -87,15 +90,15 @@ async function inspect(
 ): Promise<Inspected> {
   const { log, reports, seen } = source
   const catalog = await readCatalog(log, packer)
-  const kept = await readKept(log, fragment, isHalted)
-  const had = Math.max(
-    kept.end,
-    catalog.upTo,
-    seen,
-    ...[...reports, ...kept.records.slice(-1)].map(({ index }) => index)
-  )
-  return { ...source, kept, catalog, had, salvage: new Salvage(kept.stored.state, kept.stored.index) }
+  const told = Math.max(catalog.upTo, seen, ...reports.map(({ index }) => index))
+  const found = await readKept(log, fragment, isHalted)
+  const searchedAround = isHalted ? Math.max(told, lastOf(found)) : null
+  const kept = await withLateRecords(log, found, searchedAround)
+  const salvage = new Salvage(kept.stored.state, kept.stored.index)
+  return { ...source, kept, catalog, had: Math.max(told, lastOf(kept)), searchedAround, salvage }
 }
+
+const lastOf = ({ end, records }: KeptFragment): number => Math.max(end, records.at(-1)?.index ?? 0)
 
 const mayWrite = ({ isInCluster, kept }: Inspected): boolean => isInCluster || kept.damage !== null
 
@@ -131,16 +134,18 @@ function lastForgotten([first, last]: Run, reports: readonly KnownFragment[]): n
   return from ? lastForgotten([first, from.recentFrom! - 1], reports) : last
 }
 
-function replacementOf({ kept, catalog, salvage }: Inspected): Replacement {
-  const taken = new Set([...kept.damaged, ...kept.records.map(({ index }) => index)])
+function replacementOf({ kept, catalog, searchedAround, salvage }: Inspected): Replacement {
+  const taken = new Set(kept.damaged)
+  // A repeated command would apply a record behind the snapshot again.
   // The history would leave out what ends at an index that it has passed.
-  let index = Math.max(kept.end, catalog.upTo) + 1
+  let index = Math.max(lastOf(kept), catalog.upTo) + 1
   // A value right behind the lead record would count as a part of the new log.
   while (taken.has(index) || taken.has(index + 1)) index++
   const strays = [...taken].filter((one) => one > index)
   return {
     effects: salvage.effects,
     salvaged: kept.records.length,
+    searchedAround,
     index,
     term: kept.term + 1,
     manifest: kept.manifest,

@@ -15,7 +15,7 @@ export interface KeptFragment extends Remains {
   readonly stored: StoredState
   /** Null if the log is whole, or has only late records behind its end. */
   readonly damage: string | null
-  /** The highest index, term and number of a manifest that a new log has to follow. */
+  /** The highest index, term and number of a manifest that a new log has to follow, besides the records. */
   readonly end: number
   readonly term: number
   readonly manifest: number
@@ -51,7 +51,7 @@ export async function readKept(log: LogAccess, fragment: number, mayHaveLateReco
     damage: evidenceOf(stored.damage),
     records,
     damaged,
-    end: Math.max(stored.index + 1, records.at(-1)?.index ?? 0, ...snapshots),
+    end: Math.max(stored.index + 1, ...snapshots),
     term,
     manifest: Math.max(stored.manifest, last?.n ?? 0)
   }

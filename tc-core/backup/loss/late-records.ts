@@ -6,20 +6,39 @@ import type { ClusterLog } from '../../cluster/metadata/cluster-log.ts'
 import type { HaltReport } from '../../cluster/metadata/halt.ts'
 import type { LogAccess } from '../../replication/context.ts'
 import { damageIn } from '../../replication/damage.ts'
-import { readAll, retry } from '../../replication/slot.ts'
-import { chunked } from '../../storage/common/port.ts'
+import { retry } from '../../replication/slot.ts'
 import { readStateBeforeGap } from '../stored-state.ts'
+import type { KeptFragment } from './kept-fragment.ts'
+import { readRange, remainsOf } from './remains.ts'
 
 /** Keys that are searched on each side of the former end. Whoever has reported that may have been behind the leader. */
 const REACH = 1_000
-const BATCH = 30
+
+const readAround = (log: LogAccess, has: number, had: number) =>
+  readRange(log, (n) => log.keys.entry(n), Math.max(has + 1, had - REACH), had + REACH)
+
+/**
+ * Adds all that `removeLateRecords` would delete. Without ordered keys, the search for gaps misses single records.
+ * @param had null if no process has seen the store lose its newest writes
+ */
+export async function withLateRecords(log: LogAccess, kept: KeptFragment, had: number | null): Promise<KeptFragment> {
+  if (had === null) return kept
+  const late = remainsOf(await readAround(log, kept.stored.index, had))
+  const byIndex = new Map([...kept.records, ...late.records].map((record) => [record.index, record]))
+  return {
+    ...kept,
+    records: [...byIndex.values()].sort((a, b) => a.index - b.index),
+    damaged: [...new Set([...kept.damaged, ...late.damaged])],
+    term: Math.max(kept.term, ...late.records.map(({ term }) => term))
+  }
+}
 
 /**
  * @param has the last record of the log
  * @param had the last one that is known to have been there
  */
 export async function removeLateRecords(log: LogAccess, fragment: number, has: number, had: number): Promise<void> {
-  const late = await existing(log, (n) => log.keys.entry(n), Math.max(has + 1, had - REACH), had + REACH)
+  const late = Array.from((await readAround(log, has, had)).keys(), (n) => log.keys.entry(n))
   // A log that has grown is in use: version 0.3 ignores a halt.
   if (late.length > 0 && (await readStateBeforeGap(log, fragment)).index === has)
     await retry(log, () => log.lane.delete(late))
@@ -41,13 +60,7 @@ export async function removeLateClusterRecords(meta: LogAccess, log: ClusterLog,
 }
 
 async function existing(log: LogAccess, key: (n: number) => string, first: number, last: number): Promise<string[]> {
-  const keys = Array.from({ length: last + 1 - first }, (_, i) => key(first + i))
-  const found: string[] = []
-  for (const some of chunked(keys, BATCH)) {
-    const values = await readAll(log, some)
-    found.push(...some.filter((_, i) => values[i]))
-  }
-  return found
+  return Array.from((await readRange(log, key, first, last)).keys(), key)
 }
 
 /** The node in the reports of damage that `accept-loss` finds itself. */

@@ -60,12 +60,14 @@ export interface Replacement {
   readonly effects: readonly Effect[]
   /** How many intact records have gone into the effects. */
   readonly salvaged: number
+  /** Where late ones were searched; null if none were. */
+  readonly searchedAround: number | null
   /** The lead record that the snapshot follows. */
   readonly index: number
   readonly term: number
   /** The number of the manifest before the new one. */
   readonly manifest: number
-  /** Damaged or late records behind the lead record, which the log would meet as it grows. */
+  /** Damaged records behind the lead record, which the log would meet as it grows. */
   readonly strays: readonly number[]
 }
 

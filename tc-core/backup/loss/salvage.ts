@@ -255,8 +255,8 @@ function substituteBegin(xid: string): Effect {
 }
 
 /**
- * Every record counts, also behind one of a later term. With one append in flight, no leader writes beyond its
- * successor's claim, and such a claim has only taken the place of a lost or trimmed record.
+ * Every record behind the damage counts, also after a later term. With one append in flight, no leader writes beyond
+ * its successor's claim, and such a claim has only taken the place of a lost or trimmed record.
  * A record with an effect of a later version is left out, like a lost one.
  */
 function* readEffects(records: readonly Record[]): Generator<{ index: number; effects: Effect[] }> {

@@ -231,6 +231,6 @@ export function checkSize(value: Uint8Array, max: number): void {
 }
 
 /** Splits keys into groups of at most `size`, one for each request. */
-export function chunked(keys: readonly string[], size: number): string[][] {
+export function chunked<T>(keys: readonly T[], size: number): T[][] {
   return Array.from({ length: Math.ceil(keys.length / size) }, (_, i) => keys.slice(i * size, (i + 1) * size))
 }

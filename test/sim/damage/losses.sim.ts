@@ -14,3 +14,8 @@ for (const name of Object.keys(LOSSES))
     }
     t.deepEqual([...seen].sort(), ['commit', 'rollback', 'unknown'])
   })
+
+test.serial('a late record counts where the samples of Redis miss it', async (t) => {
+  for (const seed of [514, 613, 670])
+    await t.notThrowsAsync(judgeLoss('the newest writes under running servers', seed), `seed ${seed}`)
+})

@@ -6,7 +6,7 @@ import { readRemains } from '../../../../tc-core/backup/loss/remains.ts'
 import { encodeHint } from '../../../../tc-core/replication/snapshots.ts'
 import { GlobalStatus as S } from '../../../../tc-core/wire/messages/codes.ts'
 import { withProfile } from '../../../support/profile.ts'
-import { begin, branch, keysOf, META, status, WrittenStore, xidOf } from './written-store.ts'
+import { begin, branch, keysOf, META, removed, status, unlocked, WrittenStore, xidOf } from './written-store.ts'
 
 const [A, B] = [xidOf(1), xidOf(2)]
 const KEYS = keysOf()
@@ -93,6 +93,42 @@ test('the report of an interrupted command is no halt, also if a process repeats
   const store = new WrittenStore().write([[], null, []])
   for (const node of ['accept-loss', 'a']) await store.report(3, [], { node })
   t.like(await store.accept(), { fragments: [{ lateAround: null, replacement: { index: 4 } }] })
+})
+
+test('without ordered keys, a late decision counts at any distance from the kept end and the reported one', async (t) => {
+  for (const index of [...Array.from({ length: 45 }, (_, i) => 3 + i), 777])
+    for (const reported of [index - 1, index + 40, 2]) {
+      const store = new WrittenStore().write([[begin(A), branch(A, 1)]])
+      store.put(index, [status(A, S.Committing)], { term: 5 })
+      await store.report(reported, [], { from: reported + 1 })
+      await store.accept({ first: unordered(store) })
+      const read = await store.read()
+      t.deepEqual([read.open(A), read.index, read.term], [[S.Committing, 1], index + 1, 6], `${index}, ${reported}`)
+    }
+})
+
+test('without ordered keys, a late decision counts behind a damaged log too', async (t) => {
+  const store = new WrittenStore().write([[begin(A), branch(A, 1)], null, [], [], []])
+  store.put(777, [status(A, S.Committing)])
+  store.values.set(KEYS.entry(779), DAMAGED)
+  await store.report(776, [], { from: 777 })
+  await store.accept({ first: unordered(store) })
+  const read = await store.read()
+  t.deepEqual([read.open(A), read.index], [[S.Committing, 1], 780])
+})
+
+test('a command that is repeated after its snapshot applies no late record again', async (t) => {
+  const store = new WrittenStore().write([[begin(A), begin(B)], null, null, null, null, branch(A, 1, 't:1')])
+  const takesOver = [branch(B, 2, 't:1'), status(B, S.Rollbacking)]
+  store.write([[status(A, S.Rollbacking), unlocked(A, 1), removed(A, 1), ...takesOver]])
+  await store.report(7, [])
+  const before = new Map(store.values)
+  await store.accept()
+  // A kill would have left what the command deletes.
+  for (const [key, bytes] of before) if (!store.values.has(key)) store.values.set(key, bytes)
+  await store.accept()
+  const { open, holder } = await store.read()
+  t.deepEqual([open(B), holder('1')?.xid], [[S.Rollbacking, 2], B])
 })
 
 const LATE = [KEYS.entry(9), KEYS.manifest(7), META.entry(9)]

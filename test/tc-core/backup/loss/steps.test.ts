@@ -100,15 +100,15 @@ test('nothing is written for a fragment that the cluster log has lost', async (t
   t.false([...store.values.keys()].some((key) => key.startsWith('{test:1}')))
 })
 
-for (const [late, index] of [
-  [2, 2],
-  [3, 43]
+for (const [late, index, reports] of [
+  [2, 42, 1],
+  [3, 43, 2]
 ] as const)
-  test(`after a halt, ${late} records far behind the end put the new log at ${index}`, async (t) => {
+  test(`after a halt, ${late} records far behind the end are ${reports > 1 ? 'damage' : 'late'}, and the new log follows them`, async (t) => {
     const store = new WrittenStore().write([[begin(A), branch(A, 1)]])
     for (let n = 0; n < late; n++) store.put(40 + n, [status(A, S.Committing)])
     await store.report(40, [], { from: 41 })
-    await store.accept()
+    t.is((await store.accept())!.loss.reports.length, reports)
     const read = await store.read()
     t.deepEqual([read.index, read.open(A)], [index, [S.Committing, 1]])
   })
