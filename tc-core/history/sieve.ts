@@ -11,7 +11,8 @@ const SLICE_BYTES = 64 * 1024
 const XID = '"xid":"'
 /** A full-width digit or letter, as UTF-8 or as an escape. */
 const FULL_WIDTH = /\xef\xbc[\x90-\x99\xa1-\xba]|\xef\xbd[\x81-\x9a]|\\{1,16}u([fF]{2}(?:1\d|[2-5][\da-fA-F]))/g
-const FULL_WIDTH_STARTS = [Buffer.of(0xef), ...['uff', 'uFF'].map((text) => Buffer.from(text))]
+/** Each start costs a pass over all bytes, which is slow if its first byte is common. */
+const FULL_WIDTH_STARTS = [Buffer.of(0xef), Buffer.from('\\u')]
 
 function narrowed(line: string): string {
   return line.replace(FULL_WIDTH, (bytes, hex?: string) => {

@@ -69,6 +69,7 @@ const CASES: readonly (readonly [has: Partial<Wanted>, found: string, by: string
   [{ labels: '\nref=１4711' }, 'label ref=１4711', ['14711'], ['4711']],
   [tcc(String.raw`{"no":"\uFF14\uFF17\uFF11\uFF11"}`), 'argument no=４７１１', ['4711']],
   [tcc(String.raw`{"no":"\uff41\uff17"}`), 'argument no=ａ７', ['A7']],
+  [tcc(String.raw`{"no":"\uFf15\ufF18\uFf15\ufF18"}`), 'argument no=５８５８', ['5858']],
   [{ cause: { kind: 'requested', reason: 'no id = 4711' } }, 'reason no id = 4711', ['id=4711', 'id = 4711']],
   [tcc('{"no":"주문4711번"}'), 'argument no=주문4711번', ['4711']],
   [tcc('{"note":"[1] ref A4711"}'), 'argument note=ref A4711', ['A4711'], ['4711']],
