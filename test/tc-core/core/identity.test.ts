@@ -60,6 +60,13 @@ test('a begin never gives an xid that has ended meanwhile, or can only end: anot
   t.is(begin(ending, 5n, XID).type, XID_TAKEN.type)
 })
 
+test('a begin hears that its xid has timed out only when the log says so, or a next leader would have it twice', (t) => {
+  const h = new Harness()
+  begin(h, 5n, XID, 1000)
+  h.pass(1001)
+  t.like(begin(h, 5n, XID), { type: XID_TAKEN.type, release: 'confirmed' })
+})
+
 test('a branch that is registered again is the same branch: in every mode, over a restart, and at the limit', (t) => {
   for (const branchType of [BranchType.AT, BranchType.TCC, BranchType.XA, BranchType.SAGA]) {
     const h = new Harness({ limits: { maxBranches: 1 } })
