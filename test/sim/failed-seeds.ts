@@ -22,5 +22,9 @@ export const FAILED_SEEDS: Readonly<Record<number, string>> = {
     'a node rightly refused to start on an emptied first store beside a further one, and that counted as a crash',
   3000624: 'an ended transaction was not found by its XID, because the clock of its leader was wrong by hours',
   346632469: 'a late copy of a record hid a loss, in a store that was embedded and so was not expected to go back',
+  105270701:
+    'a replaced leader told a retried begin of a timeout that was in no log, so the begin was carried out twice',
+  297695077:
+    'a joining node rightly refused a gap that a late write had left after a loss, and that counted as a crash',
   3000980: 'the history was read through a gateway that had just started, and was still connecting'
 }

@@ -12,6 +12,7 @@ export const FAULTS_BESIDE_LOSS: readonly string[] = ['reset', 'clientMoves', 'k
 const NOTICE_MS = 3_000
 /** The share of losses after which late copies of the last writes arrive. */
 const LATE_COPIES = 0.6
+const GAP_IN_CLUSTER_LOG = /^the record at (\{sim:meta}\S+) is damaged: it is missing, although the later (\S+) exists/
 
 export class StoreLoss {
   /** When it happened (ms). */
@@ -48,7 +49,8 @@ export class StoreLoss {
       kv.release(() => random.next() < 0.8)
       // The judges know only the first value of a key, so they cannot follow a log that goes on in place of a record that was never confirmed.
       kv.onRewrite = (key) => this.#isNextRecord(key) && done()
-      cluster.isRightToRefuse = ({ message }) => letter === 'A' && message.endsWith('the first store is empty')
+      cluster.isRightToRefuse = ({ message }) =>
+        letter === 'A' && (message.endsWith('the first store is empty') || this.#namesRealGap(message))
       neighbour?.start()
     })
     time.at(lostAt + NOTICE_MS, () => {
@@ -59,6 +61,13 @@ export class StoreLoss {
       if (isBroken && !says) throw new Breach('the store has lost records, and no node says so')
       done()
     })
+  }
+
+  /** A record of the cluster log that arrives after the loss leaves a gap, which a node can meet while it joins. */
+  #namesRealGap(message: string): boolean {
+    const { values } = this.#stage.kv
+    const [, missing, later] = GAP_IN_CLUSTER_LOG.exec(message) ?? []
+    return missing !== undefined && !values.has(missing) && values.has(later!)
   }
 
   /** From now on, a write succeeds only when it is repeated, and its first attempt stays on its way until the loss. */
