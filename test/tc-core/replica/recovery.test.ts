@@ -10,6 +10,7 @@ import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
 import { longTest } from '../../support/long-test.ts'
+import { freePort } from '../../support/ports.ts'
 import { slowTest } from '../../support/slow-test.ts'
 import { stateHash } from '../../support/state.ts'
 import { controlled } from '../../support/storage.ts'
@@ -19,18 +20,16 @@ const SNAPSHOTS = { snapshots: { records: 30 } }
 
 async function start(t: TestContext, names: readonly string[], rules: PlacementRules, options = {}) {
   const cluster = new TestCluster(t, rules)
-  for (const name of names) await cluster.node(name, options)
+  const ports = new Map<string, number>()
+  for (const name of names) {
+    ports.set(name, await freePort())
+    await cluster.node(name, { ...options, port: ports.get(name)! })
+  }
   await cluster.settled()
   const gateway = await cluster.gateway()
   const client = await gateway.client()
   await client.registerRM('db')
-  return { cluster, client, load: () => new Load(t, client) }
-}
-
-/** The port on which each node accepts links. */
-function portsOf({ nodes }: TestCluster): Map<string, number> {
-  const linkOf = ([name, node]: [string, ClusterNode]) => node.health.members.find((m) => m.name === name)!.link
-  return new Map([...nodes].map((entry) => [entry[0], Number(linkOf(entry).split(':')[1])]))
+  return { cluster, client, ports, load: () => new Load(t, client) }
 }
 
 type Started = Awaited<ReturnType<typeof start>>
@@ -157,8 +156,7 @@ slowTest(
 )
 
 test('the leader is killed right after each acknowledgement, and everything acknowledged is there', async (t) => {
-  const { cluster, client } = await start(t, ['n1', 'n2', 'n3'], { fragments: 4, lockParts: 1, replicas: 3 })
-  const ports = portsOf(cluster)
+  const { cluster, client, ports } = await start(t, ['n1', 'n2', 'n3'], { fragments: 4, lockParts: 1, replicas: 3 })
   const strike = async (xid: string) => {
     // The lead may be on its way back to a node that has returned.
     await eventually(() => cluster.leaders[fragmentOf(xid)] !== undefined, 'a leader')
@@ -198,10 +196,9 @@ test('the leader is killed right after each acknowledgement, and everything ackn
 slowTest(
   'without a leader, clients get an error in time; they roll back when there is one again, and no row stays locked',
   async (t) => {
-    const { cluster, client } = await start(t, ['n1', 'n2'], { fragments: 2, lockParts: 1, replicas: 2 })
+    const { cluster, client, ports } = await start(t, ['n1', 'n2'], { fragments: 2, lockParts: 1, replicas: 2 })
     const { xid } = await client.begin()
     t.is((await client.register(xid, 'db', BranchType.AT, 't:1')).resultCode, 1)
-    const ports = portsOf(cluster)
     for (const name of ['n1', 'n2']) cluster.kill(name)
     const sent = cluster.clock.steady()
     const answer = await client.register(xid, 'db', BranchType.AT, 't:2')

@@ -10,6 +10,7 @@ import { NEWEST_PROTOCOL, Protocol } from '../../../../tc-core/link/protocol.ts'
 import { StorageError } from '../../../../tc-core/storage/common/port.ts'
 import { openMemory } from '../../../../tc-core/storage/memory.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { freePort } from '../../../support/ports.ts'
 import { storeWith } from '../../../support/profile.ts'
 import { slowTest } from '../../../support/slow-test.ts'
 import { controlled, gate } from '../../../support/storage.ts'
@@ -89,7 +90,8 @@ test('a process that is too old for its cluster is told so, and changes nothing'
 
 test('a gateway that is too old loses its link when the node learns which protocol the cluster uses', async (t) => {
   const cluster = new TestCluster(t, RULES)
-  const first = await cluster.node('n1', { newestProtocol: NEXT })
+  const port = await freePort()
+  const first = await cluster.node('n1', { newestProtocol: NEXT, port })
   const { link } = first.health.members[0]!
   cluster.kill('n1')
   const links = new Links({
@@ -102,7 +104,7 @@ test('a gateway that is too old loses its link when the node learns which protoc
   const store = gate()
   store.close()
   const storage = controlled(cluster.data, { before: store.pass })
-  const started = cluster.node('n1', { newestProtocol: NEXT, port: Number(link.split(':')[1]), storage })
+  const started = cluster.node('n1', { newestProtocol: NEXT, port, storage })
   await eventually(() => links.state[0]!.up, 'the link being up')
   store.open()
   const node = await started
