@@ -7,6 +7,7 @@ import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire
 import type { BranchEnd } from '../../../client/client.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { freePort } from '../../../support/ports.ts'
 import { TestCluster } from '../cluster.ts'
 
 async function listening(server: ReturnType<typeof createServer>): Promise<number> {
@@ -16,9 +17,7 @@ async function listening(server: ReturnType<typeof createServer>): Promise<numbe
 
 /** A node behind a proxy, and the connections of the proxy. */
 async function behindProxy(t: TestContext) {
-  const free = createServer()
-  const target = await listening(free)
-  free.close()
+  const target = await freePort()
   const sockets = new Set<Socket>()
   const proxy = createServer((near) => {
     const far = connect(target, '127.0.0.1')
