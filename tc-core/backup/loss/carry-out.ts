@@ -20,14 +20,8 @@ import type { BackupOptions } from '../backup.ts'
 import { findOpenCall } from '../open-call.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import { toolLog } from '../stored-state.ts'
-import { readKept } from './kept-fragment.ts'
-import {
-  ACCEPTOR,
-  removeLateClusterRecords,
-  removeLateManifests,
-  removeLateRecords,
-  withLateRecords
-} from './late-records.ts'
+import { type KeptFragment, readKept } from './kept-fragment.ts'
+import { ACCEPTOR, removeLateClusterRecords, removeLateManifests, withLateRecords } from './late-records.ts'
 import type { FragmentPlan, Plan, Replacement, Writes } from './plan.ts'
 import { readReports } from './planner.ts'
 
@@ -84,26 +78,39 @@ async function halt(plan: Plan, first: Storage, { cluster, clock }: CarryOutOpti
   await clock.sleep(HALT_MS)
 }
 
-async function changeFragment(log: LogAccess, { fragment, has, replacement, lateAround }: FragmentPlan): Promise<void> {
-  if (lateAround !== null) await removeLateManifests(log, fragment, has)
-  if (replacement) await replaceLog(log, fragment, has, replacement)
-  // Late records go only now, because their decisions must first be in the snapshot.
-  if (lateAround !== null) await removeLateRecords(log, fragment, replacement?.index ?? has, lateAround)
+const hasLogChanged = (fragment: number) => hasChanged(`the log of fragment ${fragment} has changed meanwhile`)
+
+/** Replaces and deletes only what the plan has read, because any other record could have a decision. */
+async function changeFragment(log: LogAccess, plan: FragmentPlan): Promise<void> {
+  const { fragment, has, replacement, dropsLate } = plan
+  if (!replacement && !dropsLate) return
+  const kept = await withLateRecords(log, await readKept(log, fragment, false), plan.searchedAround)
+  // A log that has grown is in use: version 0.3 ignores a halt.
+  if (!replacement && kept.stored.index !== has) return
+  if (kept.stored.index !== has || kept.records.length !== plan.salvaged) throw hasLogChanged(fragment)
+  if (dropsLate) await removeLateManifests(log, fragment, has)
+  if (replacement) await replaceLog(log, kept, replacement)
+  if (!dropsLate) return
+  // Late records go only now, because their decisions must first be in the snapshot. One that stayed would hide the
+  // loss from a paused process whose log ends there.
+  const late = [...kept.records.map(({ index }) => index), ...kept.damaged].filter((index) => index > has)
+  await retry(log, () => log.lane.delete(late.map((index) => log.keys.entry(index))))
 }
 
 /** Writes a lead record, which deposes a leader that was only paused, and the new state as the snapshot after it. */
-async function replaceLog(access: LogAccess, fragment: number, has: number, replacement: Replacement): Promise<void> {
+async function replaceLog(access: LogAccess, { stored }: KeptFragment, replacement: Replacement): Promise<void> {
   const { keys, lane } = access
-  const { effects, salvaged, searchedAround, index, term, manifest, strays } = replacement
-  invariant(index > has && strays.every((stray) => stray > index + 1), 'the new log follows the kept one', index)
-  const kept = await withLateRecords(access, await readKept(access, fragment, false), searchedAround)
-  const { state } = kept.stored
-  const changed = hasChanged(`the log of fragment ${fragment} has changed meanwhile`)
-  if (kept.stored.index !== has || kept.records.length !== salvaged) throw changed
+  const { state } = stored
+  const { effects, index, term, manifest, strays } = replacement
+  const isBehind = index > stored.index && strays.every((stray) => stray > index + 1)
+  invariant(isBehind, 'the new log follows the kept one', index)
+  const changed = hasLogChanged(state.fragment)
   for (const effect of effects) state.apply(effect)
 
   const lead = encodeRecord({ kind: RecordKind.Lead, index, term, writer: 0n, node: '', payload: Buffer.alloc(0) })
   if ((await writeSlot(access, keys.entry(index), lead)).kind !== 'written') throw changed
+  // After the snapshot, a repeated command would not look for these any more.
+  await retry(access, () => lane.delete(strays.map((stray) => keys.entry(stray))))
   // Nothing is read into its machine.
   const log = toolLog(access, {} as Machine)
   Object.assign(log.position, { index, manifest })
@@ -111,7 +118,6 @@ async function replaceLog(access: LogAccess, fragment: number, has: number, repl
   if (!(await saveSnapshot(log, index, term, new Snapshot(state)))) throw changed
   const hint = encodeHint({ k: log.position.manifest, trimmed: trimmed < index ? trimmed : 0 })
   await retry(log, () => lane.set(keys.hint, hint))
-  await retry(log, () => lane.delete(strays.map((stray) => keys.entry(stray))))
 }
 
 async function changeClusterLog({ clusterLog }: Plan, first: Storage, calls: StoreCalls): Promise<void> {

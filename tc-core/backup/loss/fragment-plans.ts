@@ -76,9 +76,10 @@ export async function planFragments(
     const one = all[fragment]!
     const { store, kept, searchedAround, salvage } = one
     const isChanged = mayWrite(one) && (found.evidence !== null || salvage.effects.length > 0)
-    const lateAround = kept.damage === null && found.lost ? searchedAround : null
+    const dropsLate = isHalted && kept.damage === null && found.lost !== null
     const replacement = isChanged ? replacementOf(one) : null
-    return { ...found, plan: { fragment, store, has: kept.stored.index, replacement, lateAround } }
+    const read = { has: kept.stored.index, salvaged: kept.records.length, searchedAround }
+    return { ...found, plan: { fragment, store, ...read, replacement, dropsLate } }
   })
 }
 
@@ -134,7 +135,7 @@ function lastForgotten([first, last]: Run, reports: readonly KnownFragment[]): n
   return from ? lastForgotten([first, from.recentFrom! - 1], reports) : last
 }
 
-function replacementOf({ kept, catalog, searchedAround, salvage }: Inspected): Replacement {
+function replacementOf({ kept, catalog, salvage }: Inspected): Replacement {
   const taken = new Set(kept.damaged)
   // A repeated command would apply a record behind the snapshot again.
   // The history would leave out what ends at an index that it has passed.
@@ -142,13 +143,5 @@ function replacementOf({ kept, catalog, searchedAround, salvage }: Inspected): R
   // A value right behind the lead record would count as a part of the new log.
   while (taken.has(index) || taken.has(index + 1)) index++
   const strays = [...taken].filter((one) => one > index)
-  return {
-    effects: salvage.effects,
-    salvaged: kept.records.length,
-    searchedAround,
-    index,
-    term: kept.term + 1,
-    manifest: kept.manifest,
-    strays
-  }
+  return { effects: salvage.effects, index, term: kept.term + 1, manifest: kept.manifest, strays }
 }

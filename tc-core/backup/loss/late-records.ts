@@ -14,16 +14,25 @@ import { readRange, remainsOf } from './remains.ts'
 /** Keys that are searched on each side of the former end. Whoever has reported that may have been behind the leader. */
 const REACH = 1_000
 
-const readAround = (log: LogAccess, has: number, had: number) =>
-  readRange(log, (n) => log.keys.entry(n), Math.max(has + 1, had - REACH), had + REACH)
-
 /**
- * Adds all that `removeLateRecords` would delete. Without ordered keys, the search for gaps misses single records.
- * @param had null if no process has seen the store lose its newest writes
+ * Adds the late records. Without ordered keys, the search for gaps misses single ones.
+ * @param around the former end of the log; null if no process has seen the store lose its newest writes
  */
-export async function withLateRecords(log: LogAccess, kept: KeptFragment, had: number | null): Promise<KeptFragment> {
-  if (had === null) return kept
-  const late = remainsOf(await readAround(log, kept.stored.index, had))
+export async function withLateRecords(
+  log: LogAccess,
+  kept: KeptFragment,
+  around: number | null
+): Promise<KeptFragment> {
+  if (around === null) return kept
+  const values = new Map<number, Buffer>()
+  // The new log begins behind the last record that is found, so the search goes on from there.
+  for (let first = Math.max(kept.stored.index + 1, around - REACH), end = around; first <= end + REACH; ) {
+    const found = await readRange(log, (n) => log.keys.entry(n), first, end + REACH)
+    for (const [n, bytes] of found) values.set(n, bytes)
+    first = end + REACH + 1
+    end = Math.max(end, ...found.keys())
+  }
+  const late = remainsOf(values)
   const byIndex = new Map([...kept.records, ...late.records].map((record) => [record.index, record]))
   return {
     ...kept,
@@ -31,17 +40,6 @@ export async function withLateRecords(log: LogAccess, kept: KeptFragment, had: n
     damaged: [...new Set([...kept.damaged, ...late.damaged])],
     term: Math.max(kept.term, ...late.records.map(({ term }) => term))
   }
-}
-
-/**
- * @param has the last record of the log
- * @param had the last one that is known to have been there
- */
-export async function removeLateRecords(log: LogAccess, fragment: number, has: number, had: number): Promise<void> {
-  const late = Array.from((await readAround(log, has, had)).keys(), (n) => log.keys.entry(n))
-  // A log that has grown is in use: version 0.3 ignores a halt.
-  if (late.length > 0 && (await readStateBeforeGap(log, fragment)).index === has)
-    await retry(log, () => log.lane.delete(late))
 }
 
 export async function removeLateManifests(log: LogAccess, fragment: number, has: number): Promise<void> {

@@ -58,10 +58,6 @@ export function needsPerson({ transactions, lostRecords, isOpenEnded, forgottenS
 /** A snapshot that replaces a fragment's log. Its state is that of the kept records, with `effects` applied. */
 export interface Replacement {
   readonly effects: readonly Effect[]
-  /** How many intact records have gone into the effects. */
-  readonly salvaged: number
-  /** Where late ones were searched; null if none were. */
-  readonly searchedAround: number | null
   /** The lead record that the snapshot follows. */
   readonly index: number
   readonly term: number
@@ -78,8 +74,12 @@ export interface FragmentPlan {
   /** The last record that can be read in order. */
   readonly has: number
   readonly replacement: Replacement | null
-  /** The former end of the log, around which late records are deleted. Null: none is deleted. */
-  readonly lateAround: number | null
+  /** How many intact records behind it the plan has taken into account. */
+  readonly salvaged: number
+  /** The former end of the log, around which late records were searched; null if none were. */
+  readonly searchedAround: number | null
+  /** What lies behind the log has arrived late, and is deleted. */
+  readonly dropsLate: boolean
 }
 
 /** Values for the cluster log or the groups' log, in the order in which they are written. Null deletes the key. */

@@ -92,7 +92,7 @@ test('after a halt, a damaged record at the end is still reported as damage', as
 test('the report of an interrupted command is no halt, also if a process repeats it', async (t) => {
   const store = new WrittenStore().write([[], null, []])
   for (const node of ['accept-loss', 'a']) await store.report(3, [], { node })
-  t.like(await store.accept(), { fragments: [{ lateAround: null, replacement: { index: 4 } }] })
+  t.like(await store.accept(), { fragments: [{ dropsLate: false, replacement: { index: 4 } }] })
 })
 
 test('without ordered keys, a late decision counts at any distance from the kept end and the reported one', async (t) => {

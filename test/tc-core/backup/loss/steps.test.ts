@@ -212,7 +212,8 @@ test('late values are searched only after a halt, and only behind a log that has
   const lateAround = async (records: ([] | null)[], had: number, kind: 'lost' | 'moved') => {
     const store = new WrittenStore().write(records)
     await store.report(had, [], { kind })
-    return (await store.accept())!.fragments[0]!.lateAround
+    const { dropsLate, searchedAround } = (await store.accept())!.fragments[0]!
+    return dropsLate ? searchedAround : null
   }
   t.is(await lateAround([[]], 5, 'lost'), 5)
   t.is(await lateAround([[]], 1, 'lost'), null)

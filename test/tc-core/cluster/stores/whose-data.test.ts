@@ -255,16 +255,15 @@ async function halted() {
   return { cluster, values, records }
 }
 
-test('accept-loss removes what has arrived after the loss, or leaves it to be trimmed before its snapshot', async (t) => {
+test('accept-loss removes records and manifests that have arrived after the loss', async (t) => {
   const { cluster, values, records } = await halted()
   values.set(...records.at(-1)!)
   const late = ['{test:0}:s:00000000000007', '{test:meta}:e:00000000000040']
   for (const key of late) values.set(key, Buffer.from('late'))
   const { transactions } = (await accept(cluster, storesOf(cluster, 'A')))!
   t.is(transactions.filter(({ isKept }) => isKept).length, 1, 'the begin in the late record')
-  t.false(late.some((key) => values.has(key)))
-  t.is(await (await cluster.running(['A'], { snapshots: { records: 5 } })).committed(), 12)
-  await cluster.until(() => !values.has(records.at(-1)![0]), 'the late record being trimmed')
+  t.false([...late, records.at(-1)![0]].some((key) => values.has(key)))
+  t.is(await (await cluster.running(['A'])).committed(), 12)
 })
 
 test('accept-loss removes nothing from a log that grows while it asks', async (t) => {
