@@ -48,6 +48,10 @@ export function refusalOf(identity: Identity, owner: string): string | null {
 export const orDamaged = (key: string): string =>
   `. If only its key ${key} is damaged, see docs/guides/operate/damage.md`
 
+/** Nodes write a missing owner themselves, but never replace a value, not even an empty one. */
+export const lacksOwner = (owner: string): string =>
+  `it does not have its owner ${owner} yet${orDamaged('store-owner')}`
+
 export function newStoreId(random: bigint): string {
   return storeIdOf(random.toString(16))
 }

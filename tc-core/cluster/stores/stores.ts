@@ -18,7 +18,7 @@ import { StoreHeartbeat } from '../peers/store-heartbeat.ts'
 import { type AdmissionOptions, admit, foundingStores } from './admission.ts'
 import { FurtherStore } from './further-store.ts'
 import { GivenStore } from './given-store.ts'
-import { notFound, refusalOf } from './identity.ts'
+import { lacksOwner, notFound, refusalOf } from './identity.ts'
 import { MemberWatch } from './member-watch.ts'
 import type { StoreHealth } from './store-health.ts'
 import { Witness } from './witness.ts'
@@ -289,7 +289,7 @@ export class Stores {
       else if (same)
         store.absence = {
           kind: same.identity!.owner ? 'data' : 'no-writes',
-          message: refusalOf(same.identity!, follower.log.fullId) ?? 'its owner is being written'
+          message: refusalOf(same.identity!, follower.log.fullId) ?? lacksOwner(follower.log.fullId)
         }
       else
         store.absence =

@@ -352,3 +352,16 @@ test('accept-loss removes nothing from a cluster log that grows while it asks', 
   await cluster.settle(later.readToEnd())
   t.is(later.version, other.version + 1)
 })
+
+test('a further store whose owner is an empty value is refused with the key and the value that it needs', async (t) => {
+  const cluster = new StoredCluster({ fragments: 2 })
+  const { log, kill } = (await cluster.running(['AB'])).nodes[0]!
+  kill()
+  cluster.values('B').set('{test:meta}:store-owner', Buffer.alloc(0))
+  const node = await cluster.start(1, 'AB')
+  await cluster.advance(3_000)
+  t.regex(node.health.stores[1]!.trouble!, new RegExp(`${log.fullId}.*key store-owner is damaged.*damage.md`))
+  cluster.values('B').set('{test:meta}:store-owner', Buffer.from(log.fullId))
+  await cluster.advance(3_000)
+  t.is(node.health.stores[1]!.trouble, null)
+})
