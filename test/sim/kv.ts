@@ -39,6 +39,9 @@ export interface KvConditions {
 
 export const NORMAL: KvConditions = { lost: 0.0005, applied: 0.0005, late: 0.0005, slow: 0, silent: false }
 
+/** A write that has timed out may still be applied within this time. */
+export const TIMED_OUT_MS = 2_000
+
 type CallKind = keyof Lane | 'insert'
 
 interface Call {
@@ -402,7 +405,7 @@ export class Kv {
     if (place >= 0) calls.splice(place, 1)
     this.errors++
     if (call.isWrite && this.appliesTimedOut && this.#random.next() < 0.5) {
-      this.#time.after(this.#random.below(2_000), () => this.#applyLate(call))
+      this.#time.after(this.#random.below(TIMED_OUT_MS), () => this.#applyLate(call))
     }
     call.machine.enter(() => call.reject(new StorageError('no answer')))
     while (calls[0]?.arrived) this.#carryOut(calls.shift()!)

@@ -17,6 +17,7 @@ import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import { syncPacker } from '../../support/sync-packer.ts'
 import { Breach } from '../../tc-core/core/judge.ts'
 import type { Random } from '../../tc-core/core/random.ts'
+import { TIMED_OUT_MS } from '../kv.ts'
 import type { Deployment } from './deployment.ts'
 import type { Order, Orders } from './orders.ts'
 
@@ -46,6 +47,8 @@ export class Recovery {
 
   /** Call it while no server runs. Resolves with the first plan, whose list the operator has saved. */
   async accept(): Promise<Plan> {
+    // A write of a killed server that arrives after the plan rightly ends the command.
+    await this.#site.outside.sleep(this.#site.kv.callMs + TIMED_OUT_MS)
     const before = new Map(this.#site.kv.values)
     const plans: Plan[] = []
     const isKilled = await this.#run(plans, this.#random.next() < 0.7 ? this.#random.below(12) : Infinity)
