@@ -48,6 +48,27 @@ test('a paused replica whose log ends at a late record does not go on with its o
   t.deepEqual(applied, [1, 2, 3, 4, 5])
 })
 
+test('nothing is late without a halt, so what lies behind a gap stays', async (t) => {
+  const store = new WrittenStore().write([[begin(A), branch(A, 1)], null, [status(A, S.Committing)]])
+  store.values.set(KEYS.manifest(1), Buffer.from('damaged'))
+  await store.accept()
+  t.deepEqual([store.records(3).length, String(store.values.get(KEYS.manifest(1)))], [1, 'damaged'])
+})
+
+test('the last record of the log is not late, even if a deposed leader has written it', async (t) => {
+  const store = new WrittenStore()
+    .write([begin(A)])
+    .lead(2)
+    .write([[]])
+  store.put(5, [], { term: 2 })
+  await store.report(4, [], { from: 5 })
+  await store.accept()
+  t.deepEqual(
+    [3, 5].map((index) => store.values.has(KEYS.entry(index))),
+    [true, false]
+  )
+})
+
 /** Returns what a kill would leave after each write from now on. */
 function leftByKills({ values }: WrittenStore): Map<string, Buffer>[] {
   const all: Map<string, Buffer>[] = []
