@@ -32,18 +32,16 @@ export function untraced<T>(work: () => T): T {
 
 /**
  * The same for all methods of an object. Without an SDK, it returns the object itself.
- * @param factory a method whose results are treated likewise
+ * @param parts names of properties and methods, at any depth, whose objects are treated likewise
  */
-export function withUntracedMethods<T extends object>(target: T, factory?: keyof T): T {
+export function withUntracedMethods<T extends object>(target: T, parts: readonly PropertyKey[]): T {
   if (!contextManager()) return target
   return new Proxy(target, {
     get(_, name) {
       const member: unknown = Reflect.get(target, name)
-      if (typeof member !== 'function') return member
-      return (...args: unknown[]) => {
-        const result = untraced(() => member.apply(target, args))
-        return name === factory ? withUntracedMethods(result) : result
-      }
+      const likewise = (value: unknown) => (value && parts.includes(name) ? withUntracedMethods(value, parts) : value)
+      if (typeof member !== 'function') return likewise(member)
+      return (...args: unknown[]) => likewise(untraced(() => member.apply(target, args)))
     },
     set: (_, name, value) => Reflect.set(target, name, value)
   })

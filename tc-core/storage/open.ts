@@ -28,7 +28,7 @@ export async function openStorage(url: string, signal?: AbortSignal): Promise<St
   if (url.startsWith('shared:')) return (await import('./shared/client.ts')).openShared(placeOf(url))
   const kind = storeKindOf(url)
   if (kind && (kind.place === 'nothing' || placeOf(url) !== ''))
-    return withUntracedMethods(await untraced(() => ENGINES[kind.name](url, signal)), 'lane')
+    return withUntracedMethods(await untraced(() => ENGINES[kind.name](url, signal)), ['lane', 'profile', 'primary'])
   throw new SeataError('SEATA_STORE_OPEN_FAILED', [withoutLogin(url), `a store is one of ${STORE_FORMS}`])
 }
 

@@ -8,6 +8,7 @@ import pg from 'pg'
 import { contextManager } from '../../examples/shop/tracing.ts'
 import client, { migrate } from '../../plugin/client/index.ts'
 import coordinator from '../../plugin/index.ts'
+import { openStorage } from '../../tc-core/storage/open.ts'
 import { eventually } from '../support/eventually.ts'
 import { SqlServer } from '../support/sql-server.ts'
 
@@ -35,6 +36,8 @@ test('the store, the outbox and the clean-ups are not traced, and the handlers o
   t.deepEqual(handlers, [true, true, true])
   await eventually(async () => (await app.inject('/api/v1/overview')).json().oldest === null, 'the end of phase two')
 
+  const storage = await openStorage(url)
+  t.teardown(() => storage.close())
   const [traced, hidden]: [string[], string[]] = [[], []]
   const { query } = pg.Client.prototype
   mock.method(pg.Client.prototype, 'query', function (this: pg.Client, ...args: [string | { text: string }]) {
@@ -46,6 +49,8 @@ test('the store, the outbox and the clean-ups are not traced, and the handlers o
     arguments: [tick, ms]
   } of intervals.mock.calls)
     if (ms === 60_000) tick!()
+  await storage.profile.firstKey!('a', 'b')
+  await storage.profile.primary!.read(['a'])
   await pool.query('SELECT 4711')
   for (const table of [/fsync/, /outbox/, /fence_log/, /undo_log/])
     await eventually(() => table.test([...hidden, ...traced].join()), String(table))
