@@ -12,7 +12,7 @@ import { Abandoned, RETRY_MIN_MS, retry, type SlotOutcome, writeSlot } from './s
 import { chunksOf, manifestPrefix, newestManifest } from './snapshots.ts'
 
 const CHUNK_PREFIX_BYTES = 16
-/** After so many reads that may have been stale, a write finds out whether they are. */
+/** After this many reads that may have been stale, a probe is written to find out whether they are. */
 const READS_BEFORE_PROBE = 10
 /** The prefix of an anchor that only has to exist. */
 export const ANY_VALUE = Buffer.alloc(0)
@@ -30,7 +30,7 @@ interface Cover {
   readonly index: number
 }
 
-/** A read has missed an anchor. That is no trouble as long as no request waits for it. */
+/** A read has missed an anchor, but may have been stale. This is reported as trouble only if a request waits for it. */
 class MaybeStale extends StorageError {}
 
 export function recordAnchor(keys: Keys, header: Header): Anchor {
@@ -43,7 +43,10 @@ export function chunkAnchor(key: string, chunk: Buffer, index: number): Anchor {
   return { key, prefix, trimmedAt: index + 1 }
 }
 
-/** The last of so many chunks of the snapshot at `index`. Each is anchored in the one before, so it stands for all. */
+/**
+ * The anchor in the last chunk of the snapshot at `index`. Each chunk is anchored in the one before, so the last stands
+ * for all.
+ */
 export function lastChunkAnchor(keys: Keys, index: number, chunks: number): Anchor {
   return { key: keys.chunk(index, chunks - 1), prefix: ANY_VALUE, trimmedAt: index + 1 }
 }
@@ -69,7 +72,7 @@ export async function writeAnchored(log: LogAccess, key: string, bytes: Buffer, 
       if (!current || !(error instanceof ValueMissing)) throw error
       await current.confirmed
       const cover = await explainMissing(log, current, { key, bytes })
-      // Only a later leader can have got beyond the anchor.
+      // A snapshot beyond the anchor can only come from a later leader.
       if (cover && cover.index > current.trimmedAt) return { kind: 'gone' }
       if (cover) current = manifestAnchor(log.keys, cover)
       else await log.sleep(RETRY_MIN_MS)
@@ -86,7 +89,8 @@ export async function isNextTaken(log: LogContext): Promise<boolean> {
   const [next, found] = await retry(log, () => log.lane.getMany(names))
   if (!anchor || isExpected(anchor, found)) return next !== null
   log.journal?.doubt()
-  // A restart before the next append would hide a loss. A store with a primary is left to its repair, or to a witness.
+  // The missing anchor is explained now, because a restart before the next append would hide a loss. In a store with a
+  // primary, that is left to the store's repair or to a witness.
   const proof = lossProofOf(log)
   if (proof === 'primary' || (proof === 'probe' && next !== null)) return next !== null
   const onTrouble = (error: StorageError | null) => {
@@ -97,9 +101,10 @@ export async function isNextTaken(log: LogContext): Promise<boolean> {
 }
 
 /**
- * Finds out why an anchor was missing. Resolves with the snapshot that has replaced it, or with null if it is there after all. Otherwise the store has
- * lost it, and this keeps reporting that as its trouble until the log is abandoned.
- * @param own the write that has noticed it
+ * Finds out why an anchor was missing. Resolves with the snapshot that has replaced the anchor, or with null if the
+ * anchor is there after all. Otherwise the store has lost it, and this function keeps reporting the loss until the log
+ * is abandoned.
+ * @param own the write that has noticed the missing anchor
  */
 export async function explainMissing(
   log: LogAccess,
@@ -112,9 +117,9 @@ export async function explainMissing(
   let misses = 0
   let probe: typeof own
   const explained = await retry(log, async () => {
-    // If the store can be repaired, the next call waits for that.
+    // If the store can be repaired, doubting the journal makes the next call wait for the repair.
     log.journal?.doubt()
-    // The probe is written again and again, because a further failover can take it too.
+    // The probe is written repeatedly, because a further failover can lose the probe too.
     if (misses > 0 && misses % READS_BEFORE_PROBE === 0) probe = await writeProbe(log, anchor)
     while (cover.index < anchor.trimmedAt) {
       const k = cover.k + 1
@@ -136,7 +141,8 @@ export async function explainMissing(
         misses++
         throw new MaybeStale(`${anchor.key} was confirmed, and cannot be read: the store is behind, or has lost it`)
       }
-      // If the operator accepts the loss, a new log grows toward this index, and would take the value for its own.
+      // Remove our write. If the operator accepts the loss, a new log grows toward this index, and would mistake the
+      // value for its own record.
       if (isOrphan) await lane.delete([own.key])
       throw reportLoss(log, `${anchor.key} is ${found ? 'another value' : 'missing'}`)
     }
@@ -148,7 +154,10 @@ export async function explainMissing(
   return explained
 }
 
-/** A read that shows this value also shows the anchor, unless that is trimmed or lost. Only a process that can report a loss writes it. */
+/**
+ * Writes a probe: a read that shows it is up to date, so it also shows the anchor unless that is trimmed or lost. Only
+ * a process that can report a loss writes one.
+ */
 async function writeProbe({ keys, lane, writer, onLoss }: LogAccess & { readonly writer?: bigint }, anchor: Anchor) {
   if (!onLoss || writer === undefined) return undefined
   const probe = { key: keys.probe(`${writer}:${anchor.trimmedAt}`), bytes: Buffer.from(anchor.key) }
@@ -172,12 +181,12 @@ export function reportLoss(log: Pick<LogAccess, 'onLoss'>, evidence: string): St
   return error
 }
 
-/** The newest snapshot that the log knows; undefined if there is none. */
+/** The anchor in the manifest of the newest known snapshot; undefined if there is none. */
 export function snapshotAnchor({ keys, position }: LogContext): Anchor | undefined {
   return position.snapshot > 0 ? manifestAnchor(keys, { k: position.manifest, index: position.snapshot }) : undefined
 }
 
-/** The check for calls that cannot carry an anchor. */
+/** Checks an anchor with a separate read, for calls to the store that cannot carry one. */
 export async function confirmAnchor(log: LogAccess, anchor: Anchor | undefined): Promise<void> {
   if (!anchor || !mayGoBack(log)) return
   if (!isExpected(anchor, await log.lane.get(anchor.key))) await explainMissing(log, anchor)

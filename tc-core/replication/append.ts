@@ -1,5 +1,19 @@
-// A leader's appends: confirmed in order, and ended for good by the first index that another writer has.
-// A node keeps one append in flight. Tests also use two, which the window allows.
+// A leader's appends. Each record goes through these steps:
+// 1. It gets the next index, and is written with set-if-absent, anchored in its predecessor (anchor.ts).
+// 2. If one of its predecessors was retried, the store is checked for a loss that a late copy hides (late-writes.ts).
+// 3. Once all earlier records are confirmed, the position moves to it, followers get it, and `append` resolves.
+//
+//   the write finds                       what happens
+//   a free index                          the record is written
+//   an error or a timeout                 the same bytes are written again, until the outcome is known
+//   the same bytes                        an earlier attempt has arrived, so the record counts as written
+//   other bytes, or a later snapshot      another node leads: this append and all later ones reject with Abandoned
+//   no anchor, and no snapshot for it     the store is behind or has lost data: nothing is confirmed meanwhile
+//
+// Abandoned does not mean that a record is absent from the log. Its outcome is unknown.
+//
+// At most `window` appends may be unconfirmed, because the next leader seals no further (claim.ts). A node keeps one
+// append in flight. Tests also use two, which the window allows.
 
 import { invariant } from '../base/invariant.ts'
 import { anchorOf, recordAnchor, writeAnchored } from './anchor.ts'
@@ -19,12 +33,12 @@ export class Appender {
   #last: Promise<void> = Promise.resolve()
   /** The newest record that was sent, while it is not confirmed. */
   #sent: Header | null = null
-  /** How many of the last confirmed records may have a copy on its way: see late-writes.ts. */
+  /** How many of the last confirmed records were retried, so that a late copy may still arrive: see late-writes.ts. */
   #retried: number
   #deposed = false
-  /** Unconfirmed appends. */
+  /** The number of appends that are not confirmed yet. */
   inflight = 0
-  /** All appends that were begun. */
+  /** The number of appends that were ever begun. */
   appends = 0
 
   /** @param onDeposed called once, when another writer's record is found at one of our indexes */

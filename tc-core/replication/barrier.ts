@@ -1,4 +1,19 @@
-// What follows a barrier record: write the snapshot's chunks, then its manifest, and only then trim what it covers.
+// Saves a snapshot, and trims the log. The leader first appends a barrier record, and the snapshot is the state after
+// that record. The order of the further steps makes a crash harmless at any point:
+//
+//   step                                        if the leader dies after it
+//   1. write the chunks, one after the other    no reader uses them, and a later sweep deletes them (chunk-sweep.ts)
+//   2. add the manifest to the chain            the snapshot is valid, and readers ignore the records that it covers
+//   3. delete these records, and older chunks   the next leader repeats the trim
+//   4. save the hint                            nothing is left to do; an outdated hint only makes searches longer
+//
+// What must stay true (see rules.ts):
+// - A manifest is added only behind one of an older state, so the last in the chain is the newest. A deposed leader
+//   that finds a newer snapshot there writes no manifest.
+// - Each chunk is anchored in the one before, and the manifest in the last chunk. Each deletion first checks that the
+//   store still has the manifest. So nothing is trimmed in a store that has lost the snapshot.
+// - Lead records are never trimmed, so that an outdated leader finds its next index taken.
+// - The chunks of a full snapshot stay as long as the newest snapshot is a delta of it (delta.ts).
 
 import { crc32 } from 'node:zlib'
 import { invariant } from '../base/invariant.ts'
@@ -28,9 +43,9 @@ import { saveTerms } from './terms.ts'
 /** Records that are deleted at once. Appends wait meanwhile. Over a network, a call costs more than its keys. */
 const TRIM_BATCH = { embedded: 32, remote: 128 }
 const TRIM_PAUSE_MS = 2
-/** The progress is saved after so many deletions, so that the next leader does not begin again. */
+/** The progress is saved after this many batches of deletions, so that the next leader does not start over. */
 const HINT_EVERY = 32
-/** The share of a trim that its records stand for. The rest is for the chunks. */
+/** The share of a trim's progress that deleting the records accounts for. The rest is for deleting the chunks. */
 const RECORDS_SHARE = 0.8
 /** Records that are looked at in one go when a new leader searches for lead records. */
 const LOOK_BATCH = 128
@@ -41,7 +56,10 @@ const MAX_CHUNK_CHECKS = 6
 /** A snapshot in progress. Its chunks are made in order, when they are requested. */
 export interface SnapshotSource {
   next(): Promise<Buffer | null> | Buffer | null
-  /** Only of a delta. `base` is the last full snapshot that this leader has saved; the ranges are complete after the last chunk. */
+  /**
+   * Set only for a delta. `base` is the last full snapshot that this leader has saved. The ranges are complete after
+   * the last chunk.
+   */
   readonly delta?: { readonly base: Chunks; readonly ranges: readonly Range[] } | undefined
 }
 
@@ -73,7 +91,7 @@ export async function saveSnapshot(
 
 async function saveManifest(log: LogContext, content: Omit<Manifest, 'k'>, anchor?: Anchor): Promise<Manifest | null> {
   const { index } = content
-  // A failover that nobody has noticed may have taken records, and the manifest would hide that.
+  // An unnoticed failover of the store may have lost records, and the manifest would hide that loss.
   const { primary } = log.storage.profile
   if (primary && !(await primary.read([log.keys.entry(index)], 1).catch(() => []))[0]) log.journal?.doubt()
   await saveTerms(log)
@@ -89,7 +107,8 @@ async function saveManifest(log: LogContext, content: Omit<Manifest, 'k'>, ancho
       return manifest
     }
     if (outcome.kind === 'taken' && !intactManifest(manifest.k, outcome.bytes)) damaged = manifest.k
-    // The manifest of an earlier leader has this place. A replica that receives its records over links has not read it.
+    // An earlier leader's manifest already has this number. A replica that receives its records over links has not read
+    // it yet.
     await learnManifests(log)
     // The read may not show that manifest yet.
     if (position.manifest < manifest.k) await log.sleep(RETRY_MS)
@@ -105,7 +124,10 @@ class ChunkWriter {
   readonly #index: number
   readonly #pace: Pace
   #written = 0
-  /** What is checked after the next write: the last chunks, back to one that was not retried (see late-writes.ts). */
+  /**
+   * The checks to run after the next write: one for each of the last chunks, back to one that was not retried (see
+   * late-writes.ts).
+   */
   #checks: (() => Promise<void>)[]
   anchor: Anchor | undefined
 
@@ -211,7 +233,7 @@ export async function findLeads(log: LogContext, pace: Pace = AT_ONCE): Promise<
   // Other leaders may have cleaned up since this replica looked.
   position.swept = null
   const found: number[] = []
-  // It has read the later records itself.
+  // This replica has read the records after `position.from` itself, so it knows their lead records.
   const upTo = Math.min(position.snapshot, position.from)
   for (let first = position.trimmed + 1; first <= upTo; first += LOOK_BATCH) {
     const count = Math.min(LOOK_BATCH, upTo - first + 1)

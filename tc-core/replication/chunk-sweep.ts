@@ -9,7 +9,7 @@ import { keeps } from './rules.ts'
 import { Abandoned, readAll, retry } from './slot.ts'
 import { intactManifest, readSwept, writeSwept } from './snapshots.ts'
 
-/** Chunks that are looked for at once behind the last known one. */
+/** If a chunk exists behind the expected last one, the range to delete is extended by this many chunks. */
 const BATCH = 128
 /** Chunks that are deleted at once, and the pause after them (ms). An append that arrives meanwhile waits: 128 chunks would take 40 ms. */
 const DELETE_BATCH = 4
@@ -84,7 +84,7 @@ async function search(log: LogContext, indexes: readonly number[], pace: Pace): 
   const names = indexes.map((index) => log.keys.chunk(index, 0))
   const found = await pace(() => readAll(log, names))
   for (const [i, index] of indexes.entries()) {
-    // The sweep deletes a base when its time has come.
+    // A base is left to `sweep`, which deletes it once the newest snapshot no longer needs it.
     if (found[i] && !log.position.bases.includes(index)) await deleteChunks(log, index, log.position.chunks, pace)
   }
   await log.sleep(SEARCH_PAUSE_MS)

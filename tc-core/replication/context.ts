@@ -17,7 +17,7 @@ export const WINDOW = 2
 export interface Machine {
   /** Applies a record (Lead, Data or Barrier). Called once for each record, in order, for records of other nodes and during replay. */
   apply(record: Record): void
-  /** The same for several records. Nobody sees the state between them, so this may take shortcuts. */
+  /** Applies several records at once. The states between them are never visible, so this may take shortcuts. */
   applyAll?(records: readonly Record[]): void
   /** Begins to replace the whole state by the snapshot that was taken after this record. */
   load(after: Pick<Header, 'index' | 'term'>): SnapshotLoader
@@ -38,7 +38,10 @@ export interface Position {
   term: number
   /** The first records of the newest terms, as far as they are known: see terms.ts. */
   terms: readonly Header[]
-  /** The position before the last snapshot was loaded. If loading fails, only this tells which records the store had. */
+  /**
+   * The end of the log before the last snapshot was loaded. If loading fails, only this tells which records the store
+   * had.
+   */
   dropped: LogEnd
   /** Number of the newest known manifest in the chain. */
   manifest: number
@@ -49,7 +52,7 @@ export interface Position {
   bytes: number
   /** Number of records in the next read. It is reduced after a failed read, which may have been too large for its timeout. */
   batch: number
-  /** Everything up to this index that may be deleted is deleted. */
+  /** The log is trimmed up to this index: only lead records remain there. */
   trimmed: number
   /** Indexes of the lead records after `trimmed`. These records stay forever, so that an outdated leader meets the record of the next one. */
   leads: number[]
@@ -57,13 +60,18 @@ export interface Position {
   chunks: number
   /** Index of the base of that snapshot; 0 if it is a full one. */
   base: number
-  /** Bases whose chunks may be left, however old they are. */
+  /**
+   * The indexes of snapshots that have served as the base of a delta, and may still have chunks, however old they are.
+   */
   bases: readonly number[]
-  /** The snapshot from which this replica started. It has read every record after it. */
+  /** The index of the snapshot from which this replica started. The replica has read every record after it. */
   from: number
   /** Indexes of the barriers since then. A snapshot was begun after each of them, and may have left chunks with or without a manifest. */
   barriers: number[]
-  /** Snapshots whose chunks were deleted last time, and how many. A process that was frozen meanwhile may have written more of them. */
+  /**
+   * The number of chunks that the last sweep deleted, by snapshot index. A process that was frozen meanwhile may have
+   * written more of them.
+   */
   deleted: ReadonlyMap<number, number>
   /** No chunks are left of snapshots before this index, except `bases`; null: not looked up yet. */
   swept: number | null
@@ -79,16 +87,16 @@ export interface Position {
 export interface LogAccess extends SlotOptions {
   readonly keys: Keys
   readonly storage: Pick<Storage, 'profile'>
-  /** The store has certainly lost what it had confirmed: see anchor.ts. */
+  /** Called when the store has certainly lost a value that it had confirmed: see anchor.ts. */
   readonly onLoss?: ((error: StorageError) => void) | undefined
-  /** Is told what the store has confirmed, and when it seems to lack some of that. */
+  /** Remembers what the store has confirmed, and is told when the store seems to lack some of that. */
   readonly journal?: Journal | undefined
   readonly position?: Pick<Position, 'manifest' | 'snapshot' | 'index' | 'needsRepair'>
 }
 
 export interface LogContext extends LogAccess {
   readonly node: string
-  /** Random for every start of the process. */
+  /** Identifies this process. The number is chosen at random at each start. */
   readonly writer: bigint
   /** Maximum number of appends that any leader has in flight. A new leader seals one index fewer than this. */
   readonly window: number
@@ -100,7 +108,10 @@ export interface LogContext extends LogAccess {
   readonly position: Position
   /** Receives every confirmed record of this leader, in order, so that followers need not read it from the store. */
   confirmed?(bytes: Buffer): void
-  /** Called between two reads with the progress of reading, and `of` how many if known. The next read waits for it. */
+  /**
+   * Called between two reads with the progress so far, and with the total in `of` if that is known. The next read waits
+   * for the promise.
+   */
   progress?(part: 'snapshot' | 'log', done: number, of: number | null): Promise<void>
   /** Only for tests: the rule to break. */
   readonly without?: Rule | undefined

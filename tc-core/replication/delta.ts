@@ -5,9 +5,9 @@ import { CHUNK_BYTES } from '../base/limits.ts'
 
 /** A range of the base. Ranges are in ascending order and do not overlap, so the base is read once, from its beginning to its end. */
 export interface Range {
-  /** How many of the delta's own bytes precede it. */
+  /** How many of the delta's own bytes precede the range. */
   readonly at: number
-  /** Where it begins in the base. */
+  /** The range's offset in the base. */
   readonly start: number
   readonly length: number
 }

@@ -22,7 +22,7 @@ import {
 } from './snapshots.ts'
 import { beginTerm, endOf, isForked, loadTerms } from './terms.ts'
 
-/** Enough for a second failover during the repair. */
+/** How often a snapshot is loaded at most. That allows for a second failover of the store during its repair. */
 const MAX_LOADS = 3
 
 /**
@@ -39,7 +39,7 @@ export async function catchUp(log: LogContext, confirmed = 0): Promise<void> {
     const later = [
       ...(isStart ? await keysBeyond(log, position.index) : []),
       ...(confirmed > position.index + 1 ? [keys.entry(confirmed)] : []),
-      // If a manifest is lost, everything that it has replaced is one long gap.
+      // If a manifest is lost, all records that its snapshot has replaced look like one long gap.
       ...snapshots.flatMap((index) => (index > position.index ? [keys.entry(index + 1), keys.chunk(index, 0)] : []))
     ]
     if (later.length === 0 || !(await crossGap(log, later))) return
@@ -68,7 +68,10 @@ export async function crossGap(log: LogContext, later: readonly string[]): Promi
   return loadNewestSnapshot(log, newer)
 }
 
-/** Loads the newest snapshot, if the hint leads to it. Resolves with the indexes at which snapshots are said to be. */
+/**
+ * Loads the newest snapshot, if the hint leads to it. Resolves with the indexes at which the keys `hint` and `swept`
+ * claim that snapshots exist.
+ */
 async function startFromHint(log: LogContext): Promise<number[]> {
   const { position, keys } = log
   const [hint, swept] = await readAll(log, [keys.hint, keys.swept])
@@ -107,7 +110,7 @@ export async function readOn(log: LogContext): Promise<boolean> {
   }
   if (!isAnchored && (newer?.index ?? position.snapshot) < anchor.trimmedAt) {
     log.journal?.doubt()
-    // Without linearizable reads this proves nothing, and a claim finds out more.
+    // Without linearizable reads, a missing anchor proves nothing. A claim would find out more.
     if (lossProofOf(log) !== 'read') return false
     await explainMissing(log, anchor)
     return true
@@ -125,7 +128,7 @@ export async function readOn(log: LogContext): Promise<boolean> {
       read++
     }
   } finally {
-    // Also before a damaged record: the position has passed these.
+    // This also runs if a record is damaged, because the position has already passed the records before it.
     if (log.machine.applyAll && records.length > 1) log.machine.applyAll(records)
     else for (const record of records) log.machine.apply(record)
   }
@@ -169,7 +172,10 @@ export function noteManifest(log: LogContext, manifest: Manifest): void {
   if (position.base > 0 && !position.bases.includes(position.base)) position.bases = [...position.bases, position.base]
 }
 
-/** A failover may take the snapshot while it is being read. Then the next call waits until it is back. */
+/**
+ * Loads a snapshot. If a failover of the store loses it meanwhile, this waits for the store's repair and loads it
+ * again.
+ */
 async function loadRepaired(log: LogContext, manifest: Manifest): Promise<boolean> {
   const journal = log.storage.profile.primary && log.journal
   journal?.keep('manifest', log.keys, manifest.k, encodeManifest(manifest))

@@ -10,7 +10,7 @@ import { decodeRecord, indexOf, MIN_BYTES, type Record } from './record.ts'
 import { readAll, retry, type SlotOptions } from './slot.ts'
 import { intactManifest } from './snapshots.ts'
 
-/** The key of some record behind the free index after `end`; none if the log seems to end there. */
+/** Returns the key of some record behind the free index after `end`, or an empty list if the log seems to end there. */
 export async function keysBeyond(log: LogAccess & { readonly inflight?: number }, end: number): Promise<string[]> {
   const { later, misplaced } = await search(log, end, end + (log.inflight ?? 1))
   if (misplaced.length > 0 && log.position) log.position.needsRepair = true
@@ -24,12 +24,15 @@ export async function deleteMisplaced(log: LogContext): Promise<void> {
   if (misplaced.length > 0) await retry(log, () => log.lane.delete(misplaced))
 }
 
-/** Passes over the keys after `from` that hold a record up to `known`, because they prove nothing. */
+/**
+ * Finds the first record after `from`. Keys that hold an old record (up to index `known`) prove nothing, and are
+ * returned as `misplaced`.
+ */
 async function search(log: LogAccess, known: number, from: number): Promise<{ later: string[]; misplaced: string[] }> {
   const entry = (n: number) => log.keys.entry(n)
   const misplaced: string[] = []
   for (let next = await findNext(log, entry, from); next !== null; next = await findNext(log, entry, next)) {
-    // If the very next key exists, a leader is usually appending, and that shall cost no further read.
+    // If the very next key exists, a leader is usually just appending. That common case must not cost another read.
     const [bytes] = next > from + 1 ? await readAll(log, [entry(next)]) : []
     const record = bytes && bytes.length > MIN_BYTES && unlessDamaged(() => decodeRecord(bytes, indexOf(bytes), ''))
     if (!record || record.index > known) return { later: [entry(next)], misplaced }
@@ -70,7 +73,7 @@ export function missingRecord(key: string, witness: string): SeataError {
   return new SeataError('SEATA_RECORD_CORRUPT', [key, `it is missing, although the later ${witness} exists`])
 }
 
-/** A log that was ever used has one of these. */
+/** A log that was ever used has at least one of these keys. */
 export const firstKeysOf = (keys: Keys): string[] => [keys.entry(1), keys.manifest(1), keys.hint]
 
 /** Some key of a fragment's log; undefined if the log was never used. */
@@ -80,7 +83,10 @@ export async function firstKeyOf(log: SlotOptions, keys: Keys): Promise<string |
   return names.find((_, i) => values[i])
 }
 
-/** The id of a store follows from its cluster log, so the text names where that begins. */
+/**
+ * Describes the evidence for a lost store id. The id follows from the cluster log, so the text names that log's first
+ * key.
+ */
 export function lostId(keys: Keys, id: string): string {
   return `it no longer has the id ${id} in the log that begins at ${keys.entry(1)}`
 }

@@ -1,5 +1,6 @@
-// What a store has confirmed lately, as far as this process has written, read or received it. After a loss, it tells
-// which transactions are affected, and an SQL store gets it back: see node/store-repair/.
+// Remembers the values that the store has confirmed lately, as far as this process has written, read or received them.
+// After a loss, the journal tells which transactions are affected, and an SQL store is repaired from it: see
+// node/store-repair/.
 import type { Clock } from '../base/runtime.ts'
 import type { Storage } from '../storage/common/port.ts'
 import type { Keys } from './keys.ts'
@@ -7,9 +8,9 @@ import type { Keys } from './keys.ts'
 /** Older values are never put back: a store that lacks them was more likely restored on purpose (ms). */
 export const JOURNAL_MS = 60_000
 export const JOURNAL_BYTES = 32 * 1024 * 1024
-/** Values that cannot be put back stay within this size, for the report of a loss. */
+/** Values that cannot be put back are kept up to this total size, only to report what a loss has affected. */
 export const EVIDENCE_BYTES = 2 * 1024 * 1024
-/** So many bytes identify a value: they contain the header of a record, and a whole manifest. */
+/** This many bytes identify a value: they contain the header of a record, or a whole manifest. */
 export const HEAD_BYTES = 64
 /** The memory of an entry without its value. */
 const ENTRY_BYTES = 200
@@ -26,17 +27,20 @@ export interface Entry extends Series {
   readonly n: number
   /** On the steady clock (ms). */
   readonly at: number
-  /** Only the head, once the entry is dropped. */
+  /** The value. Once the entry is dropped, only its first `HEAD_BYTES` remain. */
   bytes: Buffer
   isDropped: boolean
   /** The entry that was kept before it in its series. Values between them may be unknown. */
   previous: Entry | undefined
 }
 
-/** A call on which no decision depends: a segment of the history or the counts, or a deletion of the keys in `bytes`. */
+/**
+ * A call to the store on which no decision depends: the write of a segment of the history or the counts, or a deletion
+ * of the keys in `bytes`.
+ */
 export interface Chore {
   readonly kind: 'segment' | 'deletion'
-  /** Of a deletion, its cover if it has one. */
+  /** The key of a segment. For a deletion, the key of the value that replaces the deleted ones, if there is one. */
   readonly key: string
   readonly bytes: Buffer
   readonly at: number
@@ -50,10 +54,16 @@ const nameOf = ({ kind, keys, snapshot }: Series): string =>
   kind === 'record' ? keys.prefix : `${keys.prefix}:${snapshot}`
 
 export class Journal {
-  /** The store may lack some of these values, and has to be compared with them before it is used again. */
+  /**
+   * True if the store may lack some of the journal's values. It must then be compared with the journal before it is
+   * used again.
+   */
   isInDoubt = true
   bytes = 0
-  /** Doubts only if the store gives a reason, so other calls need not wait for it. Never rejects. */
+  /**
+   * Checks the store for signs of a loss. It sets `isInDoubt` only if it finds one, so other calls need not wait for
+   * the check. Never rejects.
+   */
   lookForLoss: () => Promise<void> | undefined = () => undefined
   readonly #clock: Pick<Clock, 'steady'>
   readonly #storage: Pick<Storage, 'profile'>
@@ -72,7 +82,7 @@ export class Journal {
     this.isInDoubt = true
   }
 
-  /** @param bytes are kept without a copy */
+  /** Remembers a confirmed value. `bytes` is not copied. */
   keep(kind: Series['kind'], keys: Keys, n: number, bytes: Buffer, snapshot = 0): void {
     if (kind !== 'record' && !this.#storage.profile.primary) return
     const at = this.#clock.steady()
@@ -95,7 +105,10 @@ export class Journal {
     this.#trim()
   }
 
-  /** To be called while the store works. Values do not age during an outage, however long the failover takes. */
+  /**
+   * Expires old values. To be called only while the store works, so that values do not age during an outage, however
+   * long the failover takes.
+   */
   age(): void {
     this.#expiredUntil = this.#clock.steady() - JOURNAL_MS
     this.#trim()
@@ -129,7 +142,7 @@ export class Journal {
     return [...this.#newest.values()]
   }
 
-  /** The oldest first. */
+  /** The chores that have not expired, the oldest first. */
   get chores(): Chore[] {
     const all = [...this.#older.toReversed(), ...this.#newer]
     return all.filter((item): item is Chore => !('n' in item) && item.at >= this.#expiredUntil)

@@ -48,7 +48,9 @@ export class Keys {
     return `${this.prefix}:probe:${node}`
   }
 
-  /** Only beside the cluster log, and in its place in further stores: see cluster/stores/identity.ts. */
+  /**
+   * Exists only beside the cluster log, and takes that log's place in further stores: see cluster/stores/identity.ts.
+   */
   get storeId(): string {
     return `${this.prefix}:store-id`
   }
@@ -57,7 +59,7 @@ export class Keys {
     return `${this.prefix}:store-owner`
   }
 
-  /** Only beside the cluster log: see cluster/metadata/checkpoint.ts. */
+  /** Exists only beside the cluster log: see cluster/metadata/checkpoint.ts. */
   checkpoint(format: string): string {
     return `${this.prefix}:checkpoint:${format}`
   }
@@ -67,7 +69,7 @@ export class Keys {
     return `${this.prefix}:halt`
   }
 
-  /** Only beside the cluster log: see node/store-repair/roll-call.ts. */
+  /** Exists only beside the cluster log: see node/store-repair/roll-call.ts. */
   get rollCall(): string {
     return `${this.prefix}:roll-call`
   }
@@ -89,7 +91,7 @@ export class Keys {
     return `${this.prefix}:copy:${pad(index)}`
   }
 
-  /** Only in further stores, while a backup is written to them: see backup/restore.ts. */
+  /** Exists only in further stores, while a backup is written to them: see backup/restore.ts. */
   get restoring(): string {
     return `${this.prefix}:restoring`
   }

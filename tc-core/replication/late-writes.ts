@@ -8,7 +8,9 @@ import { acceptsLateCopies } from './loss-proof.ts'
 import { keeps } from './rules.ts'
 import { readAll, retry } from './slot.ts'
 
-/** Only its writer knows whether a record was retried. So this many last records of other writers count as retried. */
+/**
+ * Only its writer knows whether a record was retried. So this many of another writer's last records are assumed to be.
+ */
 export const ASSUMED_RETRIED = 5
 
 /**
@@ -43,7 +45,8 @@ export async function confirmRecords(
 ): Promise<void> {
   const first = Math.max(index - retried, trimmed + 1)
   if (first >= index || !acceptsLateCopies(log)) return
-  // The middle of a very long run is left out, so that the check stays one read while a store keeps failing.
+  // The middle of a very long run of retried records is left out, so that the check stays one read while a store keeps
+  // failing.
   const newest = Array.from({ length: Math.min(index - first, MAX_BATCH) }, (_, back) => index - back)
   const indexes = [...newest, first]
   const names = indexes.map((one) => log.keys.entry(one))

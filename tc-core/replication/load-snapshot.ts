@@ -9,7 +9,10 @@ import { type Chunks, chunksOf, type Manifest } from './snapshots.ts'
 /** A chunk is not in the store. */
 class Missing extends Error {}
 
-/** False: the snapshot was replaced and deleted meanwhile, so look up the newest one again. */
+/**
+ * Loads the snapshot into the state machine. False: a chunk is missing, usually because a newer snapshot has replaced
+ * this one, so look up the newest again.
+ */
 export async function loadSnapshot(log: LogContext, manifest: Manifest): Promise<boolean> {
   const { index, delta } = manifest
   const loading = log.machine.load(manifest)
@@ -53,7 +56,7 @@ async function* read(
     if (length === 0) return null
     const names = Array.from({ length }, (_, i) => keys.chunk(index, first + from + i))
     const some = retry(log, async () => (length === 1 ? [await lane.get(names[0]!)] : lane.getMany(names)))
-    // Whoever awaits it learns of its failure. Nobody does if the reading is given up.
+    // If the reading is abandoned, this promise is never awaited, and must not become an unhandled rejection.
     some.catch(() => {})
     return some
   }
@@ -61,7 +64,7 @@ async function* read(
   for (let done = 0, next = get(0); next; ) {
     const some = await next
     if (!some.every((chunk) => chunk !== null)) throw new Missing()
-    // The store reads the next ones meanwhile.
+    // The store reads the next chunks while these are processed.
     next = get((done += some.length))
     for (const chunk of some) {
       found = crc32(chunk, found)

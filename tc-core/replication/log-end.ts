@@ -10,7 +10,10 @@ export interface LogEnd {
 
 export const NO_RECORDS: LogEnd = { index: 0, term: 0 }
 
-/** The end to remember. After a loss, each log may lack the other's last record: then the one that was known first is the evidence. */
+/**
+ * Chooses the end to remember. After a loss, each log may lack the other's last record: then the end that was known
+ * first is kept as evidence.
+ */
 export function furthest(known: LogEnd, next: LogEnd): LogEnd {
   return lacks(next, known) ? known : next
 }

@@ -26,9 +26,9 @@ export const mayGoBack = ({ storage }: OfStore): boolean => !storage.profile.emb
 export const acceptsLateCopies = ({ storage }: OfStore): boolean => !storage.profile.atomicAnchors
 
 export interface Probe {
-  /** It must be in the same shard as the keys that are read. */
+  /** The key must be in the same shard as the keys that are read. */
   readonly key: string
-  /** No earlier probe has had this value. */
+  /** The value must differ from that of every earlier probe. */
   readonly bytes: Buffer
 }
 

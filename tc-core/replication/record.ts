@@ -26,7 +26,7 @@ export interface Record {
 }
 
 const FORMAT = 1
-/** Without the checksum. */
+/** The size of the smallest record, without its checksum. */
 export const MIN_BYTES = 24
 const scratch = new Writer(64 * 1024)
 

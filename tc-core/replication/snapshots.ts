@@ -100,7 +100,7 @@ export async function newestManifest(
   return decodeNewest(log, keys, known, (await findLast(log, (k) => keys.manifest(k), first?.n ?? known)) ?? first)
 }
 
-/** The same for a chain that may have lost older manifests. */
+/** Like `newestManifest`, for a chain that may have lost older manifests. */
 export async function newestAcrossGaps(
   log: ChainReader & SearchOptions,
   keys: Keys,
@@ -109,7 +109,10 @@ export async function newestAcrossGaps(
   return decodeNewest(log, keys, known, await findLastAcrossGaps(log, (k) => keys.manifest(k), known))
 }
 
-/** A replica that has a state passes over damaged manifests: it may have the last copy, and must not drop that. */
+/**
+ * Decodes the last manifest. A replica that already has a state skips damaged manifests, because it may hold the last
+ * copy of that state, and must not drop it.
+ */
 async function decodeNewest(
   log: ChainReader,
   keys: Keys,
@@ -129,7 +132,7 @@ export async function readHint(options: SlotOptions, keys: Keys): Promise<Hint> 
   return decodeHint(await retry(options, () => options.lane.get(keys.hint)))
 }
 
-/** It has no checksum, so whoever uses it has to check it against the manifests. */
+/** The hint has no checksum, so the caller has to check it against the manifests. */
 export function decodeHint(bytes: Buffer | null | undefined): Hint {
   const [k = 0, trimmed = 0] = decodeIndexes(bytes)
   return { k, trimmed }
@@ -146,7 +149,7 @@ export function encodeHint(hint: Hint): Buffer {
 export interface Swept {
   /** No snapshot before this index has chunks left; 0: not determined yet. */
   readonly index: number
-  /** Except these, which were still needed as the base of a delta. */
+  /** The exceptions: snapshots that were still needed as the base of a delta. */
   readonly bases: readonly number[]
 }
 

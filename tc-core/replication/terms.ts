@@ -29,7 +29,10 @@ export function isForked({ terms }: Pick<Position, 'terms'>, other: LogEnd): boo
   )
 }
 
-/** For replicas that load the next snapshot instead of its records. */
+/**
+ * Stores the indexes of the newest lead records, for replicas that load the next snapshot instead of reading its
+ * records.
+ */
 export function saveTerms(log: LogContext): Promise<void> {
   const indexes = log.position.terms.map(({ index }) => index)
   return writeIndexes(log, log.keys.terms, indexes)
