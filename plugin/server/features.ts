@@ -3,6 +3,7 @@ import type { FastifyBaseLogger, FastifyInstance, RegisterOptions, RouteOptions 
 import { LOOPBACK_HOST } from '../../tc-core/base/address.ts'
 import type { Audit } from '../../tc-core/base/audit.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
+import { logClockJumps } from '../../tc-core/base/runtime.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import { OpenAlerts } from '../alerts/open-alerts.ts'
@@ -41,6 +42,7 @@ export async function openContext(
   worker: WorkerContext,
   isCommand: boolean
 ): Promise<Context> {
+  logClockJumps(logger)
   const shutdown = new Shutdown(logger)
   const security = await openSecurity(config, logger, worker, shutdown)
   shutdown.add('background', watchSdk(logger))

@@ -3,6 +3,7 @@ import { randomBytes, randomInt } from 'node:crypto'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import type { Address } from './address.ts'
+import type { Logger } from './logger.ts'
 import { untraced } from './untraced.ts'
 import { WallClock } from './wall-clock.ts'
 
@@ -91,6 +92,12 @@ const wallClock = new WallClock(
   () => Date.now(),
   () => performance.now()
 )
+
+/** A process has one clock, so a later call replaces the logger. Leaders log a jump back themselves. */
+export function logClockJumps(logger: Logger): void {
+  wallClock.onJumpForward = (ms) =>
+    logger.warn({ ms }, 'the clock jumped forward, or the machine slept: open transactions may time out early')
+}
 
 /** Like `systemRuntime.now`, but read at this moment and with a fraction. */
 export function unixNow(): number {

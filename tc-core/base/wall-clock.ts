@@ -19,6 +19,8 @@ export const STEP_MS = 10_000
 export const MAX_CLOCK_DIFFERENCE_MS = 2_000
 
 export class WallClock {
+  /** This clock calls it once for each jump forward, with the size of the jump (ms). */
+  onJumpForward = (_ms: number) => {}
   readonly #wall: () => number
   readonly #steady: () => number
   /** Unix time minus monotonic time (ms). */
@@ -53,6 +55,7 @@ export class WallClock {
     if (wrong < -STEP_MS) this.#minimum = 0
     if (Math.abs(wrong) > STEP_MS) this.#offset += wrong
     else this.#offset += Math.min(Math.max(wrong, -passed * SLEW), passed * SLEW)
+    if (wrong > STEP_MS) this.onJumpForward(Math.round(wrong))
   }
 
   /** The true offset. A process that is interrupted between the two clocks measures too little, so the higher of two readings counts. */
