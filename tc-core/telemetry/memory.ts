@@ -57,7 +57,7 @@ export const MemoryLevel = { Full: 1, Exhausted: 2 } as const
 
 export interface MemoryUse {
   readonly level: number
-  /** The heap that is used or reserved, and its limit. */
+  /** The heap that is used or reserved, and the limit from which begins are refused. A container may lower it. */
   readonly usedMiB: number
   readonly limitMiB: number
 }
@@ -74,7 +74,6 @@ export class Memory {
   #accounts = 0
   /** The heap at the last measurement, without the objects of transactions. */
   #other = 0
-  #heapLimit = 0
   #outside = 0
   /** The heap that may be used or reserved. There is no limit before the first measurement. */
   #limit = Number.POSITIVE_INFINITY
@@ -138,7 +137,7 @@ export class Memory {
     // Live transactions need room to grow.
     if (this.saturation < 1 || this.#isGranted(this.#own * GROWTH_LIMIT)) return null
     const level = this.hasRoomFor(0) ? MemoryLevel.Full : MemoryLevel.Exhausted
-    return { level, usedMiB: mib(this.#needed), limitMiB: mib(this.#heapLimit) }
+    return { level, usedMiB: mib(this.#needed), limitMiB: mib(this.#limit) }
   }
 
   /** The memory that transactions may take. */
@@ -169,7 +168,6 @@ export class Memory {
   evaluate({ heap, heapLimit, outside, available }: MemoryReading, logger: Logger): void {
     const { objects, packed } = this.#total
     this.#other = heap - objects
-    this.#heapLimit = heapLimit
     // Packed bytes are freed when their transactions become objects, and those are reserved.
     this.#outside = Math.max(0, outside - packed)
     this.#limit = Math.max(1, Math.min(heapLimit * HEAP_LIMIT, available * PROCESS_LIMIT - this.#outside))
@@ -186,7 +184,7 @@ export class Memory {
     const fields = {
       heapMiB: mib(this.#heap),
       reservedMiB: mib(this.#total.reserved),
-      limitMiB: mib(this.#heapLimit),
+      limitMiB: mib(this.#limit),
       outsideMiB: mib(this.#outside)
     }
     if (isFull)

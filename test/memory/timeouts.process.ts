@@ -49,6 +49,6 @@ longTest('a leader admits no more than fits into a follower with less memory', a
   const small = await cluster.node('small')
   const client = await application(t, port)
   await fillUp(client, 'data with one Chinese character')
-  t.regex((await client.begin()).msg, new RegExp(`of ${HEAP_MIB} MiB of memory are in use`))
+  t.regex((await client.begin()).msg, new RegExp(`of ${Math.round(0.7 * HEAP_MIB)} MiB of memory are in use`))
   t.like((await small.fragments())[0], { role: 'follower', trouble: null })
 })

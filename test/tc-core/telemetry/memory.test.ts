@@ -60,7 +60,7 @@ test('what transactions take and reserve counts at once, without a measurement',
   second.update({ objects: 0, reserved: 149 * MIB, packed: 0 })
   t.is(memory.full, null)
   second.update({ objects: 0, reserved: 150 * MIB, packed: 0 })
-  t.deepEqual(memory.full, { level: MemoryLevel.Full, usedMiB: 700, limitMiB: 1000 })
+  t.deepEqual(memory.full, { level: MemoryLevel.Full, usedMiB: 700, limitMiB: 700 })
   t.deepEqual([memory.hasRoomFor(49 * MIB), memory.hasRoomFor(51 * MIB)], [true, false])
   second.close()
   t.is(memory.full, null)
@@ -102,6 +102,15 @@ test('the free memory of the machine or container counts, whatever the heap limi
   t.falsy(memory.full, 'packed bytes count as the objects that they may become, not twice')
 })
 
+test('a refusal and its log line name the limit of the container, if that is the lower one', (t) => {
+  const memory = new Memory()
+  const limits: unknown[] = []
+  const warn = (fields: object) => void limits.push('limitMiB' in fields && fields.limitMiB)
+  memory.evaluate(reading(125, { available: 256 * MIB, outside: 95 * MIB }), { ...silentLog, warn })
+  t.like(memory.full, { usedMiB: 125, limitMiB: 123 })
+  t.deepEqual(limits, [123])
+})
+
 test('metrics report how full memory is and how many begins were refused', (t) => {
   const { memory, look } = watched()
   const admission = new Admission(memory)
@@ -109,7 +118,7 @@ test('metrics report how full memory is and how many begins were refused', (t) =
   t.is(memory.saturation, 0.5)
   t.is(admission.refuseBegin(), null)
   look(770)
-  t.like(admission.refuseBegin(), { usedMiB: 770, limitMiB: 1000 })
+  t.like(admission.refuseBegin(), { usedMiB: 770, limitMiB: 700 })
   t.deepEqual(
     memory.families.map(({ name, samples }) => [name, samples()[0]!.value.toFixed(2)]),
     [
