@@ -21,6 +21,7 @@ withSystemd('systemd finds no mistake in the unit', (t) => {
 
 test('the command of the unit keeps its data in the working directory, and is not restarted for a wrong option', async (t) => {
   const setting = (name: string) => new RegExp(`^${name}=(.*)`, 'm').exec(readFileSync(UNIT, 'utf8'))![1]!
+  t.is(setting('SyslogIdentifier'), 'fastify-seata')
   const cwd = temporaryDirectory(t)
   const script = `#!/bin/sh\nexec '${process.execPath}' '${join(root, 'plugin/cli.ts')}' "$@"`
   writeFileSync(join(cwd, 'fastify-seata'), script, { mode: 0o755 })
