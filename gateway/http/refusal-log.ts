@@ -14,7 +14,9 @@ export type RefusalLog = (answer: HttpAnswer) => void
 export function refusalLog(logger: Logger): RefusalLog {
   const limit = new RateLimited(EVERY_MS)
   return (answer) => {
-    const { url, status } = answer
+    const { status } = answer
+    // Requests between our processes may be encrypted although their URL says `http`: see peer-fetch.ts.
+    const url = answer.url.replace('http://', '')
     // An earlier version may not have the route.
     if (status === 404) return
     const reason = excerpt(refusalOf(answer), MAX_REASON)

@@ -75,7 +75,8 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
   scope.register(ratesRoute, { families: gateway.clients.families, others, nodes, logRefusal, shutdown })
   scope.register(eventsRoute, { events })
   // With only Java servers there is no cluster, but the workers of one command know each other.
-  const workers = () => context.worker.others.flatMap(({ urls }) => urls.map((url) => ({ name: url, url, key })))
+  const workers = () =>
+    context.worker.others.flatMap(({ urls }) => urls.map((url) => ({ name: new URL(url).host, url, key })))
   const own = {
     name: backend.httpOf ? backend.name : config.name || backend.name,
     buffer: context.tracing.buffer,

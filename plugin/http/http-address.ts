@@ -11,6 +11,11 @@ export interface HttpAddress {
   readonly localUrl: string
 }
 
+interface Process {
+  readonly config: Pick<Config, 'routesAddress' | 'tls'>
+  readonly isCommand: boolean
+}
+
 export class RoutesAddress {
   readonly #app: FastifyInstance
   /** Without a slash at its end. The scope of the app in which the plugin is registered may have a prefix too. */
@@ -19,7 +24,7 @@ export class RoutesAddress {
   readonly #scheme: string
 
   /** @param advertised `host:port` for Seata clients, with the host name that other machines know */
-  constructor(app: FastifyInstance, prefix: string, advertised: string, config: Pick<Config, 'routesAddress' | 'tls'>) {
+  constructor(app: FastifyInstance, prefix: string, advertised: string, { config, isCommand }: Process) {
     this.#app = app
     this.#path = `/${app.prefix}/${prefix}`.replace(/\/+/g, '/').replace(/\/$/, '')
     const { host } = parseAddress(advertised)!
@@ -27,7 +32,7 @@ export class RoutesAddress {
     // At a loopback address, other machines would reach themselves.
     const isUseless = !own || ['0.0.0.0', '::'].includes(own) || (LOOPBACK_HOST.test(own) && !LOOPBACK_HOST.test(host))
     this.#host = isUseless ? host : own
-    this.#scheme = (own ? config.tls !== 'optional' : app.initialConfig.https) ? 'https' : 'http'
+    this.#scheme = (own || isCommand ? config.tls !== 'optional' : app.initialConfig.https) ? 'https' : 'http'
   }
 
   /** The same routes at the `host:port` of another gateway. */

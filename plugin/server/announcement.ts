@@ -35,7 +35,7 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
   shutdown.add('background', () => (presence.isLeaving = true))
   const join = () => {
     // Other gateways ask this worker, and not any.
-    const url = worker.control && `http://${worker.control}`
+    const url = worker.control && routesAddress.urlAt(worker.control)
     if (!served.has('api')) backend.join?.({ url: '', localUrl: '' })
     else backend.join?.(url ? { url, localUrl: url } : routesAddress.urls)
   }

@@ -65,7 +65,7 @@ export async function openGateway(
   })
   // For a client in this process. It needs no socket, and so no certificate.
   const connectLocally = () => runtime.connect({ host: address.address, port: address.port })
-  const routesAddress = new RoutesAddress(server, prefix, gateway.advertised, config)
+  const routesAddress = new RoutesAddress(server, prefix, gateway.advertised, common)
 
   worker.setAdmission(security.admission)
   common.families.push(...gateway.clients.families, ...backend.families)

@@ -24,6 +24,8 @@ export const HTTP_TIMEOUTS = {
 
 /** Encrypts the connections of an HTTP server. */
 export interface ServerTls {
+  /** This is `http` while the server still takes plain requests. */
+  readonly scheme: 'http' | 'https'
   /** Call this when all others have added their listeners to the server, and the result when it stops. */
   protect(server: Server): () => void
 }
@@ -100,7 +102,8 @@ export async function listen(
   })
   // For this name, Fastify opens a server for each address, and only the first would be encrypted.
   if (tls && host === 'localhost') host = (await lookup(host)).address
-  await app.listen({ host, port, exclusive: !isShared, listenTextResolver: (at) => `HTTP listens on ${at}` })
+  const listenTextResolver = (url: string) => `HTTP listens on ${url.replace('http', tls?.scheme ?? 'http')}`
+  await app.listen({ host, port, exclusive: !isShared, listenTextResolver })
 }
 
 /** The address on which the app listens, as `host:port`. */

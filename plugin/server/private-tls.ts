@@ -14,6 +14,7 @@ const HANDSHAKE_MS = 4_000
 const PROTOCOL = { ciphers: 'ECDHE-PSK-AES128-CBC-SHA256', maxVersion: 'TLSv1.2' } as const
 
 export class PrivateTls {
+  readonly scheme = 'https'
   readonly #secret: Secret
 
   constructor(secret: Secret) {

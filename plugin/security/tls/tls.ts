@@ -152,6 +152,10 @@ export class Tls {
     return () => acceptor.close()
   }
 
+  get scheme(): 'http' | 'https' {
+    return this.#mode === 'optional' ? 'http' : 'https'
+  }
+
   get health(): TlsHealth {
     return { mode: this.#mode, ...this.#expiry.state }
   }

@@ -23,27 +23,27 @@ async function refusing(t: ExecutionContext, status: number) {
 
 test('a list: once, and not if the other process is too old to have it', async (t) => {
   for (const status of [401, 404]) {
-    const { url, logger, reasons } = await refusing(t, status)
+    const { host, url, logger, reasons } = await refusing(t, status)
     const log = refusalLog(logger)
     for (let i = 0; i < 2; i++)
       t.deepEqual((await askGateways([{ name: 'g2', url, key: '' }], CLIENTS_PATH, log)).unavailable, ['g2'])
-    t.deepEqual(reasons(), status === 404 ? [] : [`${url}${CLIENTS_PATH}?local=true 401 another key`])
+    t.deepEqual(reasons(), status === 404 ? [] : [`${host}${CLIENTS_PATH}?local=true 401 another key`])
   }
 })
 
 test('the health of a node, which may also have troubles', async (t) => {
   for (const status of [403, 503]) {
-    const { host, url, logger, reasons } = await refusing(t, status)
+    const { host, logger, reasons } = await refusing(t, status)
     const nodes = () => [{ node: 'n1', address: '', up: true, http: host }]
     const backend = { nodes, leaders: () => [], troubles: () => [], gateways: () => [] }
     await reportCluster(backend as unknown as ClusterReport, '', refusalLog(logger))
-    t.deepEqual(reasons(), status === 503 ? [] : [`${url}/health/detail 403 another key`])
+    t.deepEqual(reasons(), status === 503 ? [] : [`${host}/health/detail 403 another key`])
   }
 })
 
 test('the metrics of a worker', async (t) => {
-  const { url, logger, reasons } = await refusing(t, 401)
+  const { host, url, logger, reasons } = await refusing(t, 401)
   const pages = otherWorkersOf({ number: 1, urls: [url] } as unknown as WorkerContext, { clusterKey: 'key' }, logger)
   await pages.complete('', { headers: {} } as FastifyRequest)
-  t.deepEqual(reasons(), [`${url}/metrics 401 another key`])
+  t.deepEqual(reasons(), [`${host}/metrics 401 another key`])
 })

@@ -134,3 +134,21 @@ slowTest('clients that are gone at once disturb nobody', async (t) => {
   }
   for (const { way, send } of ways) t.is(await text(await answerTo(send(POST).end('here'))), 'here', way)
 })
+
+for (const [tls, scheme] of [
+  ['optional', 'http'],
+  ['required', 'https']
+] as const)
+  test(`if TLS is ${tls}, the log and the links of a command name ${scheme}`, async (t) => {
+    const tlsCert = join(temporaryDirectory(t), 'own.pem')
+    writeFileSync(tlsCert, cert + key)
+    let log = ''
+    const app = createApp('info', { write: (line) => void (log += line) })
+    t.teardown(() => app.close())
+    const coordinator = await mount(app, configure({ port: 0, kv: 'memory:', tls, tlsCert }, 'plugin'), {
+      isCommand: true
+    })
+    await listen(app, '127.0.0.1', 0, coordinator.tls)
+    const url = `${scheme}://127.0.0.1:${(app.server.address() as AddressInfo).port}`
+    t.deepEqual([/HTTP listens on ([^"]+)/.exec(log)?.[1], app.seata.routesUrl], [url, url])
+  })
