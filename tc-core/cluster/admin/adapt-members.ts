@@ -1,14 +1,15 @@
-// Adapts the members of the cluster to a list of addresses, as Seata's `changeCluster` wants it: who is missing in it is drained and removed, and who is
-// in it leads again. Nodes that have not started yet join by themselves.
+// Adapts the members of the cluster to a list of addresses, as Seata's `changeCluster` expects. A member that is not
+// listed is drained and removed, and a listed learner or draining node may lead again. Nodes that have not started yet
+// join by themselves.
 import type { Clock } from '../../base/runtime.ts'
 import type { MemberStatus } from './cluster-status.ts'
 import type { Membership } from './membership.ts'
 import { notNow, type Refused } from './refused.ts'
 
 export interface ListedNode {
-  /** `host:port` of its link or of its HTTP server. */
+  /** `host:port` of the node's link or of its HTTP server. */
   readonly address: string
-  /** Then it keeps its role. */
+  /** A node that is listed as a learner keeps its current role. */
   readonly isLearner: boolean
 }
 
@@ -19,13 +20,16 @@ export interface Adapted {
   readonly expected: readonly string[]
 }
 
-/** How long to wait until everything has moved away from the nodes that go (ms). A repeated request continues. */
+/**
+ * How long to wait until everything has moved away from the nodes that leave (ms). A repeated request continues the
+ * change.
+ */
 const LIMIT_MS = 25_000
 const POLL_MS = 300
 
 /**
- * @param members as the node that is asked, `me`, sees them
- * @param by who wants it, for the events
+ * @param members the members as this node, `me`, sees them
+ * @param by who asked for the change, for the cluster's events
  */
 export async function adaptMembers(
   {
@@ -56,7 +60,7 @@ export async function adaptMembers(
     const answer = await membership.promote(name, by)
     if ('refused' in answer) return answer
   }
-  // This node can do nothing more once it has been removed itself.
+  // This node goes last, because it can do nothing more once it has been removed.
   const gone = members.filter((member) => !isKept(member)).sort((a, b) => Number(a.name === me) - Number(b.name === me))
   for (const { name, role } of gone) {
     const needsNoDrain = role === 'learner' || role === 'replaced'
@@ -67,7 +71,7 @@ export async function adaptMembers(
   for (const { name } of gone) {
     for (;;) {
       const answer = await membership.leave(name, by)
-      // Another node may have got the same request.
+      // The node may be unknown by now, if another node got the same request.
       if (!('refused' in answer) || answer.refused === 'unknown') break
       if (clock.steady() >= until) return notNow(`${answer.reason}. Repeat the request`)
       await clock.sleep(POLL_MS)

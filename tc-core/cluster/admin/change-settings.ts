@@ -24,7 +24,7 @@ interface Options extends NodeParts {
   readonly listed: ListedNames
 }
 
-/** @param by who wants it, for the events */
+/** @param by who asked for the change, for the cluster's events */
 export async function changeSettings(
   options: Options,
   wanted: Readonly<Record<string, number>>,
@@ -82,7 +82,7 @@ function refusalOf(
     return notNow('settings can be changed once the upgrade of the cluster is confirmed: fastify-seata confirm-upgrade')
   const limited = new Set([...state.beginLimits.keys(), ...changed.flatMap(({ name }) => limitedName(name) ?? [])])
   if (limited.size > MAX_SET_LIMITS) return notNow(`at most ${MAX_SET_LIMITS} names can have a limit: lift one first`)
-  // The replicas that stay could all be on nodes that are dead.
+  // With fewer replicas, those that remain could all be on dead nodes.
   const isReduced = changed.some(({ name, before, after }) => name === 'replicas' && after < before)
   const silent = isReduced ? state.named('member').filter((name) => name !== me && !peers.get(name)?.alive) : []
   if (silent.length === 0) return null

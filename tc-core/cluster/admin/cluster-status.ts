@@ -1,4 +1,4 @@
-// The cluster as one node sees it, for people: settings, members, fragments, and what is moving.
+// The cluster as one node sees it, for operators: settings, members, fragments, and what is moving.
 
 import type { ListedNames } from '../../base/transaction-names.ts'
 import type { FragmentLoad } from '../../link/link-frames.ts'
@@ -13,9 +13,9 @@ import type { TableStatus } from './table-view.ts'
 
 export interface MemberStatus extends Member {
   readonly up: boolean
-  /** For how long it has given no sign of life (ms); null if it lives. */
+  /** For how long the member has given no sign of life (ms); null if it is up. */
   readonly silentFor: number | null
-  /** The number of fragments that it holds, and of those that it leads. */
+  /** The numbers of fragments that the member holds, and that it leads. */
   readonly replicas: number
   readonly leads: number
 }
@@ -28,20 +28,20 @@ export interface FragmentStatus {
   readonly leader: string | null
   /** The nodes that should have a replica, the preferred leader first. */
   readonly nodes: readonly string[]
-  /** It was added to the cluster later. */
+  /** The fragment was added after the cluster was created. */
   readonly added: boolean
-  /** It takes no new transactions. */
+  /** The fragment takes no new transactions. */
   readonly closed: boolean
-  /** At the last sample of its leader; null if there is none. */
+  /** The load at the leader's last sample; null if there is none. */
   readonly load: Pick<FragmentLoad, 'transactions' | 'maxTransactions' | 'locks' | 'requests'> | null
 }
 
-/** Replicas of a fragment that are on their way. */
+/** A fragment whose replicas are moving between nodes. */
 export interface Move {
   readonly fragment: number
-  /** They hold it, and will not for long. */
+  /** The nodes that still hold a replica, but are about to give it up. */
   readonly from: readonly string[]
-  /** They are reading its log. */
+  /** The nodes that are reading the log to build a replica. */
   readonly to: readonly string[]
 }
 
@@ -51,7 +51,7 @@ export interface ClusterStatus {
   readonly node: string
   readonly protocol: number
   readonly settings: ClusterSettings
-  /** What the cluster was created with, for good. */
+  /** What the cluster was created with. These values never change. */
   readonly created: { readonly fragments: number; readonly lockParts: number }
   readonly members: readonly MemberStatus[]
   readonly fragments: readonly FragmentStatus[]
@@ -121,7 +121,7 @@ function fragmentOf(fragment: number, { name: me, state, peers, leads, loads }: 
   }
 }
 
-/** The other fields are for the automation. */
+/** The part of a load that operators see. The other fields are for the automation. */
 function shown({ transactions, maxTransactions, locks, requests }: FragmentLoad): FragmentStatus['load'] {
   return { transactions, maxTransactions, locks, requests }
 }

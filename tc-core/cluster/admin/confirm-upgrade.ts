@@ -12,7 +12,7 @@ import { changeInTime, NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
 export interface UpgradeOptions extends NodeParts {
   readonly protocol: Protocol
   readonly gateways: Iterable<GatewayLink>
-  /** Who wants it, for the events. */
+  /** Who asked for the upgrade, for the cluster's events. */
   readonly by: string
 }
 
@@ -21,7 +21,7 @@ export type UpgradeAnswer = { readonly protocol: number; readonly changed: boole
 
 export async function confirmUpgrade(options: UpgradeOptions): Promise<UpgradeAnswer> {
   if (!options.cluster.isMember) return NOT_A_MEMBER
-  // The operator may go back to the earlier version after a failure.
+  // After a failure, the operator may go back to the earlier version, so the confirmation must not be written late.
   return changeInTime(options.clock, 'the upgrade is confirmed', (expired) => confirm(options, expired))
 }
 
@@ -41,13 +41,16 @@ async function confirm(options: UpgradeOptions, expired: () => boolean): Promise
   return { protocol: log.state.protocol, changed }
 }
 
-/** Earlier versions stop reading at the first effect. The settings have applied to each node by itself until now. */
+/**
+ * The effects that confirm a protocol. Earlier versions stop reading at the first of them. If each node has had its own
+ * settings until now, this also records them for the whole cluster.
+ */
 function changesFor(protocol: number, state: ClusterState, { rules, clock, by }: UpgradeOptions) {
   const confirmed = { type: ProtocolConfirmed.code, protocol } as const
   const isFirst = state.protocol < AUTOMATION_PROTOCOL && protocol >= AUTOMATION_PROTOCOL
   const settings = isFirst ? recordSettings(state, rules) : []
   const placed = isFirst ? placementChanges(state, state.named('member'), rules) : []
-  // This node's own values hold for all from now on. Another node may have had others.
+  // The event lists this node's values, which hold for all nodes from now on. Another node may have had different ones.
   const recorded = settings.flatMap((one) => ('value' in one ? `${one.name}: ${one.value}` : []))
   const text = [`protocol ${protocol}`, ...recorded].join(', ')
   return withEvent([confirmed, ...settings, ...placed], protocol, clock, { event: 'upgrade', by, subject: '', text })

@@ -17,13 +17,13 @@ export interface MembershipOptions extends NodeParts {
 /** The member's new state, or why the command was refused. */
 export type MemberAnswer = { readonly node: string; readonly role: Role | 'gone'; readonly replicas: number } | Refused
 
-/** What stores that run on the nodes themselves need when one leaves. */
+/** The extra steps of a node's departure, if the nodes run the stores themselves. */
 export interface Departure {
   /** Why the node must stay; null if it may leave. */
   refusal(state: ClusterState, lives: boolean): string | null
-  /** If it has left earlier: why it must not be stopped yet, or null. */
+  /** If the node has left earlier: why it must not be stopped yet, or null. */
   readonly unfinished: string | null
-  /** After it has left. Resolves with why it must not be stopped yet, or with null. */
+  /** Called after the node has left. Resolves with why it must not be stopped yet, or with null. */
   complete(): Promise<string | null>
 }
 
@@ -46,8 +46,8 @@ export class Membership {
   }
 
   /**
-   * Moves everything from a node to the others. Repeat the command until the answer reports no replicas: then it is complete.
-   * @param by who wants it, for the events
+   * Moves everything from a node to the others. The drain is complete when a repeated command reports no replicas.
+   * @param by who asked for it, for the cluster's events
    */
   drain(name: string, by = ''): Promise<MemberAnswer> {
     return this.#become(name, 'draining', { event: 'drain', by }, (state) => {
@@ -66,7 +66,7 @@ export class Membership {
   async leave(name: string, by = ''): Promise<MemberAnswer> {
     const { cluster, peers, rules, dismissGateway } = this.#options
     if (!cluster.isMember) return NOT_A_MEMBER
-    // The member may have joined a moment ago, and this node can tell only of members that it knows whether they are alive.
+    // The member may have joined a moment ago, and this node can only check the liveness of members that it knows.
     await cluster.log.readOn()
     const { members } = cluster.log.state
     const link = members.get(name)?.link
@@ -78,7 +78,7 @@ export class Membership {
         const member = state.members.get(name)!
         const others = state.named('member').filter((other) => other !== name)
         if (member.role === 'member' && others.length === 0) return onlyOne(name)
-        // It may have come back while it was being watched.
+        // The node may have come back while it was being watched.
         const lives = lived || member.link !== link || peers.get(name)?.alive === true
         const needed = departure?.refusal(state, lives)
         if (needed) return notNow(needed)
@@ -90,7 +90,7 @@ export class Membership {
       },
       (state) => leave(state, name, rules)
     )
-    // A command that was answered too late is repeated.
+    // The node may have left through an earlier command, which timed out and is now repeated.
     if (refused?.refused === 'unknown' && departure?.unfinished) return notNow(departure.unfinished)
     const gone = { node: name, role: 'gone', replicas: 0 } as const
     // A gateway is no member, and a dead peer soon ceases to be one.
@@ -156,7 +156,8 @@ export class Membership {
       await clock.sleep(HEARTBEAT_POLL_MS)
     ) {
       if (peers.get(name)?.alive) return true
-      // A counter that stands still proves nothing before the end: a node moves it only after it has noticed that it does not hear this one.
+      // A counter that stands still proves nothing until the wait is over: a node moves its counter only after it has
+      // noticed that it does not hear this one.
       heartbeats.watch(name)
     }
     const heartbeat = heartbeats.state(name)

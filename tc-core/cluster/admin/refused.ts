@@ -4,9 +4,9 @@ import type { Clock } from '../../base/runtime.ts'
 import { withDeadline } from '../../base/timing.ts'
 
 export interface Refused {
-  /** `unknown`: there is no such node. `invalid`: it can never be done. */
+  /** `unknown`: there is no such node. `invalid`: the command can never succeed. */
   readonly refused: 'unknown' | 'invalid' | 'not now'
-  /** For people. */
+  /** The explanation that the operator sees. */
   readonly reason: string
 }
 
@@ -23,9 +23,10 @@ export const NOT_A_MEMBER = notNow(
 const LIMIT_MS = 3_000
 
 /**
- * A change of the cluster log with a time limit. If the store fails, it must not be written later, when whoever asked for it may have given up.
+ * Changes the cluster log within a time limit. If the store fails, the change must not be written later, when the
+ * operator may have given up.
  * @param change must not write anything once `expired` returns true
- * @param what was asked for, for people
+ * @param what describes the change in the refusal, as in "the settings have changed"
  */
 export function changeInTime<Answer>(
   clock: Clock,

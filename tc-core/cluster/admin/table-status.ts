@@ -1,4 +1,4 @@
-// The tables that have left their first homes, for people: where they are, why, and what a move waits for.
+// Reports the tables that have left their first homes: where they are, why, and what a move waits for.
 
 import type { FragmentLoad } from '../../link/link-frames.ts'
 import type { Layout } from '../../link/lock-layout.ts'

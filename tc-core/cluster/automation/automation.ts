@@ -21,7 +21,7 @@ import { Spread } from './spread.ts'
 
 /** A change that could not be written for this long is decided anew (ms). */
 const LIMIT_MS = 3_000
-/** A node counts as silent only after this time, because each sample sees a moment only (ms). */
+/** A node counts as silent only after this time, because a sample shows just one moment (ms). */
 const SILENT_MS = 1_000
 /** How often urgent rules are asked (ms). */
 const URGENT_MS = 1_000
@@ -31,11 +31,11 @@ export interface AutomationOptions extends NodeParts {
   readonly logger: Logger
   /** The fragments that this node leads. */
   led(): readonly FragmentCounters[]
-  /** How much of the time since the last call this process was at work (percent). */
+  /** The share of the time since the last call in which this process was busy (percent). */
   busy(): number
-  /** The same without the time in which it waited for a core. */
+  /** Like `busy`, without the time in which the process waited for a core. */
   readonly cpu?: (() => number) | undefined
-  /** Its CPU limit. */
+  /** The CPU limit of this process, in cores. */
   readonly cores?: (() => number) | undefined
   /** The fragments of the cluster that have too few replicas. */
   missing(): readonly MissingReplicas[]
@@ -51,11 +51,11 @@ export interface AutomationOptions extends NodeParts {
 export class Automation {
   /** How often this node has sampled the load. */
   samples = 0
-  /** The same for each fragment that it leads or has led. */
+  /** How often this node has sampled each fragment that it leads or has led. */
   readonly sampled = new Map<number, number>()
-  /** How much of the last sample this process was at work (percent). */
+  /** The share of the last sample's time in which this process was busy (percent). */
   busy = 0
-  /** What was seen last. */
+  /** The last sample. */
   newest: Sample | null = null
   readonly #options: AutomationOptions
   readonly #rules: readonly AutomationRule[]
@@ -85,12 +85,12 @@ export class Automation {
     this.#joinedAt ??= now
     const { sampleInterval, replaceAfter } = settingsOf(state.settings)
     const isInUse = state.protocol >= AUTOMATION_PROTOCOL
-    // People want to know who is silent in any case.
+    // Silence is tracked even without automation, because the cluster's status shows it.
     this.#silence.look(now, isInUse && replaceAfter > 0)
     if (!isInUse) return
     const late = now - this.#dueBefore - sampleInterval
     const isDue = late >= 0
-    // Ticks are rarely on time, and that must not add up.
+    // Ticks are rarely on time, and their delays must not add up.
     if (isDue) this.#dueBefore = late < sampleInterval ? now - late : now
     if (!isDue && now - this.#askedAt < URGENT_MS) return
     this.#askedAt = now
@@ -181,7 +181,7 @@ export class Automation {
           },
           () => runtime.steady() > until
         )
-        // The compiler does not see that the function above was called.
+        // The compiler does not see that the callback above assigns `done`.
         const { event } = (done ?? {}) as Partial<Proposal>
         if (event) logger.warn(event, 'the cluster was changed automatically')
       }

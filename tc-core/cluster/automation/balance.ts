@@ -8,17 +8,21 @@ import { workOf } from './work.ts'
 export interface BalanceLimits {
   /** A node with fewer requests per second is not busy, however quiet the others are. */
   readonly minRequests: number
-  /** The share of its load by which the busiest node must be better off. With less, a fragment could move to and fro. */
+  /**
+   * The share of its load that the busiest node must lose by a move. With less, a fragment could move back and forth.
+   */
   readonly minGain: number
-  /** A move is based on at least so many samples that cover this time (ms), all taken after the last change of a leader. */
+  /**
+   * A move is based on at least `samples` samples that cover `window` ms, all taken after the last change of a leader.
+   */
   readonly samples: number
   readonly window: number
 }
 
 const LIMITS: BalanceLimits = { minRequests: 500, minGain: 0.05, samples: 12, window: 60_000 }
 /**
- * Gateways begin transactions in batches, each in another fragment, so the load of a fragment varies a lot. Only the part of a gain counts that exceeds so
- * many standard errors.
+ * Gateways begin transactions in batches, each in another fragment, so the load of a fragment varies a lot. A gain
+ * counts only as far as it exceeds this many standard errors.
  */
 const ERRORS = 4
 
@@ -31,7 +35,7 @@ interface Row {
 interface Move {
   readonly fragment: number
   readonly to: string
-  /** How many requests per second the busier of the two nodes has less. */
+  /** By how many requests per second the move lowers the load of the busier of the two nodes. */
   readonly gain: number
 }
 
@@ -81,7 +85,10 @@ export class Balance implements AutomationRule {
     }
   }
 
-  /** Whether each fragment has been led where it should be for long enough. So the last move has arrived, and all nodes are there. */
+  /**
+   * Whether each fragment has had its preferred leader for a whole window. Then the last move is complete, and all
+   * nodes are up.
+   */
   #isSettled(state: ClusterState): boolean {
     const { samples, window } = this.#limits
     const rows = this.#rows

@@ -2,7 +2,7 @@
 import type { FragmentLoad } from '../../link/link-frames.ts'
 import type { Replica } from '../../replica/replica.ts'
 
-/** Requests are counted since the start, misplaced kinds and locks since the last time. */
+/** `requests` counts from the start. Misplaced kinds and the loads of tables count from the previous call. */
 export type FragmentCounters = Omit<FragmentLoad, 'busy'>
 
 export function countersOf(replica: Replica): FragmentCounters {
@@ -20,7 +20,8 @@ export function countersOf(replica: Replica): FragmentCounters {
     ...led?.state.tableLoads.take(),
     drained: [...(led?.state.drained ?? [])],
     recorded: replica.history?.recorded ?? 0,
-    // After the closure in the log, no transaction begins. So this stays true, whoever leads next. Only a closed fragment has to look into its history.
+    // No transaction begins after the closure is in the log, so this stays true whichever node leads next. Only a
+    // closed fragment has to look into its history.
     finished: closure?.closed && transactions === 0 && replica.settled ? closure.decision : 0
   }
 }

@@ -1,5 +1,5 @@
-// Growth: adds fragments until there is one for every node, and another one when the open ones are nearly full. Closes that when the others suffice, and
-// removes it when nobody needs it any more.
+// Growth: adds fragments until there is one for every node, and another one when the open ones are nearly full. Closes
+// an added fragment when the others suffice, and removes it once it is unused.
 
 import type { FragmentLoad } from '../../link/link-frames.ts'
 import { MOVES_PROTOCOL } from '../../link/protocol.ts'
@@ -17,13 +17,16 @@ import { isTransient } from '../metadata/transient.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 import { cpuOf } from './work.ts'
 
-/** So many samples in a row have to be above the limit: a short peak passes. */
+/** This many samples in a row have to be above the limit, so that a short peak is ignored. */
 const SAMPLES = 3
-/** A node that leads and is at work for more than this share of the time can hardly do more (percent). */
+/** A leading node that is busy for more than this share of the time can hardly do more (percent). */
 const BUSY = 80
 /** A fragment is closed only if the others then have less than this share of what would open it again. */
 const CALM = 0.5
-/** A closed fragment is removed after so many times `closeAfter` without use: until then, clients may still ask for its last transactions. */
+/**
+ * A closed fragment is removed after this many times `closeAfter` without use. Until then, clients may still ask for
+ * its last transactions.
+ */
 const REST = 10
 
 interface GrowthOptions {
@@ -32,16 +35,19 @@ interface GrowthOptions {
 }
 
 export class Growth implements AutomationRule {
-  /** The fragments to which the observations belong. They start anew when these have changed, because transactions spread anew. */
+  /**
+   * The open fragments to which the observations belong. If these change, transactions spread differently, so the
+   * observations start over.
+   */
   #fragments = ''
   #samplesAbove = 0
-  /** Since when the last added fragment is not needed (ms). */
+  /** Since when the last added fragment has not been needed (ms). */
   #calmSince: number | null = null
   #now = 0
   #silent: Sample['silent'] = new Map()
-  /** What was above the limit in the last sample, for people. */
+  /** What was above the limit in the last sample, as a text for the event. */
   #reason = ''
-  /** The last fragment, if nobody needs it: the decision that has closed it, and since when that is so (ms). */
+  /** The last fragment, if it is unused: the decision that has closed it, and since when it has been unused (ms). */
   #unused: { readonly fragment: number; readonly decision: number; readonly since: number } | null = null
   /** The highest number of a fragment whose transactions own rows in others. */
   #lastGuest = -1
@@ -110,7 +116,10 @@ export class Growth implements AutomationRule {
     return changed('recall', fragment, `rows are locked by transactions of fragment ${this.#lastGuest}`, effects)
   }
 
-  /** A node without a fragment could not take over transactions or rows. */
+  /**
+   * Opens or adds fragments until each node and store has one. A node without a fragment could not take over
+   * transactions or rows.
+   */
   #fill(state: ClusterState, rules: PlacementRules): Proposal | null {
     const wanted = leastOpen(state)
     // A fragment that is placed on a silent node would start without its first leader.
@@ -130,7 +139,7 @@ export class Growth implements AutomationRule {
     if (!this.#unused) return null
     const { fragment, decision, since } = this.#unused
     const { total, closed, decisions, settings } = state
-    // It may have been opened and closed again since it was seen without transactions.
+    // The fragment may have been opened and closed again since it was seen without transactions.
     const isUnused =
       fragment === total - 1 &&
       fragment > state.layout.lastHome &&
@@ -174,7 +183,10 @@ export class Growth implements AutomationRule {
     ]
   }
 
-  /** The nodes that should lead nothing until now, and those with the fewest replicas. The one of them that leads the fewest fragments comes first. */
+  /**
+   * Chooses the nodes for a new fragment: first those that are the preferred leader of nothing, then those with the
+   * fewest replicas. Of the chosen nodes, the one with the fewest leads comes first.
+   */
   #nodesFor(state: ClusterState, replicas: number): string[] {
     const placed = [...state.placement.values()]
     const holds = (name: string) => placed.filter((nodes) => nodes.includes(name)).length
@@ -195,7 +207,8 @@ function openIn({ total, closed }: ClusterState): number[] {
 
 /** The number of fragments that stay open. Earlier versions would close those that were added for nodes. */
 function leastOpen(state: ClusterState): number {
-  // Peers get more only when they are busy: each fragment costs their database statements, and one batches best.
+  // Peers get more fragments only when they are busy: each fragment costs their database further statements, and a
+  // single one batches best.
   const lasting = state.named('member').filter((name) => !isTransient(name))
   const nodes = state.protocol >= MOVES_PROTOCOL ? lasting.length : 0
   const wanted = state.stores.evenCount(Math.max(state.fragments, nodes), nodes)
@@ -206,7 +219,7 @@ function nameOf(state: ClusterState): string {
   return openIn(state).join()
 }
 
-/** The live transactions of some fragments as a share of what others may have (percent). */
+/** The live transactions of the `used` fragments, as a share of the capacity of the `available` ones (percent). */
 function shareOf(used: readonly FragmentLoad[], available: readonly FragmentLoad[]): number {
   const transactions = used.reduce((sum, load) => sum + load.transactions, 0)
   return (transactions * 100) / available.reduce((sum, load) => sum + load.maxTransactions, 0)

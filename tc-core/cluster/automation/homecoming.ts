@@ -8,36 +8,48 @@ import type { Sample } from './rule.ts'
 import { MIN_NODES } from './spread-plan.ts'
 import { rateOf, rowsOf } from './work.ts'
 
-/** Shares of the rate that one node carried when the table left it: a quiet table, and one that is worse off. */
+/**
+ * Shares of the rate that one node carried when the table left it. Below the first, a table is quiet. Below the second,
+ * it is slower than before.
+ */
 const QUIET = 0.25
 const SLOWER = 0.9
-/** Homes that are so busy (percent) have all the demand that they can take, and must reach more than that rate. */
+/**
+ * Homes that are at least this busy (percent) have all the demand that they can take. Spreading then pays only if they
+ * reach `gain` times the rate of one node.
+ */
 const SATURATED = { busy: 90, gain: 1.05 }
 
 /** The time that a table spends away from its first home. Times are in ms. */
 interface Absence {
   table: PlacedTable
-  /** When it got its present homes. */
+  /** When the table got its present homes. */
   placedAt: number
-  /** It began soon after the previous one. The load comes in waves, so the table waits for the next one. */
+  /**
+   * This absence began soon after the previous one. The load comes in waves then, so the table stays away to wait for
+   * the next wave.
+   */
   isRepeated: boolean
-  /** The rows of a branch before the move, after which each home counts the branch. NaN if this node has not seen it. */
+  /**
+   * Rows per branch before the move; NaN if this node has not seen that time. The rate is derived from rows, because
+   * after the move each home counts the same branch.
+   */
   readonly rows: number
-  /** The CPU limit of the nodes then. With a higher one, a node carries more. */
+  /** The CPU limit of the nodes at the time of the move. With a higher limit, a node carries more. */
   readonly cores: number
-  /** Spreading has paid, or this node has not seen its beginning. */
+  /** Spreading has paid off, or this node has not seen how the absence began. */
   hasKeptUp: boolean
-  /** It is spread and in demand, but that has never paid. Null until this node has judged that. */
+  /** The table is spread and in demand, but spreading has never paid off. Null until this node has judged that. */
   isInVain: boolean | null
-  /** Since when one node could carry it. */
+  /** Since when one node could carry the table. */
   fitsSince: number | null
   endedAt: number | null
-  /** Its rate was compared again after it had come home. */
+  /** The table's rate was compared again after its return home. */
   isReviewed?: boolean
 }
 
 export class Homecoming {
-  /** Includes those that have ended within `closeAfter`. */
+  /** Includes the absences that have ended within the last `closeAfter`. */
   #absences: Absence[] = []
   #now = 0
   #lastLoads: Sample['loads'] = new Map()
@@ -88,11 +100,11 @@ export class Homecoming {
   /** Whether spreading has lately slowed the table down, as it does if the nodes share their cores. */
   wasSpreadInVain(table: TableName): boolean {
     const absence = this.#find(table)
-    // Another node may have sent it home before this one had enough samples.
+    // Another node may have sent the table home before this one had enough samples.
     return absence !== undefined && (absence.isInVain ?? absence.endedAt !== null)
   }
 
-  /** Why the table should go home now, for people; null if it stays. */
+  /** Why the table should go home now, as a text for the event; null if it stays. */
   reasonFor(table: PlacedTable, state: ClusterState): string | null {
     const { closeAfter } = settingsOf(state.settings)
     const { fitsSince = null, isInVain, isRepeated } = this.#find(table) ?? {}
@@ -126,7 +138,8 @@ function judge(absence: Absence, now: number, samples: readonly Sample['loads'][
   if (growth > 1) absence.isRepeated = false
   const ofOneNode = table.rate * growth
   const isSlower = rate < SLOWER * ofOneNode
-  // The first rate says too little if the node had less CPU time then than it has now.
+  // The rate before the move says too little if the node had less CPU time then, so the table's present cost counts
+  // too.
   const isLight = samples.every((loads) => costOf(table, loads) < settingsOf(state.settings).spreadAbove)
   const fits = isQuiet || (isSpreadForNodes(table, state) && (isSlower || isLight))
   absence.fitsSince = fits ? (absence.fitsSince ?? now) : null

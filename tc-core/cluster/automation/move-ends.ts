@@ -6,7 +6,7 @@ import type { ClusterState } from '../metadata/cluster-state.ts'
 import { MoveEnded } from '../metadata/table-placement.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 
-/** Tables that an event names. */
+/** The most tables that one event names. */
 const MAX_NAMED = 16
 
 export class MoveEnds implements AutomationRule {
@@ -33,7 +33,10 @@ export class MoveEnds implements AutomationRule {
   }
 }
 
-/** A report stays true, however old it is, but only for the move that it names. */
+/**
+ * Whether a home reports that its locks from before the move are gone. Such a report stays true, however old it is, but
+ * only for the move that it names.
+ */
 export function hasDrained(load: FragmentLoad | undefined, version: number): boolean {
   return load?.drained?.includes(version) ?? false
 }

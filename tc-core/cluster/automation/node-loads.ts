@@ -12,16 +12,18 @@ export interface TableWork extends TableName {
 
 export interface NodeLoad {
   readonly name: string
-  /** How much CPU time it has used (percent), in its quietest sample. */
+  /** The node's CPU use in its quietest sample (percent). */
   readonly busy: number
   /** See work.ts. */
   readonly work: number
-  /** The open fragments that it leads. */
+  /** The open fragments that the node leads. */
   readonly fragments: readonly number[]
   readonly tables: readonly TableWork[]
 }
 
-/** @param samples have the same leaders. The result is sorted by name, so that all nodes plan alike */
+/**
+ * Averages `samples`, which must all have the same leaders. The result is sorted by name, so that all nodes plan alike.
+ */
 export function averageLoads(samples: readonly Sample['loads'][], isOpen: (fragment: number) => boolean): NodeLoad[] {
   const share = 1 / samples.length
   const byNode = Map.groupBy(

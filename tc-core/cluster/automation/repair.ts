@@ -16,8 +16,8 @@ import { isTransient } from '../metadata/transient.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 
 /**
- * Nodes are replaced together if the others have been gone for at least this share of the time. Otherwise replicas would move to a node that is replaced
- * a moment later.
+ * When a node is replaced, so are all others that have been gone for at least this share of `replaceAfter`. Otherwise
+ * replicas would move to a node that is replaced a moment later.
  */
 const TOGETHER = 0.8
 /** How long a fragment without a living replica waits for its nodes (ms). Those with lasting names may be restarting. */
@@ -29,7 +29,7 @@ export class Repair implements AutomationRule {
   readonly isUrgent = true
   #sample: Sample | null = null
 
-  /** This node, as the cluster log had it last. */
+  /** This node's last entry in the cluster log, with which a peer joins again after it was removed. */
   #self: Member | undefined
 
   observe(sample: Sample, state?: ClusterState): void {
@@ -41,7 +41,7 @@ export class Repair implements AutomationRule {
     const sample = this.#sample
     if (!sample) return null
     const role = state.members.get(sample.me)?.role
-    // Its replicas could not take over, and keep other peers from having them.
+    // An outsider's replicas could not take over, and they keep other peers from holding these fragments.
     if (sample.isOutsider && role === 'member')
       return replace([sample.me], 'it cannot link to the others', state, rules)
     if (sample.changesMembers === false) return null
@@ -49,7 +49,7 @@ export class Repair implements AutomationRule {
       return { effects: join(state, this.#self, rules), event: returnOf(sample.me) }
     // Only the node itself knows that it is back and reaches the store.
     if (role === 'replaced') return mayReturn(sample, state) ? takeIn(sample.me, state, rules) : null
-    // Members that do not hear each other let their counters move. For other nodes they need not do that.
+    // Only members judge others, because only they use their counters in the store when they do not hear each other.
     if (role !== 'member') return null
     if (sample.crowding === 'severe' && hasOtherMember(sample, state))
       return replace([sample.me], 'its app leaves too little memory', state, rules)
@@ -118,7 +118,7 @@ function replaceCrashing(
 
 function replace(gone: readonly string[], why: string, state: ClusterState, rules: PlacementRules): Proposal | null {
   const left = state.named('member').filter((name) => !gone.includes(name))
-  // Somebody has to hold the fragments.
+  // At least one member has to remain to hold the fragments.
   if (left.length === 0) return null
   const changes = placementChanges(state, left, rules)
   const heirs = newHolders(state, changes)

@@ -10,7 +10,7 @@ export interface Sample {
   readonly me: string
   /** A clock for durations (ms). */
   readonly now: number
-  /** The members that this node does not hear, and for how long (ms). They may live. */
+  /** The members that this node does not hear, and for how long (ms). They may still be alive. */
   readonly silent: ReadonlyMap<string, number>
   /** The members that certainly give no sign of life, neither over a link nor in the store, and for how long (ms). */
   readonly lost: ReadonlyMap<string, number>
@@ -20,7 +20,7 @@ export interface Sample {
   readonly uptime?: number
   /** This peer has stepped aside for others that it has never reached. */
   readonly isOutsider?: boolean
-  /** By the app in which this node runs. */
+  /** How short of memory this node is because of the app in which it runs. */
   readonly crowding?: Crowding
   /** See peers/standing.ts. Default: true. */
   readonly changesMembers?: boolean
@@ -30,12 +30,12 @@ export interface Sample {
 
 export interface Proposal {
   readonly effects: readonly ClusterEffect[]
-  /** For people: what is done, to whom, and why. */
+  /** What the cluster's events show: what is done, to whom, and why. */
   readonly event: Pick<ClusterEvent, 'event' | 'subject' | 'text'>
 }
 
 export interface AutomationRule {
-  /** It is about nodes and not about load, so it is asked every second, and not only when the load is sampled. */
+  /** The rule is about nodes and not about load, so it is asked every second, and not only when the load is sampled. */
   readonly isUrgent?: boolean
   /** Called once for each sample. */
   observe(sample: Sample, state: ClusterState): void

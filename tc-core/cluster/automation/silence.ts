@@ -1,4 +1,5 @@
-// How long members have given no sign of life. A dead node is told from one that only this node cannot reach: that one lets its counter in the store move.
+// Tracks how long members have given no sign of life. A node that only this one cannot reach differs from a dead node
+// in that it still moves its counter in the store.
 import { isTransient } from '../metadata/transient.ts'
 import type { NodeParts } from '../peers/node-parts.ts'
 
@@ -11,7 +12,7 @@ export class Silence {
     this.#sources = sources
   }
 
-  /** To be called several times in a second. `isWatched`: the counters of nodes with lasting names matter. */
+  /** To be called several times a second. `isWatched`: also watch the counters of nodes with lasting names. */
   look(now: number, isWatched: boolean): void {
     const { name: me, cluster, peers, heartbeats } = this.#sources
     const { members } = cluster.log.state
@@ -27,7 +28,8 @@ export class Silence {
       // A transient node has to be removed, also after it was replaced.
       const matters = isTransient(name) || (isWatched && role === 'member')
       if (!isMember || !matters) continue
-      // Even if its port refuses connections: a firewall may do that. Then the other node does not hear this one either, and watches its counter.
+      // This is done even if the node's port refuses connections, which a firewall may cause. Then the other node does
+      // not hear this one either, and watches our counter.
       heartbeats.beat()
       heartbeats.watch(name)
     }

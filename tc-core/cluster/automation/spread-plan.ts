@@ -4,7 +4,10 @@ import { type Homes, isSameTable, type PlacedTable, type TableName } from '../..
 import { type NodeLoad, sum, type TableWork } from './node-loads.ts'
 
 export interface Placed extends PlacedTable {
-  /** False: it has moved lately, and does not move again as a whole. So a wrong estimate cannot send it to and fro. */
+  /**
+   * False if the table has moved lately. It then does not move again as a whole, so that a wrong estimate cannot send
+   * it back and forth.
+   */
   readonly isSettled: boolean
 }
 
@@ -12,11 +15,11 @@ export interface Change extends TableName {
   readonly to: Homes
   /** See PlacedTable. */
   readonly rate: number
-  /** For people. */
+  /** Why the table moves, as a text for the event. */
   readonly reason: string
 }
 
-/** Picks one of the fragments of a node as the home for so much work. */
+/** Picks one of a node's fragments as the home for this amount of work. */
 export type Choose = (fragments: readonly number[], work: number) => number
 
 /** store-plan.ts plans for stores as if they were nodes. */
@@ -24,7 +27,7 @@ export interface PlanOptions {
   readonly choose?: Choose
   /** The fewest nodes over which a table may be spread. Default: 2. */
   leastHomes?(table: TableName): number
-  /** Why it needs help, for people. */
+  /** Why the node needs help, as a text for the event. */
   reason?(busy: NodeLoad): string
 }
 
@@ -34,9 +37,9 @@ export const MIN_NODES = 4
 const MIN_WORK = 500
 /** A node is relieved if it has this many times the average work. */
 const ABOVE_AVERAGE = 1.1
-/** Only a node can help that is less busy by this much (percent of its time). */
+/** A node can help only if it is less busy by at least this much (percent of its time). */
 const DIFFERENCE = 10
-/** The share of its work by which a node must be better off. With less, a table could move to and fro. */
+/** The share of its work that a node must lose by a move. With less, a table could move back and forth. */
 const MIN_GAIN = 0.05
 /** The share of a node's work above which a table is spread, and above which a spread one gets more homes. */
 const ALONE = 0.5
@@ -107,14 +110,18 @@ class Plan {
     const gainOf = ({ work }: TableWork) => Math.min(work, this.workOf(node) - this.workOf(helper) - work)
     const movable = tables.filter((one) => this.#holdersOf(one).length === 1 && this.#isWholeAndSettled(one))
     const [table] = movable.sort((a, b) => gainOf(b) - gainOf(a))
-    // Light tables count together, if each leaves the helper with less work than the node. So none of them comes back.
+    // The gains of light tables add up, if each move leaves the helper with less work than the node. Then none of them
+    // moves back.
     const light = sum(movable, (one) => (gainOf(one) === one.work ? one.work : 0))
     if (!table || Math.max(gainOf(table), light) < MIN_GAIN * this.workOf(node)) return false
     this.#add(node, table, [helper])
     return true
   }
 
-  /** Doubles the nodes of the table. The last step takes all, so that a few nodes are not left without their share. */
+  /**
+   * Spreads the table over twice as many nodes. The last step takes all nodes, so that a few are not left without their
+   * share.
+   */
   #spread(node: NodeLoad, table: TableWork, helpers: readonly NodeLoad[]): boolean {
     const holders = this.#holdersOf(table).filter(({ fragments }) => fragments.length > 0)
     const least = holders.length > 1 ? STILL_HEAVY : ALONE

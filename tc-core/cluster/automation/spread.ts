@@ -13,9 +13,12 @@ import type { AutomationRule, Proposal, Sample } from './rule.ts'
 import { type Change, MAX_CHANGES, MIN_NODES, planMoves } from './spread-plan.ts'
 import { leastLoaded, planStoreMoves, storeLoads } from './store-plan.ts'
 
-/** A move is based on so many samples with the same leaders and the same layout: a short peak passes. */
+/** A move is based on this many samples with the same leaders and the same layout, so that a short peak is ignored. */
 const SAMPLES = 3
-/** Samples that still show the time before a change: the others arrive up to one sample late. */
+/**
+ * The number of samples that still show the time before a change, because the loads of other nodes arrive up to one
+ * sample late.
+ */
 const OUTDATED = 2
 
 export class Spread implements AutomationRule {

@@ -7,13 +7,13 @@ import { type Change, type Choose, type Placed, type PlanOptions, planMoves } fr
 
 /** A store is relieved if it has this many times the average work. Below that, moves would cost more than they are worth. */
 const ABOVE_AVERAGE = 1.15
-/** The share of its work by which that store must be better off. */
+/** The share of its work that the busiest store must lose by a change of homes. */
 const MIN_GAIN = 0.05
 /** A store with less work is far from its limits. */
 const MIN_WORK = 500
 
 export interface StoresSituation {
-  /** Have the same leaders. */
+  /** All samples have the same leaders. */
   readonly samples: readonly Sample['loads'][]
   readonly placed: readonly Placed[]
   /** How many further tables may leave their first homes. */
@@ -59,7 +59,7 @@ export function planStoreMoves(situation: StoresSituation, options: PlanOptions 
   // One home in each store would be too few for a table that several nodes have to share.
   const isMovable = (table: NodeLoad['tables'][number]) =>
     !spread.some((one) => isSameTable(one, table) && one.homes.length >= stores.length)
-  // The planner compares how busy they are in steps of ten, which is a fifth of the average here.
+  // The planner needs a difference of 10 in `busy`. With this scale, that is a fifth of the average work.
   const bins = stores.map((store) => ({
     ...store,
     busy: (50 * store.work) / average,

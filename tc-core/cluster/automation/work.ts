@@ -3,12 +3,15 @@
 import type { FragmentLoad, TableLoad } from '../../link/link-frames.ts'
 import { isSameTable, type TableName } from '../../link/lock-layout.ts'
 
-/** A branch of another fragment locks its rows and frees them. */
+/** A branch of another fragment sends two messages: one locks its rows, and one frees them. */
 const MESSAGES_OF_BRANCH = 2
-/** Begin, one branch, end. */
+/** The requests of the smallest transaction: a begin, one branch, and the end. */
 const SMALLEST_TRANSACTION = 3
 
-/** What the fragment's leader has really used (percent). More work on other nodes does not help one that waits for a core. */
+/**
+ * The CPU time that the fragment's leader has really used (percent). Time spent waiting for a core is left out, because
+ * moving work to other nodes would not help with that.
+ */
 export function cpuOf({ busy, cpu = busy }: FragmentLoad): number {
   return cpu
 }
@@ -17,7 +20,10 @@ export function workOf({ requests, lockMessages = 0 }: FragmentLoad): number {
   return requests + lockMessages
 }
 
-/** The part of that work which follows a table when it moves. That includes all that its transactions do, if they begin at its home. */
+/**
+ * The part of a fragment's work that follows a table when it moves. That includes all work of the transactions that
+ * begin at the table's home.
+ */
 export function workOfTable({ first, others }: TableLoad, load: FragmentLoad): number {
   const forOthers = MESSAGES_OF_BRANCH * (load.tables ?? []).reduce((sum, table) => sum + table.others, 0)
   const ofTransaction = (workOf(load) - forOthers) / Math.max(load.begins ?? 0, first, 1)

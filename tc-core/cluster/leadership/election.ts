@@ -1,8 +1,31 @@
-// Decides whether a node should lead a fragment: a pure function of what the node knows. A wrong decision costs time, never safety: the log ensures
-// that.
+// Decides whether a node should lead a fragment: a pure function of what the node knows. There is no vote. Each
+// follower decides by itself, and then claims the next index of the log, where only one claim can succeed
+// (replication/claim.ts). So a wrong decision costs time, and never safety.
+//
+// What a follower does depends on the last leader, which is the node that the newest lead record names:
+//
+//   the last leader                                      the follower
+//   is heard, and says that it leads                     follows
+//   is silent, and its counter moves or is unknown       waits, because the leader may still serve (`inDoubt`)
+//   is silent, and its counter stands still              claims in its turn (peers/store-heartbeat.ts)
+//   refuses connections, or has left the cluster         claims in its turn
+//   is heard, but no longer leads or cannot serve        claims in its turn, and later if the store is slow for itself
+//   has just claimed the lead, or was just given it      waits until the reservation ends
+//
+// The turns follow the fragment's placement. A node waits one step for each ready node before it, so that the first
+// usually wins without a contest. It waits longer if it has not heard from one of these nodes yet.
+//
+// replicas.ts acts on the decision, and adds three conditions:
+// - The node's standing allows claims (peers/standing.ts).
+// - A node that has just started has heard from all others, or has waited long enough for them.
+// - No other node announces records that this replica cannot find in the store, which may have lost them.
+//
+// A living leader needs no election to move its lead. It transfers the lead when it stops, when the fragment is placed
+// elsewhere, when the preferred leader has caught up, or when another node writes much more quickly (store-paths.ts).
+// link/failover-times.ts has the times.
 import { ELECTION_STEP_MS, SLOW_WRITE_MS, UNHEARD_MS } from '../../link/failover-times.ts'
 
-/** On a slow store, a living leader may stall for so many calls, up to a limit. */
+/** On a slow store, a living leader may stall for the time of this many calls, but at most for `maxMs`. */
 const SLOW_STORE = { calls: 8, maxMs: 3_000 }
 
 export interface ElectionView {
@@ -18,7 +41,7 @@ export interface ElectionView {
   readonly leaderlessSince: number
   /** Until when the lead is reserved for another node (ms). */
   readonly reservedUntil: number
-  /** How long this node's own calls of the store take (ms). To find out costs some writes. */
+  /** How long this node's own calls to the store take (ms). Measuring that costs some writes. */
   storeMs(): number
   alive(name: string): boolean
   /** The node is alive and could lead, because its store answers. */
@@ -45,7 +68,10 @@ export function shouldLead(view: ElectionView): boolean {
   return now - view.leaderlessSince >= living * ELECTION_STEP_MS + (unknown ? UNHEARD_MS : 0) + patienceOf(view)
 }
 
-/** On a store that is slow for this node too, it would do no better, and its claims would slow down its other leads. */
+/**
+ * Extra time for a living leader if the store is slow for this node too. This node would do no better, and its claims
+ * would slow down its other leads.
+ */
 function patienceOf({ me, lastLeader, alive, storeMs }: ElectionView): number {
   const ms = lastLeader !== me && alive(lastLeader) ? storeMs() : 0
   return ms >= SLOW_WRITE_MS ? Math.min(SLOW_STORE.calls * ms, SLOW_STORE.maxMs) : 0

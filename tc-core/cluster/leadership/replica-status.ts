@@ -52,7 +52,8 @@ export class ReplicaStatus {
     const isCutOff = storeSilence >= OUTAGE_MS && now - this.#movedAt >= OUTAGE_MS
     if (role !== 'leader' || (leading && !isCutOff)) this.troubledSince = 0
     else if (this.troubledSince === 0) this.troubledSince = now
-    // While this process was too busy to look, it could not read the store's answer either.
+    // Time in which this process was too busy to check does not count, because it could not read the store's answer
+    // either.
     else if (!this.isFailing(this.#observedAt)) this.troubledSince += Math.max(0, now - this.#observedAt - TICK_MS)
     this.#observedAt = now
   }
@@ -66,7 +67,8 @@ export class ReplicaStatus {
   /** Records what a follower sees: the newest leader in the log, and whether a living node says that it leads. */
   observeLeader(isLed: boolean, now: number): void {
     const { term, lastLeader } = this.replica
-    // A new leader's record may arrive before its announcement. Until then it looks like a leader that has given up.
+    // A new leader's record may arrive before its announcement. Without the reservation, it would look like a leader
+    // that has given up.
     const isNews = this.followedIn > 0 && term > Math.max(this.followedIn, this.ledIn)
     if (isNews && lastLeader !== '') this.reserve(lastLeader, now)
     this.followedIn = term

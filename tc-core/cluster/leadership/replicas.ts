@@ -103,7 +103,7 @@ export class Replicas {
     const now = this.#options.clock.steady()
     if (!this.holders.isHeldElsewhere(fragment)) status.freeSince = 0
     else status.freeSince ||= now
-    // A node that was paused may say what it had before, and then have to read the log again.
+    // Wait a while, because a node that was paused may announce its old position, and then have to read the log again.
     return status.freeSince > 0 && now - status.freeSince >= SETTLED_MS
   }
 
@@ -136,7 +136,7 @@ export class Replicas {
     return list
   }
 
-  /** The stores that do not answer this node. It would soon lose any lead that it takes there. */
+  /** The stores that do not answer this node. The node would soon lose any lead that it takes there. */
   get unready(): number[] {
     const { cluster, stores } = this.#options
     const troubled = [...this.#replicas].flatMap(([fragment, { troubledSince, replica }]) =>
@@ -157,7 +157,8 @@ export class Replicas {
     const list: f.FragmentMark[] = []
     const reached: f.FragmentEnd[] = []
     for (const [fragment, { replica }] of this.#replicas) {
-      // Whatever the replica is doing: the store may have lost records, and a node that starts must hear of them.
+      // Every replica reports this, whatever its role: the store may have lost records, and a node that starts must
+      // hear of them.
       const { index, term } = replica.reached
       reached.push({ fragment, index, term })
       // Nothing is transferred to a node that is stopping.
@@ -171,7 +172,7 @@ export class Replicas {
   appended(fragment: number, bytes: Buffer): void {
     const status = this.#replicas.get(fragment)
     if (!status) return
-    // If it does not fit, earlier records are missing. They are read at the next decision.
+    // If the record does not fit, earlier ones are missing. They are read at the next decision.
     status.readAt = status.replica.appended(bytes) ? this.#options.clock.steady() : 0
   }
 
@@ -220,7 +221,7 @@ export class Replicas {
     for (const peer of peers.all) {
       if (!peer.quiet) continue
       for (let store = 0; store < stores.count; store++) {
-        // Only briefly, or each garbage collection of one app would make all its replicas write for seconds.
+        // Beat only briefly, or each garbage collection of one app would make all its replicas write for seconds.
         stores.heartbeats(store).beat(PEER_SILENT_MS)
         stores.heartbeats(store).watch(peer.name)
       }
@@ -253,7 +254,7 @@ export class Replicas {
 
   #mayClaim({ now, known }: ElectionView): boolean {
     const { peers, reachability } = this.#options
-    // All nodes count: one that had the fragment may no longer be in its placement.
+    // Wait to hear from all nodes, because the one that led the fragment may no longer be in its placement.
     const hasMet = now - this.#startedAt! >= MEET_MS || [...peers.all].every(({ name }) => known(name))
     return hasMet && reachability.leads === 'claim'
   }
@@ -297,7 +298,7 @@ export class Replicas {
     try {
       if (this.#nodeAhead(fragment, status)) await status.replica.readOn()
       if (!this.#isBehind(fragment, status) && (await status.replica.lead())) status.acceptUntil = 0
-      // Before the new leader answers anything.
+      // Check for a forked log before the new leader answers anything.
       this.#compare(fragment, status)
     } finally {
       status.moving = false
@@ -313,7 +314,10 @@ export class Replicas {
     return [...this.#options.peers.all].find((peer) => lacks(replica, peer.reached(fragment)))
   }
 
-  /** Nodes announce only confirmed records. If the store no longer has them, a node that has just started would not notice by itself. */
+  /**
+   * Whether another node knows records that this replica lacks. Nodes announce only confirmed records, so the store may
+   * have lost them, which a node that has just started would not notice by itself.
+   */
   #isBehind(fragment: number, status: ReplicaStatus): boolean {
     const ahead = this.#nodeAhead(fragment, status)
     const evidence = ahead && `it ends at record ${status.replica.index}, and node ${ahead.name} has more, or others`
@@ -436,7 +440,10 @@ export class Replicas {
     for (const { replica } of this.#replicas.values()) void replica.stop(0)
   }
 
-  /** Not those whose log is being read again: a large snapshot would be replaced before it is loaded. */
+  /**
+   * The fragments whose damaged log needs a new snapshot. A log that is being read again is left out, or a large
+   * snapshot would be replaced before it is loaded.
+   */
   get toRepair(): number[] {
     return this.all().flatMap(([fragment, { isDamaged, role }]) => (isDamaged && role === 'stopped' ? fragment : []))
   }

@@ -7,7 +7,10 @@ import type { Stores } from '../stores/stores.ts'
 
 /** A leader gives way if its writes take at least `ms`, and `factor` times as long as those of another node. */
 const GIVE_WAY = { ms: SLOW_WRITE_MS, factor: 4 }
-/** The same for getting no lead. These limits are lower, so that a lead does not move to and fro. */
+/**
+ * A node that exceeds these limits is given no lead. They are lower than `GIVE_WAY`, so that a lead does not move back
+ * and forth.
+ */
 const STAY_AWAY = { ms: 30, factor: 2 }
 /** A saturated process reads the store's answers late. The next leader would get its load, and do no better. */
 const SATURATED = { percent: 90, ms: 250 }
@@ -17,7 +20,7 @@ const CALM_PAUSE_MS = 1_000
 export interface StorePathsOptions {
   readonly stores: Stores
   readonly peers: Peers
-  /** How much of the time this process is at work (percent). */
+  /** The share of the time in which this process is busy (percent). */
   busy(): number
 }
 
@@ -54,14 +57,17 @@ export class StorePaths {
     if (heartbeats.times.idleMs >= pauseMs) heartbeats.write()
   }
 
-  /** The other node's slow writes are compared with our frequent ones, so times which only vary move no lead. */
+  /**
+   * Whether another node writes much more quickly. Its worst time is compared with our frequent one, so that mere
+   * variation moves no lead.
+   */
   isMuchQuicker(node: string, store: number): boolean {
     const { stores, peers, busy } = this.#options
     const worstMs = peers.get(node)?.latency(store)?.worstMs ?? null
     if (worstMs === null) return false
     const slowMs = busy() >= SATURATED.percent ? SATURATED.ms : GIVE_WAY.ms
     const { meanMs, frequentMs } = stores.heartbeats(store).times
-    // With a lower mean, the lead would soon come back.
+    // If our mean were lower than this limit, the lead would soon come back.
     return (meanMs ?? 0) >= GIVE_WAY.ms && frequentMs >= Math.max(slowMs, GIVE_WAY.factor * worstMs)
   }
 

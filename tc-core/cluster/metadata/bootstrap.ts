@@ -69,11 +69,11 @@ export async function bootstrap(
     onTrouble: (error) => {
       failure = error ?? NO_ANSWER
     },
-    // A long log may take longer than a silent store is waited for.
+    // Progress renews the timeout, because reading a long log may take longer than a silent store is waited for.
     changed: () => {
       until = systemRuntime.steady() + STORE_TIMEOUT_MS
     },
-    // The caller tries again. Meanwhile it can tell operators that they have to make room.
+    // Give up at once on a full store. The caller tries again, and meanwhile can tell operators to free some space.
     abandoned: () => systemRuntime.steady() > until || failure.kind === 'full'
   })
   try {
@@ -82,7 +82,7 @@ export async function bootstrap(
     await log.change((state) => {
       if (state.fragments === 0) return initialLayout(wanted, newest)
       refuseStoreOfCluster(state, storage.url, workers !== null)
-      // They may be running.
+      // The workers of another coordinator may still be running. Then taking the folder's lock fails.
       if (!workers && hasWorkers(state)) lockFolder(storage.url)()
       // There are no other processes that an upgrade has to wait for, unless a cluster uses the same store.
       const upgrade = othersIn(state).length === 0 && state.protocol < newest && newest > UNMARKED_PROTOCOL

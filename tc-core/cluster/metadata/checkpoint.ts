@@ -9,20 +9,23 @@ import { ClusterState, EFFECT_NAMES } from './cluster-state.ts'
 /** Fits into a value of every store. */
 export const MAX_CHECKPOINT_BYTES = 256 * 1024
 
-/** Changes when a version gets another field, effect or setting. Such a version reads the log, and makes its own. */
+/**
+ * Changes when a version gets another field, effect or setting. Such a version reads the log, and makes its own
+ * checkpoint.
+ */
 export const CHECKPOINT_FORMAT = hash('sha256', toJson([new ClusterState(), EFFECT_NAMES, SETTING_NAMES])).slice(0, 8)
 
 export interface Checkpoint {
   readonly index: number
-  /** Of the record at `index`. */
+  /** The hash of the record at `index`. */
   readonly digest: string
-  /** Only its fields. */
+  /** After decoding, this has only the fields of a ClusterState, and no methods. */
   readonly state: ClusterState
 }
 
 export const digestOf = (record: Buffer): string => hash('sha256', record)
 
-/** If it would be too large, it lacks the oldest events. */
+/** Leaves out the oldest events if the checkpoint would be too large. */
 export function encodeCheckpoint({ index, digest, state }: Checkpoint): Buffer {
   for (let { events } = state; ; events = events.slice(Math.ceil(events.length / 2))) {
     const bytes = deflateSync(toJson({ index, digest, state: { ...state, events } }))
@@ -41,7 +44,7 @@ export function decodeCheckpoint(bytes: Buffer): Checkpoint | null {
   }
 }
 
-/** Others have references to `target` and to its parts, so these are changed in place. */
+/** Other objects hold references to `target` and to its parts, so these are changed in place. */
 export function loadCheckpoint(target: ClusterState, { state }: Checkpoint): void {
   const { layout, stores, settings, ...rest } = state
   Object.assign(target, rest)

@@ -19,7 +19,9 @@ export interface ClusterFollowerOptions extends Omit<ClusterLogOptions, 'onTroub
 }
 
 type Phase =
-  /** What the log says of this node does not matter yet: it may be from an earlier process of the same name. */
+  /**
+   * What the log says of this node does not matter yet, because it may stem from an earlier process of the same name.
+   */
   | { readonly kind: 'joining' }
   | { readonly kind: 'member'; readonly link: string }
   | { readonly kind: 'expelled'; readonly reason: string }
@@ -55,7 +57,7 @@ export class ClusterFollower {
     return isOutage ? `the store: ${this.storeFailure?.message}` : this.ownTrouble
   }
 
-  /** The same without failures of the store. */
+  /** Like `trouble`, but ignores failures of the store. */
   get ownTrouble(): string | null {
     if (this.#phase.kind === 'expelled')
       return `${this.#phase.reason}: this process no longer takes part in the cluster`
@@ -106,7 +108,8 @@ export class ClusterFollower {
       this.#apply()
     } catch (error) {
       if (this.#options.abandoned()) return
-      // It went back to an earlier version while the upgrade was being confirmed. It cannot follow the cluster any longer.
+      // This node went back to an earlier version while the upgrade was being confirmed, so it cannot follow the
+      // cluster any longer.
       if (error instanceof UnsupportedProtocol) this.#expel(error.message)
       else this.#failed('the cluster log cannot be read', error)
     }
@@ -134,7 +137,7 @@ export class ClusterFollower {
   #lostPlace(link: string): string | null {
     const { node } = this.#options
     const member = this.log.state.members.get(node)
-    // One that was only paused joins again: see automation/repair.ts.
+    // A peer that was removed while it was only paused joins again: see automation/repair.ts.
     if (!member && isTransient(node)) return null
     if (!member) return `the node ${node} was removed from the cluster`
     return member.link === link ? null : `another node has joined under the name ${node}`

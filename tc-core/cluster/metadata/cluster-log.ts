@@ -37,7 +37,7 @@ const BATCH = 30
 /** How long reads may lag behind before a write finds the end of the log, and the pause between them (ms). */
 const LAG_MS = 200
 const LAG_PAUSE_MS = 20
-/** The least time between two such writes (ms): they stay in the log, and any client can cause them. */
+/** The least time between two such writes (ms), because they stay in the log, and any client can cause them. */
 const END_WRITE_MS = 10_000
 
 /** Records between two checkpoints: at the end of the log, and while a long log is read for the first time. */
@@ -45,7 +45,7 @@ const CHECKPOINT_RECORDS = { atEnd: 120, onTheWay: 3_000 }
 
 const NOT_FIRST = 'it is a further store of a cluster, which belongs in the option stores'
 
-/** While a backup is restored, a text that begins like this has the place of the first record. */
+/** While a backup is restored, a text with this beginning takes the place of the first record. */
 export const RESTORING = 'restoring'
 
 export interface ClusterLogOptions extends Omit<LogAccess, 'keys' | 'position'> {
@@ -60,7 +60,7 @@ export interface ClusterLogOptions extends Omit<LogAccess, 'keys' | 'position'> 
   readonly ignoresHalt?: boolean
   /** For tools, which check every record and change no store by reading it. */
   readonly ignoresCheckpoint?: boolean
-  /** Is told which protocol the cluster uses. */
+  /** Receives the protocol that the cluster uses. */
   readonly protocol?: Protocol
   /** Called whenever records were read, whatever the reason for the reading and even if it fails later. Must not throw. */
   changed?(): void
@@ -86,7 +86,9 @@ export class ClusterLog {
   #clusterId = ''
   #fullId = ''
   #probes = 0
-  /** A search has found no gap. Later readings look only at their own batch, which costs no call. */
+  /**
+   * A search for gaps has found none. Later readings look only for a gap in their own batch, which costs no extra call.
+   */
   #hasSearched = false
   #endWrittenAt = Number.NEGATIVE_INFINITY
   readonly #readings = new SharedRuns(() => this.#timedRead())
@@ -150,7 +152,7 @@ export class ClusterLog {
       )
       const last = values.pop()
       const note = values.pop()
-      // The cluster log is missing in a further store, too.
+      // A further store has no cluster log either, and must not be mistaken for an empty first store.
       if (!anchor && last && !values[0] && String(last) !== FIRST_STORE)
         throw new SeataError('SEATA_STORE_REFUSED', ['in the option kv', NOT_FIRST])
       if (anchor && !isExpected(anchor, last)) {
@@ -217,11 +219,14 @@ export class ClusterLog {
   async #saveCheckpoint(): Promise<void> {
     const index = (this.#checkpointAt = this.#index)
     const bytes = encodeCheckpoint({ index, digest: digestOf(this.#record), state: this.state })
-    // The next process that starts tries it again.
+    // If this fails, the next process that starts tries again.
     await this.#options.lane.set(this.#keys.checkpoint(CHECKPOINT_FORMAT), bytes).catch(() => {})
   }
 
-  /** A process that can report a loss stays up to do so, and keeps its etcd running. Others do not start. */
+  /**
+   * Obeys a halt note. A process that can report a loss stays up to do so, and keeps its etcd running. Any other
+   * process fails to start.
+   */
   #obey(note: Buffer | null | undefined): void {
     const { node, onLoss, ignoresHalt } = this.#options
     const report = !ignoresHalt && bindingReport(reportsIn(note, this.#keys), this.fullId, node)
@@ -250,7 +255,8 @@ export class ClusterLog {
       const [seen, next, last] = await retry(this.#options, () => lane.getMany(names))
       const [seenWriter, seenProbe] = String(seen).split(':')
       const isCurrent = seenWriter === String(writer) && Number(seenProbe) >= probe
-      // A store that has gone back in time looks like a copy of itself to the peers that start on it, so tell them.
+      // If the store has gone back in time, report the loss. To peers that start on it, it would only look like a copy
+      // of itself.
       if (isCurrent && anchor && !isExpected(anchor, last)) await explainMissing(this.#options, anchor)
       else if (next) this.#takeAll(index, [next])
       else if (isCurrent) return
@@ -263,7 +269,7 @@ export class ClusterLog {
     throw new Abandoned()
   }
 
-  /** @param first the index of the first record. Those that were taken meanwhile are skipped */
+  /** Applies the records from index `first` on, and skips those that were applied meanwhile. */
   #takeAll(first: number, records: readonly Buffer[]): void {
     const before = this.#index
     try {
@@ -334,7 +340,7 @@ export class ClusterLog {
     const index = this.#index + 1
     const bytes = encodeRecord({ kind: RecordKind.Data, index, term: 0, writer, node, payload: w.written })
     const anchor = this.#anchor
-    // A record without effects is written because reads lag behind, so it cannot wait for them.
+    // A record without effects skips these checks: it is written because reads lag behind, so it cannot wait for reads.
     if (effects.length > 0) await Promise.all([this.#refuseGap(), confirmRecords(options, index - 1)])
     if (expired()) throw new Abandoned()
     const outcome = await writeAnchored(options, this.#keys.entry(index), bytes, anchor)

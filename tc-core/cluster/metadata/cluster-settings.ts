@@ -8,7 +8,7 @@ interface Definition {
   readonly initial: number
   readonly min: number
   readonly max: number
-  /** For people. */
+  /** The description that operators see. */
   readonly text: string
 }
 

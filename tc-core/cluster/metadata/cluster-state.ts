@@ -43,7 +43,10 @@ export const FragmentAdded = schema(9, 'fragmentAdded', { fragment: u16 })
 export const FragmentClosed = schema(10, 'fragmentClosed', { fragment: u16, closed: bool8 })
 /** The added fragment with the highest number has no replicas any more. Its log stays in the store. */
 export const FragmentRemoved = schema(11, 'fragmentRemoved', { fragment: u16 })
-/** What was changed by the record that contains this effect, for people. `at`: Unix ms. `by`: a person, or the node that acted by itself. */
+/**
+ * Describes for operators what the record with this effect has changed. `at`: Unix ms. `by`: a person, or the node that
+ * acted by itself.
+ */
 export const EventNoted = schema(12, 'eventNoted', { at: u53, by: str16, event: str16, subject: str16, text: str16 })
 
 /**
@@ -81,14 +84,14 @@ export interface Member {
   readonly name: string
   /** `host:port` for gateways and other nodes. */
   readonly link: string
-  /** `host:port` of its HTTP server. */
+  /** `host:port` of the member's HTTP server. */
   readonly http: string
   readonly role: Role
 }
 
 export type ClusterEvent = Omit<MessageOf<typeof EventNoted>, 'type'>
 
-/** It has no private fields, nor have its parts: checkpoint.ts saves the public ones. */
+/** Neither this class nor its parts may have private fields, because checkpoint.ts saves only the public ones. */
 export class ClusterState {
   /** In the order in which they joined. */
   readonly members = new Map<string, Member>()
@@ -112,7 +115,10 @@ export class ClusterState {
   protocol = OLDEST_PROTOCOL
   /** Names of the nodes for each fragment, the preferred leader first. */
   readonly placement = new Map<number, readonly string[]>()
-  /** The number of replicas with which fragments were placed. If every member has one, there may be too few members, so a higher number stays. */
+  /**
+   * The number of replicas with which fragments were placed. A placement on all members may be limited by their number,
+   * so it never lowers this value.
+   */
   replicas = 0
   readonly stores = new StoreLayout()
 

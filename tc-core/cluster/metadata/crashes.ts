@@ -2,9 +2,9 @@
 import { type ClusterSettings, settingsOf } from './cluster-settings.ts'
 import type { ClusterState } from './cluster-state.ts'
 
-/** So many short lives in a row are a crash loop. */
+/** This many short lives in a row are a crash loop. */
 const SHORT_LIVES = 3
-/** Begins the text of the event `replace`. The node recognizes by it that it is on probation. */
+/** The beginning of the text of the event `replace`. By this text, a node recognizes that it is on probation. */
 export const CRASH_LOOP = 'it crashes again and again'
 
 /** How long a node that was replaced for its crashes has to run before it gets its share again (ms). */
@@ -20,10 +20,12 @@ export function isOnProbation({ members, events }: ClusterState, name: string): 
 
 /** The processes of one node, as another node has seen them. All times are in ms. */
 export class Lives {
-  /** The process holds replicas. One that stops in order gives them up first. */
+  /**
+   * The process holds replicas. A process that stops in order gives them up first, so only a crash leaves this true.
+   */
   isActive = false
   #writer: bigint | null = null
-  /** Unknown for the first process, which may have run for long. */
+  /** Unknown for the first process, which may have been running for a long time. */
   #startedAt = Number.NEGATIVE_INFINITY
   #endedAt = 0
   /** How long the last processes ran before they crashed. */

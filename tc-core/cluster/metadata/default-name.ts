@@ -1,5 +1,5 @@
-// Nodes without a name of their own are called like their host. A second one on the same host gets the port of its link added, so that the two do not take
-// each other's place.
+// A node without a name of its own is named after its host. A second one on the same host gets the port of its link
+// added, so that the two do not take each other's place.
 import { parseAddress } from '../../base/address.ts'
 import type { Member } from './cluster-state.ts'
 
@@ -15,7 +15,9 @@ export class NameTaken extends Error {
 
 const MAX_NAME = 64
 
-/** Host names may be as long as names of nodes. */
+/**
+ * Shortens the host name to make space for the port, because a host name alone may reach the limit for a node's name.
+ */
 export const nameWithPort = (host: string, port: number) => `${host.slice(0, MAX_NAME - 6)}-${port}`
 
 /**

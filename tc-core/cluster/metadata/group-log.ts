@@ -31,7 +31,7 @@ export class GroupLog {
   async #read(options: LogAccess, isThorough: boolean): Promise<void> {
     const entry = (n: number) => this.#keys.entry(n)
     const anchor = this.#anchor
-    // Each record has the whole state, so a gap does no harm as long as nobody takes it for the end.
+    // Each record has the whole state, so a gap does no harm unless it is mistaken for the end.
     const last = await (isThorough ? findLastAcrossGaps : findLast)(options, entry, this.#index)
     // The store may have lost the known state, and another node may have continued an older copy of the log.
     await retry(options, () => confirmAnchor(options, anchor))
@@ -48,8 +48,10 @@ export class GroupLog {
   }
 
   /**
-   * Resolves when the change is durable, or is refused. A written record is the newest one, because it lies behind the last.
-   * @param expired nobody waits any more: rejects with Abandoned, and it is unknown whether the change was written
+   * Resolves when the change is durable, or is refused. A written record is the newest one, because it lies behind the
+   * last.
+   * @param expired true once the caller no longer waits. This then rejects with Abandoned, and it is unknown whether
+   * the change was written
    */
   async change(change: GroupChange, expired: () => boolean): Promise<GroupAnswer> {
     const { writer, node } = this.#options

@@ -1,5 +1,5 @@
-// The note in a store that keeps every process from using it, also after a restart, until an operator accepts the loss. It is in the store that it is
-// about, so it goes away by itself when the newest data is brought back.
+// The halt note, which keeps every process from using a store, also after a restart, until an operator accepts the
+// loss. The note lies in the affected store itself, so it disappears when the newest data is brought back.
 
 import { deflateSync, inflateSync } from 'node:zlib'
 import { errorText } from '../../base/errors.ts'
@@ -14,13 +14,16 @@ export const MAX_REPORTS = 8
 export const HALT_MS = 3_000
 const ANY_ID = '*'
 
-/** What a process had of a fragment. */
+/** What a process knew of a fragment when it halted. */
 export interface KnownFragment {
   readonly fragment: number
   readonly index: number
-  /** Some of its open transactions. */
+  /** Some of the fragment's open transactions. */
   readonly xids: readonly string[]
-  /** What its newest records have changed: see `packTransactions`. Versions before 0.6 leave it out. */
+  /**
+   * The transactions that the fragment's newest records have changed: see `packTransactions`. Versions before 0.6 leave
+   * this out.
+   */
   readonly recent?: string
   /** `recent` is complete from this record on. */
   readonly recentFrom?: number
@@ -30,7 +33,7 @@ export interface KnownFragment {
 export type KnownTransaction = readonly [xid: string, index: number, status: number]
 
 /**
- * As many of the last ones as fit into `bytes`.
+ * Compresses as many of the last transactions in `all` as fit into `bytes`.
  * @param from the first record that `all` covers
  */
 export function packTransactions(
@@ -59,7 +62,7 @@ export interface HaltReport {
   /** Unix ms. */
   readonly at: number
   readonly evidence: string
-  /** How many stores had its data. */
+  /** The number of stores over which the reporter's data was spread. */
   readonly stores?: number
   readonly fragments: readonly KnownFragment[]
 }
@@ -106,8 +109,9 @@ function isIntact({ kind, id, node, at, fragments }: HaltReport): boolean {
 export const isAbout = (report: HaltReport, id: string): boolean => report.id === id || report.id === ANY_ID
 
 /**
- * The report that stops a process. One about other data binds only its author, so a stray process cannot stop the cluster that has the store now.
- * Peers return under new names, and may have founded that cluster in their emptied store. So the report of a peer binds them all, until a restore.
+ * Finds the report that stops this process. A report about other data binds only its author, so a stray process cannot
+ * stop the cluster that has the store now. But peers return under new names, and may have founded that cluster in their
+ * emptied store. So the report of a peer binds all peers, until a restore.
  * @param id the full id of the data in the store; empty if there is none
  */
 export function bindingReport(reports: readonly HaltReport[], id: string, node: string): HaltReport | undefined {
@@ -117,8 +121,9 @@ export function bindingReport(reports: readonly HaltReport[], id: string, node: 
 }
 
 /**
- * Of reports that are added at the same moment, one remains. Rejects with StorageError.
- * @param isRepeated it was added before, so a missing note means that the loss is accepted
+ * Adds a report to the halt note. Of reports that are added at the same moment, only one may remain. Rejects with
+ * StorageError.
+ * @param isRepeated the report was added before, so a missing note means that an operator has accepted the loss
  */
 export async function addReport(lane: Lane, cluster: string, report: HaltReport, isRepeated = false): Promise<void> {
   const keys = new Keys(cluster, 'meta')

@@ -62,7 +62,7 @@ export class LayoutWatch {
     })
   }
 
-  /** Of the data that the process has. */
+  /** The full id of the data that this process has. */
   get fullId(): string {
     const { storeId } = this.#options
     return storeId === '' || storeId === this.#log.storeId ? this.#log.fullId : storeId

@@ -1,15 +1,16 @@
-// The workers of a coordinator on one machine are members of its cluster log. This prepares the log for those that a start has.
+// The workers of a coordinator on one machine are members of its cluster log. This adapts the log to the number of
+// workers with which the coordinator starts.
 
 import { lazy } from '../../base/lazy.ts'
 import { type ClusterEffect, type ClusterState, NodeLeft, NodeRole, ROLES, SettingChanged } from './cluster-state.ts'
 
-/** A single process needs it only on a store that workers have used. */
+/** Loaded lazily, because a single process needs it only on a store that workers have used. */
 const placement = lazy<typeof import('./placement.ts')>(import.meta, './placement.ts')
 
 /** Copies of each fragment: the second one takes over within milliseconds if a worker dies. */
 export const LOCAL_REPLICAS = 2
 
-/** Names of nodes that people choose have no colon. */
+/** The colon avoids clashes, because names that operators choose for nodes have none. */
 const NAME = /^worker:(\d+)$/
 
 export interface LocalWorkers {
@@ -39,7 +40,7 @@ export function adaptToWorkers(state: ClusterState, workers: LocalWorkers | null
     // The first worker records what is not known yet.
     return known === undefined || known === value ? [] : [{ type: SettingChanged.code, name, value } as const]
   })
-  // The workers that took over their fragments may be among those that are gone.
+  // Drained workers become members again, because the workers that took over their fragments may be gone.
   const drained = state.named('draining').filter((name) => NAME.test(name) && !gone.includes(name))
   if (gone.length === 0 && drained.length === 0) return changed
   const staying = [...state.named('member'), ...drained].filter((name) => !gone.includes(name))

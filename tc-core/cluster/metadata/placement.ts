@@ -70,7 +70,7 @@ export function join(
   if (role !== previous) effects.push({ type: NodeRole.code, name, role: ROLES.indexOf(role) })
   const isNew = cluster.fragments === 0
   if (isNew) effects.push(...initialLayout(rules, newest))
-  // A single process that has created the store has recorded none.
+  // If a single process has created the store, no settings are recorded yet.
   if ((isNew ? newest : cluster.protocol) >= AUTOMATION_PROTOCOL) effects.push(...recordSettings(cluster, rules))
   const machineOf = machinesIn(cluster, { name, link })
   const names = members(cluster, name, role)

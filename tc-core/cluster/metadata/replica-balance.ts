@@ -39,7 +39,7 @@ export function balanceReplicas(
       nodes.push(name)
       add(name, 1)
     }
-    // The first one leads, so the last one of those that share a machine moves.
+    // Of the nodes that share a machine, the last one gives up its replica, because the first node leads.
     for (;;) {
       const from = nodes.findLast((name) =>
         nodes.some((other) => other !== name && machineOf(other) === machineOf(name))

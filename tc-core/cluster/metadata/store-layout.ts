@@ -5,7 +5,10 @@ import { type MessageOf, schema } from '../../base/schema.ts'
 
 // These effects are written only if the cluster uses STORES_PROTOCOL.
 
-/** A further store gets the next number. It is recognized by `id` (see stores/identity.ts); `url` has no login, and is for people and tools. */
+/**
+ * Adds a further store, which gets the next number. It is recognized by `id` (see stores/identity.ts). `url` has no
+ * login, and is only for operators and tools.
+ */
 export const StoreAdded = schema(20, 'storeAdded', { id: str16, url: str16 })
 /** The log of a new fragment is in this store for good, also if the fragment is removed and added again. Without this effect it is in the first one. */
 export const FragmentStored = schema(21, 'fragmentStored', { fragment: u16, store: u8 })
@@ -41,11 +44,11 @@ export const GROUP_SIZE = 3
 
 /** A group of managed etcd besides the first one; see plugin/managed-etcd/groups.ts. */
 export interface EtcdGroup {
-  /** From 1. No number is used twice, because it names a folder. */
+  /** The group's number, from 1 on. No number is used twice, because it names a folder. */
   readonly group: number
   /** The id of its etcd cluster; empty until that has all its members. */
   readonly cluster: string
-  /** The nodes that run its members. None: it was given up. */
+  /** The nodes that run the group's members. Empty if the group was given up. */
   readonly nodes: readonly string[]
   /** `host:port` of its members. */
   readonly clients: readonly string[]
@@ -63,7 +66,7 @@ export class StoreLayout {
   readonly added: AddedStore[] = []
   /** The number of fragments that have ever existed. Each may have a log. */
   known = 0
-  /** The same when the last store was added. */
+  /** The value of `known` when the last store was added. */
   knownBefore = 0
   readonly byFragment = new Map<number, number>()
 
@@ -109,8 +112,10 @@ export class StoreLayout {
   }
 
   /**
-   * The lowest number of fragments, from `atLeast` on, with which all stores have equally many. Logs do not move, so a new store has to catch up.
-   * @param nodes share the load equally, so a fragment gets more of it if its leader has fewer of them. One store may have just those
+   * The lowest number of fragments, from `atLeast` on, with which all stores have equally many. Logs do not move, so a
+   * new store has to catch up.
+   * @param nodes the number of nodes. They share the load equally, so a fragment gets more load if its leader has fewer
+   * fragments. One store may hold just these busier fragments, and must still stay within `MAX_SHARE`
    */
   evenCount(atLeast: number, nodes = 1): number {
     if (this.count === 1) return atLeast

@@ -9,7 +9,7 @@ export interface Call {
   /** Higher than that of every call that its author has seen. A second failover can bring an earlier call back. */
   readonly round: number
   readonly names: readonly string[]
-  /** At most so long before the call, the store still had the lost data (ms). */
+  /** At most this long before the call, the store still had the lost data (ms). */
   readonly age: number
   /** Unix ms. */
   readonly at: number
@@ -21,7 +21,10 @@ export interface Answer {
   readonly xids: readonly string[]
 }
 
-/** A damaged call may have been open, and nobody knows for whom it waited. So it stays open until an operator ends it. */
+/**
+ * Reads a roll call. A damaged one may have been open, and it is unknown for whom it waited, so it stays open until an
+ * operator ends it.
+ */
 export function callIn(note: Buffer | null | undefined, keys: Keys): Call | null {
   if (!note) return null
   // `isOver` is the only flag of this format, so any other one is that flag with a damaged name.
@@ -42,7 +45,7 @@ export function callIn(note: Buffer | null | undefined, keys: Keys): Call | null
   )
 }
 
-/** For an answer, or the report of a repair. */
+/** Parses a note that lists XIDs: an answer, or the report of a repair. */
 export const withXids = <T extends Pick<Answer, 'xids'>>(note: Buffer | null | undefined): T | null =>
   parseNote<T>(note, ({ xids }) => Array.isArray(xids))
 

@@ -3,7 +3,7 @@ import { list, text16, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, schema } from '../../base/schema.ts'
 import { isSameTable, type Layout, type PlacedTable } from '../../link/lock-layout.ts'
 
-/** The rows of a table that is not moving get new homes. None: those of the first layout. */
+/** Gives new homes to a table that is not moving. An empty `to` means the homes of the first layout. */
 export const MoveBegun = schema(13, 'moveBegun', { resourceId: text16, table: text16, to: list(u16), rate: u53 })
 /** All old homes have reported for the move with this version, so only the new ones count. */
 export const MoveEnded = schema(14, 'moveEnded', { version: u53 })
@@ -12,10 +12,13 @@ export class TablePlacement implements Layout {
   version = 0
   /** Never changed, only replaced. */
   tables: readonly PlacedTable[] = []
-  /** The highest fragment that a table has ever moved to; -1 if there is none. Others may still have to free rows there. */
+  /**
+   * The highest fragment that a table has ever moved to; -1 if there is none. Other fragments may still have to free
+   * rows there.
+   */
   lastHome = -1
 
-  /** @param fragments the number of those in the first layout */
+  /** @param fragments the number of fragments in the first layout */
   begin({ resourceId, table, to, rate }: MessageOf<typeof MoveBegun>, fragments: number): void {
     const known = this.tables.find((one) => isSameTable(one, { resourceId, table }))
     const homes = known?.homes ?? []

@@ -1,7 +1,7 @@
 // The nodes of peers are transient: each has a new name at every start. So it leaves the cluster when it stops, and is removed when it is gone.
 import type { ClusterState } from './cluster-state.ts'
 
-/** Names of nodes that people choose have no colon. */
+/** The colon avoids clashes, because names that operators choose for nodes have none. */
 const PREFIX = 'peer:'
 
 export const transientName = (unique: string) => PREFIX + unique
@@ -18,8 +18,9 @@ export const processOf = (name: string): string => (isTransient(name) ? gatewayO
 export const MAX_LEFTOVERS = 16
 
 /**
- * The oldest members beyond that number. In a crash loop, no peer lives long enough to prove that another is gone.
- * These can be removed without proof: they hold nothing, and one that runs after all joins again.
+ * The oldest transient members without replicas, beyond `MAX_LEFTOVERS`. In a crash loop, no peer lives long enough to
+ * prove that another is gone. These members can be removed without proof: they hold nothing, and one that runs after
+ * all joins again.
  */
 export function leftoversIn(state: ClusterState): string[] {
   const holders = new Set([...state.placement.values()].flat())

@@ -1,9 +1,9 @@
-// The event with which a change that a person has made is written to the cluster log, in the same record.
+// Adds an event to an operator's change of the cluster log, so that both are written in the same record.
 import type { Clock } from '../../base/runtime.ts'
 import { AUTOMATION_PROTOCOL } from '../../link/protocol.ts'
 import { type ClusterEffect, type ClusterEvent, EventNoted } from './cluster-state.ts'
 
-/** What people can do with the cluster as a whole, as its events name it. */
+/** What operators can do with the cluster as a whole, as its events name it. */
 export type HumanEvent = 'drain' | 'leave' | 'promote' | 'settings' | 'upgrade'
 
 /** Adds the event, unless nothing changes or earlier versions still have to read the log. */

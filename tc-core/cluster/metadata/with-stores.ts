@@ -1,4 +1,5 @@
-// Chooses the stores of new fragments. Every change of the cluster log passes through here, so whoever adds a fragment need not know of stores.
+// Chooses the stores of new fragments. Every change of the cluster log passes through here, so code that adds a
+// fragment need not know of stores.
 import { type ClusterEffect, type ClusterState, FragmentAdded, FragmentsCreated } from './cluster-state.ts'
 import { FragmentStored, StoreAdded } from './store-layout.ts'
 

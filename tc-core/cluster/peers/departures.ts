@@ -1,20 +1,27 @@
-// The gateways that a node has had. Gateways are no members of the cluster, so only this tells that one is missing.
+// Remembers the gateways that have left a node. Gateways are not members of the cluster, so nothing else shows that one
+// is missing.
 import type { Clock } from '../../base/runtime.ts'
 import { type GatewayAddress, httpAddressOf } from '../../link/contract.ts'
 
 export interface GatewaysSeen {
-  /** Their links have ended while they served clients. */
+  /** The gateways whose links have ended while they served clients. */
   readonly lost: readonly { readonly name: string; readonly address: string; readonly isPeer?: boolean }[]
-  /** The names of those that have a link, have stopped in order, or were replaced or dismissed. */
+  /** The names of the gateways that have a link, have stopped in order, or were replaced or dismissed. */
   readonly fine: readonly string[]
 }
 
-/** A gateway may have been killed on purpose. Its clients have gone elsewhere by then (ms). */
+/**
+ * How long a gateway counts as lost (ms). It may have been killed on purpose, and its clients have gone elsewhere by
+ * then.
+ */
 export const LOST_MS = 3_600_000
 export const MAX_DEPARTURES = 200
 
 interface Departure {
-  /** By this, a successor is recognized. For a peer it is the link, whose port the system usually chooses. */
+  /**
+   * The address by which a successor is recognized. For a peer it is that of the link, whose port the system usually
+   * chooses.
+   */
   readonly address: string
   /** The address that operators know. */
   readonly shown: string
@@ -33,8 +40,8 @@ export class Departures {
   }
 
   /**
-   * @param isLost it has not said that it stops
-   * @param announced what it has last told the other gateways
+   * @param isLost the gateway has not said that it stops
+   * @param announced the address that it has last told the other gateways
    */
   left(name: string, place: GatewayAddress, isLost: boolean, isPeer = false, announced = place): void {
     this.#gone.delete(name)
@@ -49,12 +56,14 @@ export class Departures {
     const gone = [...this.#gone.values()]
     const lost = gone.filter(({ isLost }) => isLost)
     const isThere = ({ address }: Departure) => address === httpAddressOf(place)
-    // One that was stopped and started again is no further one.
+    // A gateway that was stopped in order and has started again replaces no lost one.
     const replaced = lost.find(isThere) ?? (gone.some(isThere) ? null : lost[0])
     if (replaced) replaced.isLost = false
   }
 
-  /** An operator says that it will not be replaced. Returns false if no gateway of this name has gone. */
+  /**
+   * Notes an operator's word that a gateway will not be replaced. Returns false if no gateway of this name has gone.
+   */
   dismiss(name: string): boolean {
     const gone = this.#gone.get(name)
     if (gone) this.#gone.set(name, { ...gone, isLost: false, at: this.#clock.steady() })
@@ -64,9 +73,10 @@ export class Departures {
   seen(linked: readonly string[]): GatewaysSeen {
     const now = this.#clock.steady()
     for (const [name, { isLost, isPeer, at }] of this.#gone) {
-      // Time does not solve this: the next failure is an outage.
+      // A lost peer does not expire while at most one is left, because the next failure would be an outage.
       if (isLost && isPeer && linked.length <= 1) continue
-      // A node that has missed an orderly stop may notice it much later, and must be contradicted until it forgets it.
+      // An orderly stop is kept twice as long. A node that has missed it may report a loss much later, and must be
+      // contradicted until it forgets that.
       if (now - at >= LOST_MS * (isLost ? 1 : 2)) this.#gone.delete(name)
     }
     const gone = [...this.#gone]

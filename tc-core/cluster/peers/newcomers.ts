@@ -1,6 +1,7 @@
-// After a failover, a new peer may find the new primary long before the members do. To that peer, a store that has lost
-// their records looks like a copy of their store. So members tell it where their logs end until they have looked for it
-// in their own store, and meanwhile it does not act on shorter logs.
+// After a failover of the store, a new peer may find the new primary long before the members do. To that peer, a store
+// that has lost the members' records looks like a copy of their store. So the members tell the newcomer where their
+// logs end, until they have looked for its name in their own store. Meanwhile the newcomer does not act on shorter
+// logs.
 import type { LinkConnection } from '../../link/link-connection.ts'
 import type { ClusterFollower } from '../metadata/cluster-follower.ts'
 import { type LogEnds, viewFrame } from '../metadata/view-frame.ts'
@@ -10,7 +11,10 @@ type Link = Pick<LinkConnection, 'send'>
 export class Newcomers {
   readonly #cluster: Pick<ClusterFollower, 'log' | 'look'>
   readonly #ends: () => LogEnds
-  /** The latest question on each link. Only a look that began after it answers it. */
+  /**
+   * The latest newcomer on each link. Only a reading of the cluster log that began after its arrival settles whether it
+   * is a member.
+   */
   readonly #questions = new Map<Link, { readonly name: string }>()
   #isLooking = false
 
@@ -19,7 +23,10 @@ export class Newcomers {
     this.#ends = ends
   }
 
-  /** A node that is no member has sent its view. It does so before it joins, and again afterwards. */
+  /**
+   * To be called when a node that is not a member has sent its view. A node does so before it joins, and again
+   * afterwards.
+   */
   add(link: Link, name: string): void {
     this.#questions.set(link, { name })
     this.#tell(link, this.#ends())
@@ -43,7 +50,7 @@ export class Newcomers {
       for (const [link, question] of questions) {
         if (this.#questions.get(link) !== question) continue
         this.#questions.delete(link)
-        // A member uses the same store, so the ends still bind it.
+        // If the newcomer is a member, it uses the same store, so our ends still apply to it.
         this.#tell(link, this.#cluster.log.state.members.has(question.name) ? this.#ends() : undefined)
       }
     }

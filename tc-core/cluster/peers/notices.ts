@@ -1,5 +1,5 @@
-// Short messages that all nodes get from each other every second, for whoever runs the nodes: see plugin/alerts. They need no answer, and only the newest
-// one of each node counts.
+// Short messages that all nodes send each other every second, for the code that runs the nodes: see plugin/alerts. They
+// need no answer, and only the newest one of each node counts.
 import type { Clock } from '../../base/runtime.ts'
 import { type LinkFrame, Notice } from '../../link/link-frames.ts'
 import { AUTOMATION_PROTOCOL, type Protocol } from '../../link/protocol.ts'
@@ -36,7 +36,7 @@ export class Notices {
     this.#newest.set(node, { json, at: this.#options.clock.steady() })
   }
 
-  /** The newest one of each living node, by name. */
+  /** The newest notice of each living node, by name. */
   get heard(): ReadonlyMap<string, string> {
     const now = this.#options.clock.steady()
     for (const [node, { at }] of this.#newest) if (now - at >= GONE_MS) this.#newest.delete(node)

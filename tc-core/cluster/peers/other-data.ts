@@ -16,7 +16,7 @@ interface Link {
 export class OtherData {
   readonly #log: ClusterLog
   readonly #wanted: string
-  /** By the link on which it was told. */
+  /** What each node has said about its data, by the link on which it did so. */
   readonly #nodes = new Map<Link, NodeData & { readonly name: string }>()
   #outvotedSince: number | null = null
 
@@ -32,12 +32,12 @@ export class OtherData {
     else this.#nodes.delete(link)
   }
 
-  /** Those to nodes with other data. */
+  /** The links to nodes with other data. */
   get links(): Link[] {
     return [...this.#nodes.keys()].filter((link) => this.isOther(link))
   }
 
-  /** How far that node has read the same cluster log; undefined if it has not said so. */
+  /** How far the node on this link has read the same cluster log; undefined if it has not said so. */
   versionAt(link: Link): number | undefined {
     return this.isOther(link) ? 0 : this.#nodes.get(link)?.version
   }
@@ -94,7 +94,7 @@ export class OtherData {
       const lead = namesOf(id).length - namesOf(own).length - 1
       const yields = isSameOrigin(id, own)
         ? replaces(id, own) || (!replaces(own, id) && (lead || generationOf(id) - generationOf(own)) > 0)
-        : // They count this node as a member, and its store has never heard of them.
+        : // The other nodes count this one as a member, but its store has never heard of them.
           lead >= 0 && this.#wanted === '' && !namesOf(id).some((name) => state.members.has(name))
       if (yields) return { id, names: namesOf(id) }
     }

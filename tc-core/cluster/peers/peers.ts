@@ -30,7 +30,9 @@ export interface PeersOptions {
 class AnnouncedEnds extends Map<number, LogEnd> {
   #writer = 0n
 
-  /** A restart forgets them, so that the nodes can go on after an operator has accepted a loss. */
+  /**
+   * Forgets the ends when the peer has restarted, so that the nodes can go on after an operator has accepted a loss.
+   */
   setProcess(writer: bigint): void {
     if (writer !== this.#writer) this.clear()
     this.#writer = writer
@@ -154,7 +156,10 @@ export class Peer {
     return this.#state.link !== null
   }
 
-  /** It has found the new name of this node in its store. See strangers.ts, which version 0.4 does not have. */
+  /**
+   * The peer has dialled this node, so it has found this node's new name in its own store. Version 0.4 lacks the check
+   * of strangers.ts.
+   */
   get sharesStore(): boolean {
     return !this.#needsProof || this.#state.hasEverDialled
   }
@@ -186,7 +191,10 @@ export class Peer {
     return this.#state.follows
   }
 
-  /** The last record of the fragment that it has announced. That stays known while its link is down, and while it reads the log again. */
+  /**
+   * The last record of the fragment that the peer has announced. That stays known while its link is down, and while it
+   * reads the log again.
+   */
   reached(fragment: number): LogEnd {
     return this.#state.reached.get(fragment) ?? NO_RECORDS
   }
@@ -206,7 +214,7 @@ export class Peer {
     return this.alive && this.#state.ready && !this.#state.stores?.unready.includes(store)
   }
 
-  /** Undefined unless the peer is alive and measures it. */
+  /** How long the peer's writes to a store take. Undefined unless the peer is alive and measures that. */
   latency(store: number): f.WriteLatency | undefined {
     return this.alive ? this.#state.stores?.latencies?.find((one) => one.store === store) : undefined
   }
@@ -254,7 +262,7 @@ export class Peers {
     for (const { name, link, role } of members) {
       if (name === this.#options.identity.name) continue
       names.add(name)
-      // Its probation takes over.
+      // A replaced node is judged by its probation from now on, and no longer by its earlier crashes.
       if (role === 'replaced') this.#stateOf(name).lives.forget()
       const peer = this.#peers.get(name)
       if (peer?.address === link) continue
@@ -351,7 +359,7 @@ export class Peers {
     return state
   }
 
-  /** The memory of the fullest living peer that holds the fragment; null if all have room. */
+  /** The memory use of the fullest living peer that holds the fragment; null if none is short of memory. */
   fullestHolder(fragment: number): MemoryUse | null {
     let fullest: MemoryUse | null = null
     for (const [name, { fullMemory, follows }] of this.#states) {

@@ -20,11 +20,14 @@ const UNREACHABLE =
 /** Compared in this order: linked gateways, linked nodes, and the start of the process (Unix ms, negated), so that the newer process yields. */
 type Rank = readonly number[]
 /**
- * Among peers, seniority counts before the gateways, and leading before the start. Version 0.4 compares exactly three
- * numbers, so both are added to those.
+ * Among peers, seniority counts before the gateways, and leading before the start time. Version 0.4 compares exactly
+ * three numbers, so these weights fold both criteria into the existing numbers.
  */
 const WEIGHTS = { seniority: 1e6, leading: 1e14 }
-/** Nodes before version 0.3 publish none. Such a node counts as the older process, unless this one has seen it restart. */
+/**
+ * The rank of a node before version 0.3, which publishes none. Such a node counts as the older process, unless this one
+ * has seen it restart.
+ */
 const unknownRank = (hasRestarted: boolean): Rank => [1, 0, hasRestarted ? Number.NEGATIVE_INFINITY : 0]
 
 export interface ReachabilityOptions {
@@ -34,7 +37,7 @@ export interface ReachabilityOptions {
   readonly heartbeats: StoreHeartbeat
   readonly clock: Clock
   readonly logger: Logger
-  /** Follows the message that the others have another key. */
+  /** Advice that is appended to the message that the others have another key. */
   readonly keyAdvice?: string | undefined
   /** The number of gateways that have a link to this node. */
   gateways(): number
@@ -46,11 +49,11 @@ export interface ReachabilityOptions {
   objection(): string | null
 }
 
-/** The facts that change only with a look. */
+/** The facts that only `look` updates. */
 type Seen = Omit<StandingView, 'isRemoved' | 'awaitsMembers'>
 
 export class Reachability {
-  /** What the last look allows. */
+  /** What this node may do, as of the last `look`. */
   leads: Standing['leads'] = 'keep'
   #seen: Seen = { hasOtherData: false, outranked: 'no', mayBeOutranked: false }
   readonly #options: ReachabilityOptions
@@ -64,7 +67,7 @@ export class Reachability {
   /** The nodes that outrank this one, and when that was seen first and last (ms). */
   readonly #superiors = new Map<string, { readonly first: number; readonly last: number }>()
   #refusal: string | null = null
-  /** Why it has stepped aside. */
+  /** Why this node has stepped aside; null if it has not. */
   #reason: string | null = null
 
   constructor(options: ReachabilityOptions) {
@@ -154,7 +157,10 @@ export class Reachability {
     ]
   }
 
-  /** Processes that were linked before are set up correctly. While the network is split they all go on, unless nobody at all reaches them. */
+  /**
+   * Whether ranks are compared with a member that has no link. Processes that were linked before are set up correctly,
+   * so while the network is split they all go on, unless nothing at all reaches them.
+   */
   #isRival({ name }: Peer, isIsolated: boolean): boolean {
     const { cluster, heartbeats } = this.#options
     if (cluster.members.get(name)?.role !== 'member') return false
@@ -173,7 +179,8 @@ export class Reachability {
       else this.#superiors.delete(name)
       return
     }
-    // The other one may only be paused. Without a gateway, this node could not serve in its place anyway.
+    // The superior node may only be paused, so wait longer after stepping aside. Without a gateway, this node could not
+    // serve in its place anyway.
     const isOver =
       this.leads === 'release'
         ? this.#options.gateways() > 0 && heartbeats.unchangedFor(name) >= LINK_SILENT_MS

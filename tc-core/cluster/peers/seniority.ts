@@ -1,12 +1,13 @@
-// Which of two peers goes on if they cannot link. The store does not show which one is production and which one is a
-// laptop with production's URL, and after a deployment the laptop is even the older one. So what they did counts.
+// Decides which of two peers goes on if they cannot link. The store does not show which one is production and which one
+// is a laptop with production's URL, and after a deployment the laptop is even the older one. So what counts is whether
+// a peer has served.
 import type { ClusterState } from '../metadata/cluster-state.ts'
 import type { Peer } from './peers.ts'
 import type { StoreHeartbeat } from './store-heartbeat.ts'
 
 /** Time for a running peer to find a new member in the cluster log, and to move its counter in answer (ms). */
 const NOTICE_MS = 2_500
-/** A peer that joins later moves its counter from its start (ms). */
+/** The same wait for a peer that has joined after this one, which moves its counter from its start (ms). */
 const LATER_MS = 600
 /** A peer that had to step aside yields to new peers for this long (ms): they may be the next release of the others. */
 const OUTSIDER_MS = 600_000
@@ -44,7 +45,7 @@ export class Seniority {
     const heartbeats = this.#heartbeats
     const names = [...this.#cluster.members.keys()]
     const own = names.indexOf(this.#name)
-    // Before it has joined, the others have no reason to move their counters.
+    // Start watching anew on joining. Before that, the others had no reason to move their counters.
     if (own >= 0 && !this.#isMember) for (const name of names) heartbeats.forget(name)
     this.#isMember = own >= 0
     this.#hasServed = this.#isMember && (this.#hasServed || serves)
@@ -61,7 +62,7 @@ export class Seniority {
     this.#outsiderUntil = now + OUTSIDER_MS
   }
 
-  /** It has now linked to a peer for which it had stepped aside, so only the network was at fault. */
+  /** This peer has now linked to one for which it had stepped aside, so only the network was at fault. */
   reunited(): void {
     this.#outsiderUntil = 0
   }

@@ -3,7 +3,10 @@
 export interface StandingView {
   /** The cluster works on other data than this node: see other-data.ts. */
   readonly hasOtherData: boolean
-  /** By a running member without a link to this node. `lastingly`: for longer than it takes to dial. */
+  /**
+   * Whether a running member without a link to this node has a higher rank. `lastingly`: for longer than it takes to
+   * dial.
+   */
   readonly outranked: 'no' | 'briefly' | 'lastingly'
   /** Nothing links to this node, and the store has not shown yet whether the other members run. */
   readonly mayBeOutranked: boolean
@@ -29,7 +32,7 @@ export function standingOf({
   awaitsMembers
 }: StandingView): Standing {
   if (hasOtherData) return { leads: 'release', changesMembers: false }
-  // Nobody dials a peer that was removed, so missing links must not keep that peer from joining again.
+  // No node dials a peer that was removed, so missing links must not keep that peer from joining again.
   if (outranked === 'lastingly') return { leads: 'release', changesMembers: isRemoved && !awaitsMembers }
   if (awaitsMembers) return { leads: 'keep', changesMembers: false }
   if (outranked === 'briefly' || mayBeOutranked) return { leads: 'keep', changesMembers: true }

@@ -8,7 +8,10 @@ import type { Lane } from '../../storage/common/port.ts'
 import { isTransient } from '../metadata/transient.ts'
 import { WriteTimes } from './write-times.ts'
 
-/** A transient node that has stepped aside must not be removed: it would join again and again (ms). */
+/**
+ * The interval at which a transient node still beats after it has stepped aside (ms). If it were removed, it would join
+ * again and again.
+ */
 const MUTED_BEAT_MS = 4_000
 /** How long the counter is incremented after the last reason for it (ms). */
 const KEEP_MS = 5_000
@@ -31,7 +34,7 @@ interface WatchedCounter {
   stillAt: number
   /** See `unchangedFor`. */
   unchangedMs: number
-  /** When somebody last wanted to know. */
+  /** When `watch` was last called for this counter. */
   wantedAt: number
 }
 
@@ -45,9 +48,9 @@ interface Standing {
 }
 
 export class StoreHeartbeat {
-  /** The counter stands still, so that the others take over from this node. */
+  /** Keeps this node's counter still, so that the others take over from it. */
   isMuted = false
-  /** Is published with the counter: see reachability.ts. */
+  /** This node's rank, which is published with the counter: see reachability.ts. */
   rank: readonly number[] = []
   readonly times: WriteTimes
   readonly #lane: Lane
@@ -108,7 +111,10 @@ export class StoreHeartbeat {
       .then(written, () => this.times.ended(false))
   }
 
-  /** How long a write may take now (ms). Without enough recent ones, it is infinite until `measured` is called. */
+  /**
+   * How long a write may take now (ms). Without enough recent writes, this returns infinity, starts a write, and calls
+   * `measured` when that has ended.
+   */
   writeMs(measured: () => void): number {
     const { latest, worstMs, idleMs, isPending } = this.times
     const ms = Math.max(worstMs, ...latest.slice(-TIMED_WRITES))
@@ -201,7 +207,7 @@ export class StoreHeartbeat {
   async #look(now: number): Promise<void> {
     this.#lookedAt = now
     this.#isLooking = true
-    // The caller is about to name the other nodes.
+    // Yield first, because the caller is about to call `watch` for the other nodes too.
     await null
     const wanted = [...this.#watched].filter(([, { wantedAt }]) => now - wantedAt < COUNTER_LOOK_MS)
     try {

@@ -11,7 +11,10 @@ import type { ClusterFollower } from '../metadata/cluster-follower.ts'
 import { isTransient, transientName } from '../metadata/transient.ts'
 
 const MAX_NAMES = 1_000
-/** How long the link of a stranger's gateway is kept (ms), and how many of its frames. Then it has to dial again. */
+/**
+ * How long the link of a stranger's gateway is held (ms), and how many of its frames are buffered. Beyond that, the
+ * gateway has to dial again.
+ */
 export const HOLD_MS = 5_000
 export const MAX_HELD_FRAMES = 10_000
 
@@ -79,7 +82,7 @@ export class Strangers {
     return {
       frame(frame) {
         if (end) end.frame(frame)
-        // It knows of no leader here, so it has no reason to send requests.
+        // A held gateway knows of no leader here, so it has no reason to send requests.
         else if (frame.type === f.Request.code || frames.push(frame) > MAX_HELD_FRAMES) refuse()
       },
       closed: () => (end ? end.closed() : release())

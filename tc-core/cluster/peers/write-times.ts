@@ -54,8 +54,8 @@ export class WriteTimes {
   }
 
   /**
-   * The same, or twelve of all writes took this long, and one of those is recent. Nine writes alone can hide a path
-   * that stalls every other write for a long while.
+   * Like `usualMs`, or the time that twelve of all writes took, if one of the last nine took as long. Nine writes alone
+   * can hide a path that stalls every other write for a long while.
    */
   get frequentMs(): number {
     const { latest } = this

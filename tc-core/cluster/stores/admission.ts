@@ -40,7 +40,8 @@ export async function foundingStores(
   const reported = new Set<GivenStore>()
   for (; !closed(); await clock.sleep(PAUSE_MS)) {
     await Promise.all(given.map((store) => store.look()))
-    // Afterwards, because another node may have created the cluster just now, and claimed its stores.
+    // Read the log after the stores, because another node may have created the cluster just now, and claimed its
+    // stores.
     await follower.log.readToEnd()
     if (follower.log.version > 0) return []
     for (const store of given) refuseIf(store, store.identity && refusalOf(store.identity, ''))
@@ -114,7 +115,10 @@ export async function admit(store: GivenStore, isComplete: () => boolean, option
   return 'it is being added'
 }
 
-/** Any node may get a replica of the store's fragments. */
+/**
+ * Names the nodes that do not reach the store yet; null if all do. All must reach it, because any node may get a
+ * replica of its fragments.
+ */
 function laggards({ members }: ClusterState, id: string, { node, peers }: AdmissionOptions): string | null {
   const others = [...members.values()].filter(({ name, role }) => name !== node && role !== 'replaced')
   const names = others.flatMap(({ name }) => (peers.get(name)?.reaches(id) ? [] : name))

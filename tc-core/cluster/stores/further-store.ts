@@ -72,6 +72,6 @@ export class FurtherStore extends StorageWrapper {
     }
   }
 
-  /** Whoever has opened the store closes it. */
+  /** Does nothing, because the code that has opened the given store closes it. */
   async close(): Promise<void> {}
 }

@@ -9,7 +9,7 @@ import { type Identity, readIdentity } from './identity.ts'
 
 export class GivenStore {
   readonly storage: Storage
-  /** Null until it has answered. */
+  /** Null until the store has answered. */
   identity: Identity | null = null
   /** Why the last call failed; null if it was answered. */
   failure: StoreFailure | null = null
@@ -27,7 +27,7 @@ export class GivenStore {
     this.#clock = clock
   }
 
-  /** For how long it has not answered (ms). */
+  /** For how long the store has not answered (ms). */
   get silence(): number {
     return this.#silentSince === null ? 0 : this.#clock.steady() - this.#silentSince
   }

@@ -12,9 +12,9 @@ import { FIRST_STORE } from '../metadata/store-layout.ts'
 /** What a store says about itself. Empty: the key is missing. */
 export interface Identity {
   readonly id: string
-  /** The full id of the cluster that uses it. */
+  /** The full id of the cluster that uses the store. */
   readonly owner: string
-  /** It has a cluster log, or is about to get one. */
+  /** The store has a cluster log, or is about to get one. */
   readonly isFirst: boolean
   readonly reports: readonly HaltReport[]
 }

@@ -73,7 +73,10 @@ export const UNOPENED: StoreHealth = {
   quotaBytes: null
 }
 
-/** From this share of the quota on, operators are told. Making room in etcd takes one member after the other, and so some time. */
+/**
+ * Operators are warned from this share of the quota on. Freeing space in etcd takes one member after the other, and so
+ * some time.
+ */
 const NEARLY_FULL = 0.8
 
 /** How much space a store uses, in words, if little is left; otherwise null. */
@@ -82,7 +85,7 @@ export function spaceTrouble({ usedBytes, quotaBytes }: StoreHealth): string | n
   return `${mebibytes(usedBytes)} of ${mebibytes(quotaBytes)} are used`
 }
 
-/** From here on, the four or more writes of a transaction take a second (ms). */
+/** From this latency on, the four or more writes of a transaction take a second (ms). */
 const SLOW_MS = 250
 
 export function isSlow({ trouble, latencyMs = 0 }: StoreHealth): boolean {

@@ -26,7 +26,7 @@ import { Witness } from './witness.ts'
 /** How often stores are read (ms): those in use, and the others. */
 const LOOK_MS = 1_000
 const SEARCH_MS = 200
-/** After this time it is not just electing a leader, and nobody waits for it any more (ms). */
+/** A store that is silent for this long is not just electing a leader, so the node stops waiting for it (ms). */
 const DOWN_MS = 3_000
 
 /** How replicas use a store. */
@@ -34,7 +34,7 @@ export type StoreAccess = Required<Pick<ReplicaOptions, 'storage' | 'onLoss'>>
 
 export interface StoresOptions extends AdmissionOptions, StoreAccess {
   readonly writer: bigint
-  /** Those in the first store. */
+  /** The counters in the first store. */
   readonly heartbeats: StoreHeartbeat
   /** Wraps a further store as the first one is wrapped. */
   accessTo(storage: Storage, store: number): StoreAccess
@@ -49,10 +49,10 @@ interface Further {
   readonly access: StoreAccess
   readonly heartbeats: StoreHeartbeat
   readonly members: MemberWatch
-  /** Since when it must not be used (ms); null: it may. */
+  /** Since when the store must not be used (ms); null if it may. */
   refusedSince: number | null
   loss: StorageError | null
-  /** Resolves when it is down. */
+  /** Resolves when the store is down. */
   down: PromiseWithResolvers<void>
 }
 
@@ -61,7 +61,7 @@ export class Stores {
   readonly #given: GivenStore[] = []
   readonly #further: Further[] = []
   readonly #firstMembers: MemberWatch
-  /** Why each given store that is not in use is not. */
+  /** For each given store that is not in use, the reason. */
   readonly #unused = new Map<GivenStore, string>()
   readonly #busy = new Set<GivenStore>()
   readonly #lookedAt = new Map<GivenStore, number>()
@@ -73,7 +73,7 @@ export class Stores {
     this.#firstMembers = new MemberWatch(options.storage, options.clock)
   }
 
-  /** Gives the node a further store. Whoever has opened it closes it. */
+  /** Gives the node a further store. The caller remains responsible for closing it. */
   give(storage: Storage): void {
     this.#given.push(new GivenStore(storage, this.#options.cluster, this.#options.clock))
   }
@@ -86,7 +86,7 @@ export class Stores {
     await Promise.all(this.#given.map((store) => store.look()))
     if (this.mixedGenerations) throw this.mixedGenerations
     for (const given of this.#given) this.#addWitness(given)
-    // Before the node writes anything: new records would take the places of lost ones.
+    // Wait for the witnesses before the node writes anything, or new records would take the places of lost ones.
     await withDeadline(
       this.#options.clock,
       OUTAGE_MS,
@@ -107,7 +107,10 @@ export class Stores {
     return other ? new SeataError('SEATA_STORE_REFUSED', [other.storage.url, refusalOf(other.identity!, fullId)]) : null
   }
 
-  /** Also for a store that the cluster log does not name, because that may be what the log has lost. */
+  /**
+   * Starts witnesses for a given store and the first one. A store that the cluster log does not name gets one too,
+   * because its entry may be what the log has lost.
+   */
   #addWitness(given: GivenStore): void {
     const {
       cluster,
@@ -147,7 +150,10 @@ export class Stores {
     )
   }
 
-  /** A fragment that knows of a move which the cluster log lacks would refuse every lock. */
+  /**
+   * Reports a loss if a fragment knows of a table's move that the cluster log lacks. That fragment would refuse every
+   * lock.
+   */
   async #compareFences(): Promise<void> {
     const {
       follower: { log },
@@ -231,13 +237,13 @@ export class Stores {
     return this.#at(store)?.members ?? this.#firstMembers
   }
 
-  /** Of all stores together; null unless each has one. */
+  /** The sum of the quotas of all stores; null unless each has one. */
   get quotaBytes(): number | null {
     const quotas = Array.from({ length: this.count }, (_, store) => this.members(store).quotaBytes)
     return quotas.reduce((sum, quota) => sum && quota && sum + quota)
   }
 
-  /** Of the store that has most. */
+  /** The highest number of shards in any store. */
   get shards(): number {
     return Math.max(...Array.from({ length: this.count }, (_, store) => this.members(store).shards))
   }
@@ -263,7 +269,7 @@ export class Stores {
       further.down = Promise.withResolvers()
     }
     for (const witness of this.#witnesses.values()) witness.tick()
-    // The follower of the log reports why it cannot be read.
+    // A failure can be ignored, because the follower of the cluster log reports why that cannot be read.
     this.#compareFences().catch(() => {})
     for (const given of this.#given) {
       const isCalm = this.#isInUse(given) && given.failure === null

@@ -45,17 +45,20 @@ export interface WitnessOptions {
   readonly log: ClusterLog
   /** The store that keeps the notes. */
   readonly storage: Storage
-  /** Its id, or FIRST_STORE. */
+  /** The id of that store, or FIRST_STORE. */
   readonly id: string
   access(store: number): Pick<LogAccess, 'onLoss'> & { readonly storage: Storage }
   /** The last record of each fragment that this node has. */
   ends(): (readonly [fragment: number, index: number])[]
-  /** The node has closed, or knows of a loss: what it remembers must not outlast the acceptance of that. */
+  /**
+   * True once the node has closed, or knows of a loss. It then writes no notes, because they must not outlast an
+   * operator's acceptance of the loss.
+   */
   abandoned(): boolean
 }
 
 export class Witness {
-  /** Resolves when the stores have everything that this one knows of, or have been reported. */
+  /** Resolves when the other stores have every record that this store's note names, or their loss has been reported. */
   readonly checked: Promise<unknown>
   readonly #options: WitnessOptions
   readonly #own: LogAccess
