@@ -1,5 +1,6 @@
-// The one path of what operators ask and do, through the API, the commands, the pages or the endpoints of Seata's console. It accepts a number for an
-// XID, and records every action. An action on many transactions is one action on each.
+// Every query and action of an operator passes through here, whether it comes from the API, the commands, our console
+// or the endpoints of Seata's console. `Operator` resolves a bare number to its XID, and records every action. A bulk
+// action runs as one action on each transaction.
 import { resolveXid } from '../../../gateway/operations/by-number.ts'
 import type { Operations } from '../../../gateway/operations/operations.ts'
 import { withTrace } from '../../../gateway/operations/with-traces.ts'
@@ -11,7 +12,7 @@ import type { RouteRecorders } from '../../backend/change.ts'
 
 export interface OperatorOptions extends RouteRecorders {
   readonly tracing: Tracing
-  /** Those with which the XIDs of the running gateways begin. */
+  /** The addresses with which the XIDs of the running gateways begin. */
   readonly addresses: () => readonly string[]
 }
 
@@ -45,7 +46,7 @@ export class Operator implements Operations {
 
   /**
    * Plans an action, and carries it out unless it is refused.
-   * @param objection asked if data can become wrong. It returns why the action is not confirmed, or null if it is
+   * @param objection called if the plan is dangerous. Returns why the action is not confirmed, or null if it is
    */
   async request(action: Action, actor: Actor, objection: (plan: ActionPlan) => string | null): Promise<ActionPlan> {
     const resolved = { ...action, xid: await this.#xidOf(action.xid) }
@@ -55,10 +56,10 @@ export class Operator implements Operations {
     return text === null ? this.act(resolved, actor) : { ...plan, refused: { code: 'not-confirmed', text } }
   }
 
-  /** For an action that is confirmed, and has a whole XID. */
+  /** Carries out an action that is already confirmed. `action.xid` must be a whole XID. */
   async act(action: Action, actor: Actor): Promise<ActionPlan> {
     const plan = await this.#operations.act(action, actor).catch((error: Error) => {
-      // Nobody answered, so it is possible that it was done.
+      // No answer came, so the action may have been carried out nevertheless.
       this.#options.audit.record({ ...about(action, actor), ...failed(error.message, actor.reason) })
       throw error
     })

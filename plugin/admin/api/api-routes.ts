@@ -31,7 +31,7 @@ const API = '/api/v1'
 
 export interface ApiOptions {
   readonly operations: Operator
-  /** Lists transactions, if there are more sources than `operations`. */
+  /** Replaces `operations.transactions`, if the list has further sources. */
   readonly transactions?: Operator['transactions']
   readonly ownClients: () => Promise<readonly ClientView[]>
   readonly backend: ClusterReport
@@ -40,7 +40,7 @@ export interface ApiOptions {
   readonly key: string
 }
 
-/** Defaults are filled in by then. */
+/** The query after validation, which has filled in the defaults. */
 type ListQuery = TypeOf<typeof LIST_QUERY> & { readonly ended: boolean; readonly limit: number }
 type WithXid = { Params: { xid: string } }
 
@@ -134,7 +134,7 @@ function actions(scope: FastifyInstance, operations: Operator): void {
 
 const UNCONFIRMED = 'Data can become wrong. If you want this, send the XID as `confirm`.'
 
-/** Refuses details that would be ignored: who pauses a branch must not pause the whole transaction. */
+/** Refuses fields that the action would ignore: a request to pause one branch must not pause the whole transaction. */
 function actionOf(xid: string, rest: Omit<Action, 'xid'>): Action {
   const { action, branch, outcome, row } = rest
   if (action !== 'mark' && (branch ?? outcome) !== undefined)

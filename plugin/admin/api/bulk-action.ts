@@ -12,7 +12,7 @@ import { actionOptions, MANY_BODY } from './inputs.ts'
 
 export const MANY_PATH = '/api/v1/act'
 export const MAX_AT_ONCE = 1_000
-/** Transactions that are planned or acted on at the same time. */
+/** How many transactions are planned or acted on at the same time. */
 const PARALLEL = 16
 
 export type ManyRequest = TypeOf<typeof MANY_BODY>
@@ -78,7 +78,7 @@ export function bulkActionRoute(scope: FastifyInstance, operations: Operations):
   })
 }
 
-/** Throws if there are too many. */
+/** Lists the XIDs that match the filter. Throws if there are more than MAX_AT_ONCE. */
 async function collect(operations: Operations, filter: TransactionFilter) {
   const xids: string[] = []
   const unavailable = new Set<number>()
@@ -93,7 +93,7 @@ async function collect(operations: Operations, filter: TransactionFilter) {
   return { xids, unavailable: [...unavailable] }
 }
 
-/** Of a thousand plans with all their branches and rows, the rest may need hundreds of megabytes. */
+/** The part of a plan that is kept. A thousand whole plans, with branches and rows, may need hundreds of megabytes. */
 type Counted = Pick<ActionPlan, 'xid' | 'refused' | 'dangerous'>
 
 function summary(action: string, plans: readonly Counted[], unavailable: readonly number[]): DryRun {
@@ -107,7 +107,10 @@ function summary(action: string, plans: readonly Counted[], unavailable: readonl
   }
 }
 
-/** The end of the app would wait for all the rest, and each action for a leader that cannot be asked any more. */
+/**
+ * Fails the stream once the app closes. Otherwise the shutdown would wait for all remaining actions, and each of them
+ * for a leader that can no longer be reached.
+ */
 async function* until(isOver: () => boolean, lines: AsyncGenerator<string>): AsyncGenerator<string> {
   for await (const line of lines) {
     yield line
@@ -115,7 +118,7 @@ async function* until(isOver: () => boolean, lines: AsyncGenerator<string>): Asy
   }
 }
 
-/** If the client is gone, the rest is not done. */
+/** Carries out the actions as the lines of the answer are read, so the rest is skipped if the client disconnects. */
 async function* lines(
   actions: readonly Action[],
   act: (action: Action) => Promise<ActionPlan>
@@ -130,7 +133,7 @@ async function* lines(
   for await (const line of inOrder(actions, lineOf)) yield `${safeJson(JSON.stringify(line))}\n`
 }
 
-/** Several at a time, with the results in the order of the items. */
+/** Maps the items in batches of PARALLEL, and yields the results in the order of the items. */
 async function* inOrder<Item, Result>(
   items: readonly Item[],
   then: (item: Item) => Promise<Result>

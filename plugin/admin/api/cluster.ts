@@ -69,7 +69,10 @@ function unopenedStores(backend: ClusterReport): StoreHealth[] {
   return stores.filter(({ trouble }) => trouble !== null)
 }
 
-/** A store that only some nodes have lost names them, and has its members as the others see them. */
+/**
+ * Merges what the nodes report of each store. If only some nodes have lost a store, `lostBy` names these nodes, and the
+ * store's members are shown as the other nodes see them.
+ */
 export function storesOf(nodes: readonly Pick<ClusterNodeHealth, 'name' | 'stores'>[]): StoreHealth[] {
   const views = nodes.flatMap(({ stores = [] }) => stores)
   const working = worstViews(views.filter(({ trouble }) => trouble === null))
@@ -97,7 +100,10 @@ function worstViews(views: readonly StoreHealth[]): StoreHealth[] {
   return [...new Map(worstLast.map((view) => [view.store, view])).values()].sort((a, b) => a.store - b.store)
 }
 
-/** Null if it does not answer. A node that has troubles answers with status 503, and the same content. */
+/**
+ * Fetches a node's detailed health; null if the node does not answer. A node with troubles answers with status 503, but
+ * in the same format.
+ */
 async function askNode(
   http: string | undefined,
   key: string,
@@ -111,7 +117,7 @@ async function askNode(
       return null
     }
     const answer = JSON.parse(response.text) as (ClusterNodeHealth & { version: string }) | null
-    // Another program may have its port now.
+    // Another program may listen on the node's port by now.
     return Array.isArray(answer?.members) ? answer : null
   } catch {
     return null

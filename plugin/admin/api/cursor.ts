@@ -11,7 +11,7 @@ export function parseCursor(text: string): Cursor {
     const [begun, xid] = JSON.parse(Buffer.from(text, 'base64url').toString())
     if (Number.isSafeInteger(begun) && typeof xid === 'string') return { begun, xid }
   } catch {
-    // It was not made here.
+    // The text did not come from `cursorText`.
   }
   throw new Refused(400, 'querystring/after must be `next` of an earlier answer')
 }

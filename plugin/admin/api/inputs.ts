@@ -1,4 +1,4 @@
-// What the HTTP API is asked, as JSON schemas.
+// The queries, path parameters and bodies of the HTTP API, as JSON schemas.
 
 import { MAX_REASON } from '../../../tc-core/base/audit.ts'
 import { flag, object, oneOf, text, whole } from '../../../tc-core/base/json-schema.ts'
@@ -80,7 +80,10 @@ export const ACT_BODY = object({ action, reason }, 'An action, and why', {
   confirm: text('The XID again. Needed if the plan is dangerous')
 })
 
-/** An empty text fits everything. Whoever acts and has forgotten a variable in a script does not mean that. */
+/**
+ * The filter for bulk actions. It refuses empty texts, which match everything and usually come from an unset variable
+ * in a script.
+ */
 const notEmpty = { ...filter }
 for (const [name, one] of Object.entries(filter))
   if (one.type === 'string') Object.assign(notEmpty, { [name]: { ...one, minLength: 1 } })

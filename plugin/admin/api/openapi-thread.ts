@@ -1,4 +1,5 @@
-// Makes the OpenAPI document, in a thread that ends with it: loading @fastify/swagger would hold up all transactions for a tenth of a second.
+// Builds the OpenAPI document in a short-lived thread, because loading @fastify/swagger would hold up all transactions
+// for a tenth of a second.
 import { workerData } from 'node:worker_threads'
 import swagger from '@fastify/swagger'
 import Fastify from 'fastify'

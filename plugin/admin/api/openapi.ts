@@ -12,7 +12,7 @@ export interface Route {
 }
 
 export interface OpenapiOptions {
-  /** All of ours, as they were added. */
+  /** All of our routes, as they were registered. */
   readonly routes: readonly RouteOptions[]
   /** For a document with only the routes that have one tag. */
   readonly part?: { readonly tag: string; readonly url: string; readonly need: Need }
@@ -31,7 +31,7 @@ export async function openapiRoute(scope: FastifyInstance, { routes, part }: Ope
   })
 }
 
-/** The proxy to the nodes has one route for all methods. */
+/** Describes a route for the document. The proxy to the nodes has one route for all methods, which is listed as GET. */
 function described({ method, url, schema, bodyLimit }: RouteOptions): Route[] {
   if (method === 'HEAD') return []
   const limit = schema?.body ? { 'x-max-body-bytes': bodyLimit } : {}
@@ -40,7 +40,7 @@ function described({ method, url, schema, bodyLimit }: RouteOptions): Route[] {
 
 async function describe(routes: readonly Route[]): Promise<string> {
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-  // Node's options, such as --import, are meant for the program.
+  // The thread must not inherit Node's options, such as --import, which are meant for the main program.
   const options = { workerData: routes, execArgv: [] }
   const worker = new Worker(new URL(`./openapi-thread.${extension}`, import.meta.url), options)
   return new Promise((resolve, reject) => onAnswer(worker.once('error', reject), resolve))

@@ -1,4 +1,5 @@
-// The problems of a cluster now, from other answers of the API. `fastify-seata status` uses it too, so it works with gateways of earlier versions.
+// Derives the current problems of a cluster from other answers of the API. `fastify-seata status` calls this itself, so
+// that the command also works with gateways of earlier versions.
 import type { OVERVIEW, Ranking } from '../../../gateway/operations/operations.ts'
 import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
 import { processOf } from '../../../tc-core/cluster/metadata/transient.ts'
@@ -14,7 +15,9 @@ import type { ClusterAnswer } from './cluster-view.ts'
 import type { Status } from './status-view.ts'
 import { storeDoubts } from './store-doubts.ts'
 
-/** The answers of the routes of the same names. One that failed is null, and has its reason in `errors`. */
+/**
+ * The answers of the routes with the same names. A request that failed is null here, and has its reason in `errors`.
+ */
 export interface Answers {
   readonly cluster: ClusterAnswer
   readonly status: Status | null
@@ -23,7 +26,10 @@ export interface Answers {
   readonly errors: Readonly<Record<string, string | undefined>>
 }
 
-/** Their alerts end some seconds after a repair, which a complete overview shows at once. */
+/**
+ * Kinds for which a complete overview overrides the alerts: it shows a repair at once, whereas an alert ends some
+ * seconds later.
+ */
 const IN_OVERVIEW: readonly Kind[] = ['transactions', 'overdue', 'blocking']
 
 export function problemsOf(answers: Answers, now: number): Problem[] {
@@ -45,7 +51,9 @@ export function problemsOf(answers: Answers, now: number): Problem[] {
   )
 }
 
-/** The alert that a store is nearly full stays open when it is full, and the same holds for a limit. */
+/**
+ * Drops "nearly full" for a store that is full, and "limit near" for a reached limit. These alerts stay open meanwhile.
+ */
 function withoutOutdated(findings: readonly Finding[]): Finding[] {
   const full = subjectsOf(
     findings.filter(
@@ -84,13 +92,18 @@ function factsOf({ cluster, status, overview, conflicts }: Answers, now: number)
   }
 }
 
-/** Nodes report wrong clocks. But if they all differ from this gateway, they may refuse its request for their alerts. */
+/**
+ * Normally the nodes report wrong clocks in their alerts. But if they all differ from this gateway, they may refuse its
+ * request for those alerts, so the gateway's own readings are used.
+ */
 function clocksOf(gateway: string, members: ClusterAnswer['members']): ClockReading[] {
   const nodes = members.flatMap(({ name, up, aheadMs = 0 }) => (up ? { name: `node ${name}`, aheadMs } : []))
   return nodes.every(({ aheadMs }) => aheadMs !== 0) ? [{ name: `gateway ${gateway}`, aheadMs: 0 }, ...nodes] : []
 }
 
-/** Processes before version 0.4 send only lines of text. */
+/**
+ * The findings of an alert. Processes before version 0.4 send only lines of text, from which the findings are rebuilt.
+ */
 function findingsOf({ kind, findings, subjects, count, text }: OpenAlert): Finding[] {
   const lines = text.split('\n')
   const detailOf = (head: string) => lines.find((line) => line.startsWith(head))?.slice(head.length) ?? ''
@@ -105,7 +118,10 @@ function ofLaterVersion({ kind: code, title, text, subjects, count, page }: Open
   return { code, severity: 'warning', subjects, count, title, detail, advice, page }
 }
 
-/** Without an answer, nobody may be told that all is well. What another problem explains is left out. */
+/**
+ * Reports what could not be checked, so that a missing answer never reads as "all is well". Gaps that another problem
+ * explains are left out.
+ */
 function* unknownIn({ cluster, status, overview, errors }: Answers, findings: readonly Finding[]): Iterable<Finding> {
   const unknown = (subject: string, reason = '') => found('unknown', subject, { reason })
   const isStopped =
@@ -117,6 +133,6 @@ function* unknownIn({ cluster, status, overview, errors }: Answers, findings: re
   if (isStopped) return
   if (!overview) yield unknown('transactions', errors.overview)
   for (const fragment of overview?.unavailable ?? []) yield unknown(`fragment ${fragment}`, 'no answer from its leader')
-  // Such as Java servers that do not show their transactions.
+  // For example, Java servers may not show their transactions.
   for (const reason of [...(overview?.reasons ?? []), ...cluster.troubles]) yield unknown('some transactions', reason)
 }

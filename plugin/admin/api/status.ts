@@ -44,7 +44,10 @@ export async function reportStatus(options: StatusOptions, others = options.othe
   return { ...statusOf(items, unavailable), unreachable: unavailable.filter((one) => !withoutRoute.includes(one)) }
 }
 
-/** New transactions go to the fragments that have room, so one full fragment is no limit. */
+/**
+ * How full the fragments that this process leads are together (percent); null if it leads none. One full fragment is no
+ * limit, because new transactions go to the others.
+ */
 function fullness(fragments: readonly FragmentHealth[]): number | null {
   const led = fragments.filter(({ role }) => role === 'leader')
   const sum = (key: 'transactions' | 'maxTransactions') => led.reduce((total, fragment) => total + fragment[key], 0)

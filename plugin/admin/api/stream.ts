@@ -32,7 +32,7 @@ export async function streamRoute(
   scope.get<{ Querystring: { xid?: string } }>('/api/v1/stream', options, async ({ query }, reply) => {
     const stream = streams.open(query.xid)
     if (!stream) throw new Refused(503, `${MAX_STREAMS} readers are connected, and that is the limit`)
-    // nginx would collect the events otherwise.
+    // Without this header, nginx would buffer the events.
     return reply.type('text/event-stream').header('x-accel-buffering', 'no').send(stream)
   })
 }

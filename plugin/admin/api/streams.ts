@@ -1,4 +1,5 @@
-// Server-sent events: what operators watch is asked for once a second, for all who watch it, and sent when it changes.
+// Server-sent events. Each watched topic is polled once a second, however many readers it has, and is sent when it
+// changes.
 
 import { Readable } from 'node:stream'
 import type { Operations } from '../../../gateway/operations/operations.ts'
@@ -7,10 +8,10 @@ import { type Clock, every } from '../../../tc-core/base/runtime.ts'
 
 export const MAX_STREAMS = 100
 const ASK_MS = 1_000
-/** Proxies close connections without traffic, often after a minute. */
+/** The interval of heartbeats. Proxies close connections without traffic, often after a minute. */
 const BEAT_MS = 15_000
 
-/** Something that is watched: its newest event, and who has to hear of the next. */
+/** The overview or one transaction, with its newest event and the streams that watch it. */
 class Topic {
   event = ''
   readonly watchers = new Set<EventStream>()
@@ -48,7 +49,7 @@ function eventOf(name: string, data: unknown): string {
   return `event: ${name}\ndata: ${safeJson(JSON.stringify(data))}\n\n`
 }
 
-/** A slow reader gets only the newest state, so nothing piles up. */
+/** The events for one reader. A slow reader gets only the newest state, so nothing piles up. */
 class EventStream extends Readable {
   readonly #topics: readonly Topic[]
   readonly #sent: string[] = []
@@ -79,7 +80,7 @@ class EventStream extends Readable {
     this.changed()
   }
 
-  /** What changes from now on is not sent any more. */
+  /** Ends the stream. Later changes are not sent. */
   end(): void {
     this.#isWanted = false
     this.push(null)
@@ -98,7 +99,7 @@ export class Streams {
     this.#clock = clock
   }
 
-  /** Null if there are too many already. */
+  /** Opens a stream of the overview and, if `xid` is given, of that transaction. Returns null at MAX_STREAMS. */
   open(xid: string | undefined): Readable | null {
     if (this.#streams.size >= MAX_STREAMS) return null
     const names = ['', ...(xid ? [xid] : [])]

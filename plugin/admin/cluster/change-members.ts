@@ -4,13 +4,16 @@ import { type Backend, reachableNodes } from '../../backend/backend-port.ts'
 import { CHANGE_CLUSTER } from './cluster-paths.ts'
 import { refusal, type SingleResult } from './results.ts'
 
-/** `list` as Seata has it in `raftClusterStr`; `by` wants it, for `reason`. */
+/** `list` has the format of Seata's `raftClusterStr`. `by` and `reason` say who wants the change, and why. */
 export type ChangeMembers = (list: string, by: string, reason: string) => Promise<SingleResult<null>>
 
-/** Longer than a node waits until another one is empty. */
+/** Longer than a node waits for another node to be drained. */
 const REQUEST_TIMEOUT_MS = 30_000
 
-/** Any node can do it. If one does not answer, the next one continues. Null if there are no nodes to ask. */
+/**
+ * Returns a function that tries the nodes in order until one answers, since any node can make the change. Null if this
+ * backend has no nodes.
+ */
 export function changeMembersOf(backend: Pick<Backend, 'httpOf' | 'nodes'>, key: string): ChangeMembers | null {
   if (!backend.httpOf) return null
   return async (list, by, reason) => {

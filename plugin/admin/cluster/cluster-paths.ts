@@ -1,4 +1,4 @@
-// The paths of every node for the cluster as a whole.
+// The paths of the routes that concern the cluster as a whole. Every node serves them.
 
 export const MEMBER_ACTIONS = ['drain', 'leave', 'promote'] as const
 
@@ -7,5 +7,5 @@ export const CONFIRM_UPGRADE = '/cluster/confirm-upgrade'
 export const CLUSTER = '/cluster'
 export const CLUSTER_EVENTS = '/cluster/events'
 export const CLUSTER_SETTINGS = '/cluster/settings'
-/** Seata's own. */
+/** Seata defines this path. */
 export const CHANGE_CLUSTER = '/metadata/v1/changeCluster'

@@ -4,7 +4,7 @@ import type { ListedNode } from '../../../tc-core/cluster/admin/adapt-members.ts
 /** jraft allows an index and a priority after the port. */
 const MEMBER = /^((?:\[[^\]\s]+\]|[^\s:/[\]]+):\d{1,5})(?::-?\d+){0,2}(\/learner)?$/
 
-/** A text says what is wrong. */
+/** Parses the list. If it is malformed, returns the error message instead. */
 export function readMembers(text: string): readonly ListedNode[] | string {
   const members: ListedNode[] = []
   for (const part of text.split(',')) {

@@ -29,7 +29,7 @@ const move = {
   required: ['id', 'groups', 'to', 'patience'],
   properties: { id: TEXT, groups: { type: 'array', items: TEXT }, to: TEXT, patience: { type: 'number' } }
 } as const
-/** A change is kept for good, and every gateway reads it. */
+/** The schema is strict, because a change is stored permanently, and every gateway reads it. */
 const CHANGE = {
   type: 'object',
   required: ['kind'],

@@ -14,19 +14,22 @@ import { needAtNode } from './node-roles.ts'
 
 /** How long a node may take to accept a connection (ms). */
 const CONNECT_TIMEOUT_MS = 2_000
-/** How long it may take to answer (ms): longer than it tries to write a change of the cluster. */
+/** How long a node may take to answer (ms). This is longer than the node tries to write a change of the cluster. */
 const REQUEST_TIMEOUT_MS = 4_000
 
 /**
- * Without headers that concern only the connection of the client, which the HTTP client refuses to send, and without the origin, which only this
- * gateway can check. The node learns who has asked.
+ * The headers for the node, with the caller's address added. Hop-by-hop headers are removed, because the HTTP client
+ * refuses to send them. So is the origin, which only this gateway can check.
  */
 function forwarded<T extends object>(headers: T, ip: string): T {
   const removed = { expect: undefined, 'keep-alive': undefined, upgrade: undefined, origin: undefined }
   return { ...headers, ...removed, 'x-forwarded-for': ip }
 }
 
-/** The node does not have to know users and tokens: this gateway has checked them, and signs the request for them. */
+/**
+ * Signs the request on behalf of a caller whom this gateway has authenticated, so the node need not know users and
+ * tokens.
+ */
 function signed(request: FastifyRequest, key: string): object {
   const caller = callerOf(request)
   if (!caller || key === '') return {}

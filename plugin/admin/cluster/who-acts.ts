@@ -1,4 +1,4 @@
-// Who changes the cluster and why, for people who read it later.
+// Reads from a request who changes the cluster and why, for the audit log and the events.
 
 import type { FastifyRequest } from 'fastify'
 import { type AuditRecord, failed, MAX_REASON } from '../../../tc-core/base/audit.ts'
@@ -19,7 +19,7 @@ export const CHANGE_CLUSTER_QUERY = {
   properties: { raftClusterStr: { type: 'string' }, reason: ACTOR_FIELDS.reason }
 } as const
 
-/** The user, or how the caller names itself, or else its address. */
+/** The authenticated user, or else the name that the caller gives, or else the caller's address. */
 export function whoActs(request: FastifyRequest): string {
   const { by } = (request.body ?? {}) as { by?: unknown }
   const { 'x-forwarded-for': from } = request.headers
@@ -34,7 +34,10 @@ export function whyActs({ body, query }: FastifyRequest): string {
   throw Object.assign(new Error(`reason must be a text of at most ${MAX_REASON} characters`), { statusCode: 400 })
 }
 
-/** Reads the caller of a change, and returns how its outcome gets into the audit log and the events. Call it first: it throws like `whyActs`. */
+/**
+ * Reads the caller of a change, and returns functions that record the outcome in the audit log and the events. Call
+ * this before making the change, because it throws like `whyActs`.
+ */
 export function attempt(request: FastifyRequest, { audit, note }: RouteRecorders, action: string, subject = '') {
   const who = whoActs(request)
   const reason = whyActs(request)

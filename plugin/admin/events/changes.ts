@@ -1,4 +1,5 @@
-// What has changed in a cluster between two looks at it: leaders, nodes, troubles, the protocol, and where transaction groups and tables belong.
+// Compares two samples ("looks") of a cluster's state, and lists what has changed: leaders, nodes, troubles, the
+// protocol, and where transaction groups and tables belong.
 
 import type { Change } from '../../backend/change.ts'
 import type { ClusterAnswer, MemberView } from '../api/cluster-view.ts'
@@ -19,7 +20,7 @@ export interface Look {
   readonly groups: ReadonlyMap<string, string> | null
 }
 
-/** @param before tells what nodes that do not answer said last */
+/** @param before the previous look, which supplies the values for nodes that do not answer */
 export function lookAt(cluster: ClusterAnswer, more: Pick<Look, 'protocol' | 'groups'>, before: Look | null): Look {
   const { members, fragments, tables, stores = [] } = cluster
   // Any node knows the roles of all.
@@ -49,7 +50,7 @@ export function lookAt(cluster: ClusterAnswer, more: Pick<Look, 'protocol' | 'gr
   }
 }
 
-/** Without what the node only passes on from a store. */
+/** A node's own trouble, without any that it only passes on from a store. */
 function ownTroubleOf({ address, trouble, replicas }: MemberView): string | null | undefined {
   // The node in a gateway's own process has no address, and repeats the trouble of its first ill replica.
   const isRepeated = address === '' && replicas?.some((one) => one.trouble !== null && dependsOnStore(one))
@@ -57,7 +58,7 @@ function ownTroubleOf({ address, trouble, replicas }: MemberView): string | null
   return replicas?.find((one) => one.trouble !== null && !dependsOnStore(one))?.trouble
 }
 
-/** All is well, so every difference from now on is news. */
+/** Whether every fragment has a leader and every node is up. From then on, every difference is an event. */
 export function isComplete({ leaders, nodes }: Look): boolean {
   return leaders.size > 0 && [...leaders.values()].every(Boolean) && [...nodes.values()].every(({ up }) => up)
 }
@@ -124,7 +125,7 @@ function tableChanges({ tables: before }: Look, { tables: after }: Look): Change
   })
 }
 
-/** Only the beginning and the end: the words may change meanwhile. */
+/** Only the beginning and the end of a trouble are events, because its wording may change while it lasts. */
 function troubleChanges({ troubles: before }: Look, { troubles: after }: Look): Change[] {
   return [...after].flatMap(([subject, text]): Change[] => {
     const known = before.get(subject) ?? ''

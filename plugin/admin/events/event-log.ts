@@ -1,11 +1,14 @@
-// The last events that a process has noticed, in memory; and those of several processes as one list.
+// Keeps the most recent events that a process has noticed in memory, and merges the events of several processes.
 
 import { object, oneOf, type TypeOf, text, time } from '../../../tc-core/base/json-schema.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import { type Change, EVENTS, type EventKind } from '../../backend/change.ts'
 
 export const MAX_EVENTS = 1_000
-/** All gateways notice the same changes, up to this much later than each other, and than whoever made them (ms). */
+/**
+ * How far apart the reports of one change may be (ms). Every gateway notices it, some time after the process that made
+ * it.
+ */
 const SAME_MS = 20_000
 
 const KINDS = Object.keys(EVENTS) as EventKind[]
@@ -42,7 +45,7 @@ export class EventLog {
   add(change: Change, by = ''): void {
     this.#events.push({ at: this.#clock.now(), gateway: this.#gateway, ...change, by })
     if (this.#events.length <= MAX_EVENTS) return
-    // An action on a thousand transactions must not push out everything else.
+    // Evict the oldest event of the most frequent kind, so that a bulk action cannot push out everything else.
     const counts = Map.groupBy(this.#events, ({ kind }) => kind)
     const [most] = [...counts.values()].sort((a, b) => b.length - a.length)
     this.#events.splice(this.#events.indexOf(most![0]!), 1)
@@ -60,7 +63,7 @@ export class EventLog {
  */
 export function merged(lists: readonly (readonly RecentEvent[])[]): RecentEvent[] {
   const events: RecentEvent[] = []
-  /** The place of the last event of each kind. */
+  /** By key, the index in `events` of the event that was last added with that key. */
   const places = new Map<string, number>()
   for (const event of lists.flat().sort((a, b) => b.at - a.at)) {
     const key = JSON.stringify([event.kind, event.event, event.subject, event.text])
@@ -76,7 +79,10 @@ export function merged(lists: readonly (readonly RecentEvent[])[]): RecentEvent[
   return events.slice(0, MAX_EVENTS)
 }
 
-/** Who makes a change tells it once, so two people have made two. */
+/**
+ * Whether two equal events report the same change. Only one report of a change has `by`, so two with `by` are two
+ * changes.
+ */
 function isSame(later: RecentEvent, { at, kind, gateway, by }: RecentEvent): boolean {
   // Each new leader finds the failure again, with its original time.
   if (kind === 'transaction') return later.at === at

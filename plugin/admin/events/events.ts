@@ -10,7 +10,10 @@ import { type EventLog, merged, type RecentEvent } from './event-log.ts'
 import { type RmConnection, RmWatch } from './rms.ts'
 
 export const LOOK_MS = 5_000
-/** A gateway that starts learns of nodes and leaders one by one, which is no news. After so many looks, what is missing is really missing. */
+/**
+ * A starting gateway learns of nodes and leaders one by one, which must not count as events. So up to this many looks
+ * are not reported, unless one of them is complete.
+ */
 const FIRST_LOOKS = 4
 
 export interface EventsOptions {
@@ -48,7 +51,7 @@ export class Events {
   }
 
   async #look(): Promise<void> {
-    // Nodes that do not answer are waited for.
+    // The previous look may still be waiting for a node that does not answer.
     if (this.#isLooking) return
     this.#isLooking = true
     try {
@@ -60,13 +63,13 @@ export class Events {
       this.#looks = isComplete(look) ? FIRST_LOOKS : this.#looks + 1
       this.#last = look
     } catch {
-      // The next look sees the same.
+      // The next look will find the same changes.
     } finally {
       this.#isLooking = false
     }
   }
 
-  /** Notes a change that somebody has made here. */
+  /** Records a change that an operator has made through this gateway. */
   note(change: Change, by: string): void {
     this.#log.add(change, by)
   }

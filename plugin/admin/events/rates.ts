@@ -1,18 +1,19 @@
-// The last day of this gateway: rates, failures and answer times, every 10 s, from its own metrics. And those of several gateways as one list.
+// Samples this gateway's metrics every 10 s, and keeps one day of rates, failures and answer times. `combined` merges
+// the samples of several gateways.
 import { number, object, orNull, type TypeOf, whole } from '../../../tc-core/base/json-schema.ts'
 import { type Clock, every } from '../../../tc-core/base/runtime.ts'
 import { CALL_FAILURES } from '../../../tc-core/link/contract.ts'
 import type { Family } from '../../../tc-core/telemetry/metrics.ts'
 
 export const SAMPLE_MS = 10_000
-/** Items of an answer. For more than an hour, each one covers several samples. */
+/** The most items in an answer. For a range of more than an hour, each item covers several samples. */
 export const MAX_RATES = 360
 export const MAX_SAMPLES = 24 * MAX_RATES
 
 const COUNTED = ['begun', 'committed', 'rolledBack', 'failures', 'noAnswer'] as const
 type Counted = Record<(typeof COUNTED)[number], number>
 
-/** It has an age instead of a time: the reader's clock may be wrong, and ours may jump. */
+/** A sample has an age instead of a time, because the reader's clock may be wrong, and ours may jump. */
 export const RATE = object(
   {
     age: whole('How long ago it was measured (ms)'),
@@ -31,7 +32,7 @@ export type Rate = TypeOf<typeof RATE>
 /** Totals since the start. */
 interface Reading extends Counted {
   readonly steady: number
-  /** Answers by upper limit of their time in seconds; each contains the ones before. */
+  /** A cumulative histogram: the number of answers by the upper limit of their duration, in seconds. */
   readonly buckets: ReadonlyMap<number, number>
 }
 

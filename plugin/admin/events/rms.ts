@@ -16,7 +16,7 @@ const MAX_NAME = 200
 export class RmWatch {
   #services = new Map<string, Pick<Change, 'subject' | 'text'>>()
 
-  /** Since the last call. */
+  /** The services that have connected or disconnected since the last call. */
   changes(connections: Iterable<RmConnection>): Change[] {
     const before = this.#services
     const now: typeof before = new Map()

@@ -33,7 +33,7 @@ const ANSWER = object(
 export interface RatesOptions {
   readonly families: readonly Family[]
   readonly others?: () => readonly OtherGateway[]
-  /** They know of the calls that have reached no gateway. */
+  /** The nodes, which count the calls to RMs that have reached no gateway. */
   readonly nodes?: () => readonly OtherGateway[]
   readonly logRefusal?: RefusalLog
   readonly shutdown: Shutdown
@@ -58,7 +58,7 @@ export async function ratesRoute(
       const ask = (asked: readonly OtherGateway[] = []) =>
         askGateways<Rate>(asked, RATES_PATH, logRefusal, `range=${range}`)
       const [{ lists, unavailable }, ofNodes] = await Promise.all([ask(others?.()), ask(nodes?.())])
-      // A node may be older than the gateways, whose rates before their start are not zero, but unknown.
+      // Drop the nodes' samples from before the first gateway started. The rates of that time are unknown, not zero.
       const known = Math.max(0, ...[rates.items, ...lists].map(([oldest]) => (oldest ? oldest.age + 1 : 0)))
       const calls = ofNodes.lists.map((items) => items.filter(({ age }) => age < known))
       return { items: combined([rates.items, ...lists, ...calls], range), unavailable }

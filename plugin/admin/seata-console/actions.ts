@@ -10,7 +10,7 @@ export const GLOBAL_ACTIONS: readonly (readonly ['PUT' | 'DELETE', path: string,
   ['PUT', 'stopGlobalSession', 'pause'],
   ['PUT', 'startGlobalSession', 'resume'],
   ['PUT', 'sendCommitOrRollback', 'retry'],
-  // The name promises more: in Seata as well, phase two of a failed transaction is tried again.
+  // Despite its name, this action only retries phase two of a failed transaction, in Seata as well.
   ['PUT', 'changeGlobalStatus', 'retry'],
   ['DELETE', 'deleteGlobalSession', 'give-up'],
   ['DELETE', 'forceDeleteGlobalSession', 'give-up']
@@ -19,7 +19,7 @@ export const GLOBAL_ACTIONS: readonly (readonly ['PUT' | 'DELETE', path: string,
 const REPAIRED =
   'a branch is not deleted, because nobody would undo or complete its changes. If its data were repaired by hand, say so with: fastify-seata tx mark XID --branch ID --outcome committed|rolled-back'
 
-/** Nothing is done to single branches. */
+/** The actions on single branches. Each is refused with the given reason. */
 export const BRANCH_ACTIONS: readonly (readonly ['PUT' | 'DELETE', path: string, reason: string])[] = [
   ['PUT', 'stopBranchSession', 'a branch cannot be stopped alone: stop the global transaction'],
   ['PUT', 'startBranchSession', 'branches are never stopped alone: start the global transaction'],
@@ -35,7 +35,7 @@ const REMAINS: Readonly<Record<Remains, string>> = {
   nothing: 'nothing stays'
 }
 
-/** Branches in a message. */
+/** The most branches that a message names. */
 const MAX_NAMED = 3
 
 export function releaseOf({
@@ -49,8 +49,10 @@ export function releaseOf({
 }
 
 /**
- * Carries the action out. If data can become wrong, the user has to know what will happen, and Seata's page cannot show that.
- * @param isWarned the page has said so, as it does before it deletes a lock
+ * Carries out the action, but refuses it if data can become wrong: the user has to know what will happen, and Seata's
+ * page cannot show that.
+ * @param isWarned the page has already warned the user, as it does before it deletes a lock. Then a dangerous action is
+ * allowed
  */
 export async function carryOut(operator: Operator, action: Action, actor: Actor, isWarned = false): Promise<void> {
   const { refused } = await operator.request(action, actor, (plan) => (isWarned ? null : dangerOf(action, plan)))

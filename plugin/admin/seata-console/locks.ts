@@ -1,4 +1,4 @@
-// The list of locked rows.
+// The list of locked rows for Seata's console.
 import type { Operations } from '../../../gateway/operations/operations.ts'
 import type { LockDetail, LockFilter } from '../../../tc-core/link/operator.ts'
 import { timeOf } from '../../../tc-core/wire/xid.ts'
@@ -29,7 +29,9 @@ function filterOf({ xid, resourceId: resource, tableName: table, pk: key }: Lock
   return Object.fromEntries(Object.entries({ xid, resource, table, key }).filter(([, text]) => text !== undefined))
 }
 
-/** What our own filter does not know. A lock has no time of its own, so that of its transaction counts. */
+/**
+ * Applies the criteria that `LockFilter` lacks. A lock has no time of its own, so the begin of its transaction counts.
+ */
 function fits(query: LockQuery): (lock: LockDetail) => boolean {
   const { branchId, transactionId } = query
   const { from = 0, to = Number.POSITIVE_INFINITY } = rangeOf(query)

@@ -3,7 +3,7 @@ import type { Static } from 'typebox'
 
 /** Java reads these as Integer and Long. */
 const MAX_INTEGER = 2 ** 31 - 1
-/** More cannot be shown at once; callers see in the answer how many there are. */
+/** A larger page size is reduced to this one. The answer tells the caller which size was used. */
 export const MAX_PAGE_SIZE = 200
 
 const text = { type: 'string' } as const
@@ -23,7 +23,7 @@ const list = {
   xid: text
 }
 
-/** Defaults are filled in before `required` is checked. */
+/** A schema for a query. Defaults are filled in before `required` is checked. */
 function query<Properties, const Required extends string[]>(properties: Properties, ...required: Required) {
   return { querystring: { type: 'object' as const, required, properties } }
 }
@@ -61,7 +61,7 @@ export function withoutBlanks(values: Readonly<Record<string, unknown>>): Record
   )
 }
 
-/** The page knows seconds only, so both ends belong to the range with their whole second. */
+/** Seata's page has a precision of seconds, so the range includes the whole second at each end. */
 export function rangeOf({ timeStart, timeEnd }: SessionQuery | LockQuery): {
   readonly from?: number
   readonly to?: number

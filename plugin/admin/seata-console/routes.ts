@@ -43,13 +43,15 @@ const OPERATOR = { ...needs('operator'), ...WITHOUT_BODY }
 
 export interface SeataConsoleOptions {
   readonly operations: Operator
-  /** The key of the cluster; empty if it has none. Actions need it then. */
+  /**
+   * The key of the cluster; empty if it has none. With a key, an action needs a login or a token signed with the key.
+   */
   readonly key: string
   /** Another key that is accepted too; empty if there is none. */
   readonly acceptedKey?: string
   /** Adapts the nodes of the cluster to a list; null if there are none. */
   readonly changeMembers?: ChangeMembers | null
-  /** Is told of refused actions. */
+  /** Records the actions that are refused for lack of a signed token. */
   readonly audit?: Audit
 }
 

@@ -1,4 +1,5 @@
-// The list of transactions, with their branches if they are asked for. Seata's pages have numbers, ours a cursor, so all pages before are read as well.
+// The list of transactions for Seata's console, optionally with their branches. Seata asks for a page by its number,
+// but our lists use a cursor, so all earlier pages are read as well.
 import type { Operations, TransactionPage } from '../../../gateway/operations/operations.ts'
 import {
   type Cursor,
@@ -24,7 +25,7 @@ export async function listSessions(
   const end = numbers.pageNum * numbers.pageSize
   const isEnded = query.status !== undefined && stageOf(query.status) === 'ended'
   let list = await read(operations, filter, end, isEnded)
-  // Whoever knows the XID wants to see the transaction, also if it has ended meanwhile.
+  // A search by XID should also find a transaction that has ended meanwhile.
   if (list.items.length === 0 && query.xid && query.status === undefined)
     list = await read(operations, filter, end, true)
   const items = list.items.slice(end - numbers.pageSize, end)

@@ -14,11 +14,14 @@ import type { Shortfalls, Sources } from './sources.ts'
 import type { TraceFilter } from './views.ts'
 import { outcomeOf, stateOf } from './waterfall.ts'
 
-/** Of each search. */
+/** The most results of each search. */
 const LIMIT = 100
-/** Of the history, for the sample of all fragments together. */
+/** How many segments of the history the sample reads, over all fragments together. */
 const SAMPLED_SEGMENTS = 12
-/** Lists of live transactions begin with the newest, so older ones need searches of their own (ms). */
+/**
+ * The minimum ages for the searches among live transactions (ms). Each list begins with the newest, so older
+ * transactions need searches of their own.
+ */
 const AGES = [0, 1_000, 30_000]
 
 export interface Candidate {
@@ -28,9 +31,9 @@ export interface Candidate {
 
 export interface Candidates {
   readonly all: readonly Candidate[]
-  /** A sample of those that ended in the whole period, whether or not they stand out. */
+  /** A sample of the transactions that ended in the whole period, whether or not they stand out. */
   readonly typical: readonly Candidate[]
-  /** Rollbacks, and where the search for them has ended; null if it is complete. */
+  /** The rollbacks that were found. `searchedTo` is where the search for them stopped; null if it is complete. */
   readonly rolledBack: readonly Candidate[]
   readonly searchedTo: Cursor | null
   /** The rollbacks of the whole period, whatever their cause, or a sample of them. */
@@ -63,7 +66,8 @@ export async function candidatesOf(
     search(ofRollbacks, after, filter.cause),
     sources.gather({ since: counts.from })
   ])
-  // Spans do not show whether a transaction is still open. Without its begin and its own span, nothing says what it is.
+  // Leave out traces that seem open, because spans do not show whether a transaction still is. Also leave out those
+  // without a name and an application, which only the begin or the transaction's own span tells.
   const sampled = traces.filter(
     ({ head }) =>
       (head.application !== '' || head.name !== '') &&
@@ -77,7 +81,10 @@ export async function candidatesOf(
       .map((one) => exampleOf(one, filter))
   const services = new Map(traces.map(({ head }) => [head.xid, head.applications]))
   const counted = new Set(counts.reports.flatMap(({ examples }) => examples.map(({ xid }) => xid)))
-  /** The counts have filtered their examples already, which they may know only as the rest. */
+  /**
+   * Whether a trace fits the filter's name and application. The counts lump surplus names together as REST, so for that
+   * name, their examples fit whatever their real name is.
+   */
   const isNamed = ({ xid, name, application, applications }: TraceHead) =>
     (filter.name === REST.name && counted.has(xid)) ||
     fitsNames(filter, {
@@ -85,7 +92,7 @@ export async function candidatesOf(
       name: shortened(name, MAX_NAME),
       services: [...applications, ...(services.get(xid) ?? [])]
     })
-  /** Of one transaction, the last source counts. */
+  /** Merges the lists, and applies the filter. If a transaction is in several lists, the last one wins. */
   const fitting = (...lists: (readonly Candidate[])[]) =>
     [...new Map(lists.flat().map((one) => [one.head.xid, one])).values()].filter(
       ({ head }) => isNamed(head) && fits(head, filter, counts)
@@ -145,12 +152,12 @@ async function sampleOf(
   return mergeSamples(found?.answers ?? [], LIMIT)
 }
 
-/** Counts shorten long names. */
+/** The counts shorten long names with an ellipsis, which the history would not match. */
 const withoutEllipsis = (name: string) => name.replace(/…$/, '')
 
 /**
- * The history compares names with their case, and a search would end before it finds a rare one. The counts tell it
- * what to look for, and when.
+ * Builds the filter for a search in the history. The history compares names case-sensitively, and a search could stop
+ * before it finds a rare name. So the counts supply the exact name, and the latest time at which it occurs.
  */
 function searchOf(filter: TraceFilter, counts: Counts, outcome?: Outcome): TransactionFilter {
   const { name, application, minMs, from, to } = filter
@@ -187,7 +194,7 @@ async function liveOf(
     found.push(...(some?.items ?? []))
     if (!some?.next) break
   }
-  // Its caller has its answer, so its age is not its duration.
+  // The caller of an asynchronous commit already has its answer, so the transaction's age is not its duration.
   return found.filter(({ status, attempts }) => status !== 'AsyncCommitting' || attempts > 0)
 }
 

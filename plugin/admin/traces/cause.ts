@@ -91,7 +91,7 @@ export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly
   }
 }
 
-/** The service's own words, if it has sent any. */
+/** The error message of the service, if it has sent one, or else the type of the error. */
 const whyFailed = (call: SpanNode): string => inline(firstLine(call.message), MAX_ERROR) || errorOf(call)
 
 function whyRolledBack(nodes: readonly SpanNode[]): Code {

@@ -1,5 +1,6 @@
-// Finds what a transaction was waiting for at each moment. Calls to RMs and work at other fragments are not below the request that waits for them, so
-// of all spans that are open, the most specific one counts.
+// Finds what a transaction was waiting for at each moment. In the tree of spans, calls to RMs and work at other
+// fragments are not children of the request that waits for them. So among all spans that are open at a moment, the most
+// specific one counts.
 
 import {
   Attribute,
@@ -20,11 +21,14 @@ export interface Period {
   readonly from: number
   to: number
   readonly kind: Kind
-  /** The span of the transaction if no other is open. */
+  /** The most specific open span, or the root if no other is open. */
   readonly span: SpanNode
-  /** Who is to blame: the same, or the span whose failure is waited out. */
+  /**
+   * The span that is responsible: `span` itself, or in a gap between spans a neighbor, such as the failed call that
+   * awaits its retry.
+   */
   readonly blamed: SpanNode
-  /** For the kind `application`. */
+  /** Which service was at work. Empty unless `kind` is `application`. */
   readonly work: Work
   /** See Share. */
   readonly service: string
@@ -83,7 +87,10 @@ export function refusalsOf({ record }: Trace, nodes: readonly SpanNode[]): numbe
   return nodes.some(isConflict) ? [] : (record?.events ?? []).flatMap(({ kind, at }) => (kind === 'refused' ? at : []))
 }
 
-/** It ends when the caller has its answer. @param nodes see `treeOf` */
+/**
+ * Divides the time until the caller has its answer into periods.
+ * @param nodes see `treeOf`
+ */
 export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[] {
   const root = nodes[0]!
   const cleanups = cleanupsIn(nodes)
@@ -157,9 +164,9 @@ function gapsOf({ record, head }: Trace, nodes: readonly SpanNode[], decided: nu
       if (isConflict(before) && after?.name === before.name) return 'locks'
     }
     if (from >= decided && from <= newLeader && newLeader <= to) return 'leader'
-    // The record has only the last of equal failures.
+    // The record keeps only the last of several equal failures, so the gap before it belongs to the earlier ones.
     if (from >= decided && isFailedCall(after) && after!.process === '') return 'rm'
-    // Where requests have spans, the rest of a wait for them is their way.
+    // A service reports that it waited for us. If requests have spans, the time outside them was spent in transit.
     if (from < decided && phaseOne.isWaiting(from)) return hasBegin ? 'gateway' : 'coordinator'
     // Outside its report, the launcher waits for its begin or sends its decision.
     if (from < decided && phaseOne.isReported)

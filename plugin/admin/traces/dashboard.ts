@@ -21,9 +21,9 @@ import { explained, stateOf, summaryOf } from './waterfall.ts'
 
 const PAGE = 8
 const MAX_POINTS = 1_000
-/** Points for the slowest transactions, and as many for those that did not commit. */
+/** How many points are reserved for the slowest transactions, and again for those that did not commit. */
 const NOTABLE_POINTS = 200
-/** Look-ups at the same time. Leaders limit them, and operators need some too. */
+/** How many transactions are looked up at once. Leaders limit concurrent look-ups, and operators need some too. */
 const LOOK_UPS = 4
 
 const cursorOf = ({ head }: Candidate): Cursor => ({ begun: Math.floor(head.start), xid: head.xid })
@@ -93,7 +93,7 @@ function pointsOf(byDuration: readonly Candidate[]): TraceSummary[] {
   return [...points].slice(0, MAX_POINTS).map(({ head }) => summaryOf(head))
 }
 
-/** The whole traces of the listed and the typical transactions, as far as anybody has them. */
+/** The whole traces of the listed and the typical transactions, as far as spans or records of them still exist. */
 async function tracesOf({ gather, operations }: Sources, listed: readonly Candidate[], found: Candidates, now: number) {
   const wanted = new Map([...found.typical, ...listed].map((one) => [one.head.xid, one]))
   const ranks = Array.from(wanted.values(), ({ head }) => head.rank).join()

@@ -1,12 +1,16 @@
-// The names of which most recent transactions have rolled back. That is a fact for the first line of `status` and the
-// console, and no problem. It comes from the counts of the page Traces, which the leaders of earlier versions keep too.
+// Finds the transaction names whose recent transactions have mostly rolled back. The first line of `status` and the
+// console show these as a fact, not as a problem. The source is the counts of the page Traces, which leaders of earlier
+// versions keep too.
 
 import { MIN_ROLLBACKS } from '../../problems/rollbacks.ts'
 import type { Dashboard, FailingNames } from './views.ts'
 
 /** Periods are widened to whole minutes, so the shortest one is the current minute (ms). */
 const [THIS_MINUTE, LAST_MINUTE, TEN_MINUTES] = [1, 60_000, 600_000]
-/** A name is judged by the shortest period with so many transactions, so that a repair soon shows in a busy shop. */
+/**
+ * A name is judged by the shortest period that has this many transactions, so that a repair shows soon under heavy
+ * traffic.
+ */
 const ENOUGH = 2 * MIN_ROLLBACKS
 /** Each name costs a search in the history. */
 const MAX_FAILING_NAMES = 3
@@ -15,7 +19,7 @@ type Figures = Pick<Dashboard, 'from' | 'to' | 'names' | 'reasons'>
 
 export interface NameSources {
   figures(range: number): Promise<Figures>
-  /** @param most the rollbacks that were counted: later ones may have been added since */
+  /** @param most how many rollbacks were counted. The history may have gained later ones since */
   causes(name: string, range: number, most: number): Promise<Dashboard['causes']>
   /** Whether the transactions of a name roll back on purpose. */
   isIntended(name: string): boolean

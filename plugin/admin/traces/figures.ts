@@ -13,7 +13,7 @@ export interface Counts {
   readonly to: number
   readonly step: number
   readonly reports: readonly CountReport[]
-  /** Those of them that are for Java servers. */
+  /** The reports among `reports` that gateways have made for Java servers. */
   readonly gateways: readonly GatewayReport[]
   readonly history: Dashboard['history']
 }

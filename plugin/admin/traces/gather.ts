@@ -13,9 +13,9 @@ import { needs } from '../../http/route-options.ts'
 import { useValidation } from '../../http/validation.ts'
 
 export const SPANS_ROUTE = { url: '/api/v1/spans', ...needs('viewer') }
-/** Of one answer. The largest trace has fewer. */
+/** The most spans in one answer. Even the largest trace has fewer. */
 const MAX_SPANS = 30_000
-/** Work without a pause (ms). Transactions go on in between. */
+/** The longest time that `inSlices` works before it yields to the event loop, so that transactions go on (ms). */
 const SLICE_MS = 4
 
 const QUERY = object({}, 'Which traces', {
@@ -38,14 +38,14 @@ interface Answer {
 }
 
 export interface ProcessSpan extends RecordedSpan {
-  /** Empty if it was made from the record. */
+  /** The process that recorded the span. Empty if the span was derived from the transaction's record. */
   readonly process: string
 }
 
 export interface Trace {
   head: TraceHead
   readonly spans: ProcessSpan[]
-  /** What its leader or the history knows. */
+  /** What the transaction's leader or the history knows of it. */
   readonly record?: Timeline
 }
 
@@ -85,7 +85,7 @@ async function answerOf({ name, buffer }: Source, { since = 0, xid, ranks }: Que
   return { ...answer, parts }
 }
 
-/** What gateways ask of every other process. */
+/** The route from which gateways fetch this process's traces. */
 export async function spansRoute(scope: FastifyInstance, own: Source): Promise<void> {
   useValidation(scope)
   scope.get<{ Querystring: Query }>(

@@ -5,7 +5,7 @@ import { serviceOf, servicesOf } from './phase-one.ts'
 import { errorOf, type SpanNode, textOf } from './tree.ts'
 import type { Lane } from './views.ts'
 
-/** Our own hops get a lane if they take this share of the time. */
+/** The coordinator's own hops get a lane if they take more than this share of the time. */
 const NOTABLE = 0.25
 
 type Bar = Lane['bars'][number]

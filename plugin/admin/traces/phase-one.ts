@@ -8,13 +8,13 @@ import type { Trace } from './gather.ts'
 import { errorOf, type SpanNode, textOf } from './tree.ts'
 
 export interface Work {
-  /** What the report says of the time. Undefined if none covers it. */
+  /** The part of the client's report that covers this moment. Undefined if none does. */
   readonly part?: WorkPart | undefined
-  /** The registration before the time, whose branch then began its work. */
+  /** The last registration before this moment, if its branch works after registering. */
   readonly began?: SpanNode | undefined
-  /** The request that ends the time, whose branch had worked until then. */
+  /** The next request after this moment, if its branch works before sending it. */
   readonly finished?: SpanNode | undefined
-  /** All that may have taken the time, if it is inferred. */
+  /** All services that may have taken the time. Set only if the service is inferred. */
   readonly candidates?: readonly string[]
 }
 
@@ -29,7 +29,10 @@ export function serviceOf(span: SpanNode | undefined): string {
   return (application === HTTP_APPLICATION && textOf(span, Attribute.Resource).replace(/^http:/, '')) || application
 }
 
-/** With two, either may have taken the time. With none, the launcher did, or a service without a branch. */
+/**
+ * The services that may have done the work. If there are two, either may have. If there is none, it was the launcher or
+ * a service without a branch.
+ */
 export function servicesOf({ part, began, finished }: Work): string[] {
   const services = [...new Set([began, finished].map(serviceOf))].filter(Boolean)
   return services.length === 0 && part ? [part.service] : services
@@ -40,7 +43,7 @@ const isXa = (span: SpanNode) => span.attributes[Attribute.BranchType] === Branc
 export const isAt = (span: SpanNode): boolean =>
   isLockQuery(span) || span.attributes[Attribute.BranchType] === BranchType.AT
 
-/** Empty if the launcher has sent none. */
+/** The launcher's report of where its time went. Empty if it has sent none. */
 export function reportOf({ record }: Trace, nodes: readonly SpanNode[]): WorkPart[] {
   const decision = nodes.find(({ attributes }) => Attribute.Work in attributes)
   return parseWork(record?.events?.find(({ work }) => work)?.work ?? textOf(decision, Attribute.Work))
@@ -65,7 +68,7 @@ export class PhaseOne {
     const hasGaps = silent.length > 0 && parts.every(({ kind }) => kind !== 'unreported')
     this.#silent = hasGaps ? services : silent
     this.isReported = parts.length > 0 && !hasGaps
-    // The decision may have been sent again, so the answer to the begin is the better mark.
+    // Align the report with the answer to the begin if possible, because the decision may have been sent again.
     let at = Math.min(nodes.find(({ name }) => name === BEGIN)?.end ?? Infinity, decided - totalOf(parts))
     this.#parts = parts
       .map((part) => ({ ...part, from: at, to: (at += part.ms) }))
@@ -96,7 +99,8 @@ export class PhaseOne {
       span.end >= part.from && span.start <= part.to && this.#silent.includes(serviceOf(span))
     const inside = this.#requests.filter(isInside)
     const { began, finished } = inferred(inside, at)
-    // The only service that registers during a call is likely the one behind its origin.
+    // The report names the called service only by its URL origin. If just one service registers during the call, it is
+    // probably that one.
     const isAlone = !finished && part.service.includes('://') && new Set(inside.map(serviceOf)).size === 1
     return {
       part,

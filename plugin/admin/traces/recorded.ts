@@ -116,7 +116,10 @@ function spansOf(record: Timeline, now: number): ProcessSpan[] {
   })
 }
 
-/** Those for which there is no real span. If they are as many, times need not agree, because clocks may differ. */
+/**
+ * The spans in `made` that have no real counterpart. If a kind has at least as many real spans, their times are not
+ * compared, because clocks may differ.
+ */
 function lacking(made: readonly ProcessSpan[], real: readonly ProcessSpan[]): ProcessSpan[] {
   const keyOf = (span: ProcessSpan) =>
     [
@@ -134,7 +137,7 @@ function lacking(made: readonly ProcessSpan[], real: readonly ProcessSpan[]): Pr
   })
 }
 
-/** @param sampled what the processes still have of it */
+/** @param sampled the spans that the processes still have of the transaction */
 export function traceOf(record: Timeline, sampled: Trace | undefined, now: number): Trace {
   const head = headOf(record, now)
   const modes = new Map(record.branchList?.map((branch) => [branch.resource, typeOf(branch)]))

@@ -10,7 +10,7 @@ import type { ResourceUse } from './views.ts'
 const MAX_USES = 40
 
 export interface Contact {
-  /** Of a call, or of the work that belongs to a request. */
+  /** The duration of a call, or of the work that belongs to a request. */
   readonly ms: number
   readonly caller: string
   readonly application: string

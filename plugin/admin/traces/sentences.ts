@@ -46,7 +46,7 @@ export const SENTENCES = {
   refused: 'The begin was refused: {error}'
 } as const
 
-/** With about three digits, or all before the point. */
+/** Formats milliseconds with about three significant digits, but never rounds away digits before the point. */
 export const msText = (ms: number): string =>
   ms.toLocaleString('en', { maximumFractionDigits: ms < 1 ? 2 : ms < 100 ? 1 : 0 })
 

@@ -43,7 +43,10 @@ export function countQueryOf({
   return { outcomes, application, name, exact, minMs, maxMs, from, to, step }
 }
 
-/** Offers the counts of this gateway to the others, and returns the way to those of all. */
+/**
+ * Registers the route that offers this gateway's counts, and returns a function that collects the counts of all
+ * gateways.
+ */
 export function shareServerCounts(
   scope: FastifyInstance,
   own: { readonly name: string; readonly counts: ServerCounts | null },
@@ -65,11 +68,14 @@ export function shareServerCounts(
   }
 }
 
-/** The page shows what it can get during an outage, and says what is missing. */
+/**
+ * Collects why answers are missing or incomplete, so that during an outage the page can show the rest, and say what it
+ * lacks.
+ */
 export class Shortfalls {
   readonly reasons = new Set<string>()
 
-  /** Null if nobody answers. */
+  /** Awaits an answer, and notes its gaps. Returns null if the request was not answered. */
   async of<T extends object | null>(asked: Promise<T>): Promise<T | null> {
     try {
       const answer = await asked

@@ -1,5 +1,5 @@
-// Says what a transaction was waiting for until its timeout. Registrations tell nothing, because a service with a
-// branch has often finished. And a call that was still open is innocent if something else has used up the time.
+// Says what a transaction was waiting for until its timeout. Registrations do not tell that, because a service with a
+// branch has often finished. A call that was still open is not blamed if something else has used up the time.
 import { BEGIN } from '../../../tc-core/telemetry/span-names.ts'
 import { COORDINATOR, OPEN_CALL, totalOf } from '../../../tc-core/wire/work-report.ts'
 import type { Period } from './critical-path.ts'

@@ -48,17 +48,20 @@ function attach(node: SpanNode, above: SpanNode): SpanNode {
   return node
 }
 
-/** Each span once. A transaction that was stuck has its own span again when it ends. */
+/**
+ * Removes duplicates, and keeps the span that ends last. The root span of a stuck transaction is recorded again when
+ * the transaction ends.
+ */
 export function distinct(spans: readonly ProcessSpan[]): ProcessSpan[] {
   return [...new Map(spans.toSorted((a, b) => a.end - b.end).map((span) => [span.id, span])).values()]
 }
 
-/** Returns the span of the transaction, and after each span those below it. */
+/** Returns the spans in depth-first order, beginning with the span of the transaction. */
 export function treeOf({ head, spans }: Trace): SpanNode[] {
   const nodes = distinct(spans).map((span) => nodeOf(span))
   const byId = new Map(nodes.map((node) => [node.id, node]))
   const rootId = rootSpanIdOf(head.xid)
-  // The leader makes it at the end, so until then it is not missing.
+  // The leader records the root span when the transaction ends, so until then that span does not count as missing.
   const root =
     byId.get(rootId) ?? standIn(rootId, SpanName.Transaction, { start: head.start, end: head.last }, '', head.ended > 0)
   byId.set(rootId, root)
@@ -83,7 +86,7 @@ export function treeOf({ head, spans }: Trace): SpanNode[] {
     if (errorOf(link) === '' || errorOf(link) === 'lost')
       attach(standIn(`${link.id}-step`, SpanName.Step, link, textOf(link, Attribute.Node)), link)
   }
-  // From the begin to the outcome, as the lists have it, unless that was measured with clocks that disagree.
+  // The root lasts from the begin to the outcome, as in the lists, unless these were measured by clocks that disagree.
   const calls = root.below.filter(({ name, process }) => process !== '' && (isRequest(name) || isRmCall(name)))
   const isSkewed = calls.length > 0 && [...shifts.values()].some((shift) => Math.abs(shift) > SKEW_MS)
   root.start = isSkewed ? Math.min(...calls.map(({ start }) => start)) : head.start
@@ -99,7 +102,10 @@ function flattened(node: SpanNode, depth: number, list: SpanNode[]): SpanNode[] 
   return list
 }
 
-/** A node works on a request while the gateway waits for it. If its clock says otherwise, all its spans are moved. Returns by how much (ms). */
+/**
+ * Corrects clock skew. A node's work on a request must lie within the gateway's wait for it; if it does not, all spans
+ * of that node are shifted. Returns the shift of each process (ms).
+ */
 function alignClocks(nodes: readonly SpanNode[], byId: ReadonlyMap<string, SpanNode>): Map<string, number> {
   const shifts = new Map<string, number>()
   for (const [id, work] of Map.groupBy(nodes, ({ parent }) => parent)) {
