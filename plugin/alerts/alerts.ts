@@ -14,7 +14,7 @@ import { type Notice, type Observation, Problems, type ReportedProblem } from '.
 import type { Webhook } from './webhook.ts'
 
 const PERIOD_MS = 500
-/** Subjects in the event of an alert. */
+/** The most subjects that the event of an alert names. */
 const MAX_NOTED = 3
 
 export interface AlertSource {
@@ -91,7 +91,7 @@ export class Alerts {
 
   get open(): OpenAlert[] {
     return this.#problems.current(this.#runtime.steady()).map((notice) => {
-      // Several nodes may have found the same.
+      // Several nodes may have found the same subject.
       const findings = [...new Map(notice.findings.map((one) => [one.subject, one])).values()]
       const { title, text, since, subjects, count } = this.#messageOf({ ...notice, findings })
       return {

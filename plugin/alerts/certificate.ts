@@ -1,4 +1,4 @@
-// The ends of the certificates that this process uses, as a metric and as a fact for the alerts.
+// When the certificates that this process uses expire, as a metric and as a fact for the alerts.
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 import type { Facts } from '../problems/rules.ts'
 import type { Expiry } from '../security/tls/expiry.ts'

@@ -11,7 +11,10 @@ export function withoutMarkup(text: string): string {
   return text.replace(/[<>@]|\]\(/g, (markup) => LOOK_ALIKES[markup]!)
 }
 
-/** It always begins with `[Seata]`, for robots that demand a keyword. Details are cut off first. */
+/**
+ * The text always begins with `[Seata]`, for chat robots that require a keyword. If it is too long, the details are cut
+ * off first.
+ */
 export function chatText({ title, text, cluster, console }: Alert, maxBytes: number): string {
   const end = clipped(`\nCluster: ${withoutMarkup(cluster)}${console ? `\n${console}` : ''}`, maxBytes / 2)
   return clipped(withoutMarkup(`[Seata] ${title}\n${text}`), maxBytes - Buffer.byteLength(end)) + end
@@ -19,7 +22,7 @@ export function chatText({ title, text, cluster, console }: Alert, maxBytes: num
 
 function clipped(text: string, maxBytes: number): string {
   if (Buffer.byteLength(text) <= maxBytes) return text.toWellFormed()
-  // It writes only whole characters.
+  // `encodeInto` writes only whole characters.
   const { read } = new TextEncoder().encodeInto(text, new Uint8Array(maxBytes - Buffer.byteLength('…')))
   return `${text.slice(0, read).toWellFormed()}…`
 }

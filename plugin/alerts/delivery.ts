@@ -18,7 +18,7 @@ export interface Destination extends FormatChoice {
   readonly secret: string
 }
 
-/** Its texts contain no secrets. */
+/** The result of one attempt. Its texts contain no secrets. */
 export interface Outcome {
   readonly isAccepted: boolean
   /** The same for failures of the same kind. */
@@ -91,15 +91,18 @@ function interpret(to: Destination, status: number, answer: string) {
   return { isAccepted, summary, advice }
 }
 
-/** A code may be written as a text. If an accepted alert counted as refused, the chat would get it again every minute. */
+/**
+ * Reads the receiver's code, which may be a number or a string. Missing it would make an accepted alert count as
+ * refused, and the chat would get the alert again every minute.
+ */
 function codeIn(fields: Readonly<Record<string, unknown>>, names: readonly string[]): number | undefined {
   const codes = names.map((name) => Number.parseInt(String(fields[name]), 10))
   return codes.find(Number.isInteger)
 }
 
 /**
- * The code of a robot that is reached under another address, and so gets the wrong format. Only the robots' own ranges count, because many other
- * receivers report success with a code such as 1, 200 or 20000.
+ * Recognizes the error code of a chat robot that was reached under an unknown address, and so got the wrong format.
+ * Only the robots' own ranges count, because many other receivers report success with a code such as 1, 200 or 20000.
  */
 function robotRefusalIn({ errcode, code }: Readonly<Record<string, unknown>>): number | undefined {
   if (typeof errcode === 'number' && (errcode === -1 || errcode > 20_000)) return errcode

@@ -6,7 +6,10 @@ import { FORMAT_NAMES, type FormatName } from '../config/options/options.ts'
 import type { Alert } from './alert.ts'
 import { chatText, withoutMarkup } from './chat-text.ts'
 
-/** Slack asks for at most 4,000 characters. DingTalk and Feishu take bodies of 20,000 bytes, which this does not reach even if JSON escapes all of it. */
+/**
+ * Slack asks for at most 4,000 characters. DingTalk and Feishu accept bodies of 20,000 bytes, which is meant to leave
+ * room for JSON's escapes.
+ */
 const CHAT_BYTES = 4_000
 const WECOM_BYTES = 2_048
 const REPEAT_MS = 60_000
@@ -28,10 +31,13 @@ interface Posting {
 }
 
 interface Format {
-  /** The URLs of the service itself. Never those that a receiver of our own JSON could have. */
+  /** Matches the URLs of the service itself, for the format `auto`. It must never match a receiver of our own JSON. */
   readonly address?: RegExp
   readonly isSigned?: true
-  /** The first of these fields that the answer has is 0 if the alert was accepted. Without any, the HTTP status tells it. */
+  /**
+   * The fields in which an answer may have its code. The first one that is present must be 0 for success. A format
+   * without such fields is judged by the HTTP status.
+   */
   readonly codeFields?: readonly string[]
   /** The receiver forgets open problems unless they are repeated this often (ms). */
   readonly repeatMs?: number
@@ -83,7 +89,7 @@ const feishu: Format = {
 }
 
 const slack: Format = {
-  // Not Slack's workflows, which pick their variables from our own JSON.
+  // This excludes Slack's workflows, which pick their variables from our own JSON.
   address: /^https?:\/\/hooks\.slack(-gov)?\.com\/services\//,
   posting(alert) {
     const text = chatText(alert, CHAT_BYTES).replaceAll('&', '&amp;')

@@ -19,9 +19,9 @@ export interface GatewaySourceOptions {
   readonly nodes: () => readonly LinkState[]
   /** The other gateways. The nodes report them, so the last list is kept for when no node answers. */
   readonly others: () => readonly OtherGateway[]
-  /** What else only this gateway knows. */
+  /** Further facts that only this gateway knows. */
   readonly facts?: () => Facts
-  /** Why it has not reached a node yet. */
+  /** Why the gateway has not reached a node yet. */
   readonly troubles?: () => readonly string[]
   readonly clock?: Clock
 }

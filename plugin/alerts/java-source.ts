@@ -5,10 +5,10 @@ import { advise } from '../problems/advice.ts'
 import { type Finding, found } from '../problems/finding.ts'
 import type { TransactionSource } from './transactions.ts'
 
-/** In db mode, a list costs the servers one query for each transaction (ms). */
+/** How often the Java servers are asked (ms). In db mode, a list costs them one query for each transaction. */
 const PERIOD_MS = 15_000
 
-/** Without a list, a failed rollback would go unnoticed. */
+/** Reports Java servers whose transactions cannot be listed, because a failed rollback there would go unnoticed. */
 export function unreadConsoles(lists: readonly JavaTransactions[]): Finding[] {
   return lists.flatMap(({ failure: reason }) =>
     reason ? found('unknown', 'some transactions', { reason, advice: advise('java-console') }) : []

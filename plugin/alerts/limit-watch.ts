@@ -1,4 +1,5 @@
-// Finds that a process is close to a limit on its connections or files, and that the limit turns something away.
+// Reports that a process is close to its limit of connections or open files, and that something was refused at that
+// limit.
 import type { Usage } from '../../tc-core/base/limits.ts'
 import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { type Finding, found } from '../problems/finding.ts'

@@ -23,7 +23,7 @@ export interface NodeSourceOptions extends Watched {
   readonly node: Pick<ClusterNode, 'health' | 'status' | 'notices' | 'gatewaysSeen' | 'linkTrouble' | 'clocks'>
   /** Whether this node can send alerts. A node that cannot becomes the reporter only if no node can. */
   readonly sends: boolean
-  /** What else only this node knows. */
+  /** Further facts that only this node knows. */
   readonly facts?: () => Facts
   /** The findings of a gateway in the same process. */
   readonly atGateway?: AtGateway | undefined
@@ -34,14 +34,14 @@ export interface NodeSourceOptions extends Watched {
 /** What a node sends to the others, as JSON. Released versions read these names. */
 interface Shared {
   readonly sends: boolean
-  /** When it was sent (Unix ms). Nodes of the versions 0.5 to 0.8 compare it with their clocks. */
+  /** When the message was sent (Unix ms). Nodes of the versions 0.5 to 0.8 compare this with their clocks. */
   readonly at?: number
   readonly findings: readonly Finding[]
   readonly told: readonly ReportedProblem[]
-  /** These can be judged only together with those of the other nodes. */
+  /** `gateways` and `databases` can be judged only together with those of the other nodes. */
   readonly gateways: GatewaysSeen
   readonly databases: readonly DatabaseUse[]
-  /** A refusal that its own gateway reports, which may explain rollbacks at any node. Since 0.11. */
+  /** A refusal that the gateway in the node's process reports, which may explain rollbacks at any node. Since 0.11. */
   readonly refusals: readonly Finding[]
 }
 
@@ -62,7 +62,7 @@ export class NodeSource implements AlertSource {
 
   observe() {
     const { node, store, transactions, resources, databases, facts, atGateway } = this.#options
-    // Both take milliseconds if there are many fragments.
+    // Read these getters once: both take milliseconds if there are many fragments.
     const { health, status } = node
     const { name, trouble, fragments: replicas } = health
     const stores = {
@@ -111,7 +111,7 @@ export class NodeSource implements AlertSource {
     const now = performance.now()
     if (members.some(({ name }) => name === me)) this.#joinedAt ??= now
     if (now - (this.#joinedAt ?? now) < startMs) return {}
-    // The same holds for one that is cut off, or just back.
+    // Like a new node, one that is cut off or has just come back does not know what the others lead and hold.
     if (node.linkTrouble || stores.every(({ trouble }) => trouble !== null)) this.#cutOffAt = now
     if (now - this.#cutOffAt < startMs) return { nodes: members }
     // If all peers were restarted, their former names count as members for some more seconds.
@@ -119,7 +119,10 @@ export class NodeSource implements AlertSource {
     return { nodes: members, fragments: knownFragments(status), missingReplicas: isSettled ? missingReplicas : [] }
   }
 
-  /** The first node by name that can send alerts; if there is none, the first one logs them. */
+  /**
+   * The reporter is the first node by name among those that can send alerts. If none can, it is the first of all, and
+   * only logs them.
+   */
   #isReporter(me: string, heard: ReadonlyMap<string, Shared>): boolean {
     const { sends } = this.#options
     return [...heard].every(([name, other]) => (other.sends === sends ? name > me : sends))
@@ -132,7 +135,10 @@ export class NodeSource implements AlertSource {
   }
 }
 
-/** A node without a link to this one may well lead, as long as it writes to the store. */
+/**
+ * Leaves out leaderless fragments that an unlinked node may be leading. Such a node can lead as long as it writes to
+ * the store.
+ */
 function knownFragments({ members, fragments }: ClusterStatus): ClusterStatus['fragments'] {
   const unseen = members.flatMap(({ name, silentFor }) => (silentFor === 0 ? name : []))
   return fragments.filter(({ leader, nodes }) => leader !== null || !unseen.some((name) => nodes.includes(name)))
@@ -152,7 +158,7 @@ function itemsOf<Item>(list: readonly Item[] | undefined): Item[] {
   return Array.isArray(list) ? list.filter(Boolean) : []
 }
 
-/** Another version may send something else: what is not understood is left out. */
+/** Parses another node's message. Other versions may send other fields, so whatever is not understood is left out. */
 function read(json: string): Shared {
   const { sends, findings, told, gateways, databases, refusals } = fieldsOf<Shared>(json)
   return {

@@ -30,7 +30,7 @@ export class OpenAlerts {
   load = (): { cpu: number; memory: number } => ({ cpu: 0, memory: 0 })
 }
 
-/** One of each kind, from the process that knows most about it. The oldest first. */
+/** Keeps one alert of each kind, from the process that knows most about it. The oldest comes first. */
 export function mergedAlerts(alerts: readonly OpenAlert[]): OpenAlert[] {
   const best = [...Map.groupBy(alerts, ({ kind }) => kind).values()].map((same) => ({
     ...same.sort((a, b) => b.count - a.count || b.text.length - a.text.length)[0]!,

@@ -1,4 +1,5 @@
-// The alerts of a process, as a feature: from its options and what it can see.
+// Sets up the alerts of a node or gateway: connects its watchers to `Alerts`, and adds the webhook if one is
+// configured.
 
 import type { FastifyInstance } from 'fastify'
 import type { RegistrationHealth } from '../../gateway/discovery/registry/registration.ts'
@@ -61,7 +62,7 @@ interface GatewayContext extends AlertsContext {
   readonly worker: AlertsContext['worker'] & { readonly registries: readonly RegistrationHealth[] }
   readonly security: { readonly tls: Tls | null }
   readonly others: GatewaySourceOptions['others']
-  /** Of this process; empty if it has none. */
+  /** The URL of this process's console; empty if it has none. */
   readonly consoleUrl: () => string
 }
 
@@ -154,7 +155,7 @@ async function watchAtGateway(context: GatewayContext): Promise<Watcher[]> {
   ].filter((watcher) => !!watcher)
 }
 
-/** A process without TLS and with an embedded store does not load the code for this. */
+/** Imports the watcher on demand, so that a process without TLS and with an embedded store does not load its code. */
 async function watchCertificates(context: AlertsContext): Promise<() => Facts> {
   const { config, worker, security } = context
   const hasServers = config.stores || storeKindOf(worker.kv ?? config.kv ?? '')?.place === 'servers'
@@ -171,7 +172,7 @@ function watchFiles({ server }: FastifyInstance, name: string, { files }: Resour
 async function watchJavaServers(context: GatewayContext): Promise<Watcher[]> {
   const { backend, worker } = context
   const lists = backend.javaTransactions
-  // The first worker asks for all.
+  // Only the first worker asks the Java servers, on behalf of all.
   if (!lists || worker.number > 1) return []
   const { javaSource, unreadConsoles } = await import('./java-source.ts')
   const consoles = {
@@ -197,7 +198,10 @@ function watchCallers(
   return callers
 }
 
-/** Empty for a single process, whose counts are complete. A gateway before Java servers knows no name of its own. */
+/**
+ * Where the counts were made, for a finding. Empty for a single process, whose counts are complete. A gateway in front
+ * of only Java servers has no name of its own.
+ */
 function placeOf(context: NodeContext | GatewayContext): string {
   if (!('backend' in context) || context.backend.httpOf) return processOf(context.name)
   return context.backend.local ? '' : 'one gateway'

@@ -33,7 +33,10 @@ export interface Observation {
 const REPORTER_TIMEOUT_MS = 10_000
 /** An open problem with new subjects is reported again at most this often, unless its kind has `furtherMs` (ms). */
 const REPEAT_MS = 300_000
-/** If a problem comes back within this time, its `resolveMs` doubles, up to this time (ms). So a flapping problem is reported as one. */
+/**
+ * If a problem comes back within this time, its `resolveMs` doubles, but not beyond this time (ms). A flapping problem
+ * is thus reported as one.
+ */
 const FLAPPING_MS = 300_000
 
 class Problem {
@@ -43,18 +46,21 @@ class Problem {
   /** Since when there are findings, and since when there are none (ms). The one that does not apply is 0. */
   foundSince = 0
   goneSince = 0
-  /** 0: it is not open. */
+  /** Since when the problem is open (ms); 0 if it is not. */
   openSince = 0
   solvedAt = Number.NEGATIVE_INFINITY
   /** The problem is over when nothing is found for this long (ms). */
   resolveMs: number
   /** The process that has reported it; empty if none has. */
   owner = ''
-  /** Since when the owner is dead (ms); 0: it lives. */
+  /** Since when the owner is dead (ms); 0 while it lives. */
   orphanSince = 0
   reported: ReadonlySet<string> = new Set()
   reportedAt = 0
-  /** When each subject that was reported was last found (ms). Until it is forgotten, its return is only flapping. */
+  /**
+   * When each reported subject was last found (ms). A subject that returns while it is still listed here counts as
+   * flapping, not as new.
+   */
   readonly #known = new Map<string, number>()
 
   constructor(kind: Kind) {
@@ -77,7 +83,7 @@ class Problem {
     for (const subject of subjects) this.#known.set(subject, now)
   }
 
-  /** Whether it has subjects that the last notice lacked, or that have come back, and that notice is old enough. */
+  /** Whether to report the problem again: it has new or returning subjects, and the last notice is old enough. */
   needsUpdate(now: number): boolean {
     const { furtherMs = REPEAT_MS } = describe(this.kind)
     const age = now - this.reportedAt
@@ -99,7 +105,7 @@ class Problem {
     this.#known.clear()
   }
 
-  /** Another process has reported it. */
+  /** Notes that another process has reported the problem, and owns it. */
   adopt(owner: string, { subjects, age }: ReportedProblem, now: number): void {
     this.owner = owner
     this.orphanSince = 0
@@ -144,7 +150,7 @@ export class Problems {
     return own.map(({ kind, reported, openSince }) => ({ kind, subjects: [...reported], age: now - openSince }))
   }
 
-  /** The same problems, as they are now. */
+  /** The open problems that this process owns, with their current findings. */
   ongoing(now: number): Notice[] {
     return this.#problems.filter(({ owner }) => owner === this.#me).map((problem) => problem.notice('open', now))
   }

@@ -14,7 +14,7 @@ export class Resources {
   /** Nothing counts as used where the system does not tell. */
   readonly files = { used: 0, limit: openFiles(), refused: 0 }
   readonly stop: () => void
-  /** The work of the start is no load, so it is 0 until the first measurement. */
+  /** Stays 0 until the first periodic measurement, because the work of the start is not load. */
   #cpu = 0
   #isAsking = false
 
@@ -24,7 +24,7 @@ export class Resources {
     this.stop = every(runtime, PERIOD_MS, () => {
       this.#cpu = busy()
       void this.#countFiles()
-      // A disk that hangs must not take all threads.
+      // Only one query at a time, so that a hanging disk cannot take all threads of the pool.
       if (!this.#isAsking) void this.#askDisks(urls())
     })
   }

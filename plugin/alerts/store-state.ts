@@ -1,4 +1,5 @@
-// A start that waits for its store for long is an outage, although the process has no health of that store yet.
+// Treats a start that waits long for its store as an outage, although the process has no health report of that store
+// yet.
 import { type StoreHealth, UNOPENED } from '../../tc-core/cluster/stores/store-health.ts'
 
 /** A process that starts may wait this long for the store (ms). */
@@ -15,7 +16,7 @@ export function withStart(stores: readonly StoreHealth[], { since, starting }: S
   const [first = UNOPENED] = stores
   const reason = stores.length > 1 ? null : starting()
   if (reason === null) return stores
-  // A store that is still starting is only unreachable. Any other failure needs a person at once.
+  // During the start, ignore an unreachable store, which may be starting too. Any other failure needs a person at once.
   if (performance.now() - since < START_MS) return first.troubleKind === 'unreachable' ? [] : stores
   return first.trouble ? stores : [{ ...first, trouble: reason, troubleKind: 'unreachable' }]
 }

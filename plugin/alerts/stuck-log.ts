@@ -4,10 +4,10 @@ import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { FragmentOverview, TransactionSummary } from '../../tc-core/link/operator.ts'
 
 const PERIOD_MS = 60_000
-/** XIDs in a line. */
+/** The most XIDs that a log line names. */
 const MAX_NAMED = 10
 
-/** Returns a function that ends it. */
+/** Logs stuck transactions each minute, until the returned function is called. */
 export function logStuck(
   overviews: () => readonly Pick<FragmentOverview, 'retrying'>[],
   logger: Logger,

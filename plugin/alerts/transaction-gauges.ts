@@ -2,7 +2,7 @@
 import type { FragmentOverview } from '../../tc-core/link/operator.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 
-/** While some answers are missing, a zero is not known, and has no sample. */
+/** While some fragments have not answered, a zero is not certain, so it yields no sample. */
 export function transactionGauges(
   node: string,
   seen: { readonly overviews: readonly FragmentOverview[]; readonly isComplete: boolean },

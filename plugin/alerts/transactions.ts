@@ -7,12 +7,18 @@ import type { Finding } from '../problems/finding.ts'
 import { BLOCKING_MS, CONFLICTS_MS, findProblems, listsAreCut } from '../problems/rules.ts'
 
 const PERIOD_MS = 2_000
-/** An overview of very many transactions takes long. Pauses keep that below this share of a fragment's time, but are at most this long (ms). */
+/**
+ * An overview of very many transactions takes long. A pause after each one keeps that work below SHARE of the time, but
+ * lasts at most MAX_PAUSE_MS.
+ */
 const SHARE = 0.05
 const MAX_PAUSE_MS = 10_000
-/** Phase two that is retried for this long does not succeed by itself, for example because an RM restarts (ms). */
+/**
+ * A phase two that has been retried for this long is reported (ms). Shorter retries often succeed by themselves, as
+ * when an RM restarts.
+ */
 const RETRIED_MS = 60_000
-/** The oldest ones are enough for an alert. */
+/** The most transactions that are reported. The oldest ones are enough for an alert. */
 const MAX_FOUND = 100
 
 interface Look {
@@ -50,18 +56,18 @@ export class TroubledTransactions {
   readonly #now: () => number
   /** When each transaction that is retried was seen first (ms). */
   #retriedSince: ReadonlyMap<string, number> = new Map()
-  /** When to ask again (ms); Infinity while there is no answer. */
+  /** When to ask again (ms); Infinity while a request is in flight. */
   #askAt = 0
   findings: readonly Finding[] = []
   #answers: Look['overviews'] = new Map()
-  /** Whether all have answered the last time. */
+  /** Whether all fragments or upstreams answered the last request. */
   isComplete = false
-  /** The last answer of each. */
+  /** The last answer of each fragment or upstream. */
   overviews: readonly FragmentOverview[] = []
   /** XIDs that any node has reported. After a failover, the new leader lists them without waiting RETRIED_MS; otherwise they would seem to be solved. */
   reported: ReadonlySet<string> = new Set()
 
-  /** @param note is told of each transaction that is given up, for the list of events */
+  /** @param note called for each transaction whose phase two is given up, for the list of events */
   constructor(source: TransactionSource, note: (change: Change) => void = () => {}) {
     this.#note = note
     const { runtime = systemRuntime } = source
@@ -81,7 +87,8 @@ export class TroubledTransactions {
 
   /** @param at Unix ms */
   #take({ overviews: answers, holders }: Look, at: number): void {
-    // Transactions of a part that does not answer are not solved, but nobody knows that they have got worse.
+    // A fragment or upstream that does not answer keeps its last overview: its transactions count neither as solved nor
+    // as worse.
     this.#answers = new Map([...answers].map(([part, answer]) => [part, answer ?? this.#answers.get(part) ?? null]))
     const overviews = [...this.#answers.values()].filter((answer) => answer !== null)
     const fresh = [...answers.values()].filter((answer) => answer !== null)

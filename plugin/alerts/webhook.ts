@@ -1,4 +1,5 @@
-// Sends alerts to the receiver that the operator has configured: one after the other, and again until it accepts them. Nothing waits for it.
+// Sends alerts to the configured receiver, one at a time, and retries each until it is accepted. No caller waits for
+// the delivery.
 
 import { randomUUID } from 'node:crypto'
 import type { Logger } from '../../tc-core/base/logger.ts'
@@ -22,7 +23,7 @@ export class Webhook {
   readonly repeatMs: number
   readonly #options: WebhookOptions
   readonly #clock: Clock
-  /** What is not delivered yet. Only the newest state of a problem counts, so this cannot grow. */
+  /** The undelivered alerts, by problem. Only the newest alert of a problem is kept, so the map is bounded. */
   readonly #waiting = new Map<string, Alert>()
   readonly #closing = new AbortController()
   #isSending = false
@@ -76,7 +77,7 @@ export class Webhook {
     this.#failures = isAccepted ? 0 : this.#failures + 1
   }
 
-  /** What is not delivered by now is dropped. */
+  /** Drops the alerts that are not delivered yet. */
   close(): void {
     this.#closing.abort()
   }

@@ -67,7 +67,7 @@ const REMEDIES: Readonly<Record<Exclude<StoreFailureKind, 'full' | 'repair'>, Se
   data: 'data',
   other: 'store-log'
 }
-/** A failover may look like these. */
+/** The kinds of failure that a failover of the store can cause. */
 const OF_FAILOVERS: readonly StoreFailureKind[] = ['unreachable', 'read-only', 'no-writes', 'other']
 
 export function outageAdvice(effect: Sentence, url: string, outage: StoreFailureKind): string {

@@ -1,4 +1,5 @@
-// Finds the processes whose clocks differ. None knows the right time, so the time that most of them share counts.
+// Finds the processes whose clocks differ. No process knows the right time, so the time that most of them share counts
+// as right.
 import { MAX_CLOCK_DIFFERENCE_MS } from '../../tc-core/base/wall-clock.ts'
 import { type Finding, found } from './finding.ts'
 
@@ -7,7 +8,7 @@ const MAX_NAMED = 3
 export interface ClockReading {
   /** Such as `node n1`. */
   readonly name: string
-  /** Compared with the process that has read all these clocks. */
+  /** Relative to the clock of the process that took the readings. */
   readonly aheadMs: number
 }
 

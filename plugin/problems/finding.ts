@@ -11,7 +11,10 @@ export interface Finding {
   readonly detail: string
 }
 
-/** What a gateway has found out about its callers. Its alerts set this, and those of the node beside it call it. */
+/**
+ * Passes a gateway's findings to the node in the same process. The gateway's alerts set `findings`, and the node's
+ * alerts call it.
+ */
 export interface AtGateway {
   findings: () => readonly Finding[]
 }
@@ -21,7 +24,7 @@ export function found(kind: Kind, subject: string, values: Values = {}): Finding
   return { kind, subject, values, detail: describe(kind).detail(values) + place }
 }
 
-/** Several processes may have found the same. */
+/** Removes duplicates, because several processes may report the same finding. */
 export function distinct(findings: readonly Finding[]): Finding[] {
   return [...new Map(findings.map((one) => [`${one.kind} ${one.subject} ${one.detail}`, one])).values()]
 }
@@ -49,7 +52,7 @@ export function readFindings(list: unknown): Finding[] {
   })
 }
 
-/** Some processes have lost a store, and the others do their work. */
+/** Whether a store outage affects only some processes, while the others do their work. */
 export function isPartial({ values }: Finding): boolean {
   return String(values?.advice).startsWith('others-serve')
 }

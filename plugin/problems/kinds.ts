@@ -6,21 +6,24 @@ import { outageOf } from './outage-kind.ts'
 /** What is known about a problem. Texts may come from clients. */
 export type Values = Readonly<Record<string, string | number>>
 
-/** `hasMore`: they come from a list that was cut, so there may be further ones. */
+/** With `hasMore`, the subjects come from a list that was cut, so there may be further ones. */
 export type Subjects = readonly string[] & { readonly hasMore?: boolean }
 
 interface Description {
   /** critical: requests fail, or data can become wrong. warning: everything still works. */
   readonly severity: 'critical' | 'warning'
-  /** How long it must last before it is an alert (ms), so that failovers and restarts are none. */
+  /** How long the problem must last before it becomes an alert (ms), so that failovers and restarts raise none. */
   readonly openMs: number
   /** The alert is solved when nothing is found for this long (ms). */
   readonly resolveMs: number
   /** An open alert is sent again this soon for a further subject (ms). Default: as for any other change. */
   readonly furtherMs?: number
-  /** It cannot be seen while a store does not answer or a leader is missing, which does not solve it. */
+  /**
+   * The problem cannot be seen while a store is down or a leader is missing, so it does not count as solved during that
+   * time.
+   */
   readonly needsStore?: boolean
-  /** It is logged as an error, because data may be wrong already, and no request fails for it. */
+  /** The alert is logged as an error, because data may be wrong already although no request fails. */
   readonly isError?: boolean
   /** The detail and the values are those of the first subject. */
   title(subjects: Subjects, detail: string, values?: Values): string
@@ -33,7 +36,7 @@ interface Description {
 
 const MAX_NAMED = 3
 const RESOLVE_MS = 1_500
-/** A node is back by then, and has read its logs (ms). */
+/** The time within which a restarted node is back, and has read its logs (ms). */
 const RESTART_MS = 60_000
 
 function amount({ length, hasMore }: Subjects): string {
@@ -105,9 +108,12 @@ function outageTitle(subjects: readonly string[], detail: string, values?: Value
 
 const CRITICAL = { severity: 'critical', resolveMs: RESOLVE_MS, page: 'cluster' } as const
 const WARNING = { ...CRITICAL, severity: 'warning' } as const
-/** After a failover, the next leader needs a moment to report them. */
+/**
+ * For problems of transactions. They resolve slowly, because after a failover the next leader needs a moment to report
+ * them.
+ */
 const OF_TRANSACTIONS = { resolveMs: 10_000, page: 'transactions' } as const
-/** Their findings have lasted already. */
+/** For problems of callers. They open at once, because failing-callers.ts reports only failures that have lasted. */
 const OF_CALLERS = { ...CRITICAL, openMs: 0, resolveMs: 10_000 } as const
 
 const OF_LIMITS = {
@@ -446,7 +452,7 @@ const KINDS = {
     detail: ({ resource, percent }) => `${resource} ${percent} %`,
     advice: 'Requests become slow, or are refused. Add processes or workers, or give this process more memory.'
   },
-  // Only the console of Java servers is asked all the time, so nothing else becomes an alert.
+  // Only the check of the Java servers' console runs all the time, so no other finding of this kind becomes an alert.
   unknown: {
     ...WARNING,
     openMs: 60_000,
@@ -465,14 +471,16 @@ export function describe(kind: Kind): Description {
   return KINDS[kind]
 }
 
-/** A later version may name sentences that this one lacks. */
+/**
+ * The advice that a finding names, or else that of its kind. A later version may name sentences that this one lacks.
+ */
 export function adviceOf(kind: Kind, values: Values | undefined): string {
   const names = String(values?.advice).split(' ')
   const isKnown = names.every((name) => Object.hasOwn(SENTENCES, name))
   return isKnown ? names.map((name) => SENTENCES[name as Sentence]).join(' ') : describe(kind).advice
 }
 
-/** Without what the title says already. */
+/** The detail without the part that the title already says. */
 export function shownDetail(kind: Kind, detail: string): string {
   return kind === 'store-outage' ? detail.replace(`${NO_WRITES}: `, '') : detail
 }

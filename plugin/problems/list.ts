@@ -3,7 +3,7 @@ import { flag, list, object, oneOf, type TypeOf, text, time, whole } from '../..
 import { type Finding, hasMore, isPartial, subjectsOf } from './finding.ts'
 import { adviceOf, describe, KIND_NAMES, type Kind, shownDetail } from './kinds.ts'
 
-/** Of one kind, so that all fit on a screen. The last one stands for the rest. */
+/** The most items of one kind, so that all fit on a screen. The last item stands for the rest. */
 const MAX_ITEMS = 4
 export const MAX_SUBJECTS = 20
 
@@ -44,7 +44,10 @@ export function listOf(findings: readonly Finding[]): Problem[] {
   })
 }
 
-/** Rows and counts differ from one to the next. Elsewhere numbers are parts of names. */
+/**
+ * The key by which findings are grouped. Numbers are masked where they are rows or counts, which differ from one
+ * finding to the next. In other kinds they are parts of names.
+ */
 function causeOf({ kind, subject, detail }: Finding): string {
   // Two names may have the same counts by chance.
   if (kind === 'rollbacks') return subject

@@ -5,7 +5,7 @@ import { isDatabaseLock, OWN_REASONS } from '../../tc-core/telemetry/ended-attem
 import { type Finding, found, hidesOthers } from './finding.ts'
 import type { Kind, Values } from './kinds.ts'
 
-/** Fewer may be a customer who tries a declined card again and again. */
+/** Fewer rollbacks may be just one customer who keeps trying a declined card. */
 export const MIN_ROLLBACKS = 20
 const REFUSALS: readonly Kind[] = ['backlog', 'refusals', 'request-limit', 'limit-reached', 'upstream', 'no-nodes']
 /** How a request that the coordinator has refused shows in a reason. Java services give none, or answer with a 5xx. */
