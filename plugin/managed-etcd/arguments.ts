@@ -22,9 +22,10 @@ const TUNING = {
 }
 
 /**
- * Writes wait for each batch of a compaction. With still smaller batches, it could fall behind a busy cluster.
- * This is a variable because etcd 3.6 has renamed the setting: an unknown flag would stop a later etcd, and so would
- * both names together.
+ * Limits the batches of a compaction, because writes wait for each batch. With still smaller ones, compaction could
+ * fall behind a busy cluster.
+ * This is an environment variable because etcd 3.6 has renamed the setting: an unknown flag would stop a later etcd,
+ * and so would both names together.
  */
 function compactionBatch(): NodeJS.ProcessEnv {
   return process.env.ETCD_COMPACTION_BATCH_LIMIT ? {} : { ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT: '250' }
@@ -58,7 +59,8 @@ export function argumentsOf(
     ...Object.fromEntries(
       Object.entries(TUNING).map(([flag, value]) => [flag, process.env[variableOf(flag)] || value])
     ),
-    // A web page can send JSON to any port, but not gRPC. Nor shall it read etcd's metrics.
+    // Keep web pages out. A page can send JSON to any port, but not gRPC, and CORS keeps it from reading etcd's
+    // metrics.
     'enable-grpc-gateway': false,
     cors: 'http://none.invalid:1',
     logger: 'zap',
@@ -80,7 +82,10 @@ function tlsOf(port: '' | 'peer-', cert: string, key: string, ca: string) {
 const OWN = ['initial-cluster', 'initial-cluster-state', 'initial-cluster-token', 'wal-dir', 'config-file']
 const NEVER = ['force-new-cluster', 'strict-reconfig-check', 'discovery', 'discovery-srv']
 
-/** etcd reads all its settings from variables, too, and refuses to start if one contradicts a flag. Our own variables may contain secrets. */
+/**
+ * The environment for etcd. It omits variables that have a flag, because etcd refuses to start if the two contradict
+ * each other, and our own variables, which may contain secrets.
+ */
 export function environmentFor(args: readonly string[]): NodeJS.ProcessEnv {
   const flags = [...args.map((arg) => arg.slice(2).split('=')[0]!), ...OWN, ...NEVER]
   const taken = new Set(flags.map(variableOf))

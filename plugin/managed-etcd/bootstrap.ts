@@ -1,6 +1,7 @@
 // Decides whether an etcd member without data creates a cluster or joins one.
-// Exactly one node may create the cluster of etcd, and only if none of the others has data: a node that has lost its
-// disk must never vote as if it had none, or confirmed writes could be lost. All others are added to the cluster, one at a time.
+// Exactly one node may create the etcd cluster, and only if none of the others has data. All others are added to it,
+// one at a time. A node that has lost its disk must join as a new member: if it voted as the old one with an empty log,
+// confirmed writes could be lost.
 import { randomUUID } from 'node:crypto'
 import { createServer, type Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -34,15 +35,18 @@ export interface BootstrapOptions {
   readonly etcd: MemberClient
   /** The client ports of the members that this node knew before, if it has been in a cluster. */
   readonly former: readonly string[]
-  /** The members that the cluster should have. Default: MAX_MEMBERS. */
+  /** How many members the cluster should have. Default: MAX_MEMBERS. */
   size?(): number
-  /** The node has a member in another group, or was removed from the cluster, and leaves the places in this one to others. */
+  /**
+   * Whether the node must leave the places in this group to others, because it has a member in another group, or was
+   * removed from the cluster.
+   */
   staysOut?(): boolean
-  /** The cluster has enough members without this one. */
+  /** Called when the cluster has enough members without this one. */
   onSpare?(): void
   readonly logger: Logger
   readonly signal: AbortSignal
-  /** Encrypts the port of a server, if the node has a certificate. Returns a function that ends this. */
+  /** Encrypts the port of a server, if the node has a certificate. Returns a function that undoes this. */
   protect(server: Server): () => void
   /** Whether the cluster has replaced a node, because it was silent for too long. */
   isReplaced(node: string): boolean
@@ -146,10 +150,10 @@ function mayCreateCluster({ topology, former, onWait }: BootstrapOptions, answer
 
 /** What a node remembers from one try to the next. */
 interface Attempt {
-  /** The learner that keeps others from joining, and since when. */
+  /** The id of the learner that keeps others from joining. `since` is when it was first seen. */
   ID: string
   since: number
-  /** It has removed a lost member, and takes its place however large the cluster is. */
+  /** This node has removed a lost member, and takes its place even if the cluster has its wanted size. */
   isHeir: boolean
   isSpare: boolean
 }
@@ -188,14 +192,15 @@ async function joinCluster(
     }
     await removeStaleLearner(etcd, addresses, list, attempt)
     const size = (!attempt.isHeir && options.size?.()) || MAX_MEMBERS
-    // A learner may never vote, and then its place is free again.
+    // Only voters count here, because a learner may never be promoted, and its place is then free again.
     attempt.isSpare = list.filter(({ isLearner }) => !isLearner).length >= size
     if (list.length >= size) {
       options.onSpare?.()
       return null
     }
     const { member, members: all } = await etcd.addLearner(addresses, peerUrl)
-    // Members may share a name, and then etcd would take them for one. Here only the own name counts.
+    // etcd would merge members that share a name. Only our own name matters in this list, so the others go by their
+    // ids.
     const named = all.map(({ ID, peerURLs }) => peerURLs.map((url) => `${ID === member.ID ? name : ID}=${url}`))
     const ids = { cluster: members.cluster, id: member.ID }
     return { state: 'existing', cluster: named.flat().join(','), token: randomUUID(), member: ids }

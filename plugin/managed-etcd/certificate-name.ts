@@ -73,7 +73,7 @@ export function logAccess({ config, topology, logger }: Node, certificateName: s
     )
 }
 
-/** As etcd checks it: only alternative names count. */
+/** Checks a name as etcd does: only subject alternative names count. */
 function hasName(certificate: X509Certificate, name: string): boolean {
   const found = isIP(name)
     ? certificate.checkIP(name)
@@ -94,7 +94,8 @@ export function commonName(
 ): string | null {
   const listed = [...(own.subjectAltName ?? '').matchAll(/(?:^|, )DNS:([\w.-]+)(?=,|$)/g)].map(([, name]) => name!)
   const hosts = [host, ...others.map((other) => other.host)]
-  // If our certificate has the address of a node that does not answer, that one probably has all addresses too. Its other names may be its own.
+  // A node that does not answer is assumed to have the former name. If our certificate has that node's address, the
+  // node's certificate probably has all nodes' addresses too. Other names cannot be assumed.
   const isAt = ({ host, certificate }: OtherNode, name: string) =>
     certificate ? hasName(certificate, name) : name === former || (hosts.includes(name) && hasName(own, host))
   // The sort is stable: the former name is kept unless the certificates now have a better one.
@@ -103,7 +104,10 @@ export function commonName(
   return candidates.find((name) => hasName(own, name) && others.every((other) => isAt(other, name))) ?? null
 }
 
-/** The certificate of a service is most likely to have a loopback name too, and then the address of a machine that it shares with a node. */
+/**
+ * Ranks a name by how likely a service's certificate has it too; lower is better. A loopback name is the most likely,
+ * followed by the IP address of a machine that the service shares with a node.
+ */
 function rankOf(name: string): number {
   if (isLoopback(name)) return 2
   return isIP(name) ? 1 : 0

@@ -8,7 +8,7 @@ import type { EtcdTopology } from './topology.ts'
 
 /** Rejects with SEATA_OPTION_INVALID. */
 export async function checkEtcd(config: Config, topology: EtcdTopology, logger: Logger): Promise<void> {
-  // Only warnings are certain, because the name that etcd requires depends on the other nodes.
+  // Log only warnings. The rest is not certain, because the name that etcd requires depends on the other nodes.
   const node = { config, topology, logger: { ...logger, info() {} } }
   const certificateName = await requiredName(node, tlsOf(config), [])
   logAccess(node, certificateName)

@@ -10,7 +10,7 @@ import { clientsOf, type EtcdMembers, type MemberClient } from './members.ts'
 const REMOVAL_MS = 1_500
 const POLL_MS = 200
 
-/** A group as it answers now, by the names of nodes. */
+/** The current members of a group, by the names of their nodes. */
 export interface GroupState {
   /** 0 is the first one. */
   readonly group: number
@@ -26,7 +26,7 @@ export function needOf(
   lives: boolean
 ): string | null {
   const others = voters.filter((other) => other !== name)
-  // The member of a node that has just left is about to go.
+  // The member of a node that has just left is about to be removed, so it does not count.
   const staying = others.filter((other) => running.includes(other) && state.members.has(other))
   const title = `etcd group ${group}`
   if (others.length === 0) return `${name} has the only copy of ${title}: add a node, and wait until it is a member`
@@ -62,7 +62,7 @@ export async function departureOf(
     all.map(async (one) => ({ ...one, state: await stateOf(one.group, await one.read(), etcd) }))
   )
   const own = seen.filter(({ state, nodes }) => (state?.voters ?? nodes).includes(name))
-  // Only these would stop with the node.
+  // The groups that would lose their majority when the node stops.
   const fragile = own.filter(
     ({ state }) => state && state.running.filter((other) => other !== name).length <= state.voters.length / 2
   )

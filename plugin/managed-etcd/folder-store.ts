@@ -15,7 +15,7 @@ import { storeUrl } from './managed-etcd.ts'
 import { type EtcdMembers, MemberClient } from './members.ts'
 import { checkVersion, commandOf, endWithThisProcess, lastError, launch, stop } from './process.ts'
 
-/** Takes what has to be undone at the end, in reverse order. */
+/** Registers a cleanup. The cleanups run at the end, in reverse order. */
 export type Defer = (undo: () => void | Promise<void>) => void
 
 const POLL_MS = 100
@@ -24,7 +24,8 @@ const READ_MS = 10_000
 
 /**
  * For a backup. Resolves with the URL of the store, and the certificate for further groups of members.
- * @param prefix begins the path of a new folder, for a copy of the data if no member runs. The original must stay a member of its cluster. Null: a copy is of no use
+ * @param prefix the start of the path of a temporary folder. If no member runs, the data is copied there, because the
+ * original must stay a member of its cluster. Null if a copy is of no use, because the command writes
  */
 export async function reachFolder(
   path: string,
@@ -67,7 +68,10 @@ export function clientsIn(notes: Notes): string[] {
   return [...new Set([...(own ? [new URL(own).host] : []), ...(notes.clients ?? [])])]
 }
 
-/** A read needs a majority. MemberClient would first ask over HTTP, for which only servers have their certificate. */
+/**
+ * Whether the members can serve a read, which needs a majority. It avoids MemberClient, which would first ask over
+ * HTTP, for which only servers have their certificate.
+ */
 export function isServing(clients: readonly string[], tls: TlsFiles | null): Promise<boolean> {
   const reads = clients.map((client) => callEtcd(client, tls, 'KV/Range', { key: Buffer.of(0) }, READ_MS))
   return Promise.any(reads).then(

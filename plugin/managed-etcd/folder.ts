@@ -37,7 +37,7 @@ export interface Notes {
   readonly certificateName?: string | undefined
   /** The data is from a backup, and no other member has a copy yet. */
   readonly isRestored?: boolean
-  /** `rescue` has made this the only member, and no node has run it since. `perhaps`: it was interrupted. */
+  /** `rescue` has made this the only member, and no node has run it since. `perhaps`: the rescue was interrupted. */
   readonly isRescued?: boolean | 'perhaps'
 }
 
@@ -69,7 +69,10 @@ export class Folder {
     }
   }
 
-  /** For tools: changes nothing. Throws SEATA_STORE_OPEN_FAILED if the notes cannot be read, as those of another user: the folder would seem unused. */
+  /**
+   * Reads the folder without changing it, for commands. Throws SEATA_STORE_OPEN_FAILED if the notes are unreadable, for
+   * example because they belong to another user: the folder would otherwise seem unused.
+   */
   static look(directory: string): Pick<Folder, 'notes' | 'hasData' | 'isInUse'> {
     try {
       accessSync(join(directory, 'node.json'), constants.R_OK)
@@ -80,7 +83,7 @@ export class Folder {
     return new Folder(resolve(directory))
   }
 
-  /** By another process. */
+  /** Whether another running process uses the folder. */
   async isInUse(): Promise<boolean> {
     const { node } = this.#notes
     // In a new container, the id of the earlier node may now be that of this process, or of one of its threads.
@@ -92,7 +95,7 @@ export class Folder {
     return this.#notes
   }
 
-  /** Without the notes a member starts as well, so a full disk is no reason to fail. */
+  /** Updates the notes. A failed write, as on a full disk, is ignored, because a member also starts without notes. */
   note(more: Notes): void {
     this.#notes = { ...this.#notes, ...more }
     try {
@@ -110,7 +113,7 @@ export class Folder {
     }
   }
 
-  /** etcd has written something that it continues from. */
+  /** Whether etcd has a write-ahead log from which it can continue. */
   get hasData(): boolean {
     const wal = join(this.path, 'member', 'wal')
     return existsSync(wal) && readdirSync(wal).some((name) => name.endsWith('.wal'))

@@ -15,7 +15,9 @@ function isPresent({ members }: Cluster, name: string): boolean {
   return (members.get(name)?.role ?? 'replaced') !== 'replaced'
 }
 
-/** The nodes that may be spare: the cluster counts on them, and they are in no further group. */
+/**
+ * The nodes that may be spare: full members of the cluster that have no "seat", which is a place in a further group.
+ */
 export function unseated(cluster: Cluster): string[] {
   const seated = cluster.stores.groups.flatMap(({ nodes }) => nodes)
   return [...cluster.members.values()].flatMap(({ name, role }) =>
@@ -41,7 +43,10 @@ export function lacksSpares({ members, stores }: Cluster, first: readonly string
   )
 }
 
-/** A group that has lost a node before it had data is given up, and its other nodes are spare again. */
+/**
+ * Returns the emptied form of a group that has lost a node before it had data, so that its other nodes become spare
+ * again. Null if there is none.
+ */
 export function dissolved(cluster: Cluster): EtcdGroup | null {
   const { groups } = cluster.stores
   const stuck = groups.find((group) => group.cluster === '' && group.nodes.some((name) => !isPresent(cluster, name)))
@@ -53,7 +58,7 @@ export function founded(cluster: Cluster, spares: readonly Spare[]): EtcdGroup |
   const { groups, count } = cluster.stores
   const free = spares.filter(({ name }) => unseated(cluster).includes(name)).slice(0, GROUP_SIZE)
   const stores = Math.max(count, groups.filter(({ nodes }) => nodes.length > 0).length + 1)
-  // A node that is drained may be about to leave its place to one of them.
+  // A draining node may soon leave its place to one of the spare nodes.
   if ([...cluster.members.values()].some(({ role }) => role === 'draining')) return null
   if (free.length < GROUP_SIZE || vacancies(cluster).length > 0 || stores >= MAX_STORES) return null
   return {

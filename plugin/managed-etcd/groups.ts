@@ -31,7 +31,7 @@ export class EtcdGroups {
   readonly #etcd: MemberClient
   readonly #closing = new AbortController()
   readonly #opened = new Set<number>()
-  /** The member of this node, also while it only tries to join. */
+  /** The etcd member of this node, even while it is only trying to join. */
   #own: { readonly group: number; readonly etcd: ManagedEtcd; readonly started: Promise<unknown> } | null = null
 
   readonly #lacksSpares: () => boolean
@@ -136,7 +136,10 @@ export class EtcdGroups {
     this.#own = { group, etcd, started }
   }
 
-  /** Writes the members of this node's group to the log. Resolves with whether its member has to go on. */
+  /**
+   * Writes the members of this node's group to the cluster log. Resolves with whether this node's member must keep
+   * running.
+   */
   async #reportMembers(): Promise<boolean> {
     const { log, name } = this.#options
     const own = this.#own
@@ -158,7 +161,10 @@ export class EtcdGroups {
     return nodes.includes(name)
   }
 
-  /** Only nodes without a member in the first group answer that they wait for one. */
+  /**
+   * Asks the nodes whether they are spare. Only a node without a member in the first group answers that it waits for
+   * one. Empty unless this node is spare itself.
+   */
   async #spares(): Promise<Spare[]> {
     const { log, config, name: me } = this.#options
     const names = unseated(log.state)

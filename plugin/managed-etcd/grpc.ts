@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import type { Root } from 'protobufjs'
 import type { TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 
-/** Loads packages that only few starts need. */
+/** For loading protobufjs on demand, since most processes never need it. */
 const require = createRequire(import.meta.url)
 
 /** The fields that are used here. */

@@ -1,4 +1,5 @@
-// The etcd member of a node, for `--kv etcd:DIR`: it is started, joins the members of the other nodes, is restarted when it ends, and leaves with its node.
+// Supervises the etcd member of a node, for `--kv etcd:DIR`. The member is started, joins the members of the other
+// nodes, is restarted when it exits, and leaves with its node.
 
 import type { Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -33,7 +34,7 @@ export interface ManagedEtcdOptions {
   readonly name: string
   readonly topology: EtcdTopology
   readonly logger: Logger
-  /** The members that its group should have. Default: MAX_MEMBERS. */
+  /** How many members its group should have. Default: MAX_MEMBERS. */
   size?(): number
   /** The id that its etcd cluster must have, if the cluster log tells it. */
   readonly cluster?: string
@@ -91,7 +92,7 @@ export class ManagedEtcd {
   #silentRounds = 0
   /** Why the data in the folder must not be used. */
   #refusal: SeataError | null = null
-  /** The running etcd is known to be a full member. */
+  /** Whether the running etcd is known to be a voting member. */
   #votes = false
   /** The etcd cluster cannot add this member at present. */
   #isLeftOut = false
@@ -172,10 +173,12 @@ export class ManagedEtcd {
     }
   }
 
-  /** Keeps the addresses of the members, because all nodes in `join` may be replaced in time. */
+  /**
+   * Reads the members, and saves their addresses in the folder, because all nodes in `join` may be replaced over time.
+   */
   async #watchGroup(): Promise<EtcdMembers | null> {
     const { client } = this.#options.topology.own
-    // Each question takes several connections, so all members are asked only if one does not answer.
+    // Each request takes several connections, so ask one member first, and all only if that one does not answer.
     const nearest = this.#votes ? [client] : this.#others().slice(-1)
     const answer = await this.#etcd.readMembers(nearest, this.#cluster)
     const isSilent = this.#votes && !answer && !(await this.#etcd.isRunning(client))
@@ -236,7 +239,7 @@ export class ManagedEtcd {
             }
           })
       if (initialCluster) {
-        // It will be another member than before.
+        // The node joins as a new member, so the old ids no longer apply.
         folder.note({ member: initialCluster.member, cluster: initialCluster.member?.cluster })
         // The other nodes may have been started only now.
         certificateName = await findName()
@@ -270,7 +273,7 @@ export class ManagedEtcd {
     const { etcd } = folder.notes
     if (!etcd) return null
     const command = await commandOf(etcd.pid)
-    // With the end of the path: the folder of another node may begin with the same letters.
+    // Match up to the end of the path, because the folder of another node may begin with the same letters.
     if (!`${command} `.includes(`--data-dir=${folder.path} `)) return null
     const former = adopt(etcd.pid, folder.log)
     if (etcd.args.join() === args.join()) return former
@@ -308,16 +311,19 @@ export class ManagedEtcd {
           return
         }
       } catch {
-        // It has to catch up first, or there is no leader at the moment.
+        // The learner has to catch up first, or there is no leader at the moment.
       }
     }
   }
 
-  /** If not, etcd is stopped for good, and a start is refused. */
+  /**
+   * Whether the folder's data belongs to the cluster that this node joins. If not, etcd is stopped for good, and the
+   * start is refused.
+   */
   async #isOwnCluster({ notes, path }: Folder, local: EtcdMembers | null): Promise<boolean> {
-    // It waits for the others to join, and says what they need.
+    // A restored member waits for the others to join it, and `#waitForCopies` tells what they need.
     if (notes.isRestored) return true
-    // Without a majority, etcd tells nothing.
+    // Without a majority, etcd does not answer, so the notes have to do.
     const own = local
       ? { cluster: local.cluster, id: local.asked, isAlone: local.list.length === 1 }
       : notes.member && { ...notes.member, isAlone: false }
@@ -369,7 +375,7 @@ export class ManagedEtcd {
       const members = await this.#etcd.readMembers(isRestored ? [own.client] : this.#clients())
       const copies = members?.list.filter(({ isLearner }) => !isLearner).length ?? 0
       if (members && copies >= needed) {
-        // From now on it may hold transactions, so this node never begins another one.
+        // From now on the cluster may hold transactions, so this node must never create another one.
         this.#folder!.note({ cluster: members.cluster, clients: clientsOf(members.list), isRestored: false })
         this.#cluster = members.cluster
         return

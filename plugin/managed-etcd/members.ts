@@ -29,7 +29,7 @@ export interface Waiting {
   readonly spareAt?: string | undefined
 }
 
-/** What answers at the address of a member. Null: nobody, or an etcd without a leader. */
+/** What answers at the address of a member. Null if nothing does, or an etcd without a leader. */
 export type Answer = EtcdMembers | Waiting | null
 
 interface Header {
@@ -70,7 +70,7 @@ export class MemberClient {
     return { cluster: header.cluster_id, asked: header.member_id, list: members }
   }
 
-  /** Who answers at this address. The list may be older than that of other members. */
+  /** Finds out what runs at this address. The list of members may be older than that of other members. */
   async probe(address: string): Promise<Answer> {
     const answer = await waitingAt(address)
     return answer === 'other' ? this.#list(address).catch(() => null) : answer
@@ -91,8 +91,9 @@ export class MemberClient {
   }
 
   /**
-   * Resolves with the first complete list, or null. A read through the leader comes first: after it, a member knows of all earlier changes.
-   * @param cluster members of other clusters do not count
+   * Resolves with the first up-to-date list, or null. Each member first serves a read through the leader, after which
+   * it knows of all earlier changes.
+   * @param cluster if given, members of other clusters are ignored
    */
   readMembers(addresses: readonly string[], cluster?: string | null): Promise<EtcdMembers | null> {
     const lists = addresses.map(async (address) => {

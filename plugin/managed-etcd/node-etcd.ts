@@ -31,7 +31,7 @@ export class NodeEtcd {
     return names !== null && lacksSpares(this.#options.log.state, names)
   }
 
-  /** The first group needs a member, and only nodes of further groups are left. */
+  /** Whether this node should join the first group as well: that group lacks a member, and there are no spare nodes. */
   get #standsIn(): boolean {
     const { log, name } = this.#options
     return this.#lacksSpares && this.#first.names!.length < GROUP_SIZE && log.state.named('member').includes(name)
@@ -47,7 +47,10 @@ export class NodeEtcd {
     return departureOf(name, log.state, new MemberClient(tlsOf(config)), () => this.#first.members())
   }
 
-  /** Nodes that begin a cluster and are too few for two groups all join the first one. So do all nodes until an upgrade is confirmed. */
+  /**
+   * The wanted size of the first group. If the founding nodes are too few for two groups, all of them join it. So do
+   * all nodes until an upgrade is confirmed.
+   */
   get #firstSize(): number {
     const { log, topology } = this.#options
     if (log.version > 0 && log.state.protocol < STORES_PROTOCOL) return MAX_MEMBERS

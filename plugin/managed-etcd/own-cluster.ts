@@ -1,10 +1,11 @@
-// Whether the data in a node's folder is that of the cluster which it joins. Otherwise it would serve as a second one, and grant the same rows again.
+// Checks that the data in a node's folder belongs to the etcd cluster that the node joins. Otherwise its member would
+// serve as a second store, and the same row locks could be granted twice.
 import type { Answer } from './members.ts'
 
 export interface OwnMember {
   readonly cluster: string
   readonly id: string
-  /** It needs no other member to serve. */
+  /** Whether the member is the only one of its cluster, and so serves without others. */
   readonly isAlone: boolean
 }
 

@@ -57,11 +57,14 @@ export async function launch(args: readonly string[], env: NodeJS.ProcessEnv, lo
   return { pid: child.pid!, ended, logFrom }
 }
 
-/** For an etcd that nobody would adopt: it would keep its folder locked. A shell waits for the end of a pipe, which also comes after SIGKILL. */
+/**
+ * Kills etcd when this process ends. This is for an etcd that no node would adopt, and that would keep its folder
+ * locked. A shell waits for the end of a pipe from this process, which comes even after SIGKILL.
+ */
 export function endWithThisProcess({ pid, ended }: EtcdProcess): void {
   const script = `read line; kill -KILL ${pid}`
   const shell = spawn('/bin/sh', ['-c', script], { detached: true, stdio: ['pipe', 'ignore', 'ignore'] })
-  // Without a shell, only an orderly end stops etcd.
+  // If `/bin/sh` is missing, etcd outlives a crash of this process.
   shell.on('error', () => {})
   void ended.then(() => shell.kill('SIGKILL'))
 }
@@ -82,7 +85,7 @@ export async function stop({ pid, ended }: EtcdProcess): Promise<void> {
   clearTimeout(late)
 }
 
-/** Does nothing if the process has ended. */
+/** Sends a signal, and returns whether the process exists. */
 export function signal(pid: number, name: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, name)
@@ -91,7 +94,7 @@ export function signal(pid: number, name: NodeJS.Signals | 0): boolean {
   }
 }
 
-/** A process that has ended may be listed until its parent has noticed. */
+/** A zombie, which stays listed until its parent has reaped it, counts as dead. */
 function isAlive(pid: number): boolean {
   if (!signal(pid, 0)) return false
   try {
@@ -101,7 +104,9 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** The command line of a running process; null if there is none. Numbers of processes are used again, so a number alone proves nothing. */
+/**
+ * The command line of a running process; null if there is none. Process ids are reused, so an id alone proves nothing.
+ */
 export async function commandOf(pid: number): Promise<string | null> {
   if (!isAlive(pid)) return null
   try {
@@ -112,7 +117,7 @@ export async function commandOf(pid: number): Promise<string | null> {
   }
 }
 
-/** Keeps the log and one older part of it at 10 MiB each. Returns a function that ends this. */
+/** Rotates the log at 10 MiB, and keeps one older part, until the returned function is called. */
 export function limitLog(log: string): () => void {
   const timer = setInterval(() => {
     try {
@@ -121,7 +126,7 @@ export function limitLog(log: string): () => void {
       // etcd has the file open, and goes on at its new end.
       truncateSync(log)
     } catch {
-      // On a full disk the log can only be cut, and that is tried again.
+      // The copy can fail, for example on a full disk. The next check tries again.
     }
   }, LOG_CHECK_MS).unref()
   return () => clearInterval(timer)
@@ -131,7 +136,7 @@ function sizeOf(log: string): number {
   return statSync(log, { throwIfNoEntry: false })?.size ?? 0
 }
 
-/** Why etcd has ended, for people: the last error that it has written, or what kept it from writing one. */
+/** Why etcd has ended, for a message: the last error that it has logged, or what kept it from logging one. */
 export function lastError({ logFrom }: EtcdProcess, log: string): string {
   try {
     const { bavail, bsize } = statfsSync(dirname(log))
@@ -145,7 +150,10 @@ export function lastError({ logFrom }: EtcdProcess, log: string): string {
   }
 }
 
-/** Warnings that follow an error say less than it. Lines are JSON, except those of a panic. */
+/**
+ * The error in a line of etcd's log; empty if there is none. Warnings are skipped, because they would hide the error
+ * before them. Lines are JSON, except those of a panic.
+ */
 function readLine(line: string): string {
   try {
     const { level, msg, error } = JSON.parse(line) as { level: string; msg: string; error?: string }

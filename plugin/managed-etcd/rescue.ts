@@ -41,7 +41,9 @@ export async function findSurvivors(path: string, defer: Defer): Promise<Survivo
   throw refuse(obstacles.join('; ') || `${path} has no member of etcd: name the folder of a node that had one`)
 }
 
-/** A rescue beside a majority would make two stores of one. */
+/**
+ * Why the member must not be rescued; null if it may. A rescue beside a living majority would split the store in two.
+ */
 async function obstacleOf({ notes }: Folder): Promise<string | null> {
   const [clients, tls] = [clientsIn(notes), tlsIn(notes)]
   if (notes.isRescued === true) return 'has been rescued already: start the node'
@@ -54,7 +56,10 @@ async function obstacleOf({ notes }: Folder): Promise<string | null> {
   return `still has members at ${running.join(', ')}: stop their nodes too, and rescue only one`
 }
 
-/** An etcd that was started without a majority answers no client, and a node without data listens in its place. Only the peer port tells them apart. */
+/**
+ * Whether etcd runs at the member's peer port. The client port does not tell: an etcd that was started without a
+ * majority answers no client, and a node without data listens there in its place.
+ */
 function isRunning(client: string, notes: Notes): Promise<boolean> {
   const portIn = (flag: string) => Number(flagIn(notes, flag)?.split(':').at(-1) ?? 0)
   const { host, port } = parseAddress(client)!

@@ -22,13 +22,13 @@ export interface EtcdPorts {
 export interface EtcdTopology {
   /** The address on which this machine listens. */
   readonly ip: string
-  /** What others connect to. */
+  /** The addresses at which others reach this node's member. */
   readonly own: EtcdPorts
-  /** The same for a member of a further group; missing if there is no room for its ports. */
+  /** The same for a member of a further group; missing if its ports would be out of range. */
   readonly further?: EtcdPorts | undefined
   /** The other nodes in `join`. */
   readonly others: readonly EtcdPorts[]
-  /** Others in `join` are on this host too, so its name alone does not tell which node this is. */
+  /** Whether other nodes in `join` are on this host too, so that the host name alone does not identify this node. */
   readonly isShared: boolean
   /** The links of all nodes in `join`, sorted, so that they are the same on every node. Empty if this node is not among them. */
   readonly founders: readonly string[]
@@ -92,7 +92,7 @@ interface HostPort {
   readonly port: number
 }
 
-/** The port may be missing. */
+/** Splits `host:port`, and uses `port` if the text has none. */
 function splitAddress(text: string, port: number): HostPort {
   const [, host = '', given] = /^(\[.*\]|[^:]*)(?::(\d+))?$/.exec(text) ?? []
   return { host: host.replace(/^\[|\]$/g, ''), port: given === undefined ? port : Number(given) }
