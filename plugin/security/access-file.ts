@@ -29,7 +29,7 @@ export function openAccessFile(path: string, logger: Logger): AccessFile {
     [path],
     ([bytes]) => {
       const rules = read(decoded(bytes!))
-      // Whoever writes a file often empties it first. That must not take all rules away, not even for a moment.
+      // A file is often emptied just before it is rewritten. That must not remove all rules, not even for a moment.
       if (rules === null || rules === undefined) throw new Error('the file is empty')
       const mistakes = validate(rules) ? mistakesIn(rules) : validate.errors!.map(mistakeOf)
       if (mistakes.length > 0) throw new Error(mistakes.join('; '))

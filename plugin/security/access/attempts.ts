@@ -1,13 +1,13 @@
-// Limits wrong passwords, for each address and for each user. Whoever guesses must not be able to keep the user out: an address from which the user has
-// logged in before counts for itself, and everything is forgotten after a minute.
+// Limits wrong passwords, for each address and for each user. An attacker must not be able to lock a user out, so an
+// address from which the user has logged in before has its own counter, and all counters expire after a minute.
 import { RecentMap } from '../../../tc-core/base/collections.ts'
 
 const WINDOW_MS = 60_000
 /** Wrong passwords from one address, or for one user from a known address. */
 export const MAX_OF_ADDRESS = 10
-/** Wrong passwords for one user from all other addresses. Several of them are needed to reach it. */
+/** Wrong passwords for one user from all other addresses. It takes several addresses to reach this limit. */
 export const MAX_OF_USER = 50
-/** So many recent entries are remembered, and at most twice as many. */
+/** Each map remembers this many recent entries, and at most twice as many. */
 const ENTRIES = 10_000
 
 interface Count {
@@ -18,7 +18,7 @@ interface Count {
 export class Attempts {
   readonly #now: () => number
   readonly #counts = new RecentMap<string, Count>(ENTRIES)
-  /** User and address of logins. */
+  /** The pairs of user and address that have logged in successfully. */
   readonly #known = new RecentMap<string, true>(ENTRIES)
 
   /** @param now in ms */
@@ -35,12 +35,12 @@ export class Attempts {
     return Math.max(0, ...waits)
   }
 
-  /** The password was wrong. */
+  /** Counts a wrong password. */
   fail(user: string, address: string): void {
     for (const [key] of this.#limitsOf(user, address)) this.#add(key)
   }
 
-  /** The password was right. */
+  /** Remembers that the user has logged in from this address. */
   know(user: string, address: string): void {
     this.#known.set(pairOf(user, address), true)
   }
@@ -65,7 +65,10 @@ function pairOf(user: string, address: string): string {
   return `${networkOf(address)} ${user}`
 }
 
-/** With IPv6, one customer has 2^64 addresses: they share their first four groups. */
+/**
+ * The network that counts as one address: an IPv4 address itself, or the /64 prefix of an IPv6 address, since one
+ * customer has all of these.
+ */
 export function networkOf(address: string): string {
   const ipv4 = /^(::ffff:)?(\d+\.\d+\.\d+\.\d+)$/i.exec(address)?.[2]
   if (ipv4 !== undefined) return ipv4

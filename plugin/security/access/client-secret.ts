@@ -1,4 +1,4 @@
-// Shows the secret of our client to the provider of OpenID Connect, in the way that the provider accepts.
+// Sends our client secret to the provider of OpenID Connect, by the method that the provider accepts.
 import { outsideFetch } from '../../../gateway/http/outside-fetch.ts'
 
 type Method = 'client_secret_basic' | 'client_secret_post'
@@ -30,7 +30,7 @@ export class ClientSecret {
     const other = method === 'client_secret_post' ? 'client_secret_basic' : 'client_secret_post'
     const second = await outsideFetch(url, this.#authenticated(other, init, form))
     if (await refusesClient(second)) return first
-    // Also if only the code is refused: the first attempt may have used it up.
+    // Switch even if the code itself is refused now, because the first attempt may have used it up.
     if (second.ok || REFUSALS.includes(second.status)) this.#method = other
     return second
   }

@@ -11,7 +11,7 @@ import { Identities, type Identity } from './identity.ts'
 import { loginRoutes } from './login-routes.ts'
 import type { HttpRules } from './schema.ts'
 
-/** How often it is checked whether the reader of an event stream may still read it (ms). */
+/** How often the login of an event stream's reader is checked again (ms). */
 const RECHECK_MS = 5_000
 
 export interface HttpAccessOptions {
@@ -28,7 +28,10 @@ interface Refusal {
   readonly error: string
 }
 
-/** Without a word in the file. A load balancer would find no healthy process otherwise. */
+/**
+ * The routes that are open unless the access file says otherwise. Without this, a load balancer would find no healthy
+ * process.
+ */
 const OPEN: readonly Openable[] = ['health']
 
 const UNKNOWN: Refusal = { status: 401, error: 'this needs a login or a token' }
@@ -66,9 +69,10 @@ export class HttpAccess {
     return reply.send({ error, ...(status === 401 && { login: waysIn(rules()) }) })
   }
 
-  /** A stream lasts for hours. It ends when the login does. */
+  /** Ends an event stream, which may last for hours, when its reader's login ends or its role changes. */
   #watch(reply: FastifyReply, { name, role }: Caller, identify: () => Promise<Identity | null>): void {
-    // A signature is only valid for a minute, but the key stays.
+    // A request that was signed with the key is not checked again: its signature expires after a minute, but the key
+    // stays valid.
     if (name === '') return
     const stop = every(backgroundClock, RECHECK_MS, async () => {
       if ((await identify())?.role !== role) reply.raw.destroy()

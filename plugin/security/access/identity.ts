@@ -12,7 +12,7 @@ import { Sessions } from './sessions.ts'
 import { findToken, TOKEN_PREFIX } from './tokens.ts'
 
 export interface Identity extends Caller {
-  /** Browsers send cookies with requests of other sites, too. */
+  /** The login came from a cookie, which browsers also send with requests from other sites. */
   readonly isCookie?: true
 }
 
@@ -20,7 +20,7 @@ export class Identities {
   readonly #rules: () => HttpRules
   readonly #keys: readonly string[]
   readonly sessions: Sessions
-  /** Anonymous callers can cause these lines. */
+  /** Rate-limited, because anonymous callers can cause these log lines. */
   readonly #refusalLog = new RateLimited()
   #provider: { readonly of: Oidc; readonly provider: Provider } | undefined
 
@@ -31,7 +31,7 @@ export class Identities {
     this.sessions = new Sessions(keys, cluster)
   }
 
-  /** Null if nobody is configured. */
+  /** Null if OpenID Connect is not configured. */
   get provider(): Provider | null {
     const { oidc } = this.#rules()
     if (!oidc) return null
@@ -39,7 +39,7 @@ export class Identities {
     return this.#provider.provider
   }
 
-  /** Null if the request says nobody, or nobody who is known. */
+  /** Null if the request has no credentials, or none that are valid. */
   async find(request: FastifyRequest): Promise<Identity | null> {
     for (const key of this.#keys) {
       const caller = signedCaller(key, request)
@@ -48,7 +48,7 @@ export class Identities {
     const { authorization = '' } = request.headers
     const owner = await this.#ofToken(request, authorization.replace(/^Bearer /i, ''))
     if (owner) return owner
-    // A proxy in front of the pages may have a login of its own, whose header says nothing here.
+    // Try the cookies even if there is an Authorization header, which may belong to a proxy in front of the pages.
     for (const { value } of cookiesOf(request, SESSION_COOKIE)) {
       const caller = this.#ofSession(value)
       if (caller) return { ...caller, isCookie: true }
@@ -61,7 +61,7 @@ export class Identities {
     if (token.startsWith(TOKEN_PREFIX)) return callerOf(findToken(tokens, token))
     const algorithm = algorithmOf(token)
     if (algorithm === 'HS256') return this.#ofSession(token) ?? this.#ofNamingServer(request)
-    // The provider is not asked about what it cannot have made.
+    // Do not ask the provider about a token that it cannot have issued.
     return typeof algorithm === 'string' && oidc ? this.#ofAccessToken(request, this.provider!, token) : null
   }
 
@@ -102,7 +102,7 @@ export class Identities {
     const { oidc, users = [], tokens = [] } = this.#rules()
     const role = oidc && roleOf(oidc, groups)
     if (!role) return null
-    // Nobody at the provider may pass for a user of the file.
+    // A user of the provider must not pass for a user or token of the access file.
     const isTaken = [...users, ...tokens].some((one) => sameText(one.name) === sameText(name))
     return { name: isTaken ? `${name} at ${new URL(oidc.issuer).host}` : name, role }
   }

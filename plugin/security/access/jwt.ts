@@ -25,7 +25,7 @@ export function readJwt(secret: Buffer, token: string, now = Date.now()): Claims
   return Number(claims.exp) * 1_000 > now ? claims : null
 }
 
-/** What a token says, whoever signed it. */
+/** The claims of a token, without checking its signature. */
 export function claimsIn(token: string): Claims {
   return partOf(token, 1)
 }

@@ -38,7 +38,7 @@ export class KeyAccess {
 
 /** The keys of the cluster with which requests may be signed. Throws SEATA_OPTION_INVALID. */
 export function acceptedKeys({ clusterKey, acceptedClusterKey }: Config): string[] {
-  // Everybody would be accepted, although there seems to be a key.
+  // Otherwise every request would be accepted, although a key seems to be set.
   if (clusterKey === '' && acceptedClusterKey !== '')
     throw invalid('acceptedClusterKey is accepted beside clusterKey, which is missing')
   return [clusterKey, acceptedClusterKey].filter((key) => key).flatMap(spellingsOf)

@@ -32,7 +32,9 @@ export class KnownHosts {
   readonly #isNode: boolean
   readonly #audit: Audit
 
-  /** @param hasLogins then pages of other sites can do nothing, because they have no login */
+  /**
+   * @param hasLogins with logins, the origin is not checked: pages of other sites have no login, so they can do nothing
+   */
   constructor(options: Config, hasLogins: boolean, audit: Audit) {
     const { allowedHosts, checkHost, consoleUrl, host, advertise, routesAddress = '' } = options
     const names = [

@@ -117,7 +117,7 @@ function pageLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: Lo
 /** The state of a login is in a cookie, because the browser may come back to another gateway. */
 function oidcLogin(app: FastifyInstance, { identities, audit }: LoginOptions): void {
   const { sessions } = identities
-  // Anonymous callers can cause these lines.
+  // Rate-limited, because anonymous callers can cause these log lines.
   const [providerLog, failureLog] = [new RateLimited(), new RateLimited()]
   const options = { ...OPEN, ...withBody({ schema: OIDC_BODY }) }
   app.post<{ Body: { base: string } }>(`${AUTH}/oidc`, options, async (request, reply) => {
@@ -167,7 +167,10 @@ function oidcLogin(app: FastifyInstance, { identities, audit }: LoginOptions): v
   })
 }
 
-/** The login that the provider answers. The browser may also have cookies of logins that were never completed. */
+/**
+ * Finds the pending login that the provider's callback belongs to. The browser may also have cookies of logins that
+ * were never completed.
+ */
 function pendingLoginOf(request: FastifyRequest, sessions: Sessions): { cookie: string; pending: Pending } | undefined {
   const { state } = request.query as { state?: unknown }
   const all = cookiesOf(request, PENDING_COOKIE).flatMap(({ name, value }) => {

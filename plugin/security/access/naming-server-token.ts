@@ -1,13 +1,14 @@
-// Who calls. Seata's naming server passes on the token that it gave its user: a JWT, signed with its `seata.security.secretKey`.
+// Identifies the callers of Seata's console routes. Seata's naming server passes on the token that it gave its user: a
+// JWT, signed with its `seata.security.secretKey`.
 import type { FastifyRequest } from 'fastify'
 import { actorOf } from '../../http/caller.ts'
 import { claimsIn, readJwt } from './jwt.ts'
 
-/** HS256 needs this much, and Java's library refuses less (bytes). */
+/** The shortest secret that HS256 allows (bytes). Java's library refuses shorter ones. */
 const MIN_SECRET = 32
 const MAX_NAME = 200
 
-/** Who has logged in; otherwise the user in the token, whoever signed it; otherwise the address. */
+/** The authenticated user, or else the user in the token, whose signature is not checked, or else the address. */
 export function callerOf(request: FastifyRequest): string {
   return actorOf(request, nameIn(claimsIn(tokenOf(request)).sub))
 }

@@ -11,7 +11,10 @@ const TIMES = ['exp', 'nbf', 'iat', 'auth_time']
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** Contains the provider's own words and the values that differ, but no token and not the secret of the client. */
+/**
+ * The explanation contains the provider's own words and the values that differ, but neither tokens nor the client
+ * secret.
+ */
 export async function explain(error: unknown, { clientId, clientSecret = '' }: Oidc): Promise<string> {
   const parts = new Set<unknown>()
   let cause = error
@@ -46,7 +49,7 @@ async function answerIn(response: unknown): Promise<string> {
       if (text.length >= MAX_READ) break
     }
   } catch {
-    // The library has read it, or the connection is gone.
+    // The library has already read the body, or the connection is gone.
   }
   const more = ok ? headers.get('content-type') : (headers.get('location') ?? text)
   return `${url} answers with HTTP ${status}${more ? ` (${more})` : ''}`

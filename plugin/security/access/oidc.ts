@@ -28,9 +28,9 @@ export interface Pending {
 
 export interface Person {
   readonly name: string
-  /** Those that have a role here. */
+  /** The person's groups that have a role in the access file. */
   readonly groups: readonly string[]
-  /** For the log, if none has: what the provider has said, and what the access file expects. */
+  /** For the log, if no group has a role: what the provider has said, and what the access file expects. */
   readonly whyNoRole: string
 }
 
@@ -73,7 +73,9 @@ export class Provider {
     return this.#configuration
   }
 
-  /** The library pauses only after it has got the keys, and not after a failure. */
+  /**
+   * Fetches the provider's keys at most every PAUSE_MS. The library pauses only after a success, not after a failure.
+   */
   async #fetchKeys(url: string, init: RequestInit): Promise<Response> {
     if (this.#now() < this.#fetchKeysAt) throw new Error('the provider was asked for its keys a moment ago')
     const response = await outsideFetch(url, init).finally(() => {
@@ -83,7 +85,10 @@ export class Provider {
     return response
   }
 
-  /** Anybody can begin a login and come back with a made-up code. A refusal of that code must not pause the logins of others, so only outages do. */
+  /**
+   * Sends a request of a login, and pauses all logins if the provider is down. A refusal causes no pause, because
+   * anybody can begin a login and come back with a made-up code.
+   */
   async #fetchForLogin(url: string, init: RequestInit, secret: ClientSecret | null): Promise<Response> {
     if (this.#now() < this.#finishAt) throw new Error('the provider failed a moment ago')
     let response: Response | undefined

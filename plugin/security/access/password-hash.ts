@@ -19,7 +19,7 @@ interface Cost {
 
 const derive = promisify<string, Buffer, number, object, Buffer>(scrypt)
 
-/** Letters that look the same are the same, however they were typed. */
+/** Normalizes the password first, so that it does not matter how a letter such as `ü` was typed. */
 function hash(password: string, salt: Buffer, length: number, { ln, r, p }: Cost): Promise<Buffer> {
   return derive(password.normalize('NFC'), salt, length, { N: 2 ** ln, r, p, maxmem: 2 * MAX_MEMORY })
 }
@@ -52,5 +52,5 @@ function parse(text: string): { cost: Cost; salt: Buffer; expected: Buffer } | n
     : null
 }
 
-/** Costs as much to check as a real one, and no password fits. */
+/** A hash that no password matches, and that costs as much to check as a real one. */
 export const NOBODY = `$scrypt$ln=${COST.ln},r=${COST.r},p=${COST.p}$${'A'.repeat(22)}$${'A'.repeat(43)}`

@@ -5,7 +5,7 @@ import { Attempts } from './attempts.ts'
 import { isPassword, NOBODY } from './password-hash.ts'
 import { sameText, type User } from './schema.ts'
 
-/** Logins that wait for their turn. */
+/** The most logins that may wait in the queue. */
 export const MAX_WAITING = 50
 const BUSY_MS = 5_000
 /** Pause after each computation, as a multiple of its time: a flood of logins must leave the processor to the transactions. */
@@ -21,7 +21,7 @@ export type Checked =
 interface Attempt {
   /** In one Unicode form. */
   readonly name: string
-  /** Stands for the name where attempts are counted. */
+  /** A keyed hash of the name, under which attempts are counted. */
   readonly id: string
   readonly password: string
   readonly address: string
@@ -29,7 +29,7 @@ interface Attempt {
   readonly user: User | undefined
   /** What the password is compared with. */
   readonly stored: string
-  /** Of name, password and what is stored, behind a secret of this process. */
+  /** An HMAC of the name, the password and the stored hash, keyed with a secret of this process. */
   readonly digest: Buffer
 }
 
@@ -37,13 +37,14 @@ export class Passwords {
   readonly #users: () => readonly User[]
   readonly #attempts: Attempts
   /**
-   * Attempts that found no shortcut. A shortcut tells at once that a password is right, long before wrong ones are computed and counted, and those that
-   * are turned away never are. So after a few misses, everything from there waits for its turn.
+   * Counts the attempts that found no shortcut. A shortcut confirms a right password at once, whereas a wrong one is
+   * counted only after its computation, and never if the queue is full. To prevent fast guessing, a few misses turn the
+   * shortcuts off for that address or user.
    */
   readonly #misses: Attempts
   /** Digests of the last logins. Java clients wait for a second only, and many of them use the same user. */
   readonly #remembered = new Map<string, Buffer>()
-  /** By digest, and by digest and address. */
+  /** The computations in progress. Each is listed under its digest, and under its digest with the address. */
   readonly #running = new Map<string, Promise<Checked>>()
   readonly #secret = randomBytes(32)
   #waiting = 0
@@ -57,7 +58,7 @@ export class Passwords {
 
   async check(given: string, password: string, address: string): Promise<Checked> {
     const name = sameText(given)
-    // Names that nobody has may be long, and thousands of them are counted.
+    // Count by a hash, because unknown names may be long, and thousands of them are kept.
     const id = this.#digestOf(name).toString('base64')
     const wait = this.#attempts.waitOf(id, address)
     if (wait > 0) return { wait }
@@ -78,7 +79,10 @@ export class Passwords {
     return createHmac('sha256', this.#secret).update(text).digest()
   }
 
-  /** The answer without a computation of its own; null if there is none. Many clients may start at the same time, with the same password. */
+  /**
+   * Answers from a remembered login, or joins an equal computation in progress; null if there is neither. Many clients
+   * may start at the same time, with the same password.
+   */
   #shortcut({ name, id, address, user, digest }: Attempt): Checked | Promise<Checked> | null {
     if (this.#misses.waitOf(id, address) > 0) return null
     if (timingSafeEqual(this.#remembered.get(name) ?? this.#secret, digest) && user) return { user }
@@ -90,12 +94,13 @@ export class Passwords {
   async #compute({ id, password, address, user, stored, digest }: Attempt): Promise<Checked> {
     const key = digest.toString('base64')
     const own = `${key} ${address}`
-    // The same attempt again tells nobody anything new, so it does not count.
+    // A repetition of a running attempt reveals nothing new, so it is not counted.
     const again = this.#running.get(own)
     if (again) return again
     if (this.#waiting >= MAX_WAITING) return { wait: BUSY_MS }
     const checked = this.#inTurn(async () => {
-      // Others from this address may have been wrong since. Only what was wrong counts: many users can have one address.
+      // Check the limit again: other attempts from this address may have failed meanwhile. Only failures count, because
+      // many users can share an address.
       const wait = this.#attempts.waitOf(id, address)
       if (wait > 0) return { wait }
       if ((await isPassword(password, stored)) && user) return { user }
@@ -109,7 +114,10 @@ export class Passwords {
     })
   }
 
-  /** For a name that nobody has, always the password of the same user: it takes as long as that of a real one. */
+  /**
+   * The hash to check for an unknown name. A name always gets the hash of the same real user, so the check takes as
+   * long as for a name that exists.
+   */
   #standIn(name: string): string {
     const users = this.#users()
     const chance = this.#digestOf(name).readUInt32BE()

@@ -28,7 +28,7 @@ export interface Oidc {
   readonly claim?: string
   /** The role of each group. */
   readonly roles: Readonly<Record<string, Role>>
-  /** For whom access tokens have to be made that programs send. */
+  /** The audience that programs' access tokens must have. */
   readonly audience?: string
 }
 
@@ -85,7 +85,7 @@ export function sameText(text: string): string {
   return text.normalize('NFC')
 }
 
-/** What the schema cannot say. No mistake repeats a secret. */
+/** Finds the mistakes that the schema cannot express. No message repeats a secret. */
 export function mistakesIn({ users = [], tokens = [], oidc }: HttpRules): string[] {
   const seen = new Set<string>()
   const names = [...users, ...tokens].map(({ name }) => sameText(name))

@@ -1,12 +1,13 @@
-// Logins, as the text that browsers and clients show with each request. Every process of the cluster understands it.
+// Issues and reads the signed tokens that browsers and clients send with each request after a login. Every process of
+// the cluster can read them.
 import { createHmac, randomBytes } from 'node:crypto'
 import { type Claims, readJwt, signJwt } from './jwt.ts'
 
-/** Java clients log in again after 29 minutes, people do not want to during a working day. */
+/** A working day, for people. Java clients log in again after 29 minutes anyway. */
 export const SESSION_MS = 8 * 3_600_000
 
 export class Sessions {
-  /** The first one signs. */
+  /** Any of these secrets is accepted, and the first one signs. */
   readonly #secrets: readonly Buffer[]
   readonly #cluster: string
 
@@ -17,7 +18,7 @@ export class Sessions {
     this.#secrets = secrets.length > 0 ? secrets : [randomBytes(32)]
   }
 
-  /** @param use what the text is for: one cannot be used for another */
+  /** @param use the purpose of the token. It is not accepted for another one */
   issue(use: string, claims: Claims, ms = SESSION_MS): string {
     return signJwt(this.#secrets[0]!, {
       ...claims,
@@ -33,7 +34,7 @@ export class Sessions {
     return claims?.use === use && (claims.aud ?? this.#cluster) === this.#cluster ? claims : null
   }
 
-  /** Changes with the password. */
+  /** A fingerprint of the stored password. A session carries it, and so ends when the password changes. */
   markOf(password: string): string {
     return createHmac('sha256', 'fastify-seata password').update(password).digest('base64url').slice(0, 22)
   }

@@ -1,7 +1,7 @@
 // Tokens for programs. They are long and random, so a fast hash of them can be stored.
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
 
-/** Tools that look for secrets in places where none belong recognize it. */
+/** Lets secret scanners recognize our tokens. */
 export const TOKEN_PREFIX = 'seata_'
 const TOKEN_BYTES = 32
 
@@ -17,7 +17,7 @@ export function isTokenHash(text: string): boolean {
   return /^sha256:[0-9a-f]{64}$/.test(text)
 }
 
-/** The one that has this token. */
+/** Finds the entry whose hash matches the token. */
 export function findToken<Entry extends { readonly hash: string }>(
   entries: readonly Entry[],
   token: string

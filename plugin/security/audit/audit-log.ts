@@ -1,5 +1,5 @@
-// The audit log: lines of JSON in a file, or on the standard output. Whatever happens to it, the work goes on: lines wait in memory while they cannot be
-// written, and are counted when they are lost.
+// The audit log: lines of JSON in a file, or on the standard output. A failure never holds up the work: lines wait in
+// memory while they cannot be written, and are counted when they are lost.
 
 import { hostname } from 'node:os'
 import type { Audit, AuditRecord } from '../../../tc-core/base/audit.ts'
@@ -10,9 +10,9 @@ import { lineOf, shortened } from './line.ts'
 import { Refusals, TOGETHER_MS } from './refusals.ts'
 import { FileSink, type Sink, StreamSink } from './sinks.ts'
 
-/** Characters that wait to be written. Further lines are lost. */
+/** The most characters that may wait to be written. Further lines are lost. */
 export const MAX_WAITING = 8 * 1024 * 1024
-/** Lines that are written at once. An action on many transactions has thousands. */
+/** The most lines in one write. An action on many transactions has thousands. */
 const MAX_TOGETHER = 1_000
 /** Pause before a line is written again that could not be written (ms). */
 const RETRY_MS = 1_000
@@ -49,7 +49,7 @@ export class AuditLog implements Audit {
   #writing: Promise<void> | null = null
   #trouble: string | null = null
   #lost = 0
-  /** Those of them that no line has told of yet. */
+  /** The lost lines that the audit log itself has not reported yet. */
   #untold = 0
   #isClosing = false
   #wake: () => void = () => {}
@@ -87,7 +87,7 @@ export class AuditLog implements Audit {
   }
 
   async #write(): Promise<void> {
-    // Whoever records waits for nothing, also not for the first line.
+    // Return to the caller first, so that `record` never does the work of a write.
     await null
     while (this.#lines.length > 0) {
       let written: number
@@ -102,7 +102,7 @@ export class AuditLog implements Audit {
       for (const { length } of this.#lines.splice(0, written)) this.#size -= length
       this.#works()
     }
-    // Not later: a line that comes now has to begin a new round.
+    // Reset this in the same tick as the last check, so that the next line starts a new round.
     this.#writing = null
   }
 

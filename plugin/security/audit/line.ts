@@ -20,7 +20,7 @@ import { safeJson } from '../../../tc-core/base/one-line.ts'
 /** Longer texts are cut off: names from clients may have any length. */
 const MAX_TEXT = 1_000
 
-/** The same without endless texts. */
+/** Cuts every text of the record to MAX_TEXT characters. */
 export function shortened(what: AuditRecord): AuditRecord {
   const short = Object.entries(what).map(([field, text]) => [field, cut(text)])
   return Object.fromEntries(short) as unknown as AuditRecord

@@ -1,17 +1,22 @@
-// Keeps those who are refused again and again, such as a process with a wrong key, from filling the disk: the first refusal is written at once, and equal
-// ones of the next minute together.
+// Keeps repeated refusals, such as those of a process with a wrong key, from filling the disk. The first refusal is
+// written at once, and equal ones are counted and written as one line at the end of the minute.
 
 import { parseAddress } from '../../../tc-core/base/address.ts'
 import type { AuditRecord } from '../../../tc-core/base/audit.ts'
 import { networkOf } from '../access/attempts.ts'
 
 export const TOGETHER_MS = 60_000
-/** Different refusals that are remembered. Further ones of the same minute are only counted: clients can make each look different. */
+/**
+ * The most distinct refusals that are remembered in a minute. Further ones are only counted, because clients can make
+ * each look different.
+ */
 export const MAX_KINDS = 1_000
 /**
- * Callers choose most of a refusal themselves: subject, X-Forwarded-For, path, and at some ports their name. So each has only a share of the places,
- * and what goes beyond it counts as equal. The limits are for refusals that differ only in subject and forwarded address, for one name at an address,
- * and for an address; the last two for each HTTP method and each other action.
+ * Callers control most fields of a refusal: the subject, X-Forwarded-For, the path, and at some ports their name. So
+ * each caller gets only a share of MAX_KINDS, and its refusals beyond that share count as equal.
+ * - MAX_SUBJECTS limits the refusals that differ only in the subject and the forwarded address.
+ * - MAX_OF_CALLER limits those of one name at an address, and MAX_OF_ADDRESS those of an address. Both apply separately
+ *   to each HTTP method and each other action.
  */
 export const MAX_SUBJECTS = 20
 export const MAX_OF_CALLER = 30
@@ -27,18 +32,18 @@ const OTHERS: AuditRecord = {
 }
 
 interface Kind {
-  /** The last one of those that are not written yet. */
+  /** The latest of the equal refusals. `waiting` counts those that are not written yet. */
   last: AuditRecord
   waiting: number
 }
 
 export class Refusals {
   readonly #kinds = new Map<string, Kind>()
-  /** How many places each share has taken. */
+  /** How many entries of `#kinds` each share has used. */
   readonly #taken = new Map<string, number>()
   #others = 0
 
-  /** Whether the refusal waits for others, and must not be written now. */
+  /** Counts a refusal, and returns whether it is held back for the summary instead of being written now. */
   holds(what: AuditRecord): boolean {
     const { whole, shares } = keysOf(what)
     const full = shares.find(([share, max]) => (this.#taken.get(share) ?? 0) >= max)
@@ -58,7 +63,7 @@ export class Refusals {
     return false
   }
 
-  /** Ends the minute: what has waited, and how many of each. */
+  /** Ends the minute, and returns the refusals that were held back, with their counts. */
   take(): { readonly what: AuditRecord; readonly times: number }[] {
     const waited = [...this.#kinds.values(), { last: OTHERS, waiting: this.#others }]
     this.#kinds.clear()

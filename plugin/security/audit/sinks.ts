@@ -5,11 +5,13 @@ import type { Writable } from 'node:stream'
 import { withoutBlocking } from '../../system/log-stream.ts'
 
 export interface Sink {
-  /** Resolves with how many of the lines are written, from the first one on. Rejects if none is. The next call comes after that. */
+  /**
+   * Resolves with how many of the lines were written, from the first one on. Rejects if none was. Calls never overlap.
+   */
   write(lines: readonly string[]): Promise<number>
 }
 
-/** Only the owner may read it: it says who did what. */
+/** Only the owner may read the file, because it says who did what. */
 const MODE = 0o600
 /** Without O_NONBLOCK, opening a pipe that nobody reads would never end. */
 const FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK
@@ -19,7 +21,10 @@ const LINE_BREAK = 0x0a
 /** The file is opened for each write, so it may be renamed or removed at any time. */
 export class FileSink implements Sink {
   readonly #path: string
-  /** The last line was cut off by a full disk. It will be written again as a whole. Undefined until it is known how an earlier process left the file. */
+  /**
+   * Whether the file ends in a line that a full disk has cut off. That line is written again as a whole. Undefined
+   * until it is known how an earlier process left the file.
+   */
   #isTorn: boolean | undefined
 
   constructor(path: string) {
@@ -44,7 +49,10 @@ export class FileSink implements Sink {
   }
 }
 
-/** False if that cannot be found out: a pipe has no end, and the file may be open for writing only. */
+/**
+ * Whether the file ends without a line break. False if that cannot be found out: a pipe has no end, and the file may be
+ * writable but not readable.
+ */
 async function endsWithinLine(path: string, stats: Stats): Promise<boolean> {
   if (!stats.isFile() || stats.size === 0) return false
   try {
@@ -61,7 +69,8 @@ export class StreamSink implements Sink {
 
   constructor(stream: Writable) {
     this.#stream = withoutBlocking(stream)
-    // Each write learns of it. Without a listener, the process would end with whoever reads the stream.
+    // Each write gets the error in its callback. Without a listener, this process would crash when the stream's reader
+    // exits.
     stream.on('error', () => {})
   }
 

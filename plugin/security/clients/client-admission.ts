@@ -33,7 +33,7 @@ interface Entry {
 
 export interface ClientAdmissionOptions {
   readonly rules: ClientRules
-  /** A limit that is not in the access file. */
+  /** The limit from the options `beginRate` and `beginBurst`, which applies besides those of the access file. */
   readonly total: RateLimit | null
   readonly audit: Audit
   readonly logger: Logger
@@ -44,7 +44,7 @@ export class ClientAdmission implements Admission {
   readonly #options: ClientAdmissionOptions
   #rules: Rules
   #keys: AccessKeys
-  /** By their definitions. */
+  /** The rate limits, by the JSON of their definitions. */
   #rates = new Map<string, Rate>()
   readonly #entries = new Map<ClientSession, Entry>()
   readonly #seen = new WeakSet<ClientSession>()
@@ -62,7 +62,7 @@ export class ClientAdmission implements Admission {
     this.#earlyRms = new EarlyRms(options.clock)
   }
 
-  /** A limit that was there before goes on. */
+  /** Builds the rate limits. One whose definition is unchanged keeps its buckets. */
   #ratesOf({ rates = [] }: ClientRules): Map<string, Rate> {
     const { total } = this.#options
     const definitions = (total ? [total, ...rates] : rates).map((limit) => [JSON.stringify(limit), limit] as const)
@@ -103,7 +103,7 @@ export class ClientAdmission implements Admission {
     return null
   }
 
-  /** For the other workers. */
+  /** The keys that TMs have shown here, for the other workers. */
   get sharedKeys(): readonly SharedKey[] {
     return this.#shownKeys.shared
   }
@@ -191,7 +191,7 @@ export class ClientAdmission implements Admission {
     const { resources: patterns = null, candidate } = this.#entries.get(session) ?? {}
     if (patterns === null) return null
     return (id) => {
-      // What an RM has registered was allowed.
+      // The resources that an RM has registered were checked at its registration.
       if (session.resources.has(id) || notAllowed(patterns, id) === undefined) return true
       this.#refused(session, candidate!, 'lock', foreignText(candidate!.applicationId, id))
       return false
@@ -199,7 +199,7 @@ export class ClientAdmission implements Admission {
   }
 }
 
-/** Returns why the client is refused, if it is. */
+/** Returns what the client may do, or else the reason for its refusal. */
 function admit(rules: Rules, candidate: Candidate, resourceIds: string): Admitted | string {
   const { applicationId, transactionServiceGroup, address } = candidate
   const admitted = rules.admit(candidate)

@@ -1,10 +1,11 @@
-// RMs that have come before their TM. After a restart of the gateway, Java reconnects each of them with a timer of its own, and an RM that is refused comes
-// again only ten seconds later. Until then it could do nothing.
+// Holds back the registration of an RM that connects before its TM has shown a key. After a restart of the gateway,
+// Java reconnects the two with separate timers, and an RM that is refused tries again only ten seconds later. Until
+// then it could do nothing.
 import type { ClientSession } from '../../../gateway/clients/client-session.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage } from '../../../tc-core/base/schema.ts'
 
-/** How long an RM waits for its TM (ms). It gives up by itself after 15 s, and then it would not know why. */
+/** How long an RM waits for its TM (ms). After 15 s, it would give up by itself, without learning the reason. */
 export const MAX_WAIT_MS = 12_000
 /** How many may wait. Further ones are refused at once. */
 export const MAX_EARLY = 1_000
@@ -12,7 +13,7 @@ export const MAX_EARLY = 1_000
 interface EarlyRm {
   readonly message: AnyMessage
   readonly applicationId: string
-  /** Registers it again. */
+  /** Repeats the RM's registration. */
   readonly again: () => void
   readonly stop: () => void
   hasWaited: boolean
@@ -50,7 +51,7 @@ export class EarlyRms {
     this.#waiting.delete(rm)
   }
 
-  /** Registers those again for which there may be a key now. */
+  /** Repeats the registration of each RM that may have a key now. */
   retry(hasKey: (rm: ClientSession, applicationId: string) => boolean): void {
     for (const [rm, early] of this.#waiting) if (hasKey(rm, early.applicationId)) early.again()
   }

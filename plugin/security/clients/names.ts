@@ -11,7 +11,7 @@ export function pattern(written: string): Fits {
   const middle = parts.slice(1, -1).filter((part) => part !== '')
   return (text) => {
     if (text.length < first.length + last.length || !text.startsWith(first) || !text.endsWith(last)) return false
-    // Taking the first place for each part leaves most of the text for the others.
+    // Matching each part as early as possible leaves most of the text for the others.
     let at = first.length
     const end = text.length - last.length
     for (const part of middle) {
@@ -41,7 +41,7 @@ export function resourcePattern(written: string): ResourcePattern {
 /** Finds an id, or a part of it, that no pattern allows; undefined if there is none. Clients separate ids by commas as well. */
 export function notAllowed(patterns: readonly ResourcePattern[], resourceIds: string): string | undefined {
   const parts = splitResourceIds(resourceIds)
-  /** Where ids can begin: what is before them is allowed. */
+  /** The positions at which an id may begin, because all parts before them are allowed. */
   const begins = new Set([0])
   for (let i = 0; i < parts.length; i++) {
     if (begins.delete(i)) {

@@ -1,11 +1,15 @@
-// How many transactions may begin per second: token buckets. Each application, group or address has one, for each limit that is about it.
+// Limits how many transactions may begin per second. Each limit has a token bucket for each application, group or
+// address to which it applies.
 import { TokenBucket } from '../../../tc-core/base/token-bucket.ts'
 import { anyOf } from './names.ts'
 import { Networks } from './networks.ts'
 import type { Candidate } from './rules.ts'
 import type { RateLimit, Sharer } from './schema.ts'
 
-/** Buckets of a limit. Clients choose their names, so above this number those without a bucket share one. */
+/**
+ * The most buckets of one limit. Clients choose their own names, so beyond this number, all further names share one
+ * bucket.
+ */
 export const MAX_BUCKETS = 10_000
 /** Pause between two searches for buckets that are not needed (ms). */
 const SWEEP_MS = 1_000
@@ -20,7 +24,7 @@ const NAME_OF: Readonly<Record<Sharer, (beginner: Beginner) => string>> = {
 }
 
 export class Rate {
-  /** For people: `200 per second for each application`. */
+  /** The limit as a text for the log, such as `200 per second for each application`. */
   readonly text: string
   readonly concerns: (beginner: Beginner) => boolean
   readonly #nameOf: (beginner: Beginner) => string
@@ -42,17 +46,17 @@ export class Rate {
     this.#shared = new TokenBucket(perSecond, burst)
   }
 
-  /** Names that have a rate of their own now. */
+  /** How many names have a bucket of their own now. */
   get size(): number {
     return this.#buckets.size
   }
 
-  /** Takes the right to begin one transaction. Returns false if there is none now. */
+  /** Takes a token for one transaction. Returns false if there is none now. */
   take(beginner: Beginner, now: number): boolean {
     return this.#bucketOf(this.#nameOf(beginner), now).pass(now)
   }
 
-  /** Another limit has refused the transaction. */
+  /** Returns the token, because another limit has refused the transaction. */
   giveBack(beginner: Beginner, now: number): void {
     this.#bucketOf(this.#nameOf(beginner), now).giveBack()
   }

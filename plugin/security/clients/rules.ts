@@ -10,9 +10,9 @@ export interface Candidate {
   readonly transactionServiceGroup: string
   readonly address: string
   readonly certificate: PeerCertificate | null
-  /** The access keys that it counts as having. */
+  /** The names of the access keys that the client has shown. An RM has those of its TMs: see shown-keys.ts. */
   readonly keys: readonly string[]
-  /** It is this gateway itself, which has checked the role of the services that it acts for. */
+  /** Whether the client is this gateway itself, which has already checked the role of the services that it acts for. */
   readonly isGateway?: boolean
 }
 

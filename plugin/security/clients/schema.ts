@@ -1,9 +1,9 @@
 // The part of the access file that is about Seata clients. docs/guides/operate/access.md explains it.
 
-/** What a list of names says: without it, everything is meant. A star stands for any characters. */
+/** A list of names, in which a star stands for any characters. A missing list allows every name. */
 type Names = readonly string[]
 
-/** A client is admitted if one rule fits in everything that it says. */
+/** A client is admitted if it meets all conditions of at least one rule. */
 export interface ClientRule {
   readonly applications?: Names
   readonly groups?: Names
@@ -26,7 +26,7 @@ export interface AccessKeySource {
   readonly anyAddress?: boolean
 }
 
-/** Who has a rate of their own. `all`: everybody whom the limit is about shares one. */
+/** What gets a token bucket of its own. With `all`, every client to which the limit applies shares one. */
 export const SHARERS = ['application', 'group', 'address', 'all'] as const
 export type Sharer = (typeof SHARERS)[number]
 

@@ -5,14 +5,17 @@ import type { ClientSession } from '../../../gateway/clients/client-session.ts'
 import type { ClientIdentity } from '../../../gateway/clients/registration.ts'
 import { type AccessKey, type AccessKeys, readSigned, refuteSignature } from './access-key.ts'
 
-/** It counts as long as the key has this secret. */
+/** A key that a TM has signed with. It stays valid only while the key has the same secret. */
 export interface ShownKey {
   readonly name: string
   /** A hash of the secret. */
   readonly mark: string
 }
 
-/** A key that a TM has shown, for the other workers: they get connections in turn, so its RM is usually at one of them. */
+/**
+ * A key that a TM has shown, as it is passed to the other workers. Connections are spread over the workers, so the TM's
+ * RM is usually at another one.
+ */
 export interface SharedKey extends ShownKey {
   /** Address and application. */
   readonly place: string
@@ -50,12 +53,12 @@ export class ShownKeys {
   /** By application and address. */
   readonly #tms = new Map<string, Map<ClientSession, ShownKey>>()
   readonly #places = new Map<ClientSession, string>()
-  /** Null after a change. */
+  /** The cached value of `shared`; null after a change. */
   #shared: readonly SharedKey[] | null = null
-  /** Those at other workers, by application and address. */
+  /** The keys shown at other workers, by application and address. */
   #elsewhere = new Map<string, SharedKey[]>()
 
-  /** The keys of the TMs here, each once for a place. */
+  /** The keys of the TMs at this worker, each once for an address and application. */
   get shared(): readonly SharedKey[] {
     this.#shared ??= [...this.#tms].flatMap(([place, here]) => [
       ...new Map([...here.values()].map((key) => [key.name, { ...key, place }])).values()
@@ -103,7 +106,7 @@ export class ShownKeys {
   }
 }
 
-/** An address has no spaces. */
+/** The key for an address and an application. It is unambiguous, because an address has no spaces. */
 function placeOf(applicationId: string, address: string): string {
   return `${address} ${applicationId}`
 }

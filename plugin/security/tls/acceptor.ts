@@ -1,8 +1,10 @@
-// Accepts plain and encrypted connections on one port: the first byte tells which it is. Others get a connection when it can be used.
+// Accepts plain and encrypted connections on one port: the first byte tells which it is. A connection is passed on only
+// when it is ready for use.
 //
-// Until then a connection takes nothing but a place among the unfinished ones. If all places are taken, the oldest connection is closed. So clients that
-// say nothing cannot keep out those that are done within milliseconds. But when thousands connect at once, for example after a restart, they wait for us:
-// then there are more places for a moment.
+// Until then it is "unfinished", and takes one of a limited number of places. If all places are taken, the oldest
+// connection is closed, so silent clients cannot keep out those that finish within milliseconds. But when thousands
+// connect at once, as after a restart, they are waiting for this process. So recent connections have a higher limit,
+// `placesInRush`.
 import type { Socket } from 'node:net'
 import { createServer, type Server, TLSSocket } from 'node:tls'
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
@@ -16,15 +18,15 @@ export interface AcceptorOptions {
   /** For ALPN, the preferred one first. */
   readonly protocols?: string[]
   readonly logger: Logger
-  /** Called for each connection that is refused for what it is. */
+  /** Called for each connection that is refused because it lacks encryption or a valid certificate. */
   refused(from: string, reason: string): void
-  /** Called after that with the first bytes of the connection, if it sends any. */
+  /** Called after `refused` with the first bytes of the connection, if it sends any. */
   keptOut?(from: string, reason: string, first: Buffer): void
   /** The answer to a plain connection that is refused; empty if there is none. */
   readonly plainAnswer?: string
   /** Maximum number of unfinished connections. */
   readonly places: number
-  /** The same for connections of the last two seconds. */
+  /** The higher limit that applies while even the oldest connection is less than RUSH_MS old. */
   readonly placesInRush: number
 }
 
@@ -53,7 +55,7 @@ export class Acceptor {
   constructor(identity: Identity, options: AcceptorOptions, accept: (socket: Socket) => void) {
     this.#options = options
     this.#accept = accept
-    // Checked below instead of by the server, which would not tell the reason.
+    // The certificate is checked in `#secure`, because the server would not tell why it refuses one.
     const requestCert = options.certificate !== 'ignored'
     this.#server = createServer({
       ...identity.options,
@@ -65,7 +67,7 @@ export class Acceptor {
     this.#server.on('tlsClientError', (error, socket) => this.#failed(socket, error))
   }
 
-  /** For connections from now on. */
+  /** Uses another certificate for new connections. */
   use({ options }: Identity): void {
     this.#server.setSecureContext(options)
   }
@@ -76,7 +78,7 @@ export class Acceptor {
     if (socket instanceof TLSSocket) return this.#secure(socket)
     const place = placeOf(socket)
     const timer = setTimeout(() => socket.destroy(), UNFINISHED_MS).unref()
-    // An HTTP server allows half-open connections. An unfinished one would not end with its client then.
+    // An HTTP server allows half-open connections, so an unfinished one would stay open after its client has ended it.
     const { allowHalfOpen } = socket
     socket.allowHalfOpen = false
     this.#unfinished.set(place, { socket, timer, since: performance.now() })
@@ -85,7 +87,7 @@ export class Acceptor {
     socket.on('error', ignore)
     socket.on('close', leave)
     socket.once('data', (first: Buffer) => {
-      // Paused, because the bytes must wait until somebody reads them.
+      // Pause the socket, so that the bytes wait for their next reader.
       socket.pause()
       socket.unshift(first)
       if (first[0] === HANDSHAKE) return void this.#server.emit('connection', socket)
@@ -139,7 +141,8 @@ export class Acceptor {
     const { refused, keptOut } = this.#options
     refused(from, refusal)
     if (!keptOut || !this.#unfinished.has(place)) return void socket.destroy()
-    // Its first bytes tell who it is. Until then it stays unfinished, with the limits of such connections.
+    // Wait for the first bytes, which tell what kind of client this is. Meanwhile the connection stays unfinished, with
+    // the limits of such connections.
     socket.once('data', (first: Buffer) => {
       keptOut(from, refusal, first)
       socket.destroy()
@@ -153,7 +156,7 @@ export class Acceptor {
     )
   }
 
-  /** Ends the unfinished connections. The others belong to those who have them. */
+  /** Ends the unfinished connections. Those that were passed on are closed by their new owners. */
   close(): void {
     this.#closed = true
     for (const { socket } of this.#unfinished.values()) socket.destroy()
@@ -168,7 +171,7 @@ function refusalOf(socket: TLSSocket): string | null {
   return `its certificate is not accepted: ${socket.authorizationError}`
 }
 
-/** OpenSSL's errors name its source file. */
+/** The reason in an error of OpenSSL, without the name of its source file. */
 export function reasonOf({ message }: Error): string {
   return /:SSL routines:[^:]*:([^:]+)/.exec(message)?.[1] ?? message
 }

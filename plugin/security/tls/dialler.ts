@@ -15,13 +15,16 @@ export interface DiallerOptions {
   /** Plain connections are allowed. */
   readonly plain: boolean
   readonly logger: Logger
-  /** Opens the connection that is encrypted. Default: TCP. */
+  /** Opens the underlying connection, over which TLS runs. Default: TCP. */
   readonly open?: OpenSocket
 }
 
 /** What OpenSSL says when the answer is of another protocol. */
 const IS_PLAIN = 'ERR_SSL_WRONG_VERSION_NUMBER'
-/** The process at the other end verifies our certificate after the connection is up here, and closes it if it refuses it (ms). */
+/**
+ * The other end verifies our certificate only after the connection is up here. If it closes the connection within this
+ * time without sending anything, it has probably refused the certificate (ms).
+ */
 const REFUSAL_MS = 1_000
 
 export class Dialler {
@@ -59,7 +62,7 @@ export class Dialler {
     return () => giveUp()
   }
 
-  /** The certificate may be for either host. */
+  /** Starts TLS on the socket. The certificate may be for the wanted host, or for the one that was actually dialled. */
   #encrypt(socket: Socket, host: string, dialled: string): Socket {
     const identity = this.#options.identity()
     return connect({
@@ -72,7 +75,7 @@ export class Dialler {
     })
   }
 
-  /** The same for HTTP requests. */
+  /** `dial`, in the form that the HTTP client needs. */
   readonly connect: Connect = ({ hostname: host, port, protocol }, then) => {
     const isHttps = protocol === 'https:'
     this.dial({ host, port: Number(port) || (isHttps ? 443 : 80) }, then as Opened, isHttps ? false : undefined)
@@ -103,7 +106,7 @@ function explained(error: NodeJS.ErrnoException): Explained {
   return error.code ? { explanation: `TLS fails: ${reasonOf(error)}. Compare the certificates and tlsCa` } : {}
 }
 
-/** Such errors have nothing to do with encryption, and whoever dials copes with them. */
+/** Whether an error comes from the network. It has nothing to do with encryption then, and is left to the caller. */
 function isOfNetwork({ syscall, code }: NodeJS.ErrnoException): boolean {
   return syscall !== undefined || code === 'ECONNRESET'
 }

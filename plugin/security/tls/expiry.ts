@@ -1,4 +1,4 @@
-// Says in time that the certificate of this process is about to expire.
+// Warns well before the certificate of this process expires.
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import type { Identity } from './identity.ts'
 
@@ -9,14 +9,14 @@ export interface Expiry {
 }
 
 const DAY_MS = 24 * 60 * 60 * 1000
-/** A certificate may last only an hour. */
+/** Checked often, because a certificate may be valid for only an hour. */
 const CHECK_MS = 60_000
 
 export class ExpiryWatch {
   readonly #identity: () => Identity
   readonly #logger: Logger
   readonly #timer: NodeJS.Timeout
-  /** The end and the days left at the last warning, so that there is one a day. */
+  /** The expiry date and the days left at the last warning, so that there is one warning a day. */
   #logged: string | null = null
 
   constructor(identity: () => Identity, logger: Logger) {

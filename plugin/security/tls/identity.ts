@@ -1,9 +1,10 @@
-// The certificate and key of this process, and the authorities that it trusts, from PEM files as people have them.
+// Reads the certificate and key of this process, and the authorities that it trusts, from PEM files. It accepts the
+// usual variants of such files.
 import { constants, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
 import { renewalTime } from '../../../tc-core/base/limits.ts'
 
-/** Of several certificates, in Unix ms. */
+/** The deadlines of a set of certificates, in Unix ms. */
 export interface Deadlines {
   /** When the first of them expires. */
   readonly expires: number
@@ -72,7 +73,10 @@ export function certificatesIn(file: Buffer, what: string): X509Certificate[] {
   return certificates
 }
 
-/** Skips everything else: a byte order mark, descriptions, parameters of a curve. */
+/**
+ * The PEM blocks of one kind. Everything else is skipped, such as a byte order mark, descriptions, and parameters of a
+ * curve.
+ */
 function blocksIn(file: Buffer, kind: RegExp): string[] {
   const blocks = file.toString().matchAll(/-----BEGIN ([A-Z0-9 ]+)-----[^-]+(?:-[^-]+)*-----END \1-----/g)
   return [...blocks].flatMap(([block, name]) => (kind.test(name!) ? [`${block.replaceAll('\r', '')}\n`] : []))

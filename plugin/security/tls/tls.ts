@@ -1,4 +1,5 @@
-// Encryption (TLS) of all ports of a process, and of its connections to other processes. It wraps the sockets, so that nobody else has to know of it.
+// Encrypts all ports of a process, and its connections to other processes, with TLS. It wraps the sockets, so the rest
+// of the code need not know of it.
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { protocolOf } from '../../../gateway/clients/transports/first-bytes.ts'
@@ -38,11 +39,11 @@ const HTTP_ANSWER = [
 /** gRPC clients insist on h2. Browsers offer it too, but HTTP/2 serves nothing else here, so it comes last. */
 const CLIENT_PROTOCOLS = ['http/1.1', 'http/1.0', 'h2']
 
-/** Alerts name it like a type of request. */
+/** The name under which alerts list connection attempts, as if they were a type of request. */
 const CONNECT = 'Connect'
 
 export class Tls {
-  /** Of clients to connect. */
+  /** Counts the clients' attempts to connect, for the alerts. */
   readonly attempts = new Attempts()
   readonly #mode: string
   readonly #identity: WatchedFiles<Identity>
@@ -53,9 +54,9 @@ export class Tls {
   readonly #refusedLog = new RateLimited()
   readonly #clientsMode: string
   readonly #disconnectPeers: () => void
-  /** Its servers accept Seata clients. */
+  /** The runtime for the servers that accept Seata clients. */
   readonly clients: Runtime
-  /** Its connections and servers are those between gateways and nodes. */
+  /** The runtime for the connections and servers between gateways and nodes. */
   readonly links: Runtime
 
   constructor({ tls, tlsClients, tlsCert, tlsKey, tlsCa }: TlsConfig, logger: Logger, audit: Audit) {
@@ -78,7 +79,7 @@ export class Tls {
     return new Dialler({ identity, plain: this.#mode === 'optional', logger: this.#logger, open })
   }
 
-  /** Like `clients`, for the connections of this server. */
+  /** Like `clients`, but on top of the given plain server. */
   clientsOver(server: Runtime['server']): Runtime {
     const plain = this.#clientsMode === 'optional'
     const certificate = this.#clientsMode === 'verified' ? 'required' : 'welcome'
@@ -90,7 +91,7 @@ export class Tls {
     return this.#runtime('clients', { plain, certificate, keptOut, protocols: CLIENT_PROTOCOLS }, server, openTcp)
   }
 
-  /** Like `links`, for these connections. */
+  /** Like `links`, but on top of the given plain server and sockets. */
   linksOver(server: Runtime['server'], open: OpenSocket): Runtime {
     return this.#runtime('links', { plain: this.#mode === 'optional', certificate: 'required' }, server, open)
   }
@@ -137,13 +138,16 @@ export class Tls {
     return acceptor
   }
 
-  /** Call this when all others have added their listeners to the server, and the result when it stops. */
+  /**
+   * Adds TLS to an HTTP server. Call this after all its `connection` listeners are added, and call the returned
+   * function when the server stops.
+   */
   protect(server: Server): () => void {
     const listeners = server.listeners('connection')
     const accept = (socket: Socket) => {
       for (const listener of listeners) listener.call(server, socket)
     }
-    // Browsers would ask their users to choose a certificate.
+    // Ask for a certificate only if it is required, because browsers would prompt their users to choose one.
     const certificate = this.#mode === 'verified' ? 'required' : 'ignored'
     const options = { plain: this.#mode === 'optional', certificate, plainAnswer: HTTP_ANSWER } as const
     const acceptor = this.#acceptor('http', options, accept)
