@@ -50,11 +50,11 @@ async function read(path: string, name: string): Promise<Asset> {
 export interface Assets {
   /** By path. */
   readonly files: ReadonlyMap<string, Asset>
-  /** Of all files. */
+  /** A hash over all files. */
   readonly hash: string
 }
 
-/** Reads one file after the other, so that the clients of this gateway do not notice it. */
+/** Reads the files one at a time, so that the clients of this gateway notice no delay. */
 export async function loadAssets(): Promise<Assets> {
   const files = new Map<string, Asset>()
   const web = webFolder()

@@ -13,7 +13,9 @@ export interface UiOptions {
   readonly traceUrl?: string
 }
 
-/** Everything comes from this server. Texts of clients could at worst become markup, never a script. */
+/**
+ * The pages may load resources only from this server, so a client's text could at worst become markup, never a script.
+ */
 const HEADERS = {
   'content-security-policy':
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
@@ -24,7 +26,7 @@ const HEADERS = {
 
 const YEAR = 'public, max-age=31536000, immutable'
 
-/** The pages have no data of their own. */
+/** The pages contain no data, so they need no login. */
 const OPEN = needs('nobody')
 
 export async function uiRoutes(scope: FastifyInstance, { config }: { config: UiOptions }): Promise<void> {
@@ -35,7 +37,7 @@ export async function uiRoutes(scope: FastifyInstance, { config }: { config: UiO
       .loadAssets()
       .then((assets) => ({ ...assets, page: pageOf(assets) }))
     return loaded.catch((error: unknown) => {
-      // The next visitor may have more luck.
+      // Try again at the next visit.
       loaded = undefined
       throw error
     })
@@ -46,9 +48,9 @@ export async function uiRoutes(scope: FastifyInstance, { config }: { config: UiO
     return send(request, reply, (await load()).page, 'no-cache')
   }
   scope.get('/ui/', OPEN, index)
-  // Where bookmarks of other consoles lead.
+  // Bookmarks of other consoles lead here.
   scope.get('/ui/index.html', OPEN, (_request, reply) => reply.code(302).header('location', './').send())
-  // To some apps it is the same route.
+  // In an app that ignores trailing slashes, `/ui` and `/ui/` are the same route.
   const { ignoreTrailingSlash, routerOptions } = scope.initialConfig
   if (!ignoreTrailingSlash && !routerOptions?.ignoreTrailingSlash) scope.get('/ui', OPEN, index)
   scope.get('/ui/settings.json', OPEN, (request, reply) => {

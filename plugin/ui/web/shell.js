@@ -51,7 +51,7 @@ export function Shell() {
   // Screen readers read on from the new page, as after a real navigation.
   useEffect(() => {
     if (!isFirst.current) {
-      // Whoever is in the search box may want to correct the text.
+      // Leave the focus in the search box, where the user may want to correct the text.
       if (!document.activeElement?.closest('.search')) main.current?.focus({ preventScroll: true })
       scrollTo(0, 0)
     }
@@ -121,7 +121,7 @@ function Header({ page }) {
 
 function User() {
   const { user } = settings.value
-  // Without logins there is nobody, and a proxy that signs requests has no name.
+  // There is no user without logins, and a proxy that signs requests has no name.
   if (!user?.name || loginWanted.value !== null) return null
   const name = visible(user.name)
   return html`<span class="user" title=${`${name}: ${t(`role.${user.role}`)}`}>${name}</span>

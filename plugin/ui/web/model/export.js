@@ -1,6 +1,9 @@
 // Exports lists as CSV and JSON.
 
-/** A spreadsheet would take these for the begin of a formula; a text from a client could then read other cells or call programs. */
+/**
+ * A spreadsheet would read a cell that begins with one of these as a formula. A text from a client could then read
+ * other cells or run programs.
+ */
 const FORMULA = /^[=+\-@\t\r\n＝＋－＠]/
 
 /** @param {unknown} value */

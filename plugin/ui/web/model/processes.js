@@ -1,4 +1,4 @@
-// A peer reports as a node and as a gateway. People see one process.
+// Merges the two reports of a peer, as a node and as a gateway, into one process.
 
 /** @import { ProcessStatus } from '../../../admin/api/status-view.ts' */
 

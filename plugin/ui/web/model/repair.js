@@ -4,7 +4,8 @@ import { visible } from '../texts/text.js'
 /** @import { BranchDetail, TransactionDetail } from '../../../../tc-core/link/operator.ts' */
 
 /**
- * What is not named here is MySQL or behaves like it, as do the resources of Seata's Go client, which are no JDBC addresses.
+ * The SQL dialect of a resource. The default is MySQL, which also covers the resources of Seata's Go client, since
+ * these are not JDBC URLs.
  * @param {string} resource
  */
 function databaseOf(resource) {
@@ -39,7 +40,11 @@ function tableName(table, database, isNode) {
   return /^("[^"]+"|[\w$]+)(\.("[^"]+"|[\w$]+))*$/.test(table) ? table : `"${table.replaceAll('"', '""')}"`
 }
 
-/** Whether it can be pasted into a terminal as it is, and is all there: the server ends texts that it has cut with an ellipsis. @param {string} text */
+/**
+ * Whether a text can be pasted into a terminal as it is, and is complete. The server ends a text that it has cut with
+ * an ellipsis.
+ * @param {string} text
+ */
 const isWhole = (text) => visible(text) === text && !text.endsWith('…')
 
 /**

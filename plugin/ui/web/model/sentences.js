@@ -78,7 +78,7 @@ export function outlook(
   const left = begun + timeout - now
   if (stage === 'ended') return null
   if (stage === 'failed') {
-    // A commit has freed them, and an option frees them after a failed rollback.
+    // The rows may be free already: a commit frees them, and so can an option after a failed rollback.
     const isLocked = isRollback(status) && branchList.some(({ done, rowCount }) => !done && rowCount > 0)
     return isLocked ? [...rich('next.failed'), ...rich('next.locked')] : rich('next.failed')
   }

@@ -2,7 +2,7 @@
 
 /** @import { SpanRow } from '../../../admin/traces/views.ts' */
 
-/** The share of the time from which a span matters. */
+/** A span is notable if the transaction waited for it for at least this share of its time. */
 const NOTABLE = 0.1
 
 /** How long the transaction waited for a span (ms). @param {SpanRow} span */

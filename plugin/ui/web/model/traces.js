@@ -21,13 +21,19 @@ export const filtered = (query, changes) =>
 
 const FORMATS = [0, 1, 2, 3].map((digits) => new Intl.NumberFormat('en', { maximumFractionDigits: digits }))
 
-/** With about three digits, or all before the point. @param {number} value */
+/**
+ * Formats a number with about three significant digits, but never rounds away digits before the point.
+ * @param {number} value
+ */
 export const figure = (value, digits = value < 1 ? 2 : value < 100 ? 1 : 0) => FORMATS[digits]?.format(value) ?? ''
 
-/** Spans are often shorter than a millisecond. @param {number} ms */
+/**
+ * Formats a duration with fractions of a millisecond, because spans are often that short.
+ * @param {number} ms
+ */
 export const exact = (ms) => (ms < 60_000 ? t('unit.ms', { n: figure(ms) }) : duration(ms))
 
-/** As a length in CSS. @param {number} share */
+/** Formats a share as a CSS percentage. @param {number} share */
 export const percent = (share) => `${(share * 100).toFixed(3)}%`
 
 /**

@@ -1,4 +1,5 @@
-// Resources in trouble: without an RM, or with one that fails. Only the transactions that wait for them know it.
+// Finds the resources in trouble: those without an RM, or with one that fails. This shows only in the transactions that
+// wait for them.
 import { useEffect, useState } from 'preact/hooks'
 import { get, transactionPath } from '../server/http.js'
 import { grouped } from './groups.js'

@@ -16,7 +16,7 @@ import { rich, t, visible } from '../texts/text.js'
  * @import { Application, Resource } from '../model/clients.js'
  */
 
-/** Connections of an application that are listed. There may be ten thousand. */
+/** The most connections that are listed for an application. There may be ten thousand. */
 const MAX_CLIENTS = 100
 
 export function ApplicationsPage() {

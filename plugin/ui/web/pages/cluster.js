@@ -137,7 +137,7 @@ function memberColumns({ fragments, gateways }, act) {
       key: 'act',
       label: t('actions'),
       kind: 'tight',
-      // The node of a single process has no address, and nowhere to go.
+      // The node of a single process has no address, and cannot be drained or removed.
       cell: (node) =>
         node.address === '' || !may('admin')
           ? html`<span class="quiet">–</span>`

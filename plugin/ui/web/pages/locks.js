@@ -34,7 +34,7 @@ export function LocksPage() {
       useData(`api/v1/locks?${asked}`)
     )
   const { data, busy, reload } = live
-  // Rows that somebody waits for are why people come here.
+  // Contended rows come first, because they are what operators look for.
   const rows = (data?.items ?? []).toSorted(
     (a, b) => (b.refusals ?? 0) - (a.refusals ?? 0) || b.waiting.length - a.waiting.length
   )
@@ -132,7 +132,7 @@ function useHolders(rows) {
       if (holders.has(xid)) continue
       get(transactionPath(xid), abort.signal).then(
         (detail) => setHolders((old) => new Map(old).set(xid, detail)),
-        // It has ended since, or its fragment does not answer.
+        // The transaction has ended since, or its fragment does not answer.
         () => {}
       )
     }

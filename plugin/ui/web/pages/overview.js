@@ -49,7 +49,7 @@ export function OverviewPage() {
   // A current problem names the cause, so it comes before the error that is its effect.
   const hasProblems = problems.error === null && Boolean(problems.data?.items.length)
   const trouble = html`<${Trouble} of=${live.error === null ? problems : live} />`
-  // The overview is streamed, so it knows first.
+  // The overview is streamed, so it shows a change first. Reload the problems then, instead of waiting for their poll.
   useEffect(() => void (problems.data && problems.reload()), [data?.stages.failed === 0, data?.retrying.length === 0])
   return html`
     <h1 class="hidden">${t('page.overview')}</h1>

@@ -16,7 +16,7 @@ import { count } from '../texts/format.js'
 import { t, visible } from '../texts/text.js'
 
 const TONES = { committed: 'good', 'rolled-back': 'warn', refused: 'warn', stuck: 'bad', finished: '', open: 'open' }
-/** Spans stay folded if most of the time is of these kinds. */
+/** The list of spans starts folded if the largest share of the time is of one of these kinds. */
 const SERVICES = ['application', 'rm', 'locks']
 
 /** @param {{ xid: string }} props */

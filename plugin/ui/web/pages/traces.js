@@ -25,7 +25,7 @@ const INCOMPLETE_REFRESH_MS = 20_000
 const MAX_REFRESH_MS = 300_000
 const OUTCOMES = /** @type {const} */ (['committed', 'rolled-back', 'stuck', 'refused', 'finished', 'open'])
 
-/** Nothing moves away under the pointer. */
+/** Refreshes are held while the pointer is over the plot or a list, so that nothing moves away under it. */
 const isPointing = () => document.querySelector('.scatter:hover, .traces:hover') !== null
 
 /**

@@ -51,7 +51,7 @@ export function TransactionPage({ xid }) {
   }, [read?.xid])
   const last = read !== null && !may('operator') ? { ...read, actions: [] } : read
   const isGone = error?.code === 404
-  // Nothing can be said or done about what comes next.
+  // A transaction that is gone is shown as ended, without an outlook or actions.
   const data = last !== null && isGone ? { ...last, stage: /** @type {const} */ ('ended'), actions: [] } : last
   if (data === null) {
     return html`<h1 class="whole mono">${visible(xid)}</h1>

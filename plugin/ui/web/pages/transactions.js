@@ -20,7 +20,7 @@ import { t } from '../texts/text.js'
 
 const PAGE_SIZE = 100
 const LIVE_MS = 5_000
-/** The server may have to search in the whole history each time. */
+/** Ended transactions are refreshed rarely, because the server may have to search the whole history each time. */
 const ENDED_MS = 60_000
 
 export function TransactionsPage() {

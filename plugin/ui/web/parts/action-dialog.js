@@ -15,7 +15,10 @@ import { useRequest } from './use-request.js'
  */
 
 const MAX_ROWS = 8
-/** Above this, the server counts a row once for each branch that holds it. */
+/**
+ * For a plan with more rows than this, the server counts a row once for each branch that holds it, so the count is an
+ * upper bound.
+ */
 const MAX_COMPARED = 5_000
 
 /** @param {Wanted} wanted */

@@ -123,7 +123,7 @@ export function Trouble({ of: { error, at, reload } }) {
 export function Incomplete({ of }) {
   if (of === null) return null
   const { unavailable, reasons = [] } = of
-  // Java servers are no fragments.
+  // Java servers are not fragments, so they appear only in `reasons`.
   if (unavailable.length === 0)
     return (
       reasons.length > 0 && html`<${Notice} tone="warn">${t('incomplete.servers')} ${visible(reasons.join('; '))}<//>`

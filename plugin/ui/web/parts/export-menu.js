@@ -9,9 +9,11 @@ import { transactionColumns } from './transaction-columns.js'
 
 /** @import { TransactionSummary } from '../../../../tc-core/link/operator.ts' */
 
-/** The most that the server gives: it looks at all transactions for each page. */
+/**
+ * The largest page that the server gives. Large pages are cheaper, because it looks at all transactions for each one.
+ */
 const PAGE_SIZE = 1_000
-/** A page can hold this many in memory, and a spreadsheet can show them. */
+/** The most transactions in an export. A browser tab can hold this many in memory, and a spreadsheet can show them. */
 const MAX = 200_000
 
 /** @param {{ query: URLSearchParams }} props */

@@ -1,4 +1,5 @@
-// The names of which most recent transactions have rolled back, each with its counts and its most frequent cause.
+// The transaction names whose recent transactions have mostly rolled back, each with its counts and its most frequent
+// cause.
 import { useData } from '../server/live.js'
 import { link } from '../state/route.js'
 import { count, duration } from '../texts/format.js'

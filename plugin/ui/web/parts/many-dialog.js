@@ -14,11 +14,11 @@ import { useRequest } from './use-request.js'
  * @typedef {{ xid: string, refused: string | null }} Line
  */
 
-/** A repair by hand is marked one by one. */
+/** `mark` is not offered, because repairs by hand are marked one by one. */
 const ACTIONS = /** @type {const} */ (['retry', 'pause', 'resume', 'rollback', 'give-up'])
 const NUMBERS = ['from', 'to', 'olderThan']
 const MAX_REFUSED = 20
-/** A thousand transactions take their time. */
+/** The timeout of a bulk action, which may have a thousand transactions (ms). */
 const MANY_MS = 600_000
 
 /**
@@ -36,7 +36,7 @@ export function ManyDialog({ query, onClose }) {
   const [dryRun, setDryRun] = useState(/** @type {DryRun | null} */ (null))
   const [result, setResult] = useState(/** @type {Line[] | null} */ (null))
   const { busy, error, ask } = useRequest()
-  /** The action of the newest question: an earlier one may be answered later. */
+  /** The action of the newest dry run. The answer to an earlier one may arrive later, and is then ignored. */
   const asked = useRef('')
   const { by, field, keep } = useName()
   const [reason, setReason] = useState('')

@@ -1,4 +1,4 @@
-// Duration over time, with a link for each trace. The lists beside it serve those who cannot point.
+// Plots duration over time, with a link for each trace. Users without a pointer use the lists beside it.
 import { useMemo, useState } from 'preact/hooks'
 import { exact, percent, ticksOf, waterfallLink } from '../model/traces.js'
 import { time } from '../texts/format.js'

@@ -12,7 +12,7 @@ export function SearchBox() {
   const { page, query } = route.value
   const shown = page === 'search' ? (query.get('q') ?? '') : ''
   const input = useRef(/** @type {HTMLInputElement | null} */ (null))
-  // Not as an attribute, because each rendering of the header would then undo what is being typed.
+  // The value is not set as an attribute, because each rendering of the header would then undo what is being typed.
   useLayoutEffect(() => {
     if (input.current) input.current.value = shown
   }, [shown])

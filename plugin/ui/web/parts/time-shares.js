@@ -1,4 +1,4 @@
-// How the time of a transaction divides among those that it waits for.
+// Shows how the time of a transaction divides among the services and other parts that it waits for.
 import { exact, figure, percent } from '../model/traces.js'
 import { t, visible } from '../texts/text.js'
 import { Name } from './basic.js'

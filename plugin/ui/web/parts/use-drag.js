@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import { percent } from '../model/traces.js'
 import { html } from './html.js'
 
-/** A shorter way is a click (px). */
+/** A shorter drag counts as a click (px). */
 const MIN_WAY = 6
 
 /**

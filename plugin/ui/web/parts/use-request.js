@@ -3,7 +3,9 @@ import { useState } from 'preact/hooks'
 import { Failure } from '../server/http.js'
 import { t, visible } from '../texts/text.js'
 
-/** With these the server, or a proxy, says that it got no answer itself. */
+/**
+ * The codes for a request without an answer: 0 if we got none, and 502 or 504 if the server or a proxy got none itself.
+ */
 const NO_ANSWER = [0, 502, 504]
 
 /**

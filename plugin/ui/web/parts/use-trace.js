@@ -7,7 +7,7 @@ import { useData } from '../server/live.js'
 /** @param {string} xid */
 export function useTrace(xid) {
   const live = /** @type {import('../server/live.js').Live<TraceView>} */ (useData(tracePath(xid)))
-  // It has ended without a record, so what was read before no longer holds.
+  // The transaction has ended without a record, so the trace that was read before is outdated.
   const isOutdated = live.error?.code === 404 && ['open', 'stuck'].includes(live.data?.state ?? '')
   return isOutdated ? { ...live, data: null } : live
 }

@@ -6,7 +6,7 @@ import { html } from './html.js'
 
 /** @import { LockDetail } from '../../../../tc-core/link/operator.ts' */
 
-/** The server remembers no more. */
+/** The most waiting transactions that the server remembers for a row. */
 const MAX_WAITING = 10
 
 /** @param {{ of: LockDetail }} props */

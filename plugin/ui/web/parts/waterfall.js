@@ -12,12 +12,12 @@ import { useDrag } from './use-drag.js'
  * @typedef {readonly [number, number]} Period from and to, in ms after the start of the trace
  */
 
-/** Height of a row (px), rows that are drawn, and those of them above the view. */
+/** ROW is the height of a row (px). DRAWN rows are rendered, of which ABOVE lie above the view. */
 const ROW = 26
 const DRAWN = 90
 const ABOVE = 15
 const NARROWEST_MS = 0.02
-/** Events that get a mark. Most spans have some of the others. */
+/** The events that get a mark. The others are too common, since most spans have some. */
 const MARKED = /retry|leader|trouble|anew/
 
 /** @param {{ of: TraceView }} props */

@@ -33,7 +33,7 @@ export const keyWanted = signal(
 )
 
 const KEY = 'seata.clusterKey'
-/** Without storage, it is kept until the page is left. */
+/** Also kept in memory, so that without session storage it lasts until the page is left. */
 let clusterKey = ''
 try {
   clusterKey = sessionStorage.getItem(KEY) ?? ''
@@ -79,7 +79,7 @@ async function send(path, options) {
   }
 }
 
-/** A lost network says nothing. The server itself answers within 10 s, if only that it cannot. */
+/** A lost connection causes no error by itself. The server answers within 10 s, if only with a failure. */
 const REQUEST_TIMEOUT_MS = 20_000
 
 /**
@@ -87,13 +87,13 @@ const REQUEST_TIMEOUT_MS = 20_000
  * @param {AbortSignal} [abort]
  */
 export async function get(path, abort) {
-  // Whoever sees the login needs no data that are asked for again and again.
+  // While the login form is shown, polls are not sent.
   if (loginWanted.value !== null) throw new Failure(401, '')
   const late = AbortSignal.timeout(REQUEST_TIMEOUT_MS)
   return answerOf(await send(path, { cache: 'no-store', signal: abort ? AbortSignal.any([abort, late]) : late }), [])
 }
 
-/** Otherwise the server wants the key of the cluster. @param {Response} response */
+/** Whether a 401 asks for a login. Otherwise it asks for the key of the cluster. @param {Response} response */
 async function wantsLogin(response) {
   const body = await response
     .clone()
@@ -130,7 +130,7 @@ export async function post(
   { signed = `${settings.value.path}/${path}`, good = [], timeoutMs = REQUEST_TIMEOUT_MS } = {}
 ) {
   for (;;) {
-    // Who has logged in acts under the own name and role, also if this tab still has the key.
+    // A user who has logged in acts under that name and role, even if this tab still has the key.
     const key = settings.value.user === null ? clusterKey : ''
     const response = await send(path, {
       method: 'POST',

@@ -3,7 +3,7 @@ import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
 import { serverTime } from '../state/state.js'
 import { Failure, get } from './http.js'
 
-/** An open stream may be dead without anybody noticing, so what is older than this is read again. */
+/** An open stream may have died silently, so data older than this is read again (ms). */
 const TRUSTED_MS = 15_000
 
 /**
@@ -75,7 +75,7 @@ export function useData(path, { every = 5_000, skips, hold, event, stream = '' }
       if (!document.hidden && !isFresh && running.current === null && !hold?.()) read()
     }
     const timer = setInterval(update, every)
-    // Whoever comes back to this tab after hours must not read what was true then.
+    // Refresh when the tab becomes visible again, because its data may be hours old.
     document.addEventListener('visibilitychange', update)
     return () => {
       clearInterval(timer)

@@ -1,7 +1,7 @@
 // What the server tells the pages once: where traces are shown, and the path below which it sees its own routes.
 import { signal } from '@preact/signals'
 
-/** Right in any case without a proxy. */
+/** The path of our routes as the browser sees it. Without a proxy, the server sees the same. */
 function ownPath() {
   const base = globalThis.document?.baseURI
   return base === undefined ? '' : new URL('..', base).pathname.slice(0, -1)
@@ -20,7 +20,7 @@ export async function loadSettings() {
     const response = await fetch('settings.json')
     if (response.ok) settings.value = { ...settings.value, ...(await response.json()) }
   } catch {
-    // Without it, the pages show the ids of traces.
+    // Without the settings, the pages show the ids of traces instead of links.
   }
 }
 

@@ -23,7 +23,8 @@ export function keepFocus() {
     const around = path.find(({ isConnected }) => isConnected)
     if (!lost || !around || document.activeElement !== document.body) return
     const twins = [...around.querySelectorAll(CONTROLS)].filter((one) => identityOf(one) === identityOf(lost))
-    // Another button could act on something else, so the focus rather goes to what is around it.
+    // A different button could act on something else, so without an exact twin, the focus goes to the surrounding
+    // element.
     const twin =
       lost.tagName === 'BUTTON'
         ? twins.find((one) => twins.length === 1 && one.textContent === lost.textContent)

@@ -31,7 +31,7 @@ export function watchRoute() {
 }
 
 /**
- * @param {string} page `transactions`, or `transactions/XID` by `idLink`
+ * @param {string} page such as `transactions`, or `transactions/XID` as in `transactionLink`
  * @param {Record<string, string | number | undefined> | URLSearchParams} [query] empty values are left out
  */
 export function link(page, query = {}) {

@@ -1,4 +1,5 @@
-// Sentences of the server in the user's language. It writes them in English; the texts `server.…` have the same sentences, and so say how to read them.
+// Translates the server's English sentences into the user's language. The English texts `server.…` repeat these
+// sentences, and serve as the patterns that recognize them.
 import { language } from '../state/state.js'
 import { en } from './en.js'
 import { t } from './text.js'
