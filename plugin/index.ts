@@ -48,7 +48,7 @@ async function seata(app: FastifyInstance, options: SeataOptions): Promise<void>
   const stopMerging = sendTraceHeadersOnce()
   app.addHook('onClose', async () => stopMerging())
   withoutTimeout(app, async () => {
-    // Only now, so that importing the plugin costs little.
+    // Imported late, so that importing the plugin costs little.
     const { mount } = await import('./server/coordinator.ts')
     const coordinator = await mount(app, config, { ...routes, log })
     const left = () => maxWait - (performance.now() - begin)

@@ -54,16 +54,16 @@ export interface BackendOptions {
 export interface Backend {
   /** Only in a peer. */
   readonly atGateway?: AtGateway | undefined
-  /** Only of a peer. */
+  /** Replaces the usual construction of the gateway. Only in a peer. */
   readonly createGateway?: ((options: GatewayOptions) => Gateway) | undefined
   /** The name of this gateway. */
   readonly name: string
   readonly upstream: Upstream
   /** All gateways of the cluster. */
   gateways(): readonly GatewayAddress[]
-  /** The store, or the configured nodes. For people. */
+  /** The store or the configured nodes, as a text for display. */
   readonly store: string
-  /** Returns the address of a node's HTTP server; null if the node runs in this process. */
+  /** Returns the address of a node's HTTP server. The field is null if there are no nodes in other processes. */
   readonly httpOf: ((node: string) => string | undefined) | null
   readonly families: readonly Family[]
   /** What operators can see and do. Default: ClusterOperations, which knows only our own nodes. */
@@ -83,9 +83,9 @@ export interface Backend {
   protocol(): number | null
   /** The upstream of each transaction group that was moved, if groups can move. */
   movedGroups?(): Map<string, string> | null
-  /** HTTP routes of its own. */
+  /** The backend's own HTTP routes. */
   readonly routes?: FastifyPluginAsync<RouteRecorders> | undefined
-  /** The gateway listens. Called before `start`, and again when the app listens. */
+  /** Tells the backend where the gateway's HTTP routes are. Called before `start`, and again when the app listens. */
   join?(http: HttpAddress): void
   /** Opens the store, if there is one. */
   open(): Promise<void>
@@ -99,13 +99,13 @@ export interface Backend {
   stop(ms: number): Promise<void>
   /** What is wrong, in words. */
   troubles(): string[]
-  /** Those of them that concern Java servers. */
+  /** The troubles that concern Java servers. */
   upstreamTroubles?(): string[]
   /** The names of other gateways that have no Java servers, while this one uses some. */
   withoutUpstream?(): string[]
-  /** The troubles concern only some stores of the cluster, and the gateway is ready in spite of them. */
+  /** Whether the troubles concern only some stores of the cluster, so that the gateway is ready in spite of them. */
   isDegraded?(): boolean
-  /** The troubles would be the same at every other gateway, so clients may as well use this one. */
+  /** Whether the troubles would be the same at every other gateway, so that clients may as well use this one. */
   servesAnyway?(): boolean
   /** See GatewayOptions. It also decides about probes, registries and discovery. */
   readonly whyNoClients?: (() => string | null) | undefined

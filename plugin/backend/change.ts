@@ -32,13 +32,13 @@ export interface Change {
   readonly at?: number
 }
 
-/** Is told what somebody has changed. */
+/** Records a change that an operator has made. */
 export type NoteChange = (change: Change, by: string) => void
 
 /** Where routes record what people do. */
 export interface RouteRecorders {
-  /** For the list of events: what they have changed. */
+  /** Adds a completed change to the list of events. */
   readonly note: NoteChange
-  /** Also what they have tried. */
+  /** Records attempts as well as completed changes. */
   readonly audit: Audit
 }

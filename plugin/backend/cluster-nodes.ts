@@ -13,11 +13,14 @@ import { Readiness } from './readiness.ts'
 export interface ClusterOptions extends BackendOptions {
   /** For links that are encrypted, or that stay among the workers of one command. */
   readonly transport: Partial<Pick<LinksOptions, 'key' | 'runtime' | 'ownNode'>>
-  /** What discovery says of these gateways. */
+  /** Maps the gateways to the addresses that discovery shows for them. */
   readonly shown: (gateways: readonly GatewayAddress[]) => readonly GatewayAddress[]
 }
 
-/** In containers, all processes may have the same pid, and on one network the same host name. */
+/**
+ * A default name with a random suffix. In containers, all processes may have the same pid, and on one network the same
+ * host name.
+ */
 export const randomName = (stem = '') => `${stem || hostname()}:${randomBytes(3).toString('hex')}`
 
 export function linksOptionsOf({ config, logger, transport }: ClusterOptions): LinksOptions {

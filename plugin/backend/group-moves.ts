@@ -129,7 +129,10 @@ export class GroupMoves {
     return gateways.filter(({ id }) => id !== this.#id).map((gateway) => this.#peer(gateway))
   }
 
-  /** A gateway that starts learns what the others know: they may be restarted next. */
+  /**
+   * A starting gateway asks the others which resources each group uses, because they may be restarted next and forget
+   * it.
+   */
   #ask(): void {
     const hear = ({ uses, learnedFor }: Survey) => {
       this.#options.upstreams.resources.hear({ uses, foreign: [] })
@@ -138,13 +141,16 @@ export class GroupMoves {
     for (const other of this.#others) void other.survey().then(hear, () => {})
   }
 
-  /** A gateway that does not hear it has others to ask, or learns it from the next transaction. */
+  /**
+   * Tells the other gateways of newly seen uses. Failures are ignored: a gateway that misses the news can ask others,
+   * or learns it from the next transaction.
+   */
   async #tell(): Promise<void> {
     const news = this.#options.upstreams.resources.takeNews()
     if (news) await Promise.allSettled(this.#others.map((other) => other.tell(news)))
   }
 
-  /** This gateway sends nothing any more, so nobody has to ask it before a move. */
+  /** Removes this gateway from the record. It sends no more requests, so a move need not ask it. */
   async leave(): Promise<void> {
     this.#stopTelling()
     const left = this.#options.record.change({ kind: 'gateway-gone', id: this.#id }).catch(() => {})

@@ -71,7 +71,7 @@ const GROUPS = object(
 
 export interface GroupRoutesOptions {
   readonly key: string
-  /** Is told of moves that were refused. */
+  /** Records the moves that were refused. */
   readonly audit: Audit
   /** The id under which this gateway takes part in moves. */
   readonly id: string

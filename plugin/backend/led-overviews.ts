@@ -11,7 +11,10 @@ export interface LedFragments {
   readonly runtime?: Runtime
 }
 
-/** The returned function resolves with null for a fragment that does not answer: it has another leader now, or its trouble is reported elsewhere. */
+/**
+ * Returns a function that asks each fragment that this process leads. A fragment that does not answer yields null: it
+ * has another leader now, or its trouble is reported elsewhere.
+ */
 export function askLed({ fragments, request, runtime = systemRuntime }: LedFragments) {
   let queries: AdminQueries | undefined
   return async <Answer>(

@@ -15,9 +15,9 @@ export interface PeerParts {
   readonly links: Links
   troubles(): string[]
   whyNoClients(): string | null
-  /** Whether it is ready in spite of its troubles. */
+  /** Whether the peer is ready in spite of its troubles. */
   servesAnyway(): boolean
-  /** @param options without an upstream, it is the links */
+  /** @param options `upstream` defaults to the links */
   createGateway(options: Omit<GatewayOptions, 'upstream' | 'drain'> & Partial<GatewayOptions>): Gateway
   /** To be called when the node has joined. */
   start(signal: AbortSignal): Promise<void>
@@ -34,7 +34,7 @@ export function buildPeer(node: ClusterNode, options: LinksOptions & { readonly 
     links,
     troubles,
     whyNoClients,
-    // A rollout would go on, and stop the peer that still has the data.
+    // A peer with a damaged log must not be ready, or a rollout would go on and stop the peer that still has the data.
     servesAnyway: () => links.view.fragments > 0 && !node.hasDamage,
     createGateway: (more) => new Gateway({ upstream: links, whyNoClients, ...more, drain: DRAIN_MS }),
     async start(signal) {

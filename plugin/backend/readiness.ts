@@ -24,7 +24,7 @@ export class Readiness {
     this.#ownNode = ownNode
   }
 
-  /** Null while it takes clients. To be called several times a second. */
+  /** Why the gateway takes no clients; null if it does. Call this several times a second. */
   whyNot({ hasLeader, linked, silent }: Reach): string | null {
     this.#hasStarted ||= hasLeader || linked.some((node) => node !== this.#ownNode)
     if (!this.#hasStarted) return STARTING

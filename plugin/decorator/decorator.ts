@@ -18,7 +18,10 @@ export interface LocalCoordinator {
   connect(): ByteStream
   /** Other apps on the same store share this coordinator. */
   readonly hasPeers?: boolean
-  /** The step runs when the app has answered its last request. The coordinator serves until it has ended. */
+  /**
+   * Adds a step that runs when the app has answered its last request. The coordinator keeps serving until the step has
+   * ended.
+   */
   beforeStop(step: () => Promise<void>): void
 }
 

@@ -86,7 +86,7 @@ export interface DiscoveryOptions {
   readonly seataPort?: number
 }
 
-/** `GET /metadata/v1/groups` is not of Seata. */
+/** Registers Seata's routes `cluster` and `watch`, and our own addition `GET /metadata/v1/groups`. */
 export async function discoveryRoutes(scope: FastifyInstance, options: DiscoveryOptions): Promise<void> {
   const { metadata, groups, seataPort } = options
   options.shutdown.add('withdraw', () => metadata.close())
@@ -114,7 +114,7 @@ export async function discoveryRoutes(scope: FastifyInstance, options: Discovery
     request.body = request.query = {}
     return new Promise<FastifyReply>((resolve) => {
       const cancel = metadata.watch(known, ms, (changed) => resolve(reply.code(changed ? 200 : 304).send()))
-      // Not of the request, which is closed as soon as its body is read.
+      // Listen on the response, because the request closes as soon as its body is read.
       reply.raw.once('close', cancel)
     })
   })

@@ -4,18 +4,24 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 import { clockTrouble, isAuthorized } from '../../gateway/http/signature.ts'
 import { formatAddress, percentDecoded } from '../../tc-core/base/address.ts'
 
-/** Only pages of this server can send it: for others, browsers ask first, and get no permission. */
+/**
+ * Marks a request from one of our own pages. For a page of another origin, the browser sends a preflight first, which
+ * is not granted.
+ */
 export const PAGE_HEADER = 'x-seata-page'
 
 /** Each role may do what the ones before it may. */
 export const ROLES = ['viewer', 'operator', 'admin'] as const
 export type Role = (typeof ROLES)[number]
 
-/** The role of programs that take part in transactions over HTTP. It may do nothing else, and no other role may do that. */
+/**
+ * The role of programs that take part in transactions over HTTP. This role may do nothing else, and no other role may
+ * take part.
+ */
 export const SERVICE = 'service'
 
 export interface Caller {
-  /** Empty if only the key is known: then callers say themselves who they are. */
+  /** Empty if the caller has only proved that it knows the key. Such a caller may name itself. */
   readonly name: string
   readonly role: Role | typeof SERVICE
 }
@@ -29,13 +35,13 @@ export function setCaller(request: FastifyRequest, caller: Caller): void {
   callers.set(request, caller)
 }
 
-/** Undefined if nobody had to prove anything. */
+/** The authenticated caller; undefined if the request needed no authentication. */
 export function callerOf(request: FastifyRequest): Caller | undefined {
   return callers.get(request)
 }
 
 /**
- * Who acts, for people who read it later. Who has logged in cannot name somebody else.
+ * Who acts, for the audit log and the events. An authenticated user cannot act under another name.
  * @param by how the caller names itself
  */
 export function actorOf(request: FastifyRequest, by?: string): string {
@@ -58,7 +64,10 @@ export function signedCaller(key: string, request: FastifyRequest): Caller | nul
   return isSigned ? { name: percentDecoded(String(headers[USER_HEADER] ?? '')), role: 'admin' } : null
 }
 
-/** `ip:port` of the connection, and for whom, if a proxy or a gateway has sent the request. Not `request.ip`, which an app may take from that header. */
+/**
+ * The `ip:port` of the connection, followed by the original client if a proxy or a gateway has forwarded the request.
+ * It avoids `request.ip`, which an app may take from `x-forwarded-for`.
+ */
 export function addressOf({ socket, headers }: FastifyRequest): string {
   const { 'x-forwarded-for': client } = headers
   const address = formatAddress({ address: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 })

@@ -52,7 +52,7 @@ export class RoutesAddress {
     return direct === this.control ? '' : direct
   }
 
-  /** Takes the place of `direct` if the routes do not include the API: see `servesApi`. */
+  /** Replaces `direct` if the routes do not include the API, which port 0 signals: see `servesApi`. */
   get withoutApi(): string {
     return formatAddress({ host: this.#host, port: 0 })
   }

@@ -13,7 +13,7 @@ export function useOwnFormats(scope: FastifyInstance): void {
   // The schemas of answers are only for the documentation. With a reply serializer, Fastify applies them to nothing but its own errors.
   scope.setReplySerializer((payload) => JSON.stringify(payload))
   scope.setSerializerCompiler(() => (error) => JSON.stringify(error, ['statusCode', 'code', 'error', 'message']))
-  // For the app's @fastify/swagger.
+  // Hide our routes from the app's @fastify/swagger.
   scope.addHook('onRoute', (route) => {
     route.schema = { ...route.schema, hide: true }
   })

@@ -15,7 +15,7 @@ export function belowPrefix(url: string, prefix: string): string {
   return url.slice(prefix.replace(/\/$/, '').length)
 }
 
-/** For the audit log. */
+/** Describes a refused request for the audit log. */
 export function refusedRequest(request: FastifyRequest, prefix: string, reason: string, from = addressOf(request)) {
   const { xid, name } = request.params as { xid?: string; name?: string }
   const action = `${request.method} ${routeOf(request, prefix)}`

@@ -21,7 +21,9 @@ export function needs(seataRole: Need) {
   return { config: { seataRole } }
 }
 
-/** A route whose role was forgotten is only for those who may do everything. */
+/**
+ * The role that a request needs. A route that declares none needs an admin, so a forgotten declaration opens nothing.
+ */
 export function needOf(request: FastifyRequest): Need {
   const { seataRole = 'admin' } = request.routeOptions.config
   return typeof seataRole === 'function' ? seataRole(request) : seataRole

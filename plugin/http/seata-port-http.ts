@@ -49,7 +49,7 @@ export class SeataPortHttp {
       socket.write(UNAVAILABLE)
       return void socket.destroy()
     }
-    // Those of the gateway are the last ones; an encrypted connection needs its own.
+    // Remove the gateway's listeners, which were added last. An encrypted socket needs its own listeners to stay.
     for (const event of ['data', 'drain', 'error', 'close'])
       socket.off(event, socket.listeners(event).at(-1) as () => void)
     this.#connections.set(socket, null)

@@ -1,5 +1,5 @@
-// How the API checks requests and reports errors. It does not depend on what the app has set for its own routes, and it refuses unknown fields: a
-// misspelt filter would otherwise fit all transactions.
+// How the API validates requests and reports errors. This does not depend on what the app has set for its own routes.
+// Unknown fields are refused, because a misspelt filter would otherwise match all transactions.
 
 import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv'
 import type { FastifyInstance, FastifySchemaValidationError } from 'fastify'
@@ -38,7 +38,7 @@ export function useValidation(scope: FastifyInstance): void {
   })
 }
 
-/** For what is in a URL. */
+/** Validates queries and path parameters, whose values are converted from strings. */
 export const checkOfTexts = (schema: object) => checkOf(texts, schema)
 
 /** For the routes outside of the API. */

@@ -4,7 +4,10 @@ import type { FastifyInstance, RouteOptions } from 'fastify'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { belowPrefix } from './route-name.ts'
 
-/** These yield to every route of the app that matches. The others have been ours since 0.1, and yield only to a route with the same path. */
+/**
+ * The routes that yield to every route of the app that matches. Our other routes exist since 0.1, and yield only to a
+ * route with the same path.
+ */
 const YIELDS_TO_PATTERNS = /^\/(ui|transactions|api\/v1|metadata\/v1\/(groups|changeCluster))(\/|$)/
 const OUTER_SLASHES = /^\/|\/$/g
 const SAME_URLS =
@@ -38,7 +41,7 @@ const STRATEGY = {
 export function yieldToApp(scope: FastifyInstance, logger: Logger): void {
   const added = new Map<Constraint, RouteOptions>()
   scope.addHook('onRoute', (route) => {
-    // Only now, because a strategy costs time in every request of the app.
+    // Added only when the first route needs it, because a strategy costs time in every request of the app.
     if (!scope.hasConstraintStrategy(NAME)) scope.addConstraintStrategy(STRATEGY)
     const constraint = {}
     route.constraints = { ...route.constraints, [NAME]: constraint }
@@ -81,9 +84,10 @@ function ownerOf(scope: FastifyInstance, method: string, url: string, host: stri
   if (Object.keys(params).length === 0 || scope.hasRoute({ method, url })) return 'app'
   // The route may be `*` or `/*`, and the router may drop a trailing slash.
   const isCatchAll = params['*']?.replace(OUTER_SLASHES, '') === path.replace(OUTER_SLASHES, '')
-  // A prefix is the way to make room beside a route for everything.
+  // With a prefix, our routes win over a catch-all route: a prefix is how users place them beside one.
   if (isCatchAll && scope.prefix.replace(/\/$/, '') !== '') return 'plugin'
   if (!YIELDS_TO_PATTERNS.test(belowPrefix(url, scope.prefix))) return 'shared'
-  // A route for everything that only answers GET serves static files. One that takes POST as well is a proxy, and we cannot know the URLs behind it.
+  // A catch-all route that only answers GET serves static files. One that takes POST as well is a proxy, and we cannot
+  // know the URLs behind it.
   return !isCatchAll || paramsOf('POST') ? 'app' : 'shared'
 }

@@ -27,7 +27,10 @@ export interface ParticipantsContext {
   readonly connectLocally: () => ByteStream
 }
 
-/** How long a commit is repeated before the service is told that the outcome is unknown (ms). It can then repeat the request itself. */
+/**
+ * How long a commit is retried before the service is told that the outcome is unknown (ms). The service can then repeat
+ * the request itself.
+ */
 const COMMIT_MS = 10_000
 /** How long a stop waits for callbacks that no request waits for (ms). The coordinator repeats those that are cut off. */
 const LAST_CALLBACKS_MS = 1_000
@@ -69,7 +72,7 @@ export async function httpParticipants(scope: FastifyInstance, context: Particip
   file.onChange(use)
 
   shutdown.add('background', () => file.close())
-  // Before the gateway closes its connections, among which are those of this client.
+  // This must run before the gateway closes its connections, which include those of this client.
   shutdown.addLimited('withdraw', 'answering services', DRAIN_TIMEOUT_MS, () => requests.stop())
   shutdown.add('withdraw', () => client.close().then(closeConnections))
   await client.start()

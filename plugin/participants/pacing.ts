@@ -6,16 +6,18 @@ import { backoff } from '../../tc-core/base/timing.ts'
 /** `failed`: this callback did not succeed. `down`: the participant does not seem to work at all. */
 export type Attempt = 'ended' | 'failed' | 'down'
 
-/** Callbacks to one participant at a time. */
+/** The most callbacks in flight to one participant. */
 export const MAX_RUNNING = 100
-/** After so many attempts in a row have found the participant down, it gets one at a time, with pauses. */
+/**
+ * After this many consecutive attempts have found the participant down, it gets one callback at a time, with pauses.
+ */
 const DOWN_AFTER = 3
 const FIRST_PAUSE_MS = 1_000
 const MAX_DOWN_PAUSE_MS = 8_000
 const MAX_CALLBACK_PAUSE_MS = 30_000
-/** Every waiting callback is offered within this time. */
+/** The coordinator repeats every waiting callback within this time (ms). */
 const OFFERED_WITHIN_MS = 2_000
-/** A callback that is forgotten starts with short pauses again. */
+/** How many recent callbacks have their failures remembered. A forgotten callback starts with short pauses again. */
 export const REMEMBERED = 10_000
 
 interface Failures {
@@ -30,7 +32,10 @@ export class Pacing {
   readonly #clock: Pick<Clock, 'steady'>
   #callbacks = new RecentMap<string, Failures>(REMEMBERED)
   #down = NONE
-  /** The callbacks that have had their turn while the participant is down. Those that never succeed must not take all turns. */
+  /**
+   * The callbacks that have been tried ("had their turn") while the participant is down. The others go first, so that
+   * callbacks which never succeed cannot take all attempts.
+   */
   readonly #hadTurn = new Set<string>()
   #running = 0
 
@@ -38,7 +43,7 @@ export class Pacing {
     this.#clock = clock
   }
 
-  /** If it returns true, `end` must follow. */
+  /** Whether the callback may be sent now. If so, the caller must call `end` afterwards. */
   begin(id: string): boolean {
     const until = Math.max(this.#down.until, this.#callbacks.get(id)?.until ?? 0)
     const isDown = this.#down.count >= DOWN_AFTER

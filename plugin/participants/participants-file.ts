@@ -7,9 +7,9 @@ import { parseYamlDocuments } from '../config/files/yaml-document.ts'
 
 export interface Endpoint {
   readonly url: string
-  /** Each callback has a signature from each of them. */
+  /** Each callback is signed with every one of these keys. */
   readonly keys: readonly Buffer[]
-  /** For one callback (ms). */
+  /** The timeout of one callback (ms). */
   readonly timeout: number
 }
 
@@ -36,7 +36,7 @@ export function parseParticipants(bytes: Buffer): ParticipantsFile {
   const [document, second] = parseYamlDocuments(decoded(bytes))
   if (second) throw new Error('it has several documents: remove the line with ---')
   const content: unknown = document?.toJS()
-  // Whoever writes a file often empties it first. That must not remove all participants.
+  // A file is often emptied just before it is rewritten. That must not remove all participants.
   if (!isBlock(content)) throw new Error('it must have a block for each participant, or {} if there are none')
   const entries = Object.entries(content)
   if (entries.length > MAX_PARTICIPANTS) throw new Error(`it has more than ${MAX_PARTICIPANTS} participants`)

@@ -62,7 +62,7 @@ function answerErrors(scope: FastifyInstance): void {
     const { xid } = request.params as { xid?: string }
     const isOurs = error instanceof SeataError
     const status = (isOurs ? STATUS[error.code] : error.statusCode) ?? 500
-    // The handler of the outer scope logs it.
+    // The error handler of the outer scope logs the error.
     if (status === 500) throw error
     return reply.code(status).send({ error: error.message, code: isOurs ? error.code : 'SEATA_INPUT_INVALID', xid })
   })
@@ -142,7 +142,10 @@ function statusRoute(scope: FastifyInstance, requests: ServiceRequests): void {
   })
 }
 
-/** Whatever has failed, this or an earlier request may have decided the transaction. */
+/**
+ * Answers with the coordinator's verdict. Any failure yields an unknown outcome, because this request or an earlier one
+ * may have decided the transaction.
+ */
 function withVerdict(
   reply: FastifyReply,
   xid: string,

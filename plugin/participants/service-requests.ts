@@ -14,7 +14,10 @@ export class ServiceRequests {
   readonly #running = new Running<Promise<unknown>>()
   #isStopping = false
 
-  /** @param provesEnds the coordinator calls a transaction finished only if that is certain. Our nodes do, and Java servers do not */
+  /**
+   * @param provesEnds whether the coordinator answers `Finished` only if that is certain. Our nodes do, and Java
+   * servers do not
+   */
   constructor(client: ClientParts, participants: ReadonlyMap<string, Participant>, provesEnds: boolean) {
     this.#client = client
     this.#participants = participants

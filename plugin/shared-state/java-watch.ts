@@ -8,11 +8,14 @@ import { TRIAL_MS } from '../../tc-core/storage/sql/logins.ts'
 import type { SeataDatabase } from '../config/seata/shared-store.ts'
 import { type SeataTables, withTables } from './seata-tables.ts'
 
-/** Seata keeps a committed transaction for up to a second (ms). */
+/** Polls must be frequent, because Seata keeps a committed transaction for up to a second only (ms). */
 const POLL_MS = 250
-/** The query reads the whole table, in which leftovers may have piled up. So a pause is this many times as long. */
+/**
+ * A pause lasts at least this many times as long as the query before it. The query reads the whole table, in which
+ * leftovers may have piled up.
+ */
 const PAUSE_FACTOR = 50
-/** A connection is lent for a limited time (ms). */
+/** How long one round of polls lasts, because its connection is lent for a limited time (ms). */
 const ROUND_MS = 10_000
 const RETRY_MS = 1_000
 const TROUBLE =
@@ -71,7 +74,7 @@ export class JavaWatch {
     this.#logger.warn({}, "Seata's servers are gone, and transactions begin again")
   }
 
-  /** Since the last call. */
+  /** Whether Seata has begun a transaction since the last call. */
   async #hasBegun(tables: SeataTables): Promise<boolean> {
     const latest = await tables.lastBegin()
     const before = this.#lastBegin ?? latest

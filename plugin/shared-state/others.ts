@@ -30,14 +30,14 @@ const FOLDER_SERVER = 'another server with these settings has a folder too'
 export interface Findings {
   /** None of our servers has used the database yet, although the table may exist. */
   readonly isNew: boolean
-  /** Only asked if `java` is set. */
+  /** Whether our peers use the database. Only checked if `java` is set. */
   readonly hasPeers: boolean
   readonly hasFolderServer: boolean
-  /** What shows that one of Seata's servers runs. */
+  /** The evidence that one of Seata's servers runs, as a sentence. */
   readonly java: string | undefined
-  /** Nothing but an entry in Nacos shows it. */
+  /** Whether the only such evidence is an entry in Nacos. */
   readonly isOnlyListed: boolean
-  /** Some XIDs. */
+  /** Some XIDs of transactions that Seata has not finished. */
   readonly unfinished: readonly string[]
 }
 
@@ -50,7 +50,8 @@ export async function inspectDatabase(
 ): Promise<Findings> {
   const inspect = async () => {
     const replacesJava = config.upstream === ''
-    // Our servers write to the store before they register. So if it is new afterwards, this is none of them.
+    // Our servers write to the store before they register. So if the store is still new after this look-up, the listed
+    // server is not one of ours.
     const listed = replacesJava ? await runningServer(config, []) : undefined
     const hasTable = await withTables(database, (tables) => tables.hasOurs())
     const store = hasTable ? await StoreUse.open(database.kv, config.cluster) : null
@@ -72,19 +73,25 @@ export async function inspectDatabase(
   }
   const first = await whenStoreAnswers(inspect, { logger, signal })
   if (!first.isOnlyListed || first.hasPeers || first.unfinished.length > 0) return first
-  // One of ours that is starting too may have opened the port of a killed server.
+  // The entry may be that of a killed server, whose port one of our own starting servers has opened since.
   logger.warn({}, `${first.java}: waits for Nacos to drop that entry, in case it is outdated`)
   const until = systemRuntime.steady() + LAPSE_MS
   while (systemRuntime.steady() < until && (await runningServer(config, []))) await sleep(PAUSE_MS, null, { signal })
   return whenStoreAnswers(inspect, { logger, signal })
 }
 
-/** Undefined also if the database cannot be asked. */
+/**
+ * The evidence that one of Seata's servers uses the database. Undefined if there is none, or the database cannot be
+ * asked.
+ */
 export function runningJava(database: SeataDatabase): Promise<string | undefined> {
   return withTables(database, (tables) => tables.activity(false)).catch(() => undefined)
 }
 
-/** Finds one on these hosts or in Nacos. Nacos still lists a killed server for a while, so its port must be open. */
+/**
+ * Finds another running server on these hosts or in Nacos. Nacos still lists a killed server for a while, so only
+ * servers with an open port count.
+ */
 export async function runningServer(config: Config, hosts: readonly string[]): Promise<string | undefined> {
   const urls = urlsOf(config.registry).flatMap(parseRegistryUrl)
   // The deadline also keeps the process alive, which requests to registries do not.
@@ -106,7 +113,10 @@ function listens(address: Address): Promise<boolean> {
   }).finally(() => socket.destroy())
 }
 
-/** Shows in the database that a server with a folder runs, and looks for others there. The database may be down. */
+/**
+ * For a server whose store is a folder: writes heartbeats to the shared database, and looks for other coordinators
+ * there. The database may be down.
+ */
 export class FolderWatch {
   readonly #open: () => Promise<StoreUse>
   readonly #logger: Logger
@@ -121,7 +131,10 @@ export class FolderWatch {
     this.#logger = logger
   }
 
-  /** Resolves with another coordinator that runs now. `onOther` is told of a later one. */
+  /**
+   * Resolves with a description of another coordinator, if one runs now. Otherwise `onOther` is called if one appears
+   * later.
+   */
   async start(onOther: (other: string) => void): Promise<string | undefined> {
     const other = await this.#look()
     if (other) await this.stop()

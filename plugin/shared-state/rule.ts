@@ -17,7 +17,10 @@ export function unsharedFolder({ needsSharedStore, kv, host, registry }: Config)
   return needsSharedStore && !(LOOPBACK_HOST.test(host) && registry === '') ? folderOf(kv) : null
 }
 
-/** Only a folder with transactions of its own may stand in for the shared state. Throws SEATA_OPTION_INVALID. */
+/**
+ * Refuses an unused folder in place of the shared state. Only a folder that already has transactions may stand in for
+ * it. Throws SEATA_OPTION_INVALID.
+ */
 export function refuseNewFolder(config: Config, isUsed: (folder: string) => boolean): void {
   const folder = unsharedFolder(config)
   if (folder === null || isUsed(folder)) return

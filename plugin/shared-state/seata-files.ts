@@ -3,13 +3,19 @@ import { createReadStream, existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { isFolder } from '../config/seata/locations.ts'
 
-/** A record begins with the id of its transaction, then that of its branch, and ends with one of these. */
+/**
+ * A record begins with the id of its transaction and that of its branch, and ends with a byte for its kind. These kinds
+ * matter here.
+ */
 const [GLOBAL_REMOVE, BRANCH_ADD, BRANCH_REMOVE] = [3, 4, 6]
 const SHORTEST_RECORD = 17
-/** A longer one means that the rest of the file is damaged. */
+/** A longer record means that the rest of the file is damaged. */
 const LONGEST_RECORD = 8 * 1024 * 1024
 
-/** Later versions of Seata have a subfolder for their port, and leave the file of earlier ones behind. */
+/**
+ * Finds Seata's newest log file. Later versions of Seata use a subfolder for their port, and leave the file of earlier
+ * versions behind.
+ */
 export function seataLogIn(folder: string): string | undefined {
   const subfolders = isFolder(folder) ? readdirSync(folder) : []
   const files = ['', ...subfolders].map((name) => join(folder, name, 'root.data')).filter(existsSync)

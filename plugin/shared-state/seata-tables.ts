@@ -6,7 +6,7 @@ import { parseSqlUrl } from '../../tc-core/storage/sql/url.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import type { SeataDatabase } from '../config/seata/shared-store.ts'
 
-/** Even an idle server of Seata looks for timeouts every second (ms). */
+/** How long to watch for activity (ms). Even an idle server of Seata looks for timeouts every second. */
 const WATCH_MS = 2_000
 const SHOWN_XIDS = 3
 /** Begins our statements, so that two of our servers do not take each other for Seata's. */
@@ -118,13 +118,14 @@ export class SeataTables {
     if (name === undefined) return undefined
     for (const table of [...this.#schemas.map((schema) => `${schema}.${name}`), name]) {
       const failure = await this.#query(`SELECT 1 FROM ${table} LIMIT 0`).then(() => undefined, stateOf)
-      // Other failures, such as a wait for the lock of another starting server, do not mean that it is missing.
+      // Only these classes of SQLSTATE mean that the table is missing or forbidden. Other failures, such as a wait for
+      // the lock of another starting server, do not.
       if (!/^(42|3F|0A)/.test(failure ?? '')) return table
     }
     return undefined
   }
 
-  /** If the connection has failed, the next query rejects. */
+  /** Runs a statement, and ignores its failure. If the connection has failed, the next query rejects. */
   #attempt(sql: string) {
     return this.#query(sql).catch(() => undefined)
   }
@@ -138,7 +139,7 @@ function stateOf({ sqlState, code }: { sqlState?: string; code?: string }): stri
   return sqlState ?? code
 }
 
-/** Asks without a pause, because what it looks for may last less than a millisecond. */
+/** Repeats `look` for up to WATCH_MS. There is no pause, because what it looks for may last less than a millisecond. */
 async function watch(look: () => Promise<string | undefined>): Promise<string | undefined> {
   const until = systemRuntime.steady() + WATCH_MS
   for (;;) {

@@ -51,7 +51,7 @@ export function shareCores(processes: number, set = setFlagsFromString, cores = 
 export function keepYoungSmall(): void {
   let factor = 2
   new PerformanceObserver(() => {
-    // V8 shrinks it again in quiet times.
+    // Keep checking, because V8 shrinks the young generation again in quiet times.
     const wanted = youngBytes() < YOUNG_BYTES ? 2 : 1
     if (wanted !== factor) setFlagsFromString(`--semi-space-growth-factor=${(factor = wanted)}`)
   }).observe({ entryTypes: ['gc'] })

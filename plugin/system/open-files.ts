@@ -9,7 +9,7 @@ import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 /** The share for Seata clients. The rest is for HTTP, where waiting clients hold connections too, and for everything else. */
 const CLIENT_SHARE = 3 / 4
 const HTTP_SHARE = 1 / 8
-/** A process has two such ports. */
+/** The share for the unfinished TLS handshakes of one port. A process has two such ports. */
 const UNFINISHED_SHARE = 1 / 16
 const MAX_UNFINISHED = 1_000
 const MAX_UNFINISHED_IN_RUSH = 10_000

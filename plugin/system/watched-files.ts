@@ -24,7 +24,10 @@ export class WatchedFiles<Content> {
   /** The text of each file given to `alsoWatch`; null if a file cannot be read. */
   #named: ReadonlyMap<string, string | null> = new Map()
 
-  /** @param parse throws an error that says what is wrong. Throws SEATA_OPTION_INVALID if the files cannot be used now. */
+  /**
+   * Throws SEATA_OPTION_INVALID if the files cannot be used now.
+   * @param parse throws an error that says what is wrong
+   */
   constructor(
     paths: readonly string[],
     parse: (bytes: readonly Buffer[]) => Content,
@@ -72,7 +75,8 @@ export class WatchedFiles<Content> {
         this.#cancelSettling = this.#clock.timer(SETTLE_MS, () => this.#check(found))
         return
       }
-      // A certificate is replaced before its key, or the other way round: then both are read again at the next check.
+      // This throws while only one of a certificate and its key is replaced. Both are then read again at the next
+      // check.
       const content = this.#parse(bytes)
       this.#bytes = bytes
       this.#content = content

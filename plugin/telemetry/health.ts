@@ -9,11 +9,14 @@ import { DETAIL, REASONS } from './health-view.ts'
 export interface HealthSource {
   /** What is wrong, in words; empty if all is well. */
   troubles(): string[]
-  /** Whether it serves clients in spite of its troubles. A gateway of a cluster still serves the fragments that have a leader. */
+  /**
+   * Whether the process serves clients in spite of its troubles. A gateway of a cluster still serves the fragments that
+   * have a leader.
+   */
   servesAnyway?(): boolean
-  /** Null while it takes clients. */
+  /** Returns why the process takes no clients; null while it does. */
   readonly whyNoClients?: (() => string | null) | undefined
-  /** Whether it is about to stop, and only serves until its clients have found other servers. */
+  /** Whether the process is about to stop, and only serves until its clients have found other servers. */
   isLeaving?(): boolean
   /** The state of the process, for people and tools. */
   detail(): object

@@ -6,7 +6,7 @@ const END = '# EOF'
 
 interface Metric {
   readonly description: Set<string>
-  /** By series. Two HTTP servers of one process have some in common. */
+  /** The lines by series, without duplicates. Two HTTP servers of one process report some of the same series. */
   readonly samples: Map<string, string>
 }
 

@@ -14,7 +14,7 @@ export interface OtherWorkers {
 }
 
 export interface MetricsOptions {
-  /** Other features add theirs until the app is ready. */
+  /** Other features add their metrics to this list until the app is ready. */
   readonly families: readonly Family[]
   readonly otherWorkers?: OtherWorkers | undefined
   readonly isCommand: boolean

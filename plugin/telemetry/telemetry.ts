@@ -31,7 +31,9 @@ const SHUTDOWN_MS = 2_000
 /** The attributes of the process that are exported. Its arguments may hold secrets, and so may whatever the SDK adds later. */
 const HARMLESS = /^process\.(pid|owner|command|executable\.(name|path)|runtime\.\w+)$/
 
-/** The SDK of this process is a command's, whose sampler need not be asked. */
+/**
+ * Whether one of our commands has started this process's SDK. Its sampler takes everything, so it need not be asked.
+ */
 let isOwnSdk = false
 
 /** Warns of the values that are ignored, even if tracing stays off: one of them may be the reason. */

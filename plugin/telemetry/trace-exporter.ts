@@ -20,12 +20,15 @@ export async function exporterOf(protocol: Protocol, env: Env, warn: (text: stri
   )
 }
 
-/** gRPC takes its proxy only from variables, and not from those in capitals. Its own variables win. */
+/**
+ * Passes the proxy on to gRPC, which takes it only from environment variables, and only from lower-case ones. If gRPC's
+ * own variables are set, they win.
+ */
 function tellGrpc(url: URL): void {
   const { env } = process
   // Like gRPC itself, this prefers the proxy for HTTPS, whatever the scheme is.
   const proxy = proxyFor(new URL(`https://${url.host}`)) || proxyFor(url)
-  // Its exceptions are endings of host names, and an empty one matches every host.
+  // gRPC matches its exceptions against the ends of host names, so an empty one matches every host.
   if (isInNoProxy(url)) env.no_grpc_proxy ||= ','
   else if (proxy) env.grpc_proxy ||= proxy
 }
@@ -34,7 +37,10 @@ function variable(env: Env, name: string): string | undefined {
   return env[`OTEL_EXPORTER_OTLP_TRACES_${name}`]?.trim() || env[`OTEL_EXPORTER_OTLP_${name}`]?.trim()
 }
 
-/** An exporter that gets options for its agent no longer reads these variables. */
+/**
+ * Reads the certificate files that the variables name, because an exporter that gets options for its agent no longer
+ * does so.
+ */
 function certificates(env: Env, warn: (text: string) => void) {
   const read = (name: string) => {
     const path = variable(env, name)

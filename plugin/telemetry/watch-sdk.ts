@@ -3,7 +3,7 @@ import { hasTracerProvider, warnIfSdkIsIgnored } from '../../tc-core/base/app-sd
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { openTelemetry } from '../../tc-core/telemetry/tracing.ts'
 
-/** The API has no event for a new SDK. */
+/** We have to poll, because the API has no event for a new SDK (ms). */
 const CHECK_MS = 2_000
 
 /** Call this when the coordinator chooses where its spans go. Returns a function that checks for the last time. */

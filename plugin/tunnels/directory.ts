@@ -6,7 +6,7 @@ import { Route } from './route.ts'
 
 /** How often a missing contact is looked for (ms): the read may have been stale. */
 const REREAD_MS = 1_000
-/** How often the own one is written (ms). Others delete it if they take this peer for dead. */
+/** How often this peer's contact is rewritten (ms). Others delete it if they take this peer for dead. */
 const REWRITE_MS = 30_000
 
 export interface DirectoryOptions {

@@ -6,7 +6,10 @@ import { type Opened, openTcp, whenReady } from '../../tc-core/base/open-socket.
 import { untraced } from '../../tc-core/base/untraced.ts'
 import { type Contact, NO, type Target, tunnelRequest, YES } from './protocol.ts'
 
-/** The head start of each address (ms). All must get their turn within the time that a link has to connect. */
+/**
+ * How long each address is tried before the next one is tried too (ms). All must be tried within the time that a link
+ * has to connect.
+ */
 const HEAD_START_MS = 60
 
 export class Route {

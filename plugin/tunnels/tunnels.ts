@@ -33,7 +33,7 @@ export class Tunnels {
   #log: ClusterLog | null = null
   #directory: Directory | null = null
 
-  /** @param name of the own node */
+  /** @param name the name of this peer's node */
   constructor(name: string, config: TunnelsConfig, logger: Logger) {
     this.#name = name
     this.#config = config
@@ -83,7 +83,7 @@ export class Tunnels {
 
   #contact(): Contact | null {
     const { advertise, peerLink } = this.#config
-    // Workers of node:cluster share their Seata port, so it leads to no certain one.
+    // Workers of node:cluster share their Seata port, so it does not lead to a particular worker.
     if (peerLink !== '' || cluster.isWorker) return null
     const { address, port } = this.#seataPort!
     // In a container whose `advertise` names a load balancer, only Seata's variable names the host.
@@ -136,7 +136,7 @@ export class Tunnels {
     return this.#directory?.known(name)?.address
   }
 
-  /** It does not wait for the store: the others delete what is left there. */
+  /** Does not wait for the store: if this peer's contact is left there, the others delete it. */
   stop(): void {
     this.#stopping.abort()
     void this.#directory?.leave()

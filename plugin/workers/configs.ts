@@ -26,8 +26,8 @@ export function nameOf(command: Command, { name, link }: Pick<Config, 'name' | '
 }
 
 /**
- * Workers accept each other's logins only if they have a key in common. Without logins there must be none, because everybody would need it. Throws
- * SEATA_OPTION_INVALID.
+ * The cluster key for the workers, which accept each other's logins only if they have a key in common. Without logins,
+ * no key is added, because every caller would then need it. Throws SEATA_OPTION_INVALID.
  */
 export function commonKey({ access, clusterKey }: Config, own: string, logger: Logger): string {
   if (clusterKey !== '' || access === '') return clusterKey
@@ -52,14 +52,17 @@ export function localNode({ config, number, kv }: Assignment): Config {
 }
 
 /**
- * The gateway beside it, or one of several gateways of a cluster.
+ * The gateway in a worker: beside the worker's node, or as one of several gateways of a cluster.
  * @param nodes `host:port` of some nodes
  */
 export function gatewayIn({ config, name, number }: Assignment, nodes: string): Config {
   return { ...pluginConfig({ ...config, nodes }), name: `${name}-${number}` }
 }
 
-/** One of several nodes of a cluster on this machine. Others must know where they are, so each has the link port that follows that of the one before. */
+/**
+ * One of several nodes of a cluster on this machine. Their link ports are consecutive, so that others know where to
+ * find each.
+ */
 export function clusterNode({ config, name, number, kv }: Assignment): Config {
   return {
     ...config,
@@ -71,7 +74,10 @@ export function clusterNode({ config, name, number, kv }: Assignment): Config {
   }
 }
 
-/** Other processes of the cluster ask certain workers, whose ports follow the one that all share. */
+/**
+ * The HTTP port that reaches only this worker, for the other processes of the cluster. These ports follow the one that
+ * all workers share.
+ */
 export function ownHttpPort({ httpPort }: Config, number: number): number {
   return httpPort === 0 ? 0 : httpPort + number
 }

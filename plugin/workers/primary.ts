@@ -39,7 +39,7 @@ class WorkerFailed extends Error {
 
 interface Running {
   readonly process: Worker
-  /** Undefined until it serves. */
+  /** Undefined until the worker serves. */
   state?: WorkerState
   readonly idle: PromiseWithResolvers<void>
   readonly quiet: PromiseWithResolvers<void>
@@ -110,7 +110,7 @@ export class Primary {
     }
     worker.once('exit', (code, signal) => ended(signal || `exit code ${code}`))
     worker.on('error', (error) => {
-      // A process that could not be created need not have an exit.
+      // A process that could not be created may never emit `exit`.
       if (worker.process.pid === undefined) ended(error.message)
       else logger.error({ worker: number, err: error }, 'a worker cannot be reached')
     })
@@ -130,7 +130,7 @@ export class Primary {
     }
   }
 
-  /** Others use the same channel, such as Node.js itself with `--watch`. */
+  /** Ignores unknown messages, because others use the same channel, such as Node.js itself with `--watch`. */
   #receive(number: number, running: Running, message: FromWorker): void {
     if ('hears' in message) send(running.process, { start: this.#assign(number) })
     else if ('listening' in message)
@@ -146,7 +146,10 @@ export class Primary {
     } else if ('failed' in message) this.#onFailed(number, running, new WorkerFailed(message.failed))
   }
 
-  /** A worker that replaces another must not take an emptied store for a new one. */
+  /**
+   * The assignment includes the id of the store, so that a replacement worker cannot take an emptied store for a new
+   * one.
+   */
   #assign(number: number): Assignment {
     const { config } = this.#assignment
     const storeId = this.#store?.id || config.storeId
@@ -184,7 +187,7 @@ export class Primary {
     this.#stopping.abort()
     const workers = [...this.#workers.values()]
     for (const { process, state } of workers) {
-      // One that does not serve yet has nothing to complete, and would first have to load its code.
+      // A worker that does not serve yet has nothing to complete, and would first have to load its code.
       if (state) send(process, { stop: true, waitMs })
       else process.kill('SIGKILL')
     }

@@ -11,7 +11,7 @@ import { lockFolder } from '../../tc-core/storage/shared/folder-lock.ts'
 import { serveStorage } from '../../tc-core/storage/shared/server.ts'
 import type { Config } from '../config/config.ts'
 
-/** With more fragments than workers, the others share the work of one that has died. */
+/** Fragments per worker. With more than one, several workers can share the work of one that has died. */
 const FRAGMENTS_EACH = 2
 const MAX_FRAGMENTS = 128
 /** A socket's path has at most 103 bytes on some systems. Ours takes 35 of them behind the folder for temporary files. */
@@ -25,7 +25,7 @@ export function temporaryFolder(): string {
 /** A path in a new folder that only this user may enter. */
 function socketPath(): string {
   const folder = mkdtempSync(join(temporaryFolder(), 'fastify-seata-'))
-  // Also after a start that fails.
+  // Remove the folder at any exit, even after a failed start.
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
   return join(folder, 'store')
 }
@@ -44,7 +44,7 @@ export class WorkersStore {
 
   /**
    * Waits for a store that does not answer until `signal` ends the start. Rejects with SEATA_STORE_OPEN_FAILED.
-   * @param workers if they are all nodes of the cluster
+   * @param workers their number, if they form the whole cluster; null if they are nodes of a larger one
    */
   async open(config: Config, workers: number | null, logger: Logger, signal: AbortSignal): Promise<void> {
     const { kv, cluster, fragments, lockParts, maxTransactions, storeId } = config
@@ -68,7 +68,10 @@ export class WorkersStore {
     await this.#serve(storage, this.#path)
   }
 
-  /** Systems remove old temporary files. Connections outlast that, but a new worker needs another socket, and so `kv` changes. */
+  /**
+   * Opens a new socket if the system has cleaned up the old one's file, and so changes `kv`. Open connections survive
+   * such a cleanup, but a new worker could not connect.
+   */
   async keepReachable(): Promise<void> {
     if (this.#served && !existsSync(this.#path)) await this.#serve(this.#served, socketPath())
   }

@@ -29,14 +29,14 @@ const REPORT_INTERVAL_MS = 100
 /** How long a worker that starts waits until all others are there and lead their fragments (ms). */
 const BALANCE_TIMEOUT_MS = 30_000
 
-/** Takes an assignment from the primary, and runs until it has ended. */
+/** Waits for an assignment from the primary, and runs it. */
 export async function runWorker(): Promise<void> {
   if (!process.send) throw invalid('worker is not a command of its own: use the option --workers of another one')
   // The primary is gone. If its start has failed, it has printed why, and a stack trace would hide that.
   cluster.worker?.on('error', () => process.exit(1))
   let worker: Worker | undefined
   process.on('message', (sent) => {
-    // Others may send anything on this channel.
+    // Other code may send anything on this channel.
     const message: ToWorker = Object(sent)
     if ('start' in message) void (worker = new Worker(message.start)).run()
     else worker?.receive(message)
@@ -197,7 +197,7 @@ class Worker {
     return `node, links on ${link}, HTTP on ${shared}, store ${store}`
   }
 
-  /** The gateway first: requests that other workers still have may need this node. */
+  /** Stops only the gateway. The node runs until `#end`, because requests at other workers may still need it. */
   async #stop(waitMs: number): Promise<void> {
     this.#isStopping = true
     if (this.#app.hasDecorator('seata')) await this.#app.seata.withdraw(waitMs)
