@@ -66,13 +66,17 @@ export async function serve(command: Command, args: readonly string[], loaded: A
   if (line && !stopping.aborted) process.stdout.write(`fastify-seata ${VERSION}: ${line}\n`)
 }
 
-/** Node.js would do so only at an orderly exit, and a quick start matters most after a crash. It blocks, so call it before anything is served. */
+/**
+ * Writes the compile cache now. Node.js would do so only at an orderly exit, and a quick start matters most after a
+ * crash. It blocks, so call it before anything is served.
+ */
 function saveCompiledCode(): void {
   module.flushCompileCache()
 }
 
 /**
- * Runs `start` and `gateway`. Both ports are opened before anything else is touched: otherwise another process that has them would lose its store.
+ * Runs `start` and `gateway`. Both ports are opened before the store is touched: if another process has these ports, it
+ * would otherwise lose its store to this one.
  */
 async function runCoordinator(
   config: Config,
@@ -131,7 +135,8 @@ async function runNode(
 function stopOnSignals(app: FastifyInstance, config: Config): AbortSignal {
   const stopping = new AbortController()
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
-    // Those of the executable, or of a start under another name. Without any for a moment, a signal could be lost.
+    // The earlier listeners come from the executable, or from a start under another name. They are removed only after
+    // the new one is added, so that no signal is lost.
     const earlier = process.listeners(signal)
     process.on(signal, () => {
       if (stopping.signal.aborted) process.exit(1)
@@ -161,7 +166,7 @@ function giveUp(app: FastifyInstance, { message }: Error): void {
 }
 
 async function stop(app: FastifyInstance, waitMs: number): Promise<void> {
-  // Before the app closes, because its routes for discovery and health answer only until then.
+  // Withdraw before the app closes, because its routes for discovery and health answer only until then.
   if (app.hasDecorator('seata')) await app.seata.withdraw(waitMs)
   await app.close()
 }

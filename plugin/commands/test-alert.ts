@@ -13,7 +13,7 @@ import type { Command, Context } from './common/command.ts'
 const HELP =
   'Sends a test alert, and shows what the receiver answers. The exit code is 1 if the receiver does not accept the alert.'
 
-/** It accepts all options of `start`, so arguments.ts reads them. */
+/** The command accepts all options of `start`, so arguments.ts reads its flags. */
 export function defineTestAlert(command: Command, context: Context): void {
   command
     .description(HELP)

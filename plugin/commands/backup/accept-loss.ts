@@ -29,7 +29,7 @@ export function defineAcceptLoss(command: Command, { env, terminal }: Context): 
           clock,
           by: env.USER ?? '',
           agree: ({ loss }: Plan) => {
-            // Once the loss is accepted, the cluster log can no longer be recovered from them.
+            // Once the loss is accepted, the cluster log can no longer be recovered from the further stores.
             if (loss.forgottenStores > 0 && !isManagedEtcd(config.kv) && urlsOf(config.stores).length === 0)
               throw invalid('the nodes had further stores: name them with --stores, even if they are empty now')
             for (const line of json ? lossAsJson(loss) : describeLoss(loss)) terminal.print(line)

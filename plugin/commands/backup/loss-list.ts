@@ -1,7 +1,7 @@
-// What `accept-loss` tells the operator of its plan: first what needs a person.
+// Describes the plan of `accept-loss` to the operator, beginning with what needs manual work.
 import { type Loss, type LostRecords, needsPerson, type Verdict } from '../../../tc-core/backup/loss/plan.ts'
 
-/** So many runs of lost records are named for each fragment. */
+/** The most runs of consecutive lost records that are named for each fragment. */
 const MAX_RUNS = 5
 
 const LOST = 'If newer data exists, bring that back instead.'
@@ -28,7 +28,7 @@ export function describeLoss(loss: Loss): string[] {
   const { reports, lostRecords, transactions, forgottenStores, recovered, newStoreId } = loss
   const needing = (what: Verdict['needs']) => transactions.filter(({ needs }) => needs === what)
   const settled = needing('nothing').length
-  // No report has branches, so any transaction that has not ended may have lost some.
+  // The reports contain no branches, so any transaction that has not ended may have lost some.
   const mayLackBranches = loss.isOpenEnded || (lostRecords.length > 0 && needsPerson(loss))
   const when = (isTrue: boolean, line: string) => (isTrue ? [line] : [])
   return [
@@ -56,7 +56,10 @@ export function describeLoss(loss: Loss): string[] {
   ]
 }
 
-/** The same for programs. The reports lose what their processes remembered, because the verdicts have all of it. */
+/**
+ * The loss as JSON, for programs. What the processes remembered is left out of the reports, because the verdicts
+ * contain all of it.
+ */
 export function lossAsJson(loss: Loss | null): string[] {
   const shown = loss && {
     ...loss,

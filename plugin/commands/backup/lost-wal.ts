@@ -8,7 +8,7 @@ import { placeOf, storeKindOf } from '../../../tc-core/base/store-kinds.ts'
 import { findWalDamage } from '../../../tc-core/storage/sqlite/wal-guard.ts'
 import type { Defer } from '../../managed-etcd/folder-store.ts'
 
-/** Null: the store is not such a one. */
+/** Resolves with null if the store is not SQLite, or its write-ahead log is intact. */
 export async function acceptLostWal(
   kv: string,
   options: Omit<AcceptOptions, 'first' | 'further'>,

@@ -3,7 +3,7 @@
 /** Time between two lines (ms). */
 const REPORT_MS = 2_000
 
-/** Returns a function that can be called at any rate. It prints now and then. */
+/** Returns a function that can be called at any rate, and prints at most one line every REPORT_MS. */
 export function reporter(print: (line: string) => void): (line: () => string) => void {
   let reportedAt = performance.now()
   return (line) => {

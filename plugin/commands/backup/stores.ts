@@ -11,7 +11,10 @@ import { createFolder, type Defer, reachFolder } from '../../managed-etcd/folder
 import { storeUrl } from '../../managed-etcd/managed-etcd.ts'
 import { invalid } from '../../system/invalid.ts'
 
-/** @param file beside which a stopped etcd is copied. Null: the command writes to the store */
+/**
+ * @param file the backup file, beside which the data of a stopped etcd is copied. Null if the command writes to the
+ * store
+ */
 export async function openSources(
   config: Config,
   file: string | null,
@@ -22,13 +25,13 @@ export async function openSources(
   const folder = folderOf(config.kv)
   if (isManagedEtcd(config.kv)) {
     const { url, tls } = await reachFolder(folder!, file && `${file}.etcd.`, defer, warn)
-    // Not the URLs with which the stores were added: members may have been replaced since.
+    // Use the groups' current members, not the URLs with which the stores were added: members may have been replaced.
     const urlsIn = ({ groups }: StoreLayout) =>
       groups.flatMap(({ cluster, clients }) => (cluster === '' ? [] : storeUrl(tls, clients, cluster)))
     const further = (layout: StoreLayout) => Promise.all([...urlsIn(layout), ...urlsOf(config.stores)].map(open))
     return { first: await open(url), further }
   }
-  // Opening it would create an empty one.
+  // Opening a missing store would create an empty one.
   if (folder !== null && !holdsStore(folder, config.kv))
     throw new SeataError('SEATA_STORE_OPEN_FAILED', [config.kv, `${folder} has no store of this kind`])
   return { first: await open(config.kv), further: () => Promise.all(urlsOf(config.stores).map(open)) }

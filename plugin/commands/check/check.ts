@@ -98,7 +98,7 @@ async function checkStores(command: Command, { config, sharing }: Arguments): Pr
   if (command === 'start') await refuseUnfinishedFolder(config, sharing)
 }
 
-/** What only this machine or user lacks. Rejects for all other mistakes. */
+/** Lists what only this machine or user lacks for a start. Rejects for all other mistakes. */
 async function obstaclesHere(command: Command, config: Config, logger: Logger): Promise<string[]> {
   refuseOnDeno('a server')
   const checks = listenersOf(command, config).map((listener) => () => checkListener(listener))

@@ -43,7 +43,7 @@ export async function checkLocalStore(command: Command, config: Config, logger: 
     throw folder && !existsSync(folder) ? new NotHere(why) : invalid(why)
   }
   if (!folder) return
-  // Also a store that seems new is refused if only its database file is gone.
+  // Look even into a store that seems new, because one that has lost only its database file must be refused.
   const storage = await peekStore(kv)
   if (storage) await checkData(command, config, storage).finally(() => storage.close())
   else if (!isNew(config)) logger.info({}, `the data in ${folder} was not checked, because reading it needs a write`)
@@ -80,7 +80,8 @@ function isNew({ kv, join: others }: Config): boolean {
   const folder = folderOf(kv)
   if (folder === null) return kv === 'memory:'
   if (!isManagedEtcd(kv)) return !holdsStore(folder, kv)
-  // A member gets its data from the others, which its folder may also remember.
+  // A managed etcd is new only without `join` and with an empty folder. Otherwise it can get its data from other
+  // members, whose addresses the folder may remember.
   return others === '' && !(existsSync(folder) && readdirSync(folder).length > 0)
 }
 

@@ -34,7 +34,7 @@ export async function checkListener({ host, port, purpose, hostFrom, portFrom }:
 
 function canListenOn(ip: string): boolean {
   const family = isIP(ip) === 6 ? 'ipv6' : 'ipv4'
-  // It compares addresses however they are spelt.
+  // A BlockList compares addresses however they are spelt.
   const own = new BlockList()
   own.addAddress('0.0.0.0')
   own.addAddress('::', 'ipv6')
@@ -49,7 +49,7 @@ function lowestPort(): number {
   return BigInt(`0x${capabilities}`) & NET_BIND_SERVICE ? 0 : Number(ofLinux('sys/net/ipv4/ip_unprivileged_port_start'))
 }
 
-/** Empty on other systems. */
+/** Reads a file below /proc; empty on other systems. */
 function ofLinux(path: string): string {
   try {
     return readFileSync(`/proc/${path}`, 'utf8')
@@ -93,7 +93,10 @@ function hasEntry(path: string): boolean {
   }
 }
 
-/** Throws SEATA_OPTION_INVALID, or NotHere if the path was given to another user, who may be the server's. */
+/**
+ * Throws SEATA_OPTION_INVALID, or NotHere if the path belongs to a user other than root and us, who may be the server's
+ * user.
+ */
 export function checkAccess(path: string, mode: number, setting: string): void {
   const why = whyUnwritable(path, mode, setting)
   if (why) throw [0, process.getuid?.()].includes(statSync(path).uid) ? invalid(why) : new NotHere(why)

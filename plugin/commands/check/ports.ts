@@ -77,7 +77,7 @@ async function overlap(one: string, other: string): Promise<boolean> {
   return a === b || (process.platform === 'linux' && (covers(a, b) || covers(b, a)))
 }
 
-/** The host itself if it has no address. */
+/** Resolves a host name. Returns the name itself if it has no address. */
 export async function ipOf(host: string): Promise<string> {
   return (host && (await lookup(host).catch(() => null))?.address) || host
 }

@@ -82,7 +82,7 @@ function forDriver(url: string): string {
   return `${scheme}://${encoded}@${hosts}/${path}${query && `?${query}`}`
 }
 
-/** Its command-line client would end a trigger at the first semicolon. */
+/** Wraps a statement for MySQL's command-line client, which would otherwise end a trigger at its first semicolon. */
 function forMysqlClient(sql: string): string {
   return sql.includes(';') ? `DELIMITER //\n${sql} //\nDELIMITER ;` : `${sql};`
 }

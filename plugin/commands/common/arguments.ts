@@ -35,7 +35,7 @@ export interface Arguments {
   readonly sharing: Sharing
 }
 
-/** A slow Nacos must not miss the deadline of every attempt (ms). */
+/** The timeout for Nacos in later attempts (ms). It is long, so that a slow Nacos does not fail every one of them. */
 const NACOS_RETRY_TIMEOUT_MS = 60_000
 
 /**
@@ -86,7 +86,7 @@ async function combineWithFolders(
 
 /** A damaged store counts as used, so that the commands that repair it find it. */
 async function hasHeldTransactions(folder: string, { kv, cluster }: Config, open: OpenStore): Promise<boolean> {
-  // It is a store of another kind.
+  // The folder holds a store of another kind.
   if (!holdsStore(folder, kv)) return true
   const { StoreUse } = await import('../../../tc-core/node/store-use.ts')
   const storage = await open(kv)
@@ -173,7 +173,7 @@ function combine(
   }
 }
 
-/** It is no error, because nodes and gateways may share their settings. */
+/** This is only a warning, because nodes and gateways may share their settings. */
 function loadControlNotes(command: Command, { loadControl, upstream }: Config): Note[] {
   if (command !== 'gateway' || loadControl === '' || upstream !== '') return []
   return [{ level: 'warn', text: 'loadControl has no effect at a gateway without Java servers: the nodes need it' }]

@@ -63,7 +63,7 @@ export class Command extends Commander {
       const needsValue = this.options.some(({ long, required }) => required && long === flag)
       if (needsValue && /^-./s.test(args[i + 1] ?? ''))
         throw invalid(`${flag} needs a value: write one that begins with a dash as ${flag}=VALUE`)
-      // It would also take a negative number for an argument.
+      // Commander would also take a negative number for an argument.
       if (this.options.length > 0 && /^-[\d.]/.test(flag)) this.error(`unknown option '${flag}'`)
     }
     return super.parseOptions(args)

@@ -14,10 +14,13 @@ export interface ContainerServer {
 
 const ofFirstProcess = (list: string): string[] => readFileSync(`/proc/1/${list}`, 'utf8').split('\0').slice(0, -1)
 
-/** Null outside of such a container, and in another folder than the server's, where its paths would mean others. */
+/**
+ * Null outside such a container. Also null in another working folder than the server's, where its relative paths would
+ * be wrong.
+ */
 export function serverOfContainer(): ContainerServer | null {
   try {
-    // The shell comes before the script, or the engine's init program.
+    // The script's path is preceded by the shell, or by the container engine's init program.
     const line = ofFirstProcess('cmdline')
     const words = line.slice(line.lastIndexOf(ENTRYPOINT) + 1)
     if (!line.includes(ENTRYPOINT) || !runsServer(words) || readlinkSync('/proc/1/cwd') !== process.cwd()) return null

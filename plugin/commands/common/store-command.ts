@@ -1,4 +1,4 @@
-// What the commands share that work on a store itself, without a coordinator.
+// Shared by the commands that work directly on a store, without a coordinator.
 import type { Defer } from '../../managed-etcd/folder-store.ts'
 import { invalid } from '../../system/invalid.ts'
 import { type Arguments, loadArguments, readArguments } from './arguments.ts'
@@ -45,14 +45,17 @@ function namesOtherStore(flags: Flags, env: NodeJS.ProcessEnv, { variables }: Co
   return ['kv', 'stores', 'config', 'cluster'].some((key) => key in flags || isChanged(`SEATA_${key.toUpperCase()}`))
 }
 
-/** The same for commands that work on stored data. */
+/** Like `findStore`, but refuses `memory:`. For commands that work on stored data. */
 export async function optionsOf(flags: Flags, env: NodeJS.ProcessEnv): Promise<Arguments> {
   const options = await findStore(flags, env)
   if (options.config.kv === 'memory:') throw invalid('the store memory: exists only within one process')
   return options
 }
 
-/** Also cleans up after a signal, which would otherwise leave an etcd running and a part of a file. */
+/**
+ * Runs `work`, and then its cleanups in reverse order. They also run after a signal, which would otherwise leave an
+ * etcd running, or a partial file.
+ */
 export async function withCleanup(work: (defer: Defer) => Promise<void>): Promise<void> {
   const undos: Parameters<Defer>[0][] = []
   let cleaning: Promise<void> | undefined

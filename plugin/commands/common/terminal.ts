@@ -34,7 +34,10 @@ export function processTerminal(): Terminal {
 
 const LONG = 60
 
-/** Names may contain anything, also commands to a terminal and marks that reverse the text. */
+/**
+ * Escapes control and format characters. Names may contain anything, including terminal commands and marks that reverse
+ * the text.
+ */
 export function plain(text: string): string {
   return text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]/gu, (character) => {
     const escaped = JSON.stringify(character).slice(1, -1)

@@ -1,4 +1,5 @@
-// What the first words of a command line mean. It imports nothing, because the executable needs it before all else.
+// Interprets the first words of a command line. This module imports nothing, because the executable needs it before all
+// else.
 
 export const isHelpFlag = (word: string): boolean => /^(-h|--help(=.*)?)$/.test(word)
 

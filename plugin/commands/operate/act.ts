@@ -81,7 +81,7 @@ function countText(action: ActionName, { matches, refused, dangerous, unavailabl
   ]
 }
 
-/** @param phrase has to be typed if data can become wrong */
+/** @param phrase what the operator must type, because data can become wrong. If it is null, a yes is enough */
 async function confirmation({ terminal, values }: Call, phrase: string | null): Promise<{ confirm?: string }> {
   if (phrase === null) {
     await agree(terminal, values.yes)

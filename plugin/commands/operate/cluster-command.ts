@@ -90,7 +90,7 @@ async function set(target: Target, settings: Readonly<Record<string, number>>): 
   return answer.changed.map(({ name, before, after }) => `${name} is ${after} from now on, and was ${before}`)
 }
 
-/** The node checks what a value may be: it may have another version. */
+/** Parses NAME=VALUE words. The values are checked by the node, which may have another version. */
 function settingsIn(words: readonly string[], command: Command): Record<string, number> {
   if (words.length === 0) throw invalid('at least one NAME=VALUE is needed, such as replicas=3')
   const settings = new Map<string, number>()

@@ -89,7 +89,7 @@ function tablesText({ tables = [] }: ClusterStatus): string[] {
   return rows.length === 0 ? [] : [...table(['TABLE', 'RESOURCE', 'FRAGMENTS', 'BRANCHES/S', 'WHY', 'STATE'], rows), '']
 }
 
-/** What is going on. */
+/** The drains and moves in progress, and the fragments without a leader. */
 function operations({ members, moves, fragments, tables = [] }: ClusterStatus): string[] {
   const lines = [
     ...members

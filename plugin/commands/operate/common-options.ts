@@ -17,7 +17,7 @@ export interface ActorOptions {
   readonly reason?: string
 }
 
-/** Makes it a command that sends requests to a gateway, or to a node. */
+/** Adds the options of a command that sends requests to a gateway or a node. */
 export function withServer(command: Command, env: NodeJS.ProcessEnv): Command {
   return command
     .optionsGroup('Connection:')

@@ -35,11 +35,12 @@ export class NodeClient {
       const { ok, status, text } = await this.#send(method, node, path, json)
       if (ok) return JSON.parse(text) as Answer
       const { message, error } = fieldsOf(text)
-      // Fastify's own answer, of a node that has not been upgraded yet. Ours has no message.
+      // Only Fastify's own 404 has a message. It comes from a node that has not been upgraded, and lacks the route.
       const isUnknown = status === 404 && message !== undefined
       if (isUnknown) continue
       refusal = new Error(String(message ?? error ?? `${at} answers ${status}`))
-      // Only the nodes that ran at the time know the name of a lost gateway.
+      // After a 404 for `leave`, try the next node: only the nodes that ran at the time know the name of a lost
+      // gateway.
       if (status !== 404 || !path.endsWith('/leave')) break
     }
     throw refusal ?? new Error(`${nodes[0]} cannot ${what}: it is not a node of a cluster, or its version is too old`)

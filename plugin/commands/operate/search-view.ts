@@ -20,7 +20,10 @@ const OMISSIONS: Readonly<Record<Omission['kind'], (from: string, to: string) =>
 
 export const SEARCH_HINT = 'The search finds whole words. XA needs a label.'
 
-/** @param suggestions those of the server. One before 1.0 has none, and has not tried the plain text either */
+/**
+ * @param suggestions those of the server. A server before 1.0 sends none, and has not searched for the plain text
+ * either
+ */
 export function suggestionText(search: string, suggestions?: readonly string[]): string {
   const texts = suggestions ?? numbersIn(search).filter((text) => text !== search)
   return texts.length === 0 ? '' : ` Try ${texts.map((text) => `--search ${text}`).join(' or ')}`

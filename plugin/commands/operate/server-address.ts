@@ -12,10 +12,13 @@ const LOOPBACK_OF = new Map([
   ['::', '::1']
 ])
 const PROBE_TIMEOUT_MS = 2_000
-/** A command fails without this answer, so it waits as long as for any other. */
+/** The timeout for `/health/detail` (ms). A command fails without this answer, so it waits as long as for any other. */
 const DETAIL_TIMEOUT_MS = 15_000
 
-/** Called at the first request, so that mistakes in the arguments are reported without one. */
+/**
+ * Finds the server. It is called only at the first request, so that mistakes in the arguments are reported without
+ * asking anybody.
+ */
 export type FindServer = () => Promise<string>
 
 /** @param preferred the kind of process that is asked if both run on this machine */

@@ -32,7 +32,9 @@ export function defineStatus(command: Command, context: Context): void {
   })
 }
 
-/** When things are at their worst, parts do not answer. The others are shown all the same. */
+/**
+ * Collects the parts of the report. In a bad outage some parts do not answer, and the others are shown nevertheless.
+ */
 async function reportOf({ client }: Call): Promise<Report> {
   const cluster = await client.get<Report['cluster']>('/cluster')
   const errors: Partial<Record<keyof Report, string>> = {}

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { connectPeersWith } from '../../../gateway/http/peer-fetch.ts'
 import { invalid } from '../../system/invalid.ts'
 
-/** The error of the request says what went wrong. */
+/** Logs nothing, because the error of the request says what went wrong. */
 const logger = { debug() {}, info() {}, warn() {}, error() {} }
 
 /** Throws SEATA_OPTION_INVALID. */

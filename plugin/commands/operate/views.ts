@@ -107,7 +107,7 @@ export function transactionText(transaction: TransactionDetail, now: number): st
 
 const MAX_ROWS = 3
 
-/** Who repairs data has to know the rows. */
+/** Names the first rows of a branch, which an operator needs in order to repair the data. */
 function rowText(rows: TransactionDetail['branchList'][number]['rows'], count: number): string {
   const shown = rows.slice(0, MAX_ROWS).map(({ table, key }) => short(`${table}:${key}`))
   return [...shown, ...(count > shown.length ? [`… (${count})`] : [])].join(', ')
@@ -194,7 +194,10 @@ export function rowName({ table, key }: RowName): string {
   return short(`${table}:${key}`)
 }
 
-/** The names of the API are clear by themselves, except for those of leaders, and for the numbers of fragments. */
+/**
+ * Puts an event into words. The names from the API are clear as they are, except for changes of leaders and the numbers
+ * of fragments.
+ */
 export function inWords(one: RecentEvent): RecentEvent & { readonly what: string } {
   const { kind, event, text } = one
   const fragments = text && `${text.includes(',') ? 'fragments' : 'fragment'} ${text}`
