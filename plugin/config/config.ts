@@ -78,7 +78,7 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   // A gateway of Java servers alone needs no store.
   if (kind === 'plugin' && config.upstream !== '' && !('kv' in known)) config.kv = ''
   if (!completeAdvertise(config as Config, kind)) throw invalid(wrong('advertise', config, nameOf))
-  // It goes into alerts and spans.
+  // Remove a login, because this URL goes into alerts and spans.
   if (config.consoleUrl) config.consoleUrl = String(config.consoleUrl).replace(/^(\w+:\/\/)[^/]*@/, '$1')
   config.sources = Object.fromEntries(Object.keys(known).map((key) => [key, nameOf(key)]))
   return config as Config
@@ -99,7 +99,7 @@ function asOptions(given: Readonly<Values>): Values {
   return Object.fromEntries(values.filter(([, value]) => value !== undefined))
 }
 
-/** A node has no such option, and a value that is not a text has been reported already. */
+/** Skips anything but a text: a node has no such option, and another type has been reported already. */
 function registryMistakes(registry: unknown): string[] {
   if (typeof registry !== 'string') return []
   return urlsOf(registry).flatMap((url) => {
@@ -133,7 +133,10 @@ function completeAdvertise(config: Config, kind: Kind): boolean {
   return longest.length <= MAX_ADVERTISE_LENGTH && (kind !== 'node' || longest === config.advertise)
 }
 
-/** A node finds its own address in the list when it starts; see managed-etcd/topology.ts. */
+/**
+ * With `join`, leaves the hosts empty unless they were given. The node finds its own address in that list when it
+ * starts; see managed-etcd/topology.ts.
+ */
 function followJoin(config: Values, given: Values): void {
   if (!config.join) return
   if (!('host' in given)) config.host = ''

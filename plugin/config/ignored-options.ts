@@ -1,4 +1,5 @@
-// Some options of a node count only when its cluster is created. Later nodes that want something else say so in the log.
+// Some options of a node count only when its cluster is created. A later node that was given other values logs a
+// warning.
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
 import { AUTOMATION_PROTOCOL } from '../../tc-core/link/protocol.ts'

@@ -20,7 +20,7 @@ export function nodeConfig(config: Config): Config {
   }
 }
 
-/** Alerts link to it, and a node has none itself. */
+/** The URL of the console, to which alerts link. A node has no console of its own, so it needs its gateway's. */
 export function consoleOf({ consoleUrl, advertise, host, httpPort, tls }: Config): string {
   if (consoleUrl !== '' || !httpPort) return consoleUrl
   const address = parseAddress(advertise)?.host ?? reachable(host)

@@ -9,7 +9,7 @@ import { parseYamlDocuments } from './yaml-document.ts'
 /** A key as it is in the file, and its value: a text, a list, or further keys. */
 export type Entry = readonly [key: string, value: unknown]
 
-/** Loads packages that only few starts need. */
+/** For loading parsers on demand, since most starts need none. */
 const require = createRequire(import.meta.url)
 
 type Document = readonly Entry[]
@@ -30,7 +30,7 @@ export function readConfigFile(path: string, extension?: string): readonly Docum
   }
 }
 
-/** @param name whose extension decides if the text does not */
+/** @param name the file name, whose extension decides the format if the text does not */
 export function parseConfigText(text: string, name: string): readonly Document[] {
   return PARSERS[formatOf(name, text)](text)
 }

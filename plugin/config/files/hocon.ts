@@ -57,7 +57,10 @@ class Reader {
     }
   }
 
-  /** Without quotes, a secret ends at the first sign of HOCON. It would be empty or shorter, and nobody would notice. */
+  /**
+   * Refuses an unquoted secret that contains HOCON's syntax. It would end there, and be empty or shorter without
+   * anybody noticing.
+   */
   #checkSecret(): void {
     const start = this.#at
     const plain = this.#take(PLAIN) ?? ''
@@ -123,7 +126,7 @@ function unescaped(text: string): string {
   try {
     return JSON.parse(`"${text}"`) as string
   } catch {
-    // A path of Windows, for example.
+    // Not a valid escape, as in a Windows path: keep the text as it is.
     return text
   }
 }

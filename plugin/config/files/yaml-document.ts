@@ -3,7 +3,7 @@ import { createRequire } from 'node:module'
 import type { Document, Pair, YAMLError } from 'yaml'
 import { isSecretKey, looksLikeSecret } from '../options/secret-keys.ts'
 
-/** Loads packages that only few starts need. */
+/** For loading the YAML parser on demand, since most starts do not need it. */
 const require = createRequire(import.meta.url)
 
 const QUOTES = 'texts with special characters need quotes'
@@ -67,8 +67,9 @@ function checkValues(text: string, document: Document.Parsed): void {
 }
 
 /**
- * What YAML makes of a secret without quotes, if that is not its text: it would be empty or shorter, and nobody would notice.
- * @param rest the file after the key
+ * The syntax for which YAML mistakes the start of an unquoted secret; null if it reads the secret as text. Such a
+ * secret would be empty or shorter without anybody noticing.
+ * @param rest the text of the file after the key
  */
 function misreadSign(rest: string, { value }: Pair, aliases: ReadonlySet<string>): string | null {
   const { isAlias, isNode, isScalar } = require('yaml') as typeof import('yaml')

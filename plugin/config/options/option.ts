@@ -2,9 +2,12 @@
 import type { Unit } from './units.ts'
 
 /**
- * What a text contains, which decides how it may be written (see values.ts): a host; `host:port`; the same as in XIDs (`place`); several addresses;
- * words from a list; names, whose case matters; names of transactions, or URLs, which may contain commas; the URL of a store; a secret, which is never
- * changed; a URL that is a secret as a whole.
+ * What a text option contains, which decides how it may be written (see values.ts):
+ * - `address` is `host:port`, and `place` is the same as XIDs spell it. `addresses` is a list.
+ * - `words` come from a fixed list, whereas the case of `names` matters.
+ * - `transactions` (their names) and `urls` are lists whose items may contain commas.
+ * - `store` is the URL of a store.
+ * - `secret` is never changed, and `secret-url` is a URL that is secret as a whole.
  */
 export type Holds =
   | 'host'
@@ -26,7 +29,7 @@ interface OptionBase {
   /** The key in YAML and in the plugin's options. The flag is the same in kebab case after `--`, the variable in capitals after SEATA_. */
   readonly key: string
   readonly doc: string
-  /** The plugin does not have it, although `start` or `gateway` does. */
+  /** The plugin does not have this option, although `start` or `gateway` does. */
   readonly commandOnly?: true
   /** The commands that have this option. Default: all. With none, only the plugin has it. */
   readonly of?: readonly Command[]
@@ -58,7 +61,7 @@ export type Option = OptionBase &
       }
   )
 
-/** Its value is never shown. */
+/** Whether the option's value must never be shown. */
 export function isSecret(option: Option): boolean {
   return option.type === 'string' && (option.holds === 'secret' || option.holds === 'secret-url')
 }

@@ -548,7 +548,7 @@ const TABLE = [
     'lockWait',
     DEFAULT_POLICY.lockWait,
     0,
-    // Five times as much must stay below the time for which a fragment waits for a home.
+    // Five times this maximum must stay below the time for which a fragment waits for a lock's home.
     800,
     'Lets a branch wait at the coordinator for a row that another transaction has locked. The branch gives up if one transaction keeps the lock for this many ms. With the value `0`, the branch gets a lock conflict at once. Branches that wait still fail when the holder rolls back, so prefer `loadControl`. Branches of seata-go and of Java clients before 2.3 never wait.',
     CORE,

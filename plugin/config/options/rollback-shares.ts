@@ -5,7 +5,7 @@ import { isTransactionName, splitNames } from '../../../tc-core/base/transaction
 export type RollbackShare = number | 'off'
 export type RollbackShares = (name: string) => RollbackShare
 
-/** Some rollbacks are normal, so only nearly all of them are a warning. */
+/** Some rollbacks are normal, so by default a name gets a warning only if nearly all its transactions roll back. */
 const DEFAULT_PERCENT = 90
 const ITEM = /^(.+?)\s*=\s*(?:off|(100|[1-9]\d?)\s*%?)$/i
 

@@ -10,7 +10,7 @@ const ISO_8601 = /^p(?=.*\d)(?:(\d+)d)?(?:t(?:(\d+)h)?(?:(\d+)m)?(?:(\d+(?:\.\d{
 
 /** Undefined if the text has no unit of this kind, or is not a whole number of `unit`. As in Spring, a KB has 1,024 bytes. */
 export function amountOf(text: string, unit: Unit): number | undefined {
-  // Three digits after a point may mean a thousand.
+  // Refuse three digits after a point, which may be a thousands separator.
   if (/^[+-]?\d+\.\d{3}/.test(text)) return undefined
   const lower = text.toLowerCase()
   const exact = unit === 'bytes' ? bytesOf(lower) : millisecondsOf(lower) / MS_OF[unit]

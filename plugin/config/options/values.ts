@@ -133,7 +133,10 @@ export function folderOf(kv: string): string | null {
   return storeKindOf(kv)?.place === 'folder' && placeOf(kv) !== '' ? resolve(placeOf(kv)) : null
 }
 
-/** @param kv only a store of the same kind counts */
+/**
+ * Whether the folder contains an embedded store.
+ * @param kv if given, only a store of the same kind counts
+ */
 export function holdsStore(folder: string, kv?: string): boolean {
   const kinds = kv === undefined ? STORE_KINDS : [storeKindOf(kv)]
   return kinds.some((kind) => kind?.file !== undefined && existsSync(join(folder, kind.file)))

@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os'
 
 /** A single process already uses this many cores, because the store runs in its own threads. */
 const FEW_CORES = 2
-/** More would only divide the work into smaller pieces. */
+/** The most workers for `auto`. More would only divide the work into smaller pieces. */
 const MAX_AUTO = 32
 
 export function workersOf(workers: string, cores = availableParallelism()): number {

@@ -15,7 +15,7 @@ interface Choice {
   readonly isHarmless?: (reader: Reader) => boolean
 }
 
-/** Settings that become one of our options as they are get the check of that option. */
+/** Settings that map directly to one of our options are not listed, because that option's own check covers them. */
 const CHOICES: readonly Choice[] = [
   {
     keys: MODES,

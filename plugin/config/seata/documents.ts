@@ -33,12 +33,12 @@ export function isBlock(value: unknown): value is object {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** The keys of options instead of the written ones, however their words are joined. */
+/** Maps the entries by the keys of our options, however the words of the written keys are joined. */
 export function byOptionKey(entries: readonly Entry[], file: string): Map<string, unknown> {
   const given = new Map<string, unknown>()
   for (const [written, value] of entries) {
     const key = OPTIONS.find((option) => sameName(option.key, written))?.key ?? written
-    // A secret with a comma or a line break continues as such a key.
+    // Do not quote such a key: it may be the rest of a secret that contains a comma or a line break.
     if (/^=*$/.test(String(value ?? '')) && !nearest(written, OPTIONS))
       throw invalid(
         `the file ${file} has an unknown key without a value: put a value with special characters in quotes, and on one line`

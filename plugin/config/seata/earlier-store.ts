@@ -36,7 +36,10 @@ export function earlierFolder(
   }
 }
 
-/** Each file chose its own profiles, without placeholders, and empty values were left out. */
+/**
+ * Selects documents as version 0.2 did: each file chose its own profiles, without placeholders, and empty values were
+ * left out.
+ */
 function activeIn(documents: readonly (readonly Entry[])[], env: NodeJS.ProcessEnv) {
   const filled = documents.map((document) => flatten(document).filter(([, text]) => text !== ''))
   const written = filled.flat().find(([key]) => nameOf(key) === 'spring.profiles.active')?.[1]

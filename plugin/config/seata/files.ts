@@ -7,7 +7,7 @@ import { type Context, type FileLayer, Reading } from './reading.ts'
 import type { Note } from './row.ts'
 import type { Settings } from './settings.ts'
 
-/** Below all files of Spring, as in Seata's server. */
+/** The rank of files that all files of Spring override, as in Seata's server. */
 const LOWEST = -1
 const OF_CONF = { origin: 'found', isReferred: true, rank: LOWEST } as const
 
@@ -82,7 +82,7 @@ function readFileConf(reading: Reading, mounted: readonly string[]): void {
   const name = settings.find('config.file.name')
   const stock = mounted.map((folder) => join(folder, 'file.conf'))
   if ((!name && stock.length === 0) || (settings.peek('config.type') ?? 'file').toLowerCase() !== 'file') return
-  // The image's own registry.conf names it.
+  // The registry.conf inside Seata's image names file.conf, so that file is read even if no setting here does.
   if (!name) return reading.files(stock, OF_CONF)
   const written = settings.text('config.file.name')?.replace(/^(file|classpath):/, '') ?? ''
   const isVariable = name.origin === 'variable'

@@ -20,7 +20,7 @@ export const SEATA_FLAGS = [
   }
 ] as const
 
-/** What to do in the place of a flag that a command does not accept. */
+/** What to use instead, for each flag of Seata that a command does not accept. */
 const OUR_WAYS = [
   ['-p', '--port', 'use --port, or --link for a node'],
   ['-m', '--storeMode', 'name the store with --kv'],

@@ -5,7 +5,7 @@ import { holdsStore } from '../options/values.ts'
 
 /** The working directory of Seata's image. */
 export const SEATA_HOME = '/seata-server'
-/** The data volume of ours. */
+/** The data volume of our image. */
 export const DEFAULT_FOLDER = './data'
 
 /** Later ones take precedence. The first is Java's class path. An image built from Seata's archive has `conf`. */

@@ -66,7 +66,7 @@ function warningsOf(row: Row, settings: Settings, reader: Reader): Note[] {
   const [key, text] = row.warning?.(settings, reader) ?? []
   if (key === undefined) return []
   const setting = settings.find(key)
-  // It gets no second warning for having no effect.
+  // Mark the variable as read, so that it gets no second warning for having no effect.
   if (setting?.origin === 'variable') settings.markRead(key)
   return [{ level: 'warn', text: `${setting?.key ?? key} ${text}` }]
 }

@@ -19,7 +19,9 @@ const PARALLEL_REQUESTS = 8
 const LOCAL =
   /^(registry|config|spring|logging|console|seata(ip|env|configname)|server\.(port|serviceport|address|ssl))(\.|$)/
 
-/** What is not in the text may have a data ID of its own, as Seata's script `nacos-config.sh` stores it. */
+/**
+ * The settings that may also have a data ID of their own, which is how Seata's script `nacos-config.sh` stores them.
+ */
 const SINGLE_KEYS = PATTERNS.filter(({ row, key }) => row.options && /^[a-z]+\.[\w.]+$/.test(key))
   .map(({ key }) => key)
   .filter((key) => !LOCAL.test(nameOf(key)))
@@ -27,7 +29,10 @@ const SINGLE_KEYS = PATTERNS.filter(({ row, key }) => row.options && /^[a-z]+\.[
 export interface FromNacos {
   /** Nacos has failed, so settings may be missing. */
   readonly isIncomplete: boolean
-  /** Why, if another attempt may succeed. Nacos also refuses correct logins for some seconds after its start. */
+  /**
+   * Why Nacos has failed, if another attempt may succeed. That includes a refused login, because Nacos refuses correct
+   * ones for some seconds after its start.
+   */
   readonly outage: string | undefined
   readonly layers: readonly Layer[]
   readonly notes: readonly Note[]
@@ -81,7 +86,7 @@ async function download(settings: Settings, dataId: string, timeoutMs: number): 
     if (settings.text('config.nacos.serverAddr') === undefined) throw new Error('config.nacos.serverAddr is missing')
     const url = parseRegistryUrl(urlsOf('nacos', settings, 'config')[0]!)[0]!
     result.place = `the group ${url.options.group} of the namespace ${url.options.namespace || 'public'}`
-    // Unlike a registration, this may not be tried again, so each server gets its share of the whole time.
+    // Unlike a registration, this read might not be repeated, so each server gets its share of the whole time.
     const get = openNacosConfig(url, Math.ceil(timeoutMs / url.servers.length))
     const fetch = async (id: string) => {
       const text = await get(id).catch((error) => Promise.reject(new Error(withoutSecrets(error.message, url))))

@@ -10,7 +10,7 @@ export interface Pattern {
   readonly matches: RegExp
 }
 
-/** Longer patterns come first, because they say more. */
+/** Exact keys come first, and then longer patterns, because they are more specific. */
 export const PATTERNS: readonly Pattern[] = ROWS.flatMap((row) =>
   row.keys.map((key) => {
     const matches = new RegExp(`^${nameOf(key).replaceAll('.', '\\.').replaceAll('*', '.*')}$`)

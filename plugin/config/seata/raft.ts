@@ -73,7 +73,7 @@ function addresses(settings: Settings, reader: Reader): Values {
   return reader.command === 'gateway' ? { nodes: servers(settings).join(',') || undefined } : {}
 }
 
-/** Otherwise each node would create an etcd cluster of its own. */
+/** Derives the option `join` for a managed etcd. Without it, each node would create an etcd cluster of its own. */
 function joinOf(settings: Settings, { given }: Reader): string | undefined {
   const list = servers(settings)
   if (list.length < 2 || !isManagedEtcd(given?.('kv'))) return undefined
@@ -82,7 +82,7 @@ function joinOf(settings: Settings, { given }: Reader): string | undefined {
   return (port && list.some((server) => server.endsWith(port)) ? list : [...new Set(list.map(hostOf))]).join(',')
 }
 
-/** A node must have the same address when Nacos fails. */
+/** Ignores the settings from Nacos, because a node must have the same address when Nacos fails. */
 function linkOf(settings: Settings): string | undefined {
   return ownOf(servers(settings.local), settings)
 }

@@ -21,7 +21,7 @@ export interface FileLayer extends Layer {
 }
 
 export interface Context {
-  /** Without any file. */
+  /** The settings of the environment alone, without any file. */
   readonly variables: Settings
   /** Files of `--config`, which are read at their own rank only. */
   readonly named: readonly string[]
@@ -37,9 +37,12 @@ export interface Context {
 export interface Provenance {
   readonly rank: number
   readonly origin: 'named' | 'found'
-  /** Whether it is one of Seata's files in any case, because such a file leads to it. */
+  /** Whether the file counts as one of Seata's whatever it contains, because such a file leads to it. */
   readonly isReferred?: boolean
-  /** Whether Spring's settings lead to it. It may be shared with other programs, so a `port` or `host` in it is not ours. */
+  /**
+   * Whether Spring's settings lead to the file. It may be shared with other programs, so a `port` or `host` in it is
+   * not ours.
+   */
   readonly isImported?: boolean
   readonly isOfProfile?: boolean
   readonly hint?: string
@@ -92,7 +95,7 @@ export class Reading {
     if (!setting) return []
     settings.markRead(key)
     const surroundings = { ...this.#context, folder: setting.origin === 'variable' ? '' : dirname(setting.file) }
-    // A comma in the password of a URL would make further locations of it, which warnings quote.
+    // Remove logins first: a comma in a password would split it into further locations, which warnings quote.
     const list = this.#resolved(setting.text, setting.key, setting.file).replace(/:\/\/[^/]*@/g, '://')
     return list.split(',').map((group) => {
       const texts = group.split(';').map((text) => text.trim())
@@ -143,7 +146,10 @@ export class Reading {
           this.#variants(this.#once(variantOf(path, profile), { ...via, ...OF_PROFILE }))
   }
 
-  /** Returns what the file imports. Spring ranks the profile variants of those one level further out, so the caller reads them. */
+  /**
+   * Reads a file, and returns the files that it imports. The caller reads their profile variants, because Spring ranks
+   * those one level further out.
+   */
   #file(file: string, via: Provenance): Group[] {
     const { parsed } = this.#context
     this.#seen.add(resolve(file))

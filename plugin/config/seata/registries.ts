@@ -47,13 +47,16 @@ const KINDS: Readonly<Record<string, Kind>> = {
 }
 
 const STANDARD_PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 }
-/** Seata's default is the first since version 1.7, and was the second in Spring's files before. No file states its version. */
+/**
+ * Without a group in the settings, we register in both. Seata's default is the first since version 1.7, and was the
+ * second in Spring's files before, and no file states its version.
+ */
 const NACOS_GROUPS = ['DEFAULT_GROUP', 'SEATA_GROUP']
 const GROUPS = 'service.vgroupMapping'
 
-/** With these, clients know the address, or ask the gateway for it. */
+/** The types that need no registration: clients know the address, or ask the gateway for it. */
 const WITHOUT_REGISTRY = ['file', 'raft']
-/** All that Seata knows. */
+/** All types of registry that Seata knows. */
 export const REGISTRY_TYPES = [...WITHOUT_REGISTRY, ...Object.keys(KINDS), 'sofa', 'custom']
 
 function typesOf(settings: Settings): string[] {
@@ -81,7 +84,7 @@ export function urlsOf(type: string, settings: Settings, block: 'registry' | 'co
     .split(/[\s,;]+/)
     .filter(Boolean)
     .map(partsOf)
-  // As in Seata, a password without a user is none, except at Redis.
+  // As in Seata, a password without a user is ignored, except for Redis.
   const [name = '', password] = login.map(text)
   const hasLogin = password !== undefined && (name !== '' || login[0] === '')
   const query: Values = {

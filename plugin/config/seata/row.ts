@@ -9,7 +9,7 @@ export interface Note {
   readonly text: string
   /** The settings that it is about, as written. */
   readonly keys?: readonly string[]
-  /** It tells of settings that Seata's server would have read, and this one has not. */
+  /** Whether the note is about settings that Seata's server would have read, but this one could not. */
   readonly isUnread?: boolean
 }
 
@@ -28,7 +28,7 @@ export interface Reader {
   readonly given?: (option: string) => unknown
   /** The folder that these settings name for the store. */
   readonly folder?: string | undefined
-  /** The folder that would be used without a shared store has held transactions. */
+  /** Whether the folder that would be used without a shared store has held transactions. */
   readonly hasFolderStore?: boolean
 }
 
@@ -40,7 +40,7 @@ export interface Row {
   /** How they are used, or why they have no effect. In the docs, and in the log if they have none. */
   readonly doc: string
   readonly values?: (settings: Settings, reader: Reader) => Values
-  /** Why some of the keys may have no effect, although others have. */
+  /** The reason that is logged for keys of this row that turn out to have no effect. */
   readonly unused?: string
   /** What the operator has to know or do because of these values. */
   readonly warning?: (settings: Settings, reader: Reader) => Warning
@@ -50,7 +50,7 @@ export const OF_CLIENTS = 'clients read these settings, the server does not'
 
 type Convert = (text: string) => string | undefined
 
-/** One key that is one option. */
+/** The row for a key that maps directly to one option. */
 export function same(key: string, option: string, convert: Convert = (text) => text, doc = ''): Row {
   const values = (settings: Settings) => {
     const text = settings.text(key)

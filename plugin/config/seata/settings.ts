@@ -85,7 +85,7 @@ export class Settings {
   /** What was used. It is shared with the results of `with` and `only`. */
   #used = { names: new Set<string>(), variables: new Set<string>(), unresolved: new Set<string>() }
 
-  /** @param isForeign whether a variable was set by somebody who does not mean this program */
+  /** @param isForeign whether a variable is not meant for this program, like those that Kubernetes sets for services */
   constructor(
     env: NodeJS.ProcessEnv,
     isForeign: (variable: string) => boolean = () => false,
@@ -105,7 +105,7 @@ export class Settings {
     return this.#derived(this.#layers.filter(isKept))
   }
 
-  /** Without Nacos, so the same whether it answers or not. */
+  /** The settings without those from Nacos, which are therefore the same whether Nacos answers or not. */
   get local(): Settings {
     return this.only(({ origin }) => origin !== 'nacos')
   }
@@ -159,12 +159,13 @@ export class Settings {
     return this.peek(key)
   }
 
-  /** The same for a setting that only decides about others. */
+  /** Like `text`, but does not mark the setting as read. For a setting that only decides about others. */
   peek(key: string): string | undefined {
     const setting = this.find(key)
     if (!setting) return undefined
     const text = this.resolved(setting.text, setting.key, setting.file)
-    // Quotes and spaces belong to a secret, but not the line break at the end of a Kubernetes secret. Around others, quotes are left from another format.
+    // A secret keeps its quotes and spaces, and loses only the line break that ends a Kubernetes secret. Other values
+    // lose surrounding quotes, which are left over from another file format.
     return (isSecretKey(key) ? text.replace(/[\r\n]+$/, '') : text.trim().replace(/^(["'])(.*)\1$/, '$2')) || undefined
   }
 

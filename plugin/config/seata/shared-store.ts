@@ -16,7 +16,7 @@ export interface SeataDatabase {
 /** Where other coordinators with the same settings would be. It is empty if the option `kv` is given. */
 export interface Sharing {
   readonly database?: SeataDatabase | undefined
-  /** Of Seata's raft mode. */
+  /** The servers of Seata's raft mode. */
   readonly servers: readonly string[]
   readonly otherHosts: readonly string[]
 }

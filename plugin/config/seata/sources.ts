@@ -27,7 +27,7 @@ export interface Sources {
   readonly earlierFolder?: string
   /** Nacos has failed, so settings may be missing. */
   readonly isIncomplete?: boolean
-  /** Why, if another attempt may succeed. */
+  /** Why Nacos has failed, if another attempt may succeed. */
   readonly outage?: string | undefined
   readonly notes: readonly Note[]
 }

@@ -62,7 +62,10 @@ function warning(settings: Settings, reader: Reader): Warning {
   return [FOLDER, 'is not taken from Nacos, because the store must be the same when Nacos fails: set the option kv']
 }
 
-/** Those that choose the mode, or allow a login without TLS. Others may hold secrets. */
+/**
+ * The URL parameters that may be quoted in advice: those that choose the TLS mode, or allow a login without TLS. Others
+ * may hold secrets.
+ */
 const TLS_PARAMETERS =
   /(?<=[?&])(ssl(mode|factory)?|(use|require)SSL|(verify|trust)ServerCertificate|allowPublicKeyRetrieval)=[\w.-]+/gi
 

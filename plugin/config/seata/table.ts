@@ -57,7 +57,7 @@ function rateLimit(settings: Settings): Values {
 
 export function configWarning(settings: Settings): Warning {
   const type = settings.text('config.type') ?? 'file'
-  // A second file has the settings from there.
+  // If there is a second file, it is assumed to hold the settings from the configuration center.
   const { origin, file = '' } = settings.find('config.type') ?? {}
   const files = new Set([...settings.files, ...(origin === 'found' ? [file] : [])])
   if (/^(file|nacos)$/i.test(type) || files.size > 1) return undefined
@@ -68,7 +68,7 @@ export function configWarning(settings: Settings): Warning {
 /** Seata's server takes an address of its machine instead of these. */
 const NOT_FOR_OTHERS = /^(localhost|127\.0\.0\.1|0\.0\.0\.0|[0:]+(:0*1)?)$/i
 
-/** With the port 0, which stands for the one that the gateway listens on. */
+/** Derives `advertise` from SEATA_IP. Its port 0 stands for the port that the gateway listens on. */
 function advertised(settings: Settings, { command, has }: Reader): Values {
   const host = settings.peek('SEATA_IP')?.replace(/^\[(.*)\]$/, '$1') ?? ''
   const isHost = /^[\w.-]+$/.test(host) || isIPv6(host)
@@ -126,7 +126,7 @@ export const ROWS: readonly Row[] = [
     values: applicationData,
     unused: 'server.applicationDataLimitCheck is not true'
   },
-  // Up to Seata 2.0, the sample files have 3, with which calls fail.
+  // Up to Seata 2.0, the sample files set 3 seconds, which is so short that calls fail.
   same(
     'transport.shutdown.wait',
     'shutdownWait',
