@@ -34,7 +34,7 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
   // Fastify runs the hooks of `close` and of `ready` at the same time if an app is closed while it starts.
   shutdown.add('background', () => (presence.isLeaving = true))
   const join = () => {
-    // Other gateways ask this worker, and not any.
+    // Other gateways must reach this particular worker, not the port that all workers share.
     const url = worker.control && routesAddress.urlAt(worker.control)
     if (!served.has('api')) backend.join?.({ url: '', localUrl: '' })
     else backend.join?.(url ? { url, localUrl: url } : routesAddress.urls)
@@ -92,7 +92,10 @@ function hasSuccessor({ config, deployment, backend }: GatewayContext): boolean 
   )
 }
 
-/** Java's clients look for servers only every 10 s, and fail their calls to one that has left sooner. */
+/**
+ * Whether a client other than our own is connected. Java's clients look for servers only every 10 s, and their calls
+ * fail if a server leaves sooner.
+ */
 function hasSlowClients({ gateway }: GatewayContext): boolean {
   return [...gateway.clients.sessions].some(
     ({ client, isOwnClient, stream }) => client && !isOwnClient && !isInProcess(stream)

@@ -1,5 +1,5 @@
-// Runs a coordinator, or a gateway of a cluster, in a Fastify app. It opens its ports before the store: if another process has a port, that process
-// keeps its store.
+// Runs a coordinator, or a gateway of a cluster, in a Fastify app. The ports are opened before the store, so if another
+// coordinator already has a port, this start fails without taking over that coordinator's store.
 
 import type { FastifyBaseLogger, FastifyInstance, RegisterOptions } from 'fastify'
 import { parseAddress } from '../../tc-core/base/address.ts'
@@ -86,7 +86,7 @@ export async function mount(
   return { tls: security.tls, open: () => backend.open().then(() => void java?.run()), start }
 }
 
-/** Resolves with the host. */
+/** Starts the HTTP server of the option `routesAddress`, and resolves with its host. */
 async function listenOnOwnPort(
   { server, config, security, shutdown }: GatewayContext,
   prefix?: string

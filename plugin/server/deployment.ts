@@ -1,4 +1,4 @@
-// What a process with a gateway is a part of. It is decided once, from the options.
+// The kind of deployment that a process with a gateway belongs to. It is decided once, from the options.
 
 import type { Config } from '../config/config.ts'
 import type { Wiring } from './wiring.ts'

@@ -63,7 +63,7 @@ export async function openContext(
   }
 }
 
-/** All features share one scope, which has the guard and keeps the settings of the app out. */
+/** All features share one encapsulated scope, which has the access guard and is isolated from the app's settings. */
 export function registerFeatures<C extends Context>(
   app: FastifyInstance,
   context: C,

@@ -35,7 +35,7 @@ export async function openGateway(
   const { tls } = security
   const { kind } = deployment
   if (kind === 'worker') connectPeersWith(deployment.wiring.privateTls!.connect)
-  // Before the log is read: it may contain more than fits.
+  // Start watching the memory before the log is read, because the log may contain more than fits.
   memory.watch(logger)
   const metadata = new Metadata()
   metadata.fixedAddress = config.discoveryAddress
@@ -59,7 +59,7 @@ export async function openGateway(
   })
   const gateway = backend.createGateway?.(options) ?? new Gateway(options)
   const address = await gateway.listen().catch(async (error: unknown) => {
-    // The node of a peer has opened its ports.
+    // The node of a peer has already opened its ports, which must be closed again.
     if (kind === 'peer') await backend.stop(0)
     throw error
   })

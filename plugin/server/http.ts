@@ -26,7 +26,10 @@ export const HTTP_TIMEOUTS = {
 export interface ServerTls {
   /** This is `http` while the server still takes plain requests. */
   readonly scheme: 'http' | 'https'
-  /** Call this when all others have added their listeners to the server, and the result when it stops. */
+  /**
+   * Adds TLS to an HTTP server. Call this after all its `connection` listeners are added, and call the returned
+   * function when the server stops.
+   */
   protect(server: Server): () => void
 }
 

@@ -37,7 +37,7 @@ import type { Tls } from './security.ts'
 import type { Wiring } from './wiring.ts'
 import { WorkerContext } from './worker-context.ts'
 
-/** How long a stop waits for its own etcd, which transfers its lead, too (ms). */
+/** How long a stop waits for the node's own etcd member, which also has to transfer its leadership (ms). */
 const ETCD_STOP_MS = 6_000
 /** How long a start waits for further stores (ms). The others work without them. */
 const FURTHER_STORES_MS = 2_000
@@ -98,7 +98,7 @@ export async function openNode(
   const node = new ClusterNode({
     cluster: config.cluster,
     name,
-    // A port that the system chooses tells nobody which node it is.
+    // A port that the system chooses does not identify the node.
     hasDefaultName: config.name === '' && port !== 0,
     storage,
     stores,
@@ -206,7 +206,7 @@ export async function openNode(
   if (etcd) shutdown.addLimited('store', 'stopping etcd', ETCD_STOP_MS, () => etcd.stop())
   app.addHook('preClose', () => shutdown.run())
   await warmUp(app.log).catch((error: unknown) => app.log.warn({ err: error }, 'the warm-up failed'))
-  // Open both ports first: if another node has them, nothing of it has been touched.
+  // Open both ports before the store: if another node has them, this start fails without touching its data.
   const links = await node.listen()
   await listen(app, config.host, config.httpPort, wiring?.privateTls ?? tls, false)
   const http = addressOf(app)

@@ -1,5 +1,6 @@
-// Chooses the address at which each other gateway is asked. The advertised one is for clients: it may be that of a load balancer, or work only outside
-// a network of containers. The one that a gateway listens on may be private to its machine. So that is used only once the right gateway has answered there.
+// Chooses the address at which each other gateway is asked. The advertised address is meant for clients: it may be that
+// of a load balancer, or work only outside a network of containers. The address that a gateway listens on may be
+// private to its machine, so it is used only once the right gateway has answered there.
 import { askGateways, type OtherGateway } from '../../gateway/operations/clients.ts'
 import { type GatewayAddress, servesApi } from '../../tc-core/link/contract.ts'
 import { type ProcessStatus, STATUS_PATH } from '../admin/api/status-view.ts'

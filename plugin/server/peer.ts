@@ -32,7 +32,7 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
   const { config, logger, tls } = options
   const name = randomName(config.name)
   const stopping = new AbortController()
-  // Until the store has told the key, nobody can link.
+  // Without a cluster key, a random one keeps all links out until the shared key has been read from the store.
   let key = config.clusterKey || randomBytes(32).toString('hex')
   const linkKey = () => key
   // Without a cluster key, nothing else would protect the node's routes.

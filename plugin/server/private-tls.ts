@@ -9,7 +9,10 @@ import type { Connect } from '../../gateway/http/peer-fetch.ts'
 import { type Opened, type OpenSocket, openTcp, whenReady } from '../../tc-core/base/open-socket.ts'
 import { type Secret, secretOf } from '../../tc-core/base/secrets.ts'
 
-/** No shorter than the time that any request between workers may take (ms). A handshake needs several turns of both processes, which may be busy. */
+/**
+ * No shorter than the timeout of any request between workers (ms). A handshake needs several round trips between two
+ * processes that may be busy.
+ */
 const HANDSHAKE_MS = 4_000
 const PROTOCOL = { ciphers: 'ECDHE-PSK-AES128-CBC-SHA256', maxVersion: 'TLSv1.2' } as const
 
@@ -27,7 +30,10 @@ export class PrivateTls {
       .digest()
   }
 
-  /** Call this when all others have added their listeners to the server, and the result when it stops. */
+  /**
+   * Adds TLS to an HTTP server. Call this after all its `connection` listeners are added, and call the returned
+   * function when the server stops.
+   */
   protect(server: Server): () => void {
     const listeners = server.listeners('connection')
     const options = { ...PROTOCOL, pskCallback: () => this.#key, handshakeTimeout: HANDSHAKE_MS }

@@ -1,4 +1,5 @@
-// When `app.close()` stops the coordinator. If the app has a client, its requests in flight still need both.
+// Decides at which point of `app.close()` the coordinator stops. If the app has a client, its requests in flight still
+// need both the client and the coordinator.
 import type { FastifyInstance } from 'fastify'
 import type { LocalCoordinator } from '../decorator/decorator.ts'
 import type { Shutdown } from '../system/shutdown.ts'
@@ -17,9 +18,10 @@ export function stopWithApp(
   const clients: (() => Promise<void>)[] = []
   const closing = app as unknown as Closing
   app.addHook('preClose', async () => {
-    // Fastify gives this hook only its `pluginTimeout`.
+    // Fastify limits this hook to its `pluginTimeout`, so only a quick stop can be done here.
     if (clients.length === 0 && !takesLong()) return shutdown.run('drain')
-    // Node.js would keep the connections of those requests for 72 s, and the process be killed before its handover.
+    // Node.js would keep the connections of requests in flight for 72 s after their answers, and the process would be
+    // killed before its handover.
     app.server.keepAliveTimeout = 1
     // The newest hook runs first: right after the server has closed, and before the app's own hooks end its pools.
     closing.onClose(async () => {

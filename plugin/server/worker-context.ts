@@ -12,9 +12,9 @@ export class WorkerContext {
   readonly number: number
   /** The state of the other workers. */
   others: readonly WorkerState[] = []
-  /** During a stop: no gateway waits for an answer any more. */
+  /** Set during a stop, once the gateways of all workers have completed their requests. */
   areAllIdle = false
-  /** Called when that holds for the gateway of this worker. */
+  /** Called during a stop, once the gateway of this worker has completed its requests. */
   onIdle = () => {}
   #isIdle = false
   #admission: ClientAdmission | null = null
@@ -33,7 +33,10 @@ export class WorkerContext {
     this.number = number
   }
 
-  /** The gateway here has completed its requests. Those of others may still need its resource managers. */
+  /**
+   * Reports that this worker's gateway has completed its requests, and returns whether all have. Until then it keeps
+   * its clients, because requests at other workers may still need its RMs.
+   */
   mayLeave(): boolean {
     if (!this.#isIdle) this.onIdle()
     this.#isIdle = true
@@ -80,14 +83,17 @@ export class WorkerContext {
     return this.#control.own
   }
 
-  /** What clients are told that ask where the gateways are: those of this command are reached at the addresses that they share. */
+  /**
+   * The gateways as discovery shows them to clients: the workers of this command appear with the HTTP address that they
+   * share.
+   */
   shown(gateways: readonly GatewayAddress[]): readonly GatewayAddress[] {
     const { own, shared } = this.#control
     const transaction = gateways.find(({ control }) => control === own)?.transaction
     return gateways.map((gateway) => (gateway.transaction === transaction ? { ...gateway, control: shared } : gateway))
   }
 
-  /** The same if all gateways are those of this command. */
+  /** Like `shown`, but as a single entry. For a cluster in which all gateways are workers of this command. */
   shownAsOne(gateways: readonly GatewayAddress[]): readonly GatewayAddress[] {
     return gateways.slice(0, 1).map((gateway) => ({ ...gateway, control: this.#control.shared }))
   }

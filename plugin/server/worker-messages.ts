@@ -10,7 +10,7 @@ import type { SharedKey } from '../security/clients/shown-keys.ts'
 export interface Assignment {
   readonly command: Command
   readonly config: Config
-  /** Of the whole command. Each worker adds its number. */
+  /** The name of the whole command, to which each worker adds its number. */
   readonly name: string
   /** From 1. A worker that replaces a dead one has its number. */
   readonly number: number
@@ -18,15 +18,18 @@ export interface Assignment {
   readonly workers: number
   /** Where the primary serves the store; empty: there is none. */
   readonly kv: string
-  /** With it, the workers of `start` prove that they belong together; empty: they belong to a cluster with other machines, and use its key. */
+  /**
+   * The key with which the workers of `start` authenticate each other. Empty if they belong to a cluster with other
+   * machines, and use its key.
+   */
   readonly linkKey: string
   /** No transaction begins while a server of Seata serves with this database. */
   readonly watched?: SeataDatabase | undefined
 }
 
-/** The part of a worker in what any of them tells people about all. */
+/** What a worker shares with the others, so that each of them can report on all. */
 export interface WorkerState {
-  /** Its HTTP servers, which only it has. */
+  /** The HTTP servers that reach only this worker. */
   readonly urls: readonly string[]
   /** What is wrong with its node, in words. */
   readonly troubles: readonly string[]
@@ -59,12 +62,12 @@ export type ToWorker =
   | { readonly end: true }
 
 export type FromWorker =
-  /** It hears messages. Node.js drops those that reach a worker while its code is loaded. */
+  /** The worker now listens for messages. Node.js drops those that arrive while its code is still loading. */
   | { readonly hears: true }
   /** All ports are open, so the store may be opened. */
   | { readonly listening: true }
   | { readonly state: WorkerState }
-  /** It serves. The text tells people where. */
+  /** The worker serves. The text is the line for the command to print, with the addresses. */
   | { readonly ready: string }
   /** Its gateway has completed its requests. */
   | { readonly idle: true }

@@ -35,7 +35,7 @@ export function otherWorkersOf(
     complete: async (page: string, { headers }: FastifyRequest) => {
       if (headers[ALONE] !== undefined) return page
       const { accept = '' } = headers
-      // This process has more than one HTTP server, and what two of them have in common is taken once.
+      // `urls` includes this worker's own servers, and a worker may have two. `mergePages` takes each series only once.
       const others = await Promise.all(worker.urls.map((url) => pageAt(`${url}/metrics`, accept)))
       return mergePages([page, ...others.flat()])
     }
