@@ -2,7 +2,7 @@
 import { type Key, lineOf, MINUTE_MS, newTally, startOf, type Tally } from './tally.ts'
 
 export class Batch {
-  /** When its first transaction ended (Unix ms). */
+  /** When the batch's first transaction ended (Unix ms). */
   readonly at: number
   readonly #minute: number
   readonly #tallies = new Map<Key, Tally>()

@@ -5,13 +5,13 @@ import { Batch } from './batch.ts'
 import { type CountQuery, type CountReport, reportOf } from './report.ts'
 import { addLine, HOUR_MS, KEPT_MS, type Key, MINUTE_MS, type Tally } from './tally.ts'
 
-/** For the minutes, and as many for the hours. */
+/** The size limit of the lines by the minute. The lines by the hour may have as many characters again. */
 const MAX_CHARACTERS = 4 * 2 ** 20
 
 class Lines {
   readonly all = new Map<number, string>()
   readonly #step: number
-  /** Earlier lines were dropped. */
+  /** The lines before this time were dropped (Unix ms). */
   since = 0
 
   constructor(step: number) {

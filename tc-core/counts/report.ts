@@ -1,14 +1,14 @@
 // Adds up the counts of a period, by name and by time. The size of a report does not depend on the traffic.
 import { bucketOf, type Key, REST, Sum, startOf, type Tally, talliesIn, timeIn } from './tally.ts'
 
-/** Of each minute or hour and outcome, at most. */
+/** The most examples for each outcome in each minute or hour. */
 const EXAMPLES_PER_STEP = 3
 const MAX_SLOWEST = 200
 
 export interface CountFilter {
   readonly application?: string | undefined
   readonly name?: string | undefined
-  /** `name` is the whole name. */
+  /** `name` must match the whole name, and not only a part. */
   readonly exact?: boolean | undefined
   readonly outcomes?: readonly string[] | undefined
   readonly minMs?: number | undefined
@@ -16,7 +16,7 @@ export interface CountFilter {
 }
 
 export interface CountQuery extends CountFilter {
-  /** Multiples of `step`, which is a minute or an hour (ms). */
+  /** The period (Unix ms). Both ends are multiples of `step`, which is a minute or an hour. */
   readonly from: number
   readonly to: number
   readonly step: number
@@ -30,7 +30,7 @@ export interface Counted extends Key {
 
 export interface CountReport {
   readonly names: readonly Tally[]
-  /** All names together. */
+  /** The counts of each minute or hour, summed over all names. */
   readonly steps: readonly { readonly at: number; readonly tallies: readonly Tally[] }[]
   /** The slowest transactions of the period, and those of each step. */
   readonly examples: readonly Counted[]
@@ -38,7 +38,7 @@ export interface CountReport {
   readonly since: number | null
   /** Before this time, there are only counts by the hour. */
   readonly minutesSince: number
-  /** The counts end with their process or leader. */
+  /** The counts are not stored, so they end with their process or leader. */
   readonly inMemory: boolean
 }
 
@@ -86,7 +86,7 @@ export async function reportOf(
     const bare = tallies.map((tally) => ({ ...tally, slowest: [], services: [] }))
     names.add(bare)
     steps.push({ at, tallies: new Sum().add(bare.map((tally) => ({ ...tally, ...REST }))).tallies })
-    // Transactions go on in between.
+    // Yield to the event loop, so that transactions are served in between.
     await new Promise<void>((resolve) => clock.defer(resolve))
   }
   return { names: names.tallies, steps, examples: [...new Set([...slowest, ...ofSteps])] }

@@ -9,7 +9,7 @@ export const KEPT_MS = 8 * DAY_MS
 
 export const startOf = (at: number, step: number): number => at - (at % step)
 
-/** `stuck`: phase two was never completed. `finished`: nobody has named the outcome. */
+/** `stuck`: phase two was never completed. `finished`: the transaction has ended, but its outcome is unknown. */
 export type Outcome = 'committed' | 'rolled-back' | 'stuck' | 'finished'
 
 export function outcomeOf(status: number): Outcome {
@@ -41,9 +41,12 @@ export interface Tally extends Key {
 
 export const MAX_EXAMPLES = 5
 const MAX_SERVICES = 16
-/** Each process limits its names, but a sum may have those of many processes and hours. */
+/** The most tallies in a sum. Each process limits its names, but a sum may have those of many processes and hours. */
 const MAX_TALLIES = 1_000
-/** Each bucket is 15 % wider than the one before, so its middle is within 7.3 % of its durations. Stored counts depend on it. */
+/**
+ * Each bucket is 15 % wider than the one before, so its middle is within 7.3 % of its durations. Stored counts depend
+ * on this factor.
+ */
 const LOG_GROWTH = Math.log(1.15)
 
 export const bucketOf = (ms: number): number => (ms < 1 ? 0 : 1 + Math.round(Math.log(ms) / LOG_GROWTH))

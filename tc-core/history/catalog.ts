@@ -1,5 +1,5 @@
-// What there is in the history, and what is merged or deleted next. Every segment contains the catalog of its time, so the newest one tells everything,
-// and one write changes it.
+// The catalog lists the segments of the history, and decides what is merged or deleted next. Every segment contains the
+// catalog of its time, so the newest one tells everything, and one write changes it.
 import type { Period } from '../link/periods.ts'
 
 /** Ordinary transactions were committed at the first attempt, and soon. All others are notable, and kept longer. */
@@ -8,23 +8,28 @@ export const NOTABLE = 1
 export type Kind = typeof ORDINARY | typeof NOTABLE
 export const KINDS = [NOTABLE, ORDINARY] as const
 
-/** A segment. */
+/** The catalog's entry for one segment. */
 export interface Row {
   readonly n: number
   readonly kind: Kind
   /** How often its transactions were merged into a larger segment. */
   readonly level: number
   readonly count: number
-  /** All its transactions began in this range (Unix ms). It also contains the times in XIDs that are far from their begin. */
+  /**
+   * All transactions of the segment began between `from` and `to` (Unix ms). If the timestamp in an XID is far from the
+   * transaction's begin, the range includes that timestamp too.
+   */
   readonly from: number
   readonly to: number
-  /** The times in its XIDs are within seconds of that range. Versions before 0.5 allowed ten minutes. */
+  /**
+   * Each XID's timestamp is within seconds of the range from `from` to `to`. Versions before 0.5 allowed ten minutes.
+   */
   readonly isTight?: boolean
-  /** Its writer has noted in the catalog what it left out. Versions before 0.11 did not. */
+  /** The segment's writer has noted in the catalog what it left out. Versions before 0.11 did not. */
   readonly notesOmissions?: boolean
-  /** Some of its transactions lack rows or arguments. */
+  /** Some of the segment's transactions lack rows or arguments. */
   readonly hasShortened?: boolean
-  /** Its size in the store, and unpacked, in bytes. */
+  /** The segment's size in the store, and unpacked, in bytes. */
   readonly bytes: number
   readonly unpacked: number
 }
@@ -34,15 +39,18 @@ export interface Catalog {
   readonly upTo: number
   /** In the order in which they were written. */
   readonly rows: readonly Row[]
-  /** Numbers of segments that nobody needs any more and that are still to be deleted. */
+  /** The numbers of segments that are no longer needed, and are still to be deleted. */
   readonly dead: readonly number[]
   /** The segments that were deleted last. They are deleted once more, because a frozen process may have written one meanwhile. */
   readonly deleted: readonly number[]
-  /** Below this number, no number is taken that has no segment, except a few that stay forever; see segments.ts. */
+  /**
+   * Below this number, the placeholders of deleted segments are gone too, except for a few that stay forever: see
+   * segments.ts.
+   */
   readonly swept: number
   /** See `reachOf`. */
   readonly forgotten?: readonly [number, number]
-  /** When the transactions began that were left out. */
+  /** The periods in which the transactions began that were left out. */
   readonly omissions?: readonly Period[]
   /** Only for counts: the ids of the last writes. */
   readonly writes?: readonly string[]
@@ -51,7 +59,7 @@ export interface Catalog {
 export const NOTHING: Catalog = { upTo: 0, rows: [], dead: [], deleted: [], swept: 0 }
 
 export interface CatalogLimits {
-  /** For each kind. */
+  /** The space for each kind. */
   readonly bytes: readonly [number, number]
   /** Transactions that began earlier are forgotten (Unix ms). */
   readonly since: number
@@ -59,11 +67,14 @@ export interface CatalogLimits {
   readonly now?: number
 }
 
-/** So many small segments become a larger one, unless it would exceed these sizes. */
+/** This many small segments are merged into a larger one, unless it would exceed the following sizes. */
 const MERGED = 8
 const MAX_MERGED_BYTES = 512 * 1024
 const MAX_MERGED_UNPACKED = 8 * 1024 * 1024
-/** The catalog is in every segment, so it must stay small. Each kind has so many rows, and displaces no others. */
+/**
+ * The most segments of each kind, so that one kind cannot displace the other. The catalog is in every segment, so it
+ * must stay small.
+ */
 export const MAX_ROWS = 2_000
 
 /** Adds a segment, and takes out those that it replaces, and the oldest ones that exceed a limit. */

@@ -1,5 +1,5 @@
-// Transactions that have ended and are not in the history yet. A follower keeps them until the leader says so, at most a minute: if it
-// takes the lead, it adds what its predecessor had not written.
+// Transactions that have ended and are not in the history yet. A follower keeps them until the leader says that they
+// are written, but at most for a minute. If the follower takes the lead, it writes what its predecessor has not.
 
 import type { End } from '../core/inspect/summary.ts'
 import { textBytes } from '../core/model/footprint.ts'
@@ -13,19 +13,25 @@ export interface Ended {
   readonly kind: Kind
   /** Approximate size in memory (bytes). */
   readonly weight: number
-  /** When it ended, on a clock that stands still while nothing ends (ms). */
+  /** When the transaction ended, on a clock that stands still while nothing ends (ms). */
   readonly busy: number
-  /** It ended in this record of the log, or in an earlier one that is not in the history yet either; Infinity if the record has no index yet. */
+  /**
+   * The transaction ended in this record of the log, or in an earlier one that is not in the history yet either.
+   * Infinity if the record has no index yet.
+   */
   index: number
 }
 
-/** Bytes that wait, of one fragment or several. Above the maximum, a fragment forgets its oldest ones. */
+/**
+ * The memory that waiting transactions take, in one fragment or several. Above `max`, a fragment forgets its oldest
+ * ones.
+ */
 export interface Held {
   bytes: number
   readonly max: number
 }
 
-/** Of a session with its strings, of a branch, and of a note. */
+/** The estimated memory of a session with its strings, of a branch, and of a note. */
 const SESSION_BYTES = 600
 const BRANCH_BYTES = 400
 const NOTE_BYTES = 100
@@ -54,8 +60,9 @@ function weightOfBranch({ lockKey, applicationData, resourceId }: Branch): numbe
 const AS_IT_IS = { intern: (text: string) => text }
 
 /**
- * What the history keeps of a transaction. Not the objects that served it: V8 then keeps nearly all later ones too until the next major collection, and copies
- * them in each minor one, which takes three times as long.
+ * Copies what the history keeps of a transaction. If it held the objects that served the transaction, V8 would also
+ * keep nearly all later ones until the next major collection, and copy them in each minor one, which then takes three
+ * times as long.
  */
 export function copyOf(session: Session): Session {
   const copy = new Session(session, session.sequence, AS_IT_IS)
@@ -83,7 +90,7 @@ function copyOfBranch(branch: Branch): Branch {
 export class EndedList {
   readonly #held: Held
   #list: (Ended | undefined)[] = []
-  /** The first ones of the list that are gone already: to shift a long list each time is slow. */
+  /** How many items at the front of the list are already removed. Shifting a long list each time would be slow. */
   #gone = 0
   #weight = 0
   /** How many were forgotten because too many waited. */
@@ -142,14 +149,17 @@ export class EndedList {
     this.#held.bytes += bytes
   }
 
-  /** All that have ended so far are in the log up to this record. */
+  /** Notes that all transactions that have ended so far are in the log up to this record. */
   seal(index: number): void {
     for (let i = this.#list.length - 1; i >= this.#gone && this.#list[i]!.index === Number.POSITIVE_INFINITY; i--) {
       this.#list[i]!.index = index
     }
   }
 
-  /** The oldest ones up to a record, about so many bytes; all or none of each record. */
+  /**
+   * The oldest transactions that ended up to record `upTo`, with a weight of about `bytes`. Those of one record are
+   * never split.
+   */
   next(upTo: number, bytes: number): Ended[] {
     const found: Ended[] = []
     let weight = 0
@@ -168,7 +178,10 @@ export class EndedList {
     while (this.size > 0 && this.#list[this.#gone]!.index <= upTo) this.#forgetOldest()
   }
 
-  /** A list with the same transactions, while this one is empty: a former leader may still be busy with it. */
+  /**
+   * Moves all transactions to a new list, and leaves this one empty, because a former leader may still be working on
+   * it.
+   */
   handOver(held: Held): EndedList {
     const next = new EndedList(held)
     next.#list = this.#list.slice(this.#gone)

@@ -39,7 +39,9 @@ export function fits(filter: Filter, after: Cursor | undefined, detail: Transact
   )
 }
 
-/** A transaction that was rolled back because of a locked row never got a branch with it. */
+/**
+ * The cause counts too, because a transaction that was rolled back for a locked row never got a branch with that row.
+ */
 function concernsRow({ branchList, cause }: TransactionDetail, row: string): boolean {
   if (cause?.row !== undefined && [cause.row, cause.row.slice(cause.row.indexOf(':') + 1)].includes(row)) return true
   return branchList.some(({ rows }) => rows.some(({ table, key }) => key === row || `${table}:${key}` === row))
@@ -92,7 +94,10 @@ function lineRangesIn(lines: Buffer, needle: Buffer | null): LineRange[] {
   return ranges
 }
 
-/** Texts of clients cannot be taken for the field, because JSON puts a backslash before their quotes. */
+/**
+ * Reads the field `begun` of a line. A client's text cannot be mistaken for it, because JSON puts a backslash before
+ * its quotes.
+ */
 function begunIn(lines: Buffer, start: number): number {
   let begun = 0
   for (let i = lines.indexOf(BEGUN, start) + BEGUN.length; ; i++) {

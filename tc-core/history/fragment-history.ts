@@ -16,8 +16,9 @@ import { type Log, Recorder } from './recorder.ts'
 import type { HistorySettings } from './settings.ts'
 
 /**
- * Unless the leader says what it has recorded, a follower keeps what ended in this time (ms): far longer than a leader waits before it writes. Pauses count
- * only in part, because there may have been an outage of the store.
+ * Unless the leader says what it has recorded, a follower keeps what has ended within this time (ms), which is far
+ * longer than a leader waits before it writes. A pause between two ends counts at most as MAX_PAUSE_MS, because it may
+ * have been an outage of the store.
  */
 const KEEP_MS = 60_000
 const MAX_PAUSE_MS = 10_000
@@ -43,7 +44,7 @@ export class FragmentHistory {
   /** While the log is read from its beginning: the latest begin so far, which is the only time that the log knows (Unix ms). */
   #replayed = 0
   #isReplaying = true
-  /** When the last transaction ended (Unix ms), and the time until then without long pauses. */
+  /** When the last transaction ended (Unix ms). `#busy` is the time that has passed until then, without long pauses. */
   #lastAt = 0
   #busy = 0
   #rates: readonly [TokenBucket, TokenBucket]
@@ -56,7 +57,7 @@ export class FragmentHistory {
     this.#rates = this.#newRates()
   }
 
-  /** For a list while another node leads. */
+  /** The memory budget of the list while another node leads. */
   #followed(): Held {
     return { bytes: 0, max: this.#options.settings.followedBytes }
   }
@@ -107,7 +108,7 @@ export class FragmentHistory {
     await this.#recorder?.saved(index, ms)
   }
 
-  /** This node leads, and nobody can find an ended transaction any more. */
+  /** This node leads, and the history has no transaction left that could be found. */
   get isEmpty(): boolean {
     return this.#recorder?.isEmpty ?? false
   }
@@ -197,7 +198,7 @@ export class FragmentHistory {
   }
 }
 
-/** Which transactions people ask for later. */
+/** Classifies a transaction. Notable are those that operators are likely to look for later. */
 function kindOf(notes: Session['notes'], status: number, isSlow: boolean): Kind {
   if (isSlow || (status !== GlobalStatus.Committed && status !== GlobalStatus.Finished)) return NOTABLE
   if (!notes) return ORDINARY

@@ -28,9 +28,9 @@ const EMPTY_BRANCH = {
   lastAnswer: null
 }
 
-/** Characters of a line. A longer one is shortened. */
+/** The most characters in a line. A longer one is shortened. */
 export const MAX_LINE = 256 * 1024
-/** What is left of it then. */
+/** What remains of a shortened line. */
 const FEW_BRANCHES = 40
 const FEW_ROWS = 10
 const FEW_EVENTS = 100
@@ -49,7 +49,10 @@ function write(detail: TransactionDetail): string {
   return JSON.stringify(without({ ...detail, branchList }, EMPTY_TRANSACTION))
 }
 
-/** Changes the copy. JSON has no fields that are undefined, and objects keep their shape this way, which saves half of the time. */
+/**
+ * Sets the empty fields of `copy` to undefined, which JSON leaves out. Unlike deleting them, this keeps the object's
+ * shape, and saves half of the time.
+ */
 function without(copy: Record<string, unknown>, empty: Readonly<Record<string, unknown>>): object {
   for (const name in empty) {
     const field = copy[name]

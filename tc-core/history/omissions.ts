@@ -12,7 +12,7 @@ interface Pending {
   readonly kind: Period['kind']
   from: number
   to: number
-  /** The last record that it concerns. */
+  /** The last record of the log that the omission concerns. */
   index: number
 }
 
@@ -28,7 +28,10 @@ export class Omissions {
     return this.#list.length === 0
   }
 
-  /** @param index the record in which it has ended; none if no other leader can have recorded it */
+  /**
+   * @param index the record in which the transaction has ended; omit it if no other leader can have recorded the
+   * transaction
+   */
   add(of: Kind, begun: number, index = Number.POSITIVE_INFINITY): void {
     const kind = of === ORDINARY ? 'commits-left-out' : 'left-out'
     for (const one of this.#list) {

@@ -1,4 +1,4 @@
-// Compresses the history. Takes place in Node's thread pool, because the event loop has transactions to serve.
+// Compresses the history. This runs in Node's thread pool, because the event loop has transactions to serve.
 import { promisify } from 'node:util'
 import { createInflate, deflate, inflate } from 'node:zlib'
 
@@ -16,7 +16,10 @@ export const LEVEL = 3
 /** Each chunk takes a turn of the event loop, and is searched in less than a millisecond. */
 const CHUNK_BYTES = 256 * 1024
 
-/** The garbage collector would let tens of megabytes pile up, and writing to fresh memory doubles the time. */
+/**
+ * Frees a chunk at once. The garbage collector would let tens of megabytes pile up, and writing to fresh memory doubles
+ * the time.
+ */
 function free({ buffer }: Buffer): void {
   if (buffer instanceof ArrayBuffer && buffer.byteLength === CHUNK_BYTES) buffer.transfer(0)
 }

@@ -22,7 +22,10 @@ import { Segments } from './segments.ts'
 import type { HistorySettings } from './settings.ts'
 import { Writer } from './writer.ts'
 
-/** Ended transactions wait this long for others (ms), unless there are so many bytes of them. A lost process loses none: they are in the log. */
+/**
+ * Ended transactions are collected for this long before they are written (ms), unless they reach COLLECT_BYTES. A crash
+ * loses none, because they are in the log.
+ */
 const COLLECT_MS = 10_000
 const COLLECT_BYTES = 4 * 1024 * 1024
 const SOON_MS = 100
@@ -32,9 +35,9 @@ const SNAPSHOT_MS = 5_000
 const SEARCH_MS = 1_500
 /** A search for a text often takes all of its time, and must then still finish its segment on a busy machine (ms). */
 const TEXT_MARGIN_MS = 500
-/** A search that cannot read the store ends so much later (ms). */
+/** A search that cannot read the store gives up this long after its deadline (ms). */
 const LATE_MS = 500
-/** The page Traces repeats its searches, so each ends after reading about so much of the store (bytes). */
+/** The Traces page repeats its searches, so each ends after reading about this many bytes from the store. */
 const TIMELINE_BYTES = 1024 * 1024
 const MAX_SEARCHES = 20
 const BUSY = 'too many searches at the same time: try again'
@@ -42,7 +45,7 @@ const SLOW = 'the search in the history ran out of time: try again'
 const AWAY = 'the store does not answer'
 /** Transactions that are looked at without a pause. */
 const SLICE = 32
-/** The history is in no hurry: it waits so many times longer than the log before it tries again. */
+/** The history is in no hurry: it waits this many times longer than the log before it tries again. */
 const RETRY_SLOWDOWN = 20
 
 /** What the history needs of the log. */
@@ -71,10 +74,13 @@ export class Recorder {
   /** The catalog has been read. */
   #isKnown = false
   #writing: Promise<void> | null = null
-  /** The next writing: how long it waits (ms), and its number, because a sooner one replaces it. */
+  /** The delay of the next write (ms). `#turn` numbers the timers, because a sooner one replaces a later one. */
   #wait = Number.POSITIVE_INFINITY
   #turn = 0
-  /** The last record that this leader has sent to the store, and the one when the last segment was written. */
+  /**
+   * The index of the last record that this leader has sent to the store. `#sentBefore` is its value when the last
+   * segment was written.
+   */
   #sent = 0
   #sentBefore = Number.POSITIVE_INFINITY
   #searching: Promise<void> = Promise.resolve()
@@ -112,7 +118,7 @@ export class Recorder {
     if (this.#writing || this.#wait <= ms) return
     this.#wait = ms
     const turn = ++this.#turn
-    // Ends with the leader, so that no timer keeps a closed process alive.
+    // This sleep ends with the leader, so that no timer keeps a closed process alive.
     void log.sleep(ms).then(() => {
       if (turn === this.#turn) void this.#write()
     })
@@ -123,7 +129,10 @@ export class Recorder {
     return this.#segments.catalog.upTo
   }
 
-  /** A record is on its way to the store. @param isAll everything that has ended so far is in the log up to it */
+  /**
+   * To be called when a record is sent to the store.
+   * @param isAll everything that has ended so far is in the log up to this record
+   */
   appended(index: number, isAll: boolean): void {
     this.#sent = index
     if (isAll) this.#options.ended.seal(index)
@@ -203,7 +212,7 @@ export class Recorder {
     else logger.info({ fragment, dropped: ended.dropped }, 'the store takes the history of ended transactions again')
   }
 
-  /** Nobody can find an ended transaction here any more. False as well while that is not known. */
+  /** The history has no transaction left that could be found. False while that is not known. */
   get isEmpty(): boolean {
     const { ended, clock, settings } = this.#options
     void this.#find()
@@ -316,7 +325,7 @@ export class Recorder {
     })
   }
 
-  /** One search after the other, because each one may need much memory. */
+  /** Runs one search after the other, because each may need much memory. */
   async #inTurn<T>(work: (until: number) => Promise<T>): Promise<T> {
     const { clock, log } = this.#options
     const until = clock.steady() + SEARCH_MS
@@ -342,7 +351,10 @@ export class Recorder {
     }
   }
 
-  /** What fits and is not written yet: the newest ones, because no more can be in the answer. `rest`: where the time ran out. */
+  /**
+   * Finds the fitting transactions that are not written yet, but only as many of the newest as an answer can hold.
+   * `rest`: where the time ran out.
+   */
   async #recent(
     filter: TransactionFilter,
     text: TextSearch | undefined,

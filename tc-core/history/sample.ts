@@ -7,14 +7,14 @@ import { detailIn } from './lines.ts'
 import { relevant, type SearchOptions } from './search.ts'
 
 const MAX_SEGMENTS = 16
-/** Of one segment, if few transactions fit the filter. */
+/** The most transactions of one segment that are examined, if few fit the filter. */
 const MAX_EXAMINED = 1_000
 /** Transactions that are looked at without a pause. */
 const SLICE = 32
 
 export interface Sample<T> {
   readonly items: readonly T[]
-  /** About how many transactions they stand for. Default: only themselves. */
+  /** About how many transactions the items stand for. Default: only themselves. */
   readonly total?: number
 }
 
@@ -28,7 +28,7 @@ interface SampleOptions<T> extends Omit<SearchOptions<T>, 'recent'> {
 /** Multiples of the golden ratio spread evenly between 0 and 1, and fall in step with no pattern of the traffic. */
 const scattered = (n: number) => (n * 0.618_033_988_75) % 1
 
-/** Any first part of the result is spread over the whole list. */
+/** Reorders a list so that any prefix of the result is spread over the whole list. */
 function interleaved<T>(list: readonly T[]): T[] {
   return [...list.keys()].sort((a, b) => scattered(a) - scattered(b)).map((i) => list[i]!)
 }

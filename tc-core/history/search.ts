@@ -24,13 +24,16 @@ export interface SearchOptions<T> {
   readonly after?: Cursor | undefined
   /** When the search ends, complete or not (ms of the steady clock). */
   readonly until: number
-  /** It also ends when it has read so much. */
+  /** The search also ends when it has read this many bytes. */
   readonly maxBytes?: number
   readonly clock: Clock
   readonly rows: readonly Row[]
   /** The lines of segments; null for what is gone. */
   readonly read: (rows: readonly Row[]) => Promise<(Buffer | null)[]>
-  /** For a search for a text, which reads all segments: it takes the place of `read`, and needs little memory. */
+  /**
+   * Set in a search for a text, which reads all segments. `chunks` then takes the place of `read`, and needs little
+   * memory.
+   */
   readonly text?: { readonly search: TextSearch; chunks(row: Row): AsyncIterable<Buffer> } | undefined
   /** Transactions that match the filter and are not in any segment yet. */
   readonly recent: readonly TransactionDetail[]
@@ -40,7 +43,7 @@ export interface SearchOptions<T> {
 
 export interface Found<T> {
   readonly items: readonly T[]
-  /** There may be further ones. */
+  /** There may be further results. */
   readonly more: boolean
   /** Where the next search continues. Without items, it is the only way to get on. */
   readonly next: Cursor | null
@@ -75,7 +78,7 @@ export async function search<T extends Cursor>(options: SearchOptions<T>): Promi
   return { items, more, next: more ? (last ? { begun: last.begun, xid: last.xid } : cursorAt(border)) : null }
 }
 
-/** No more than these can be in the answer, whatever comes. */
+/** Drops all but the newest `limit + 1`, because older ones cannot be in the answer, whatever else is found. */
 function keepNewest(found: Map<string, Cursor>, limit: number): void {
   for (const { xid } of [...found.values()].sort(compareNewest).slice(limit + 1)) found.delete(xid)
 }

@@ -8,10 +8,10 @@ const HEAD = 5
 const MAX_CATALOG_BYTES = 4 * 1024 * 1024
 const MAX_LINES_BYTES = 64 * 1024 * 1024
 
-/** Replaces a deleted segment whose number has to stay taken. */
+/** A placeholder for a deleted segment whose number has to stay taken. */
 export const TAKEN = Buffer.of(0)
 
-/** A later version wrote it, or it is damaged. */
+/** A segment was written by a later version, or is damaged. */
 export class Unreadable extends Error {}
 
 type Numbers = readonly number[]
@@ -61,7 +61,7 @@ export async function linesIn(bytes: Buffer | null, packer: Packer): Promise<Buf
   }
 }
 
-/** The same in chunks. Calls `onLost` if the segment is gone or damaged. */
+/** Like `linesIn`, in chunks. Calls `onLost` if the segment is gone or damaged. */
 export async function* chunksIn(bytes: Buffer | null, packer: Packer, onLost: () => void): AsyncGenerator<Buffer> {
   if (!bytes) return onLost()
   try {

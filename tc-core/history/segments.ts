@@ -1,5 +1,5 @@
-// The segments of the history in the store. A segment is written only where no other one is, so a former leader cannot damage what its successor wrote:
-// whoever finds a number taken reads the catalog there, and continues behind it.
+// The segments of the history in the store. A segment is written with set-if-absent, so a former leader cannot damage
+// what its successor wrote. A leader that finds a number taken reads the newest catalog, and continues behind it.
 import type { Keys } from '../replication/keys.ts'
 import { findLast } from '../replication/last-key.ts'
 import { readAll, retry, type SlotOptions, writeSlot } from '../replication/slot.ts'
@@ -8,12 +8,13 @@ import type { Packer } from './packer.ts'
 import { decodeCatalog, encodeSegment, TAKEN } from './segment.ts'
 
 /**
- * The newest segment is found without a hint, which might be outdated: the numbers that are divisible by the first of these steps stay taken forever, so one
- * can search for the last of them. Behind it, the same is true of the second step, and behind that no segment is deleted yet.
+ * These steps find the newest segment without a hint, which might be outdated. Every multiple of the first step stays
+ * taken forever, so the last one can be searched for. Behind it, the multiples of the second step stay taken, and
+ * behind the last of those no segment is deleted yet. Numbers that stay taken are called posts.
  */
 const STEPS = [4096, 16] as const
 const [BLOCK, POST] = STEPS
-/** As many segments are deleted at once, if there are no more posts to wait for. */
+/** A sweep waits until at least this many dead segments lie before the last post. */
 const SWEEP = 8
 const PAUSE_MS = 100
 const MAX_SEARCHES = 5
@@ -56,7 +57,8 @@ export class Segments {
         this.#newest = found.n
         this.catalog = found.catalog
       }
-      // Nothing after a taken number: its successors were deleted during the search, and there are newer ones. Or somebody deleted them by hand.
+      // The search has ended at a placeholder. Either its successors were deleted meanwhile, and there are newer ones,
+      // or they were deleted by hand.
       if (found || searches === MAX_SEARCHES) return
       await this.#slot.sleep(PAUSE_MS)
     }
@@ -130,7 +132,7 @@ export class Segments {
     const stays = (n: number) => n % BLOCK === 0 || (n % POST === 0 && n >= block)
     for (const n of due) if (stays(n)) await retry(slot, () => slot.lane.set(this.#key(n), TAKEN))
     const gone = due.filter((n) => !stays(n))
-    // Numbers that stayed taken for the search in earlier blocks.
+    // The posts of earlier blocks are no longer needed for the search.
     const live = new Set(rows.map(({ n }) => n))
     for (let n = swept; n < block; n += POST) if (!stays(n) && !live.has(n)) gone.push(n)
     await retry(slot, () => slot.lane.delete([...deleted, ...gone].map((n) => this.#key(n))))

@@ -4,7 +4,7 @@ import { TokenBucket } from '../base/token-bucket.ts'
 import type { Held } from './ended.ts'
 import { type Packer, threadPoolPacker } from './packer.ts'
 
-/** With 0 for one of them, there is no history. */
+/** If either limit is 0, there is no history. */
 export interface HistoryLimits {
   /** Transactions that began earlier are forgotten. */
   readonly days: number
@@ -13,7 +13,7 @@ export interface HistoryLimits {
 }
 
 export interface HistoryOptions extends HistoryLimits {
-  /** Somebody has set the size, even if to its default. */
+  /** An operator has set the size, even if to its default. */
   readonly isChosen?: boolean
   /** Number of fragments that share the space. */
   readonly fragments: number
@@ -32,7 +32,10 @@ const SLOW_MS = 10_000
 /** The default of the option `historyRate`. */
 export const ORDINARY_PER_SECOND = 200
 const NOTABLE_PER_SECOND = 2_000
-/** The share of ordinary transactions in the space. There are far more of them, so all others last longer in theirs. */
+/**
+ * The share of the space that ordinary transactions get. They are far more numerous, so notable ones last longer in
+ * their share.
+ */
 const ORDINARY_SHARE = 0.5
 /** Counts get this much on top, so that an upgrade does not shorten the history. */
 const COUNTS_SHARE = 0.25
@@ -41,13 +44,14 @@ const MAX_HELD_BYTES = 64 * 1024 * 1024
 /** A node may follow several leaders at once, and each of them may record as many as its own rate allows. */
 const FOLLOWED = 4
 /**
- * The shares of the store's quota that a history may have, and the one that a larger history gets instead. A cut deletes
- * entries, so a size that somebody has chosen stays unless it cannot fit beside its counts.
+ * A history may take the share `byDefault` of the store's quota, or `chosen` if an operator has set its size. A larger
+ * one is cut to the share `instead`. A cut deletes entries, so a chosen size stays unless it cannot fit beside its
+ * counts.
  */
 const OF_QUOTA = { byDefault: 0.5, chosen: 1 / (1 + COUNTS_SHARE), instead: 0.25 }
 
 interface StoreSize {
-  /** Of one shard; null while it is not known. */
+  /** The quota of one shard; null while it is not known. */
   readonly quotaBytes: number | null
   readonly shards: number
 }
@@ -57,11 +61,14 @@ export class HistorySettings {
   readonly packer: Packer
   /** Memory for ended transactions, shared by the fragments that this process leads. */
   readonly held: Held = { bytes: 0, max: MAX_HELD_BYTES }
-  /** The same for each fragment that it follows. Not shared: what one fragment keeps must not cost another one its newest transactions. */
+  /**
+   * The memory for each fragment that this process follows. It is not shared, so that one fragment cannot cost another
+   * its newest transactions.
+   */
   followedBytes = 0
   readonly ms: number
   readonly perSecond: readonly [number, number]
-  /** For the fragments that this process leads, and for those that it follows. */
+  /** The rate limits of each kind, for the fragments that this process leads, and for those that it follows. */
   readonly leading: readonly [TokenBucket, TokenBucket]
   readonly following: readonly [TokenBucket, TokenBucket]
   /** Space of all fragments. */
@@ -94,7 +101,7 @@ export class HistorySettings {
     this.following = [new TokenBucket(FOLLOWED * ordinaryPerSecond), new TokenBucket(FOLLOWED * notablePerSecond)]
   }
 
-  /** Divides the space and the memory among so many fragments. */
+  /** Divides the space and the memory among this many fragments. */
   share(fragments: number): void {
     this.followedBytes = MAX_HELD_BYTES / fragments
     this.#fragments = fragments
@@ -110,12 +117,12 @@ export class HistorySettings {
     return (this.#total > quota * share ? quota * OF_QUOTA.instead : this.#total) / this.#fragments
   }
 
-  /** Of one fragment, for each kind. */
+  /** The space of one fragment, for each kind. */
   get bytes(): readonly [number, number] {
     return [this.#ownBytes * ORDINARY_SHARE, this.#ownBytes * (1 - ORDINARY_SHARE)]
   }
 
-  /** For the counts by the minute of one fragment. */
+  /** The space for one fragment's counts by the minute. */
   get countBytes(): number {
     return this.#ownBytes * COUNTS_SHARE
   }

@@ -6,12 +6,15 @@ import { FULL_WIDTH_OFFSET } from '../link/pasted-text.ts'
 import type { TextSearch } from '../link/text-search.ts'
 
 const NEWLINE = 0x0a
-/** V8 needs a system call for each string that is much longer. */
+/** Bytes are searched in slices of this size, because V8 needs a system call for each string that is much longer. */
 const SLICE_BYTES = 64 * 1024
 const XID = '"xid":"'
 /** A full-width digit or letter, as UTF-8 or as an escape. */
 const FULL_WIDTH = /\xef\xbc[\x90-\x99\xa1-\xba]|\xef\xbd[\x81-\x9a]|\\{1,16}u([fF]{2}(?:1\d|[2-5][\da-fA-F]))/g
-/** Each start costs a pass over all bytes, which is slow if its first byte is common. */
+/**
+ * The bytes with which such a character begins. Each entry costs a pass over all bytes, which is slow if its first byte
+ * is common.
+ */
 const FULL_WIDTH_STARTS = [Buffer.of(0xef), Buffer.from('\\u')]
 
 function narrowed(line: string): string {
@@ -21,7 +24,10 @@ function narrowed(line: string): string {
   })
 }
 
-/** The JSON of a client may have any other character as an escape, to whose backslash each nesting adds further ones. */
+/**
+ * The pattern for one character. A client's JSON may have a non-ASCII character as an escape, and each level of nesting
+ * adds backslashes to that.
+ */
 function patternOf(character: string): string {
   if (character < '\x80') return character
   const forms = [...new Set([character, character.toLowerCase(), character.toUpperCase()])].flatMap((form) => [
@@ -33,7 +39,10 @@ function patternOf(character: string): string {
 
 const patternOfLetters = (word: string) => new RegExp([...word].map(patternOf).join(''), 'gi')
 
-/** Most numbers occur inside of times and ids. But the digit before a number may also be the end of an escape. */
+/**
+ * A number must match as a whole, because most also occur inside of times and ids. But a digit before it is allowed if
+ * that is the end of an escape.
+ */
 function patternOfWord(word: string): RegExp {
   if (/^\d+$/.test(word)) return new RegExp(String.raw`${word}(?!\d)(?<=(?:\D|\\u....)${word})`, 'g')
   return patternOfLetters(word)
@@ -44,7 +53,7 @@ export class Sieve {
   readonly #isOfTrace: ((xid: string) => boolean) | null
   /** A line needs all of these. The first is likely the rarest. */
   readonly #words: readonly RegExp[]
-  /** The same for a line with full-width characters, in which narrowing can join two numbers. */
+  /** Replaces `#words` for a line with full-width characters, in which narrowing can join two numbers. */
   readonly #looseWords: readonly RegExp[]
   /** Bytes without these digits, and without full-width characters, need not even become a string. */
   readonly #digits: Buffer

@@ -1,6 +1,6 @@
-// Writes ended transactions to the history: what has been collected after some seconds, or as soon as it is enough for a segment. Only transactions whose
-// end is in the log, so that another leader cannot end them otherwise. Never blocks anybody: if the store fails, transactions wait in memory, and the oldest
-// ones are forgotten.
+// Writes ended transactions to the history, some seconds after they were collected, or as soon as they fill a segment.
+// It writes only transactions whose end is in the log, so that another leader cannot end them differently. It never
+// blocks requests: if the store fails, transactions wait in memory, and the oldest ones are forgotten.
 
 import { SeataError } from '../base/errors.ts'
 import { Retention } from '../base/retention.ts'
@@ -18,14 +18,14 @@ import type { Segments } from './segments.ts'
 import type { HistorySettings } from './settings.ts'
 
 /**
- * Sessions of a segment (bytes of memory). In the store they take a tenth or less. It is more than the recorder
- * collects for one write, because the catalog has room for only so many segments.
+ * The memory of the sessions that go into one segment (bytes). In the store they take a tenth or less. This is more
+ * than the recorder collects for one write, because the number of segments in the catalog is limited.
  */
 const SEGMENT_BYTES = 6 * 1024 * 1024
 /** A larger segment is divided, because some stores take no larger values, and because a search unpacks all of it. */
 const MAX_SEGMENT_BYTES = 1024 * 1024
 const MAX_UNPACKED_BYTES = 8 * 1024 * 1024
-/** Sessions that are described without a pause, and characters: less than a millisecond. */
+/** The sessions, and the characters, that are described without a pause: less than a millisecond. */
 const SLICE = 32
 const SLICE_CHARACTERS = 64 * 1024
 
@@ -64,7 +64,7 @@ export class Writer {
         ended.written(segments.catalog.upTo)
       } catch (error) {
         if (!(error instanceof SeataError)) throw error
-        // The store will never take it.
+        // The store will never accept this segment.
         lost(some.length, error.message)
         for (const { kind, session } of some) ended.omissions.add(kind, session.beginTime)
         ended.written(some.at(-1)!.index)
@@ -82,12 +82,15 @@ export class Writer {
     const packed = await settings.packer.pack(Buffer.alloc(0))
     const row = { ...NEW_ROW, kind: ORDINARY, bytes: packed.length, unpacked: 0, count: 0, from: to, to } as const
     await this.#put(packed, row, []).catch((error) => {
-      // The store refuses it, as it may have refused the transactions. The next write tries again.
+      // The store refuses this segment, as it may have refused the transactions. The next write tries again.
       if (!(error instanceof SeataError)) throw error
     })
   }
 
-  /** Writes a segment for each kind, or several if they would be too large. Stops if another leader writes as well: then it has to be seen what is missing. */
+  /**
+   * Writes a segment for each kind, or several if one would be too large. Stops if another leader wrote first, because
+   * the new catalog then decides what is still missing.
+   */
   async #add(some: readonly Ended[]): Promise<void> {
     const parts: { kind: Kind; pieces: Piece[] }[] = []
     for (const kind of KINDS) {
@@ -155,7 +158,7 @@ export class Writer {
 
   async describe({ session, end }: Ended): Promise<TransactionDetail> {
     const { led } = this.#options
-    // An earlier leader ended it, so it cannot have been inherited later.
+    // If an earlier leader ended the transaction, it must not look as if this leader had inherited it afterwards.
     const slices = detailOf({ ...led, since: Math.min(led.since, end.at) }, session, end)
     for (;;) {
       const { done, value } = slices.next()

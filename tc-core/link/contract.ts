@@ -41,13 +41,13 @@ export interface LinkRequest {
   readonly mayWait?: boolean
   /** For BranchRegister: the client calls this TCC action, and does not offer it. See remote-actions.ts in the core. */
   readonly isRemoteAction?: boolean
-  /** Nobody would receive the answer. */
+  /** The client is gone, so an answer would not reach it. */
   readonly isAbandoned?: boolean
   /** The traceparent of the span that this request belongs to. Empty or undefined: the request is not traced. */
   readonly trace?: string
   /** For GlobalBegin: the traceparent that the client sent; the transaction belongs to that trace. Empty or undefined: the client sent none. */
   readonly origin?: string
-  /** That span is the request's own, because it has made no hop. */
+  /** The span in `trace` is the request's own, because the request has made no hop. */
   readonly isDirect?: boolean
   /** Called when the request is sent to this node or server: a hop in its trace. */
   hop?(node: string): void
@@ -68,10 +68,16 @@ export interface BeginWait {
 }
 
 /**
- * Why a request was not answered. `xid-taken`: propose another XID. `unavailable`: no node serves the fragment; the request was not executed. `lost`:
- * the leader was replaced; the request may have been executed. `uncertain`: the same, and it must not be repeated. `moved`: the request was not
- * executed, and its transaction belongs to another fragment now. `full`: the fragment takes no more transactions, so the begin goes to another one. Links
- * send the index in this list (see link-frames.ts), so the order must not change; nodes never give `uncertain` and `full`.
+ * Why a request was not answered:
+ * - `xid-taken`: the gateway has to propose another XID.
+ * - `unavailable`: no node serves the fragment. The request was not executed.
+ * - `lost`: the leader was replaced. The request may have been executed.
+ * - `uncertain`: like `lost`, but the request must not be repeated.
+ * - `moved`: the request was not executed, and its transaction belongs to another fragment now.
+ * - `full`: the fragment takes no more transactions, so the begin goes to another one.
+ *
+ * Links send the index in this list (see link-frames.ts), so the order must not change. Nodes never give `uncertain`
+ * and `full`.
  */
 export const REFUSALS = ['xid-taken', 'unavailable', 'lost', 'uncertain', 'moved', 'full'] as const
 export type Refusal = (typeof REFUSALS)[number]
@@ -89,7 +95,7 @@ export interface BranchCall {
   readonly applicationData: string
   /** Any application that registered the resource may carry out the call, not only the one that registered the branch. */
   readonly anyApplication: boolean
-  /** After this time nobody waits for the answer any more (ms). */
+  /** After this time, the leader no longer waits for the answer (ms). */
   readonly timeout: number
   /** Traceparent, see LinkRequest.trace. Undefined with a `node` that does not trace: then the gateway decides about it. */
   readonly trace?: string
@@ -111,7 +117,7 @@ export interface GatewayAddress {
   readonly name: string
   readonly transaction: string
   readonly control: string
-  /** Where its HTTP server listens, if `control` is another address, such as that of a load balancer. */
+  /** Where the gateway's HTTP server listens, if `control` is another address, such as that of a load balancer. */
   readonly direct?: string
   /** See the option `externalAddresses`. Nodes before 0.9 do not pass it on. */
   readonly external?: string
@@ -134,7 +140,10 @@ export interface Upstream {
   rmDrops(client: Client, resourceIds: readonly string[]): void
   /** The client's connection was closed. */
   clientGone(client: Client): void
-  /** The fragments that accept new transactions of this client. Nearly full ones are left out if others have room, unless `all` are wanted. */
+  /**
+   * The fragments that accept new transactions of this client. Nearly full ones are left out if others have capacity,
+   * unless `all` is set.
+   */
   openFragments(client: Client, all?: boolean): readonly number[]
   /** Missing if all fragments are equally close. */
   readonly placement?: BeginPlacement | undefined
@@ -142,7 +151,10 @@ export interface Upstream {
   readonly javaServers?: JavaServerRouting
   /** Whether the fragment has a leader now. The gateway parks requests for a fragment that is not served. */
   serves(fragment: number): boolean
-  /** When a node was reached last that had been out of reach (steady ms): it may be starting, and its fragments will be served soon. */
+  /**
+   * When a node that had been out of reach was last reached again (steady ms). It may be starting, and then its
+   * fragments will be served soon.
+   */
   readonly reachedAt?: number
   /** Whether this is a fragment of our nodes. */
   exists(fragment: number): boolean
@@ -161,11 +173,12 @@ export type WeightedFragments = readonly (readonly [fragment: number, weight: nu
 export interface BeginPlacement {
   /** The open fragments in which this gateway prefers to begin. */
   readonly closest: WeightedFragments
-  /** Those of them that guard rows of spread tables. */
+  /** Those of the `closest` fragments that guard rows of spread tables. */
   readonly closestHomes: WeightedFragments
   /**
-   * Whether the next transaction that would best begin in this fragment does: fewer do while its leader is much busier than others.
-   * @param waiting requests that wait for an answer
+   * Whether the next transaction that would best begin in this fragment should really begin there. Fewer do while its
+   * leader is much busier than others.
+   * @param waiting the number of requests that wait for an answer
    */
   takes(fragment: number, waiting: number): boolean
 }
@@ -184,16 +197,22 @@ export interface JavaServerRouting {
    * `unknown`: it is still to be found out where the transaction is served.
    */
   xidsBy(fragment: number): XidsBy
-  /** A name for people, if the fragment has another one than its number. */
+  /** The name that operators see, if the fragment has another one than its number. */
   nameOf(fragment: number): string | undefined
 }
 
-/** A node in the process of a gateway. Their link is needed for all but the ordinary requests, which need not be encoded. */
+/**
+ * A node in the process of a gateway. Ordinary requests reach it directly, without being encoded. Everything else goes
+ * over their link.
+ */
 export interface OwnNode {
   /** It is the node of a peer, and has a new name at each start. */
   readonly isTransient?: boolean
   readonly name: string
-  /** False: the request has to go over the link, where its answer is in order with news of leaders and fragments. */
+  /**
+   * Takes a request directly. False: it has to go over the link, so that its answer stays in order with the news of
+   * leaders and fragments.
+   */
   takes(request: LinkRequest): boolean
 }
 

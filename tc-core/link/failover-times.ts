@@ -8,18 +8,18 @@ export const TICK_MS = 50
 
 // A node falls silent.
 
-/** Its counter in the store is watched from now on, because that takes a while to give a result. */
+/** The silent node's counter in the store is watched from now on, because that takes a while to give a result. */
 export const PEER_QUIET_MS = HEARTBEAT_MS + 50
-/** It may be frozen or disconnected. */
+/** The node may be frozen or disconnected. */
 export const PEER_SILENT_MS = 3 * HEARTBEAT_MS
-/** Its links are closed. A node that has stepped aside for it takes over, if a gateway reaches that node. */
+/** The node's links are closed. A node that has stepped aside for it takes over, if a gateway reaches that node. */
 export const LINK_SILENT_MS = 20 * HEARTBEAT_MS
 
 // The counter in the store.
 
-/** How often a node increments it. */
+/** How often a node increments its counter. */
 export const COUNTER_BEAT_MS = 100
-/** How often others read it. */
+/** How often other nodes read the counter. */
 export const COUNTER_LOOK_MS = 60
 /** After this time without a change, the node counts as silent. */
 export const COUNTER_STILL_MS = 3 * COUNTER_BEAT_MS
@@ -30,9 +30,12 @@ export const COUNTER_STILL_MS = 3 * COUNTER_BEAT_MS
 export const SLOW_WRITE_MS = 50
 /** A leader accepts no requests while one has waited this long for the store. */
 export const STALL_MS = 400
-/** After this further time, it no longer counts as a leader, so that a node with a better way to the store takes over. */
+/**
+ * After this further time, the node no longer counts as a leader, so that one with a better way to the store takes
+ * over.
+ */
 export const TROUBLE_MS = 200
-/** A store that has not answered for this long is down. Shorter hiccups disturb nobody. */
+/** A store that has not answered for this long is down. Shorter hiccups are not reported as an outage. */
 export const OUTAGE_MS = 2_000
 /** Up to here the store may be only slow, because a request waits for the append before its own. */
 export const LONG_STALL_MS = 2 * OUTAGE_MS
@@ -65,12 +68,14 @@ export const DIAL_MS = REDIAL_MAX_MS + LINK_UP_MS
 
 // Meanwhile, clients wait.
 
-/** How long a change of leader may take. A leader also keeps a request for so long while its store does not answer. */
+/**
+ * How long a change of leader may take. A leader also keeps a request for this long while its store does not answer.
+ */
 export const PARK_MS = LINK_SILENT_MS + DIAL_MS
 /**
  * The default of `outageWait`: how long a request may wait, at the gateway and at leaders together. From 1.6 on, Java's
  * RM waits 15 s. seata-go waits 20 s, and all others 30 s.
  */
 export const OUTAGE_WAIT_MS = 13_000
-/** The same for a commit or a rollback. Java waits 30 s for their answers, and so does our client. */
+/** Like OUTAGE_WAIT_MS, for a commit or a rollback. Java waits 30 s for their answers, and so does our client. */
 export const DECISION_MS = 25_000

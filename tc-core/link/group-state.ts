@@ -1,5 +1,5 @@
-// Which upstream each transaction group belongs to, and the move that is under way. Gateways and nodes change this state only by `changed`, whose result
-// is durable before anybody acts on it.
+// Which upstream each transaction group belongs to, and the move that is under way. Gateways and nodes change this
+// state only by `changed`, whose result is durable before any process acts on it.
 
 /** Our own nodes, as the place of a group. Java servers are named by their URL without parameters. */
 export const NODES = 'nodes'
@@ -9,7 +9,7 @@ export interface Move {
   readonly id: string
   readonly groups: readonly string[]
   readonly to: string
-  /** After this time (ms) every gateway cancels the move: whoever carries it out may be gone. */
+  /** After this time (ms) every gateway cancels the move, because the gateway that carries it out may be gone. */
   readonly patience: number
 }
 
@@ -20,12 +20,15 @@ export interface MovingGateway {
   readonly name: string
   /** URL of its HTTP routes; empty until it serves them. */
   readonly url: string
-  /** The same on the network interfaces of its own machine or container, which `network` identifies. Both may be empty. */
+  /**
+   * The URL on the network interfaces of the gateway's own machine or container, which `network` identifies. Both may
+   * be empty.
+   */
   readonly localUrl: string
   readonly network: string
 }
 
-/** Whether both names mean the same socket. Then only one of the two processes can still listen there. */
+/** Whether two gateways name the same socket. Then only one of the two processes can still listen there. */
 export function listenAlike(a: MovingGateway, b: MovingGateway): boolean {
   return a.network !== '' && a.localUrl !== '' && a.network === b.network && a.localUrl === b.localUrl
 }
@@ -110,7 +113,7 @@ function after(state: GroupState, change: GroupChange): GroupState | string {
     case 'gateway-started': {
       const { gateway } = change
       const { id, url } = gateway
-      // It reports first that it starts, and then where it listens. The reports may arrive in any order.
+      // A gateway reports first that it starts, and then where it listens. The reports may arrive in any order.
       if (gateways.some((other) => other.id === id && (url === '' || other.url === url))) return state
       const isReplaced = (other: MovingGateway) => other.id === id || listenAlike(other, gateway)
       return { ...state, gateways: [...gateways.filter((other) => !isReplaced(other)), gateway] }

@@ -122,9 +122,11 @@ export class Attempt {
     const { cluster, protocol } = this.#identity
     if (hello.cluster !== cluster) return this.#reject(`it belongs to cluster ${hello.cluster}`)
     if (this.#node !== undefined) {
-      // Two nodes have one address, or one was replaced. Taken for alive, it would get leads that nobody can reach.
+      // Two nodes have one address, or one was replaced. If the expected node counted as alive, it would get leads
+      // although it cannot be reached.
       if (hello.name !== this.#node) return this.#reject(`node ${hello.name} listens there`)
-      // Only now: the other side takes a node that says hello and leaves for dead.
+      // Our hello is sent only after that check, because the other side takes a node that says hello and leaves for
+      // dead.
       this.#sendHello()
     }
     const refusal =
@@ -138,7 +140,7 @@ export class Attempt {
 
   #receiveProof(mac: Buffer): void {
     const isRight = this.#key.verify(mac)
-    // Also if it is wrong: then the other side learns why there is no link.
+    // Our proof is sent even if theirs is wrong, so that the other side learns why there is no link.
     this.connection.send({ type: Proof.code, mac: this.#key.proof })
     if (!this.#hello || !isRight) return this.#reject(WRONG_KEY)
     this.#markUp(this.#hello)

@@ -24,7 +24,9 @@ export interface LinkHandler {
  * was frozen itself has sent no heartbeats.
  */
 const QUIET_HEARTBEATS = 3
-/** Every so many heartbeats, one tells the time, even on a busy link. The other side keeps so many of these times. */
+/**
+ * One in `every` heartbeats tells the time, even on a busy link. The other side keeps the last `kept` of these times.
+ */
 const TIME = { every: 7, kept: 3 }
 /** The link is closed if more bytes than this wait for the other side to read them. */
 const MAX_UNSENT_BYTES = 128 * 1024 * 1024
@@ -97,7 +99,7 @@ export class LinkConnection {
     return this.#clockDifferences.length < TIME.kept ? undefined : Math.max(...this.#clockDifferences)
   }
 
-  /** Frames wait for the next turn. */
+  /** Received frames are waiting for the next turn of the event loop. */
   get isBehind(): boolean {
     return this.#turn.isReached
   }
@@ -129,7 +131,7 @@ export class LinkConnection {
 
   /** @param waitMs the frame is not urgent, and may wait this long for others to leave in the same write */
   send(frame: LinkFrame, waitMs = 0): void {
-    // The next heartbeat closes a link that is refused. Here, the caller may be in the middle of a step.
+    // A refused link is closed by the next heartbeat, and not here, because the caller may be in the middle of a step.
     if (this.#closed || this.#refusal !== null) return
     const w = this.#out.writer
     const before = w.pos
@@ -204,7 +206,7 @@ export class LinkConnection {
     if (!this.isBehind) this.#stream.resume()
   }
 
-  /** The last frames of a process that stops may still be waiting for their turn. */
+  /** Handles the waiting frames before closing, because they may be the last ones of a process that stops. */
   #ended(reason: string): void {
     if (this.isBehind && !this.#closed) this.#read(true)
     this.close(reason)

@@ -46,21 +46,24 @@ const protocolOrOldest: Field<number> = {
   read: (r) => (r.left > 0 ? r.u8() : OLDEST_PROTOCOL)
 }
 
-/** Also a last field that earlier versions neither send nor read. Without a text it takes no byte. */
+/** A text as an optional last field, which earlier versions neither send nor read. An empty one takes no byte. */
 const lastText: Field<string> = {
   ...str16,
   read: (r, d) => (r.left > 0 ? str16.read(r, d) : ''),
   write: (w, text, d) => (text === '' ? undefined : str16.write(w, text, d))
 }
 
-/** Also such a last field: a Unix time (ms). Zero stands for none, and takes no byte. */
+/** A Unix time (ms) as an optional last field. Zero stands for none, and takes no byte. */
 const lastTime: Field<number> = {
   ...u53,
   read: (r) => (r.left > 0 ? r.u53() : 0),
   write: (w, at) => (at > 0 ? w.u53(at) : undefined)
 }
 
-/** Also such a last field: the memory of a node, see MemoryUse. It takes no byte while there is room. */
+/**
+ * The memory use of a node as an optional last field: see MemoryUse. It takes no byte unless the node is short of
+ * memory.
+ */
 const fullMemory: Field<{ readonly level: number; readonly usedMiB: number; readonly limitMiB: number } | null> = {
   initial: null,
   read: (r) => (r.left > 0 ? { level: r.u8(), usedMiB: r.i32(), limitMiB: r.i32() } : null),
@@ -199,7 +202,7 @@ export const Follows = schema(19, 'follows', {
   fullMemory
 })
 
-/** For the end of a frame. Earlier versions neither write nor read it. */
+/** A text at the end of a frame, which earlier versions neither write nor read. */
 const textOrNone: typeof text16 = { ...text16, read: (r, dialect) => (r.left > 0 ? text16.read(r, dialect) : '') }
 
 /** The addresses of a gateway for clients, `host:port` each. Sent by the gateway to the nodes. Empty: the gateway is stopping. */
@@ -233,7 +236,10 @@ export interface MissingReplicas {
 
 /** The branches per second that have locked rows of a table in a fragment, and their rows. */
 export interface TableLoad extends TableName {
-  /** Those with the first rows of the fragment's own transactions, which would begin elsewhere if the table moved. */
+  /**
+   * The branches that lock the first rows of the fragment's own transactions. These would begin elsewhere if the table
+   * moved.
+   */
   readonly first: number
   readonly others: number
   readonly rows: number
@@ -244,17 +250,17 @@ export interface FragmentLoad {
   readonly fragment: number
   /** Live transactions. */
   readonly transactions: number
-  /** The most that it may have. */
+  /** The most live transactions that the fragment may have. */
   readonly maxTransactions: number
   /** Rows that the fragment guards. */
   readonly locks: number
   /** Requests per second since the last sample. */
   readonly requests: number
-  /** How much of the last sample its leader's process was at work (percent). */
+  /** The share of the last sample's time in which the leader's process was busy (percent). */
   readonly busy: number
-  /** The same without the time in which it waited for a core. Nodes before version 0.10 do not send it. */
+  /** Like `busy`, without the time in which the process waited for a core. Nodes before version 0.10 do not send it. */
   readonly cpu?: number
-  /** The share of a core that its CPU limit allows, at most 1. */
+  /** The share of a core that the process's CPU limit allows, at most 1. */
   readonly cores?: number
   /** The highest number of another fragment whose transactions own rows here; -1 if there is none. */
   readonly lastGuest: number
@@ -262,16 +268,19 @@ export interface FragmentLoad {
   readonly finished: number
   /** Kinds of transactions that began here since the last sample, and would better begin elsewhere. */
   readonly misplaced?: readonly KindHome[]
-  /** The busiest tables whose rows it guards. Nodes before version 0.3 send neither this nor the next three. */
+  /**
+   * The busiest tables whose rows the fragment guards. Nodes before version 0.3 send neither this nor the next three
+   * fields.
+   */
   readonly tables?: readonly TableLoad[]
   /** Per second: transactions that began, and messages of other fragments about locks. */
   readonly begins?: number
   readonly lockMessages?: number
-  /** The moves for which it has no older lock any more, by version. */
+  /** The versions of the moves for which the fragment no longer has any lock from before the move. */
   readonly drained?: readonly number[]
   /** The transactions that ended up to this record are in the history. */
   readonly recorded?: number
-  /** Undefined if it has all its replicas. */
+  /** Undefined if the fragment has all its replicas. */
   readonly missing?: MissingReplicas | undefined
 }
 
@@ -286,13 +295,16 @@ export const Stores = schema(30, 'stores', { json: str32 })
 
 /** @see Stores */
 export interface StoresSeen {
-  /** The ids of the further stores that answer it, also of those that the cluster does not use yet. */
+  /** The ids of the further stores that answer the node, including those that the cluster does not use yet. */
   readonly reached: readonly string[]
-  /** The numbers of the stores whose fragments it could not lead now. */
+  /** The numbers of the stores whose fragments the node could not lead now. */
   readonly unready: readonly number[]
-  /** For the stores that are slow for some node. Nodes before version 0.9 neither send nor read it. */
+  /**
+   * The node's write times for each store that is slow for some node. Nodes before version 0.9 neither send nor read
+   * this.
+   */
   readonly latencies?: readonly WriteLatency[]
-  /** The fragments whose logs it finds damaged. Nodes before version 0.11 neither send nor read it. */
+  /** The fragments whose logs the node finds damaged. Nodes before version 0.11 neither send nor read this. */
   readonly damaged?: readonly number[]
 }
 

@@ -28,7 +28,7 @@ export interface LockHomes {
 
 /** The layout that a cluster was created with. It never changes. */
 export interface InitialLayout {
-  /** Their numbers start at 0. */
+  /** The number of fragments, which are numbered from 0. */
   readonly fragments: number
   /** Number of parts per table. All rows of a part have the same home. 0: each row has its own home. */
   readonly lockParts: number
@@ -40,7 +40,9 @@ export const HERE = -1
 /** Every fragment guards the rows of its own transactions: right only where there is a single fragment. */
 export const ALL_HERE: LockHomes = { of: () => HERE }
 
-/** Of a fragment that was added to a cluster with a single one: fragment 0 guards all rows. */
+/**
+ * The homes as an added fragment sees them, if the cluster was created with a single one: fragment 0 guards all rows.
+ */
 export const ALL_AT_FIRST: LockHomes = { of: () => 0 }
 
 /** The homes of all rows if a cluster was created with a single fragment, as `fragment` sees them. */
@@ -82,7 +84,7 @@ export function lockHomes({ fragments, lockParts }: InitialLayout): LockHomes {
   }
 }
 
-/** The map that another one has for a text; a new one if there is none. */
+/** Returns the inner map for a text, and creates it if there is none. */
 function inner<K, V>(outer: Map<string, Map<K, V>>, text: string): Map<K, V> {
   const map = outer.get(text) ?? new Map()
   // A copy, because the name of a table is a slice of a lock key, which would stay in memory with it.

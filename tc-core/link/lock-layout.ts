@@ -12,7 +12,7 @@ export interface TableName {
 export type Homes = readonly number[]
 
 export interface TableMove {
-  /** The version of the layout with which it began. It identifies the move. */
+  /** The version of the layout with which the move began. It identifies the move. */
   readonly version: number
   /** The fragments that may have locks from before the move. */
   readonly from: readonly number[]
@@ -20,7 +20,7 @@ export interface TableMove {
 }
 
 export interface PlacedTable extends TableName {
-  /** During a move: the old ones. */
+  /** During a move, these are the old homes. */
   readonly homes: Homes
   readonly move: TableMove | null
   /** Branches per second that locked its rows when it left the first layout. */

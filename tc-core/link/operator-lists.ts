@@ -4,7 +4,7 @@ import type { Cursor, Timeline, TransactionDetail, TransactionSummary } from './
 /** Items of one answer, whatever limit was asked for: with the longest texts, they still fit into one frame of a link. */
 export const MAX_ITEMS = 500
 
-/** Transactions that are remembered as waiting for a row. */
+/** The most transactions that are remembered as waiting for a row. */
 export const MAX_WAITING = 10
 
 /** The newest first. The XID decides between transactions of the same millisecond. */

@@ -5,7 +5,7 @@ import { flag, list, object, oneOf, orNull, type TypeOf, text, time, whole } fro
 import type { CountQuery, CountReport } from '../counts/report.ts'
 import { GlobalStatus } from '../wire/messages/codes.ts'
 
-/** Where a transaction is on its way. `failed`: phase two was given up, and somebody has to act. */
+/** Where a transaction is on its way. `failed`: phase two was given up, and an operator has to act. */
 export const STAGES = ['open', 'committing', 'rolling-back', 'paused', 'failed', 'ended'] as const
 export type Stage = (typeof STAGES)[number]
 
@@ -311,7 +311,10 @@ export const FRAGMENT_OVERVIEW = object(
 )
 export type FragmentOverview = TypeOf<typeof FRAGMENT_OVERVIEW>
 
-/** With more than 5,000 rows, they are not compared: a row that several branches hold counts for each of them, and may stay locked. */
+/**
+ * What an action would do. Beyond 5,000 rows, the rows of branches are not compared. A row that several branches hold
+ * then counts for each of them, and may stay locked.
+ */
 export const PLAN = object(
   {
     xid: XID,
@@ -347,7 +350,7 @@ export const PLAN = object(
 export type ActionPlan = TypeOf<typeof PLAN>
 export type Remains = ActionPlan['branches'][number]['remains']
 
-/** Larger numbers, such as 1e999, would not arrive as they are. */
+/** The largest number in a filter. Larger ones, such as 1e999, would not survive the way to the leader unchanged. */
 const SAFE = { maximum: Number.MAX_SAFE_INTEGER }
 
 export const TRANSACTION_FILTER = object({}, 'A transaction has to fit all fields that are given', {
@@ -392,7 +395,7 @@ export type FragmentRequest =
       readonly within?: number
     }
   | { readonly ask: 'transaction'; readonly xid: string }
-  /** Which of these transactions can no longer ask for a row. Since 0.11. */
+  /** Asks which of these transactions can no longer request a row. Since 0.11. */
   | { readonly ask: 'decided'; readonly xids: readonly string[] }
   | { readonly ask: 'locks'; readonly filter: LockFilter; readonly limit: number; readonly within?: number }
   /** `range`: how far back (ms). */
@@ -406,7 +409,10 @@ export type FragmentRequest =
       readonly timelines?: boolean
       /** The status Rollbacked also finds TimeoutRollbacked. Since 0.5. */
       readonly withTimeouts?: boolean
-      /** A sample of the whole period instead of its newest transactions, from so many segments. Since 0.6. */
+      /**
+       * Asks for a sample of the whole period, drawn from this many segments, instead of its newest transactions. Since
+       * 0.6.
+       */
       readonly sampledSegments?: number
       /** Only transactions with this key, see `causeKeyOf`. Since 0.8. */
       readonly cause?: string | undefined
@@ -424,17 +430,19 @@ export interface FragmentAnswers {
     readonly isPartial?: true
     /** Where the search for a text continues. */
     readonly next?: Cursor
-    /** That search has seen only a part of some transaction. */
+    /** The search for a text has seen only a part of some transaction. */
     readonly hasShortened?: boolean
-    /** That search has also tried the text without what pasting has added. Leaders before 1.0 do not. */
+    /** The search for a text has also tried it without what pasting has added. Leaders before 1.0 do not. */
     readonly triedPlain?: true
   }
   readonly decided: { readonly xids: readonly string[] }
   readonly transaction: { readonly transaction: TransactionDetail | null }
   readonly locks: { readonly items: readonly LockDetail[]; readonly matches: number; readonly isPartial?: true }
   readonly conflicts: ConflictReport
-  /** `more`: there may be further ones after the last item. */
-  /** `total`: about how many transactions a sample stands for. */
+  /**
+   * `more`: there may be further transactions after the last item. `total`: about how many transactions a sample stands
+   * for.
+   */
   readonly history: {
     readonly items: readonly TransactionSummary[]
     readonly more: boolean

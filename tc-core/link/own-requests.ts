@@ -57,7 +57,10 @@ export async function ask<Result extends AnyMessage>(
   return typeof result === 'string' ? result : (readBody(new Reader(result), OWN_DIALECT) as Result)
 }
 
-/** Asks an upstream whether it knows a transaction that has not ended. `failed`: it has answered, but could not tell. */
+/**
+ * Asks an upstream whether it knows a transaction that has not ended. `failed`: the upstream has answered, but could
+ * not tell.
+ */
 export async function findTransaction(
   upstream: Pick<Upstream, 'request'>,
   fragment: number,

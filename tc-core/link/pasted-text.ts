@@ -33,7 +33,7 @@ export function plainText(pasted: string): string {
   return (fold(pasted).replace(SURROUNDINGS, '') || pasted).replace(EQUALS, '=')
 }
 
-/** The numbers and e-mail addresses in a text: the longest first, but amounts last. Dates and times are none. */
+/** The numbers and e-mail addresses in a text: the longest first, but amounts last. Dates and times are left out. */
 export function numbersIn(pasted: string): string[] {
   const text = fold(pasted).replace(/\p{Cf}/gu, '')
   const tokens = (text.replace(TIME, ' ').match(TOKEN) ?? []).filter((token) => /[\d@]/.test(token))

@@ -4,30 +4,37 @@
 
 /** The protocol of the first release. */
 export const OLDEST_PROTOCOL = 4
-/** Since this one, a single row can be released. */
+/** Since this protocol, a single row can be released. */
 export const RELEASE_PROTOCOL = 5
-/** Since this one, the log says who acted on a transaction, and why an unusual decision was made. */
+/** Since this protocol, the log says who acted on a transaction, and why an unusual decision was made. */
 export const NOTES_PROTOCOL = 5
-/** Since this one, nodes tell each other their load, and the cluster log has settings and events, and can add fragments. */
+/**
+ * Since this protocol, nodes tell each other their load, and the cluster log has settings and events, and can add
+ * fragments.
+ */
 export const AUTOMATION_PROTOCOL = 5
-/** Since this one, a snapshot may be a delta. */
+/** Since this protocol, a snapshot may be a delta. */
 export const DELTA_PROTOCOL = 5
-/** Since this one, a cluster may have several stores. */
+/** Since this protocol, a cluster may have several stores. */
 export const STORES_PROTOCOL = 6
-/** Since this one, the homes of rows can move, and every node gets a fragment. */
+/** Since this protocol, the homes of rows can move, and every node gets a fragment. */
 export const MOVES_PROTOCOL = 6
-/** Since this one, the log says how often phase two was tried, also before it is given up. */
+/** Since this protocol, the log says how often phase two was tried, also before it is given up. */
 export const ATTEMPTS_PROTOCOL = 6
 /**
- * Raise it with the first new frame, field, effect or record of a release. Whoever writes the new format must check `Protocol.inUse`; whoever reads it
- * need not.
+ * Raise this with the first new frame, field, effect or record of a release. Code that writes the new format must check
+ * `Protocol.inUse`. Code that reads it need not.
  */
 export const NEWEST_PROTOCOL = 6
-/** Up to this one, a single process does not mark the store of an earlier version, so that users can go back to that. */
+/**
+ * Up to this protocol, a single process does not record an upgrade in the store of an earlier version, so that users
+ * can go back to that version.
+ */
 export const UNMARKED_PROTOCOL = 6
 /**
- * The newest one that a single process writes to such a store. Earlier versions notice its formats by themselves, and refuse to read them. They would mistake
- * the note of ATTEMPTS_PROTOCOL for the cause of a decision.
+ * The newest protocol that a single process uses in a store where it has not recorded the upgrade. Earlier versions
+ * notice the formats of this protocol by themselves, and refuse to read them. They would mistake the note of
+ * ATTEMPTS_PROTOCOL for the cause of a decision.
  */
 export const NOTICED_PROTOCOL = 5
 
@@ -36,9 +43,9 @@ export class UnsupportedProtocol extends Error {}
 
 /** What one process knows about protocols. Shared by all its links. */
 export class Protocol {
-  /** The newest one that this process supports. */
+  /** The newest protocol that this process supports. */
   readonly newest: number
-  /** The one that the cluster uses, as far as this process knows. */
+  /** The protocol that the cluster uses, as far as this process knows. */
   inUse = OLDEST_PROTOCOL
 
   constructor(newest = NEWEST_PROTOCOL) {
@@ -62,8 +69,9 @@ export class Protocol {
 export const BATCH_DELAY_MS = 10
 
 /**
- * How long a confirmed record may wait before it goes to the followers (ms). If the store can lose it, they need it soon,
- * to notice that. Otherwise it leaves with the node's next announcement, and wakes nobody by itself.
+ * How long a confirmed record may wait before it goes to the followers (ms). If the store can lose records, the
+ * followers need them soon, to notice a loss. Otherwise a record leaves with the node's next announcement, and costs no
+ * wake-up of its own.
  */
 export function recordDelay({ quorumWrites }: { readonly quorumWrites: boolean }): number {
   return quorumWrites ? 100 : BATCH_DELAY_MS

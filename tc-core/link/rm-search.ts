@@ -13,7 +13,7 @@ export interface Rm {
   readonly usable: boolean
 }
 
-/** A resource id that stands for all resources which an application had at one IP address. It is the last choice. */
+/** A resource id that stands for all resources which an application had at one IP address. `find` tries it last. */
 export function earlierResourcesOf(clientId: string): string {
   const { applicationId, ip } = parseClientId(clientId)
   return `${applicationId.replaceAll(',', ' ')}@${ip}#*`

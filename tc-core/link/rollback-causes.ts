@@ -6,7 +6,10 @@ import { shownMessage } from '../wire/shown-resource.ts'
 import { WORK } from '../wire/work-report.ts'
 import type { Cause, Timeline } from './operator.ts'
 
-/** Longer than any that our client sends, so that a password is hidden before the text is cut. */
+/**
+ * How much of a reason is read. This is longer than any that our client sends, so that a password is hidden before the
+ * text is cut.
+ */
 const MAX_READ = 1_000
 
 /** One short line; empty if the client gives no reason. */

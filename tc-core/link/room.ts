@@ -1,4 +1,5 @@
-// Which fragments have room for new transactions. Begins prefer them, so that none is refused while others could take it.
+// Which fragments have room, that is, free capacity for new transactions. Begins prefer these, so that none is refused
+// while another fragment could take it.
 
 /** Above this share of its limit, a fragment is nearly full. */
 const NEARLY_FULL = 0.9

@@ -21,5 +21,5 @@ export const fullIdOf = (born: string) => withGeneration(storeIdOf(born), genera
 /** Whether two ids in the same form differ at most in their generations. */
 export const isSameOrigin = (a: string, b: string) => a.split('.')[0] === b.split('.')[0]
 
-/** Whether a full id fits the option storeId. Without a generation, that accepts all. */
+/** Whether a full id fits the option storeId. If the option names no generation, every generation fits. */
 export const isWanted = (id: string, wanted: string) => id === wanted || id.startsWith(`${wanted}.`)

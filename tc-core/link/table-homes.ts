@@ -2,7 +2,7 @@
 import { ALL_AT_FIRST, type InitialLayout, lockHomes } from './lock-homes.ts'
 import { finalHomes, type LockLayout } from './lock-layout.ts'
 
-/** Instead of a fragment, for a table with several homes. */
+/** Returned instead of a fragment for a table with several homes. */
 export const SPREAD = -1
 
 export type TableHomes = (resourceId: string, table: string) => number

@@ -2,9 +2,9 @@
 // that did nothing else meanwhile would send no heartbeat and read no answer of its store, and be taken for frozen.
 import type { Clock } from '../base/runtime.ts'
 
-/** For one link, and for all links of a process that have more than they may handle. */
+/** The most frames in one turn: for one link, and shared among all links of a process that are behind. */
 export const TURN_FRAMES = { one: 256, all: 512 }
-/** Fewer frames are not worth a deferred call. They count for the next turn too. */
+/** Fewer frames than this are not worth a deferred call that resets the count, so they count for the next turn too. */
 const FEW = 32
 
 export class TurnLimit {

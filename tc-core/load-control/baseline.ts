@@ -1,17 +1,22 @@
-// How one kind of transaction does without a limit, and whether a limit is worth a try.
+// Measures how one kind of transaction does without a limit, and decides whether a limit is worth a try.
 import { type Outcome, type Run, rowsOf, Tally } from './run.ts'
 
-/** Commits come in bursts between rollbacks, so a measurement needs this time (ms), and so many transactions. */
+/**
+ * Commits come in bursts between rollbacks, so a measurement needs at least this time (ms), and MIN_ENDS transactions.
+ */
 const MIN_MS = 1_500
 const MIN_ENDS = 48
 export const MAX_BASELINE_MS = 15_000
 /** A begin does not name its rows, so a limit delays all transactions of a kind. That only pays if this share of them is refused a row. */
 const MIN_REFUSED_SHARE = 0.6
-/** Of these, this share must want the same row. */
+/** Of the refused transactions, this share must want the same row. */
 const MIN_ROW_SHARE = 0.2
-/** The rows must change hands so often. No limit helps against a stuck holder or a batch job. */
+/** The rows must change hands at least this often, because no limit helps against a stuck holder or a batch job. */
 const MIN_HANDOVERS = 8
-/** Whoever commits after a refusal has got its row through another gateway. Above this share, a limit would wait for ends that it never sees. */
+/**
+ * A transaction that commits after a refusal has got its row through another gateway. Above this share of such commits,
+ * a limit would wait for ends that it never sees.
+ */
 const MAX_UNSEEN_SHARE = 0.1
 const MAX_ROWS = 128
 

@@ -1,27 +1,28 @@
-// The limit that a user has set for one name: how long a transaction keeps its place, and which begins are refused.
+// The limit that a user has set for one name: how long a transaction keeps its place, and which begins are refused. A
+// place is one of the slots that the limit allows.
 import { Queue } from './queue.ts'
 import { type Outcome, Tally } from './run.ts'
 import type { Waiter } from './waiter.ts'
 
-/** A transaction loses its place after so many times the longest usual duration, within these bounds (ms). */
+/** A transaction loses its place after this many times the longest usual duration, within the following bounds (ms). */
 const OVERDUE_FACTOR = 3
 const MIN_OVERDUE_MS = 1_000
 export const MAX_OVERDUE_MS = 10_000
-/** Until a duration is known. The first transactions of a JVM are slow. */
+/** The time limit for a place until a duration is known (ms). The first transactions of a JVM are slow. */
 const FIRST_OVERDUE_MS = 3_000
-/** Durations that are remembered. A forecast of the wait needs all of them. */
+/** The number of durations that are remembered. A forecast of the wait needs all of them. */
 const SAMPLES = 16
-/** So many begins may jump the queue for one overdue transaction. */
+/** This many begins may jump the queue for one overdue transaction. */
 const MAX_JUMPS = 4
 
 export interface Turn {
   readonly limit: FixedLimit
   readonly since: number
-  /** When its last request was answered (ms). */
+  /** When the transaction's last request was answered (ms). */
   activeAt: number
-  /** Its last request for rows was refused. */
+  /** The transaction's last request for rows was refused. */
   isBlocked: boolean
-  /** The limit's number of commits when it lost its place. */
+  /** The limit's number of commits when the transaction lost its place. */
   commitsWhenOverdue?: number
 }
 
@@ -53,7 +54,8 @@ export class FixedLimit {
   end(turn: Turn, outcome: Outcome | null, now: number): void {
     const { commits } = this.total
     if (this.queue.running.delete(turn) && outcome) note(this.#held, now - turn.since)
-    // If others have committed since it lost its place, it may have waited for them, which says nothing about its work.
+    // If others have committed since this transaction lost its place, it may have waited for them. Its duration then
+    // says nothing about its work.
     if (outcome === 'committed' && (turn.commitsWhenOverdue ?? commits) === commits)
       note(this.#committed, now - turn.since)
     if (outcome) this.total.add(outcome)
@@ -77,7 +79,10 @@ export class FixedLimit {
     return Math.min(Math.max(MIN_OVERDUE_MS, OVERDUE_FACTOR * percentile(this.#committed, 0.9)), MAX_OVERDUE_MS)
   }
 
-  /** A caller whose turn would come too late learns that now. The median ignores a stall, which is over by then. */
+  /**
+   * Fails at once the begins whose turn would come too late. The forecast uses the median, so that a past stall does
+   * not count.
+   */
   #refuseHopeless(now: number): void {
     const msEach = this.#held.length < SAMPLES ? 0 : percentile(this.#held, 0.5) / this.size
     for (const waiter of this.queue.takeLate(now, msEach)) waiter.fail()

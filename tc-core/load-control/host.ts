@@ -16,7 +16,7 @@ export interface Host {
   /** Missing in front of Java servers, whose transactions a gateway does not know. */
   readonly transactions?: {
     has(xid: string): boolean
-    /** Those that are at most so old (ms), and have not begun to commit. */
+    /** The transactions that are at most `ms` old, and have not begun to commit. */
     recent(ms: number): Iterable<{ readonly xid: string; readonly transactionName: string }>
   }
 }

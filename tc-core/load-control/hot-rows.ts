@@ -16,7 +16,7 @@ import { MAX_WAITERS, TICK_MS, waiterFor } from './waiter.ts'
 export const MAX_WAIT_MS = 3_000
 /** Java's client also checks the transaction's timeout itself, from before the begin. So a wait takes at most this share of it. */
 const MAX_TIMEOUT_SHARE = 0.25
-/** Transactions are only watched after so many conflicts, and until there has been none for this time (ms). */
+/** Transactions are watched only after this many conflicts, and until there has been none for WATCH_MS. */
 const WATCH_CONFLICTS = 8
 const WATCH_MS = 2_000
 /** What is watched at most. */
@@ -33,13 +33,13 @@ interface Names {
 interface Kind extends Names {
   baseline: Baseline
   limit: Limit | null
-  /** Its last limit, during the pause that follows it. */
+  /** The kind's last limit, during the pause that follows it. */
   lifted: Limit | null
   endedAt: number
 }
 
 interface Watched extends Names {
-  /** Of its kind. */
+  /** The key of the transaction's kind. */
   readonly key: string
   readonly run: Run
 }
@@ -67,7 +67,7 @@ export class HotRows {
     return this.#conflicts >= WATCH_CONFLICTS
   }
 
-  /** True: the begin has been taken over. */
+  /** True: the begin is held here, and the caller must not execute it. */
   holds(request: LinkRequest, begin: MessageOf<typeof GlobalBegin>): boolean {
     if (!this.isWatching) return false
     const now = this.#host.clock.steady()
@@ -219,7 +219,7 @@ export class HotRows {
     for (const waiter of limit.queue.waiters.splice(0)) waiter.admit()
   }
 
-  /** Who is limited, and why. */
+  /** The kinds of transactions that are limited now, and why. */
   get limits(): BeginLimit[] {
     return [...this.#kinds.values()].flatMap(({ application, name, baseline, limit }) => {
       if (!limit) return []

@@ -5,10 +5,10 @@ import { type Outcome, type Run, Tally } from './run.ts'
 import { Search } from './search.ts'
 import type { Waiter } from './waiter.ts'
 
-/** A transaction gives up its place after so many times the usual duration, but not before this time (ms). */
+/** A transaction gives up its place after this many times the usual duration, but not before MIN_SLOW_MS. */
 const SLOW_FACTOR = 4
 const MIN_SLOW_MS = 100
-/** The usual duration is a moving average over about so many transactions. */
+/** The usual duration is a moving average over about this many transactions. */
 const AVERAGED = 8
 /** Without any waiting begin, a limit lasts this long (ms). */
 const IDLE_MS = 10_000
@@ -16,17 +16,23 @@ const IDLE_MS = 10_000
 const SETTLE_MS = 10_000
 /** The baseline is measured again after this time (ms), which costs some failures. */
 const MAX_AGE_MS = 600_000
-/** The row has cooled down if, among so many transactions, its share has fallen to this part of what it was. */
+/**
+ * The row has cooled down if, among COOLING_ENDS transactions, the share that wants it has fallen to COOLED times what
+ * it was.
+ */
 const COOLING_ENDS = 48
 const COOLED = 0.7
-/** After a limit that has lost commits, the next one waits so many times as long as they would have taken. So attempts cost at most 2 %. */
+/**
+ * After a limit that has lost commits, the next one waits this many times as long as these would have taken. So
+ * attempts cost at most 2 %.
+ */
 const PAUSE_FACTOR = 50
 
 export class Limit {
   readonly queue: Queue<Run> = new Queue(() => this.size)
-  /** Why it should be lifted; empty while it helps. */
+  /** Why the limit should be lifted; empty while it helps. */
   whyLifted = ''
-  /** Of the time in which begins have waited. */
+  /** How transactions have ended during the time in which begins have waited. */
   readonly total = new Tally()
   /** One for each kind that shares this limit. */
   readonly #baselines: Baseline[] = []
@@ -36,7 +42,7 @@ export class Limit {
   #waitedAt: number
   #usualMs = 0
   #holder: { readonly run: Run; readonly since: number; helpedAt: number } | null = null
-  /** Of the time since it was lifted. */
+  /** How transactions have ended since the limit was lifted. */
   readonly #afterwards = new Tally()
   #lately = { ends: 0, hot: 0 }
 
@@ -44,7 +50,7 @@ export class Limit {
     this.#since = this.#now = this.#waitedAt = now
   }
 
-  /** Adds a kind of transaction, with those that run already. */
+  /** Adds a kind of transaction, with its transactions that are already running. */
   add(baseline: Baseline, running: readonly Run[]): void {
     this.#baselines.push(baseline)
     this.#search = new Search(this.rateBefore)
@@ -66,7 +72,10 @@ export class Limit {
     return Math.min(...this.#baselines.map(({ failedShare }) => failedShare))
   }
 
-  /** Once it is lifted, its kinds get no other limit until then (ms). The short baseline may have been lucky, so a longer measurement replaces it. */
+  /**
+   * Once the limit is lifted, its kinds get no other limit until this time (ms). The short baseline may have been
+   * lucky, so a longer measurement replaces it.
+   */
   get pausedUntil(): number {
     const rate = this.#afterwards.ms < IDLE_MS ? this.rateBefore : this.#afterwards.rate
     const lostMs = rate > 0 ? this.total.ms - this.total.commits / rate : 0
@@ -88,14 +97,16 @@ export class Limit {
     this.#now = now
   }
 
-  /** A size is not judged by transactions that were admitted under a larger one. */
+  /**
+   * Whether the current size can be judged: begins are waiting, and no transactions are left over from a larger size.
+   */
   get #isInEffect(): boolean {
     return this.queue.waiters.length > 0 && this.queue.running.size <= this.size
   }
 
   ended(run: Run, outcome: Outcome): void {
     if (this.queue.waiters.length > 0) this.total.add(outcome)
-    // Failures also count while nobody waits, or the trial of a size that admits all callers would never end.
+    // Failures also count while no begin waits, or the trial of a size that admits all callers would never end.
     if (outcome === 'failed' ? this.queue.running.size <= this.size : this.#isInEffect) this.#search.ended(outcome)
     this.#usualMs += (Math.min(this.#now - run.since, this.#slowMs) - this.#usualMs) / AVERAGED
     this.queue.running.delete(run)
@@ -138,7 +149,7 @@ export class Limit {
     if (this.#wantsRow(run)) this.#holder = { run, since: now, helpedAt: now }
   }
 
-  /** The nested begin of a slow holder needs no free place. */
+  /** If the row's holder is slow, admits a begin that may be nested in it, even without a free place. */
   #helpHolder(): void {
     const holder = this.#holder
     if (!holder || this.#now - holder.helpedAt < Math.max(MIN_SLOW_MS, SLOW_FACTOR / this.rateBefore)) return
@@ -146,7 +157,10 @@ export class Limit {
     this.queue.takeNested(holder.since)?.admit()
   }
 
-  /** A begin cannot wait any longer. Admitting it would bring the conflicts back, but it only fails here if it would probably fail anyway. */
+  /**
+   * Handles a begin that cannot wait any longer. Admitting it brings the conflicts back, but it is failed here only if
+   * it would probably fail anyway.
+   */
   overflow(waiter: Waiter): void {
     if (this.#isInEffect) this.#search.isOverloaded = true
     if (this.failedShareBefore >= 0.5 && this.whyLifted === '') return waiter.fail()

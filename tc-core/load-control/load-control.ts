@@ -38,7 +38,9 @@ export class LoadControl {
     return this.#names().find((message as MessageOf<typeof GlobalBegin>).transactionName) !== undefined
   }
 
-  /** Sees a request before it is executed. True: it is a begin that has been taken over. */
+  /**
+   * Sees a request before it is executed. True: it is a begin that is held here, and the caller must not execute it.
+   */
   holds(request: LinkRequest, message: AnyMessage): boolean {
     if (!this.isWatching) return false
     // A commit frees its rows at once, so the next begin can share its record.
@@ -52,7 +54,7 @@ export class LoadControl {
     return names.limitOf(name) > 0 ? this.#fixed.holds(request, begin, name) : this.#hotRows.holds(request, begin)
   }
 
-  /** @param version of whoever has numbered the result's exception */
+  /** @param version the Seata version by which the result's exception code is numbered */
   answered(request: LinkRequest, message: AnyMessage, result: Result, version: number): void {
     if (this.#isStopped || this.#names().text === '') return
     const isRefused = isConflict(result, version)
@@ -65,7 +67,7 @@ export class LoadControl {
     this.#fixed.begun(request)
   }
 
-  /** Who is limited, and why. */
+  /** The transactions that are limited now, and why. */
   get limits(): BeginLimit[] {
     return [...this.#fixed.limits, ...this.#hotRows.limits]
   }

@@ -1,4 +1,5 @@
-// Which transactions have a place, and which begins wait for one. A fixed or an automatic limit sets its size and times.
+// Which transactions have a place, that is, one of the slots that a limit allows, and which begins wait for one. A
+// fixed or an automatic limit sets the size and the times.
 import type { Waiter } from './waiter.ts'
 
 export class Queue<Running extends { readonly since: number }> {
@@ -16,7 +17,10 @@ export class Queue<Running extends { readonly since: number }> {
     return this.running.size < this.#size()
   }
 
-  /** After a change of leader, begins arrive again in another order. */
+  /**
+   * Inserts a begin in the order of its first arrival, because after a change of leader, begins arrive again in another
+   * order.
+   */
   add(waiter: Waiter): void {
     this.waiters.splice(this.waiters.findLastIndex(({ since }) => since <= waiter.since) + 1, 0, waiter)
   }
@@ -41,8 +45,9 @@ export class Queue<Running extends { readonly since: number }> {
   }
 
   /**
-   * A slow transaction may hold the row while it waits for a nested begin, and all before that one would fail. A begin
-   * does not name its parent, so this takes the one that arrived soonest after the parent's request.
+   * Takes out the begin that is most likely nested in a slow transaction, which may hold the row while it waits for
+   * that begin. All begins ahead in the queue would then fail. A begin does not name its parent, so this takes the one
+   * that arrived soonest after the parent's request.
    */
   takeNested(parentActiveAt: number): Waiter | undefined {
     const index = this.waiters.findIndex(({ since }) => since >= parentActiveAt)

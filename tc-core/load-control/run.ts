@@ -13,12 +13,12 @@ export interface Branch {
 export type Outcome = 'committed' | 'rolled-back' | 'failed'
 
 export class Run {
-  /** When it was admitted (ms). */
+  /** When the transaction was admitted (ms). */
   readonly since: number
   readonly #branches: Branch[] = []
   /** The last branch that was refused a row. */
   refused: Branch | null = null
-  /** Its last request for rows was refused. */
+  /** The transaction's last request for rows was refused. */
   isBlocked = false
 
   constructor(since: number) {
@@ -38,7 +38,10 @@ export class Run {
   }
 }
 
-/** Each as JSON of its resource, table and key. Odd keys may be misread, which only blurs a statistic. */
+/**
+ * The rows of a branch, each as JSON of its resource, table and key. Odd keys may be misread, which only blurs a
+ * statistic.
+ */
 export function rowsOf({ resourceId, lockKey }: Branch): string[] {
   return lockKey.split(';').flatMap((part) => {
     const colon = part.indexOf(':')
@@ -70,7 +73,10 @@ export class Tally {
   }
 }
 
-/** For people. @param rate commits per ms */
+/**
+ * The rounded figures that operators see.
+ * @param rate commits per ms
+ */
 export function figuresOf(rate: number, failedShare: number): { commitsPerSecond: number; failedPercent: number } {
   return { commitsPerSecond: Math.round(1000 * rate), failedPercent: Math.round(100 * failedShare) }
 }

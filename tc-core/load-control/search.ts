@@ -1,32 +1,42 @@
-// Finds how many transactions should run at once. Apart from failures, it is only told of the time in which begins wait, so its rates do not depend on the demand.
+// Finds how many transactions should run at once. Apart from failures, the search sees only the time in which begins
+// wait, so its rates do not depend on the demand.
 import { type Outcome, Tally } from './run.ts'
 
-/** A limit has to commit so many times as much as no limit. */
+/** The goal: with a limit, this many times as many transactions have to commit as without one. */
 const MIN_GAIN = 1.1
-/** That is checked whenever so many commits are due, but not more often than this (ms). */
+/** The goal is checked whenever this many commits are due, but at most once in CHECK_MS. */
 const CHECK_COMMITS = 12
 const CHECK_MS = 250
-/** Between two sizes, one failure weighs as much as so many commits. It weighs less unless the smaller size reaches a multiple of the goal. */
+/**
+ * When two sizes are compared, one failure weighs as much as this many commits. The weight is `ample` only if the
+ * smaller size reaches AMPLE times the goal.
+ */
 const FAILURE_WEIGHT = { ample: 20, scarce: 5, overloaded: 1 }
 const AMPLE = 1.5
-/** A trial of another size ends after so many transactions, or when it is behind by so many commits, or ahead by twice as many. */
+/**
+ * A trial of another size ends after this many transactions, or when it is behind by TRIAL_LOSS commits, or ahead by
+ * twice as many.
+ */
 const TRIAL_ENDS = 128
 const TRIAL_LOSS = 12
 /** Transactions between two trials. The number doubles with each trial in vain. */
 const MIN_INTERVAL = 256
 const MAX_INTERVAL = 2_048
-/** Slow transactions gain most from a larger size, so this time counts as one too (ms). */
+/**
+ * Slow transactions gain most from a larger size, so this time (ms) also counts as one transaction toward the next
+ * trial.
+ */
 const SLOW_END_MS = 10
-/** A smaller size is tried earlier if transactions fail: each counts so many times. */
+/** A smaller size is tried earlier if transactions fail: each failure counts as this many transactions. */
 const FAILURE_HASTE = 64
 
 export class Search {
   size = 1
-  /** Since the size was set. */
+  /** How transactions have ended since the size was set. */
   tally = new Tally()
   /** Begins have waited in vain since the last trial. Then too small a size fails transactions too, and mainly the commits count. */
   isOverloaded = false
-  /** Since the last check. */
+  /** How transactions have ended since the last check. */
   #recent = new Tally()
   /** Commits per ms. */
   readonly #goal: number
@@ -58,7 +68,7 @@ export class Search {
     const isBehind = isDue && Math.min(this.tally.rate, 2 * rate) < this.#goal
     if (isDue) this.#recent = new Tally()
     if (this.#before) this.#judgeTrial(this.#before, isBehind)
-    // A much worse one may be a pause of the client or the database. The size has to prove itself again.
+    // A much worse period may be a pause of the client or the database. The size stays, but has to prove itself again.
     else if (isBehind && this.tally.rate >= this.#goal) this.#resize(this.size)
     else if (isBehind) {
       this.#resize(this.size * (2 * rate < this.#goal ? 4 : 2))

@@ -6,21 +6,23 @@ import { failedResult } from '../wire/failed-result.ts'
 import { GlobalBegin, writeBody } from '../wire/messages/index.ts'
 import type { Host } from './host.ts'
 
-/** Well below the default of `maxWaiting`, so that other transactions can begin. */
+/** The most begins that wait. This is well below the default of `maxWaiting`, so that other transactions can begin. */
 export const MAX_WAITERS = 1_024
-/** Java and our client wait 30 s for an answer, and the store may need 5 s of them (ms). */
+/**
+ * The longest wait in a queue (ms). Java and our client wait 30 s for an answer, and the store may need 5 s of them.
+ */
 export const MAX_QUEUED_MS = 20_000
 /** How often waits are checked (ms). */
 export const TICK_MS = 25
 
 export interface Waiter {
-  /** ms. */
+  /** When the wait began, and when it has to end (steady ms). */
   readonly since: number
   readonly until: number
   admit(): void
-  /** The client is told that the transaction did not begin. */
+  /** Tells the client that the transaction did not begin. */
   fail(): void
-  /** The gateway has to send it again. */
+  /** Refuses the begin, so that the gateway sends it again. */
   giveBack(): void
 }
 

@@ -4,7 +4,10 @@
 /** The application id with which a gateway registers at Java servers. */
 export const GATEWAY_APPLICATION = 'fastify-seata-gateway'
 
-/** The application as which a gateway acts for services that speak HTTP. Stored branches have it, so it must stay. */
+/**
+ * The application id under which a gateway acts for services that speak HTTP. Stored branches contain it, so it must
+ * not change.
+ */
 export const HTTP_APPLICATION = 'fastify-seata-http'
 
 /** The parts of a client id, except the port. */

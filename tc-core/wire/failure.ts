@@ -10,17 +10,20 @@ export interface Failure {
   readonly message: string
   /** Our error code, if it is one that the gateway acts on. */
   readonly code: AnswerCode | undefined
-  /** The fragment that guards some of the rows, if the request has failed because that one does not serve. */
+  /** The fragment that guards some of the rows, if the request has failed because that fragment does not serve. */
   readonly lockHome?: number
 }
 
-/** Seata's results have no field for our codes, and several errors share an exception: only the text tells them apart. Without its number, here. */
+/**
+ * The text of this error without its number. Seata's results have no field for our codes, and several errors share an
+ * exception, so only the text tells them apart.
+ */
 const TOO_MANY_TRANSACTIONS = errorMessage('SEATA_TOO_MANY_TRANSACTIONS')
 
-/** This text up to the name of the service, and from there to that of the resource. */
+/** The error's text up to the name of the service, and from there to the name of the resource. */
 const [RM_BEHIND = '', BEFORE_RESOURCE = ''] = errorMessage('SEATA_RM_BEHIND', '|', '|').split('|')
 
-/** This text ends with a reason and a bracket. */
+/** The start of the error's text, without the reason and the closing bracket. */
 const STORE_UNAVAILABLE = errorMessage('SEATA_STORE_UNAVAILABLE', '').slice(0, -1)
 
 /** Matches from the start, because other texts quote a client's row keys. */
@@ -52,7 +55,7 @@ export function isBacklog(message: string): boolean {
   return message.startsWith(RM_BEHIND)
 }
 
-/** The service that such a message names. For a remote action, that is not the application which was refused. */
+/** The service that a backlog message names. For a remote action, that is not the application which was refused. */
 export function serviceBehind(message: string): string {
   return message.slice(RM_BEHIND.length).split(BEFORE_RESOURCE, 1)[0]!
 }

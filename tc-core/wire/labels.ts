@@ -53,7 +53,7 @@ export function labelAttributes(labels: LabelTexts = {}): LabelTexts {
   return Object.fromEntries(Object.entries(labels).map(([name, value]) => [ATTRIBUTE + name, value]))
 }
 
-/** @param attributes names and values in turn */
+/** @param attributes alternating names and values */
 export function labelsInAttributes(attributes: readonly unknown[]): LabelTexts | undefined {
   let labels: Record<string, string> | undefined
   for (let i = 0; i < attributes.length; i += 2) {

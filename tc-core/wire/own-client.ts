@@ -7,7 +7,7 @@ import { EXCEPTIONS } from '../base/errors.ts'
  */
 export const HEARS_GOODBYE = 'goodbye=ping\n'
 
-/** In the refusal of a registration that says nothing about the client, and may succeed later. */
+/** The text of a refused registration if the client is not at fault, and may succeed later. */
 export const NO_CLIENTS = 'this server takes no clients now'
 
 /** A gateway appends this to its version if a Java server behind it may roll back the oldest branch first. */
@@ -15,7 +15,7 @@ export const OLDEST_FIRST = '-oldest-first'
 
 /** The `extraData` of a rollback may begin with this. The rest says why the application rolls back. */
 export const REASON = 'reason='
-/** Characters of that reason. */
+/** The most characters in that reason. */
 export const MAX_REASON = 120
 /** The codes with which PostgreSQL and MySQL give up waiting for a lock. The alerts look for them in reasons. */
 export const LOCK_TIMEOUTS: readonly unknown[] = ['55P03', 'ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_NOWAIT']
@@ -25,10 +25,16 @@ export const LOCK_TIMEOUTS: readonly unknown[] = ['55P03', 'ER_LOCK_WAIT_TIMEOUT
  * branch would be committed, the commit becomes a rollback. Nodes before 0.8 ignore that, so ask for the status first.
  */
 export const ONLY_BRANCHES = 'only-branches='
-/** As the exception code of a successful status result, these tell whether an open transaction has such a branch. */
+/**
+ * As the exception code of a successful status result, these tell whether an open transaction has a branch that
+ * ONLY_BRANCHES does not list.
+ */
 export const FOREIGN_BRANCH = {
   none: EXCEPTIONS.indexOf('BranchTransactionNotExist'),
-  /** All of them are XA branches, which are registered before their first statement and may have changed nothing. */
+  /**
+   * All unlisted branches are XA branches, which are registered before their first statement and may have changed
+   * nothing.
+   */
   unclear: EXCEPTIONS.indexOf('BranchReportFailed'),
   found: EXCEPTIONS.indexOf('FailedToAddBranch')
 } as const

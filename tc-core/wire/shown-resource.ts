@@ -13,13 +13,18 @@ const API_KEY =
 /** A field in JSON or in a printed object. */
 const FIELD =
   /((?:password|passwd|secret|token|(?:api|access|secret|private)[-_]?key|cookie|authorization)\\?["']?: ?\\?(["']))(?:\\[^"]|\\"(?![,}])|(?!\2)[^\\])*/gi
-/** Without quotes, only names that do not occur in sentences such as "invalid token: expired". */
+/**
+ * A header or field without quotes. Only names count that do not occur in sentences such as "invalid token: expired".
+ */
 const HEADER = /((?:password|api[-_]?key|[-_](?:token|secret)): ?)(?!YES\)|NO\))[^\s"',\\]+/gi
 /** Nothing tells a token in a path, as in the URL of a webhook, from an id. So every long part is hidden. */
 const HTTP_PATH = /(https?:\/\/[^\s/]{1,300})(\/[^\s?"']*)/g
 const LONG_PART = /[^/]{16,}/g
 
-/** A name without its password. It is not the id any more, so compare it only with other names from here. */
+/**
+ * A resource's name without its password. The result is no longer the id, so compare it only with other results of this
+ * function.
+ */
 export function shownResource(resourceId: string): string {
   if (!resourceId.includes('@') && !resourceId.includes('=')) return resourceId
   // A password may contain any character, also another `@`.
@@ -45,7 +50,7 @@ export function withoutListedLogins(resourceIds: string): string {
   return resourceIds.includes('@') ? resourceIds.replace(LOGIN_IN_LIST, `$1${HIDDEN}`) : resourceIds
 }
 
-/** A message of an RM or another server, which may name resources and quote requests. */
+/** Hides the secrets in a message of an RM or another server, which may name resources and quote requests. */
 export function shownMessage(text: string): string {
   const shown = /[@=]/.test(text) ? text.replace(/\S+/g, shownResource) : text
   return shown

@@ -16,9 +16,9 @@ export interface TransportLimits {
   readonly pingTicks: number
   /** A server answers pings even if it is busy. After a longer silence it counts as gone. */
   readonly silentTicks: number
-  /** The reason for closing then. */
+  /** The reason that is given when the connection is closed for silence. */
   readonly silentReason: string
-  /** A server that has not read this much is given up. Without it, the owner has to watch `unsent`. */
+  /** A server that leaves more bytes unread is given up. If this is not set, the owner has to watch `unsent`. */
   readonly maxUnsentBytes?: number
 }
 
@@ -90,7 +90,7 @@ export class Transport {
     return this.#out.unsent
   }
 
-  /** Whether it will write at the end of this turn, so that a further frame costs no system call. */
+  /** Whether a write is due at the end of this turn, so that a further frame costs no system call. */
   get isAboutToWrite(): boolean {
     return this.#isFlushDue && this.#stream.writableLength === 0
   }
@@ -105,7 +105,7 @@ export class Transport {
     this.#owner.runtime.defer(this.#flush)
   }
 
-  /** Writes what is left first. */
+  /** Writes the unsent frames, and closes the connection. */
   close(reason: Error): void {
     if (this.#isClosed) return
     this.#isClosed = true

@@ -18,8 +18,8 @@ const SUFFIXES = { own: '', transit: 't', unreported: 'u' } as const
 /** The parts of a report follow each other without gaps. One of 0 ms only says that its service took part. */
 export interface WorkPart {
   /**
-   * `own`: the service was at work, and had no call open. `transit`: the rest of a call to it, such as the network.
-   * `unreported`: it, or anything that it has called.
+   * `own`: the service was at work, and had no call open. `transit`: the rest of a call to the service, such as the
+   * network. `unreported`: the time of the service, or of anything that it has called.
    */
   readonly kind: keyof typeof SUFFIXES
   /** An application id, or the origin of a service that sends no report. */
@@ -27,7 +27,7 @@ export interface WorkPart {
   readonly ms: number
 }
 
-/** Characters of a report. The console keeps no more of a span's attribute. */
+/** The most characters in a report. The console keeps no more of a span's attribute. */
 export const MAX_REPORT = 400
 const MAX_SERVICE = 100
 /** The name of the time in which a service has waited for an answer of ours. Nodes of 0.9 show it like a service. */
@@ -37,7 +37,10 @@ export const OPEN_CALL = 'open '
 const OTHERS = 'other services'
 /** Precedes the report in the `extraData` of a decision. With the comma, nodes of 0.8 still read ONLY_BRANCHES. */
 export const WORK = ',\nwork='
-/** Nodes of 0.8 show the start of all that follows REASON, without the spaces at its end. They never get this far. */
+/**
+ * A reason is padded to this width, so that nodes of 0.8 do not show the report as a part of it. They show only the
+ * start of what follows REASON, without trailing spaces.
+ */
 const REASON_WIDTH = 640
 
 const textOf = (parts: readonly WorkPart[]): string =>
@@ -45,7 +48,10 @@ const textOf = (parts: readonly WorkPart[]): string =>
 
 export const totalOf = (parts: readonly WorkPart[]): number => parts.reduce((sum, { ms }) => sum + ms, 0)
 
-/** Such as `orders=12&payment=2t&payment=300`. If that is too long, it has sums, and then names only the largest. */
+/**
+ * Formats a report, such as `orders=12&payment=2t&payment=300`. If that is too long, equal parts are summed up. If it
+ * still is, only the largest sums are named.
+ */
 export function formatWork(parts: readonly WorkPart[]): string {
   let text = textOf(parts)
   if (text.length <= MAX_REPORT) return text

@@ -88,7 +88,7 @@ function fragmentOfId(high: number, low: number): number {
   return fragment > MAX_FRAGMENT ? -1 : fragment
 }
 
-/** The same for an XID in `bytes[start, end)`, without making a string of it. */
+/** Like `fragmentOf`, for an XID in `bytes[start, end)`, without making a string of it. */
 export function fragmentIn(bytes: Uint8Array, start: number, end: number): number {
   let high = 0
   let low = 0

@@ -36,7 +36,7 @@ export class LeaderCounts {
   readonly #clock: Clock
   #finished: Promise<void> | undefined
   readonly #names: CountedNames
-  /** By client id. */
+  /** A cache of the application's name for each client id. */
   readonly #applications = new Map<string, string>()
 
   constructor(names: CountedNames, log: Log, options: LeaderCountsOptions) {

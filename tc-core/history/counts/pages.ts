@@ -16,7 +16,7 @@ const IN_HOURS = 1
 const MINUTES = 2
 const HOURS = 3
 
-/** So many small segments are added to the pages at once. */
+/** This many small segments are added to the pages at once. */
 const FOLDED = 24
 /** A page of this size gets a second one beside it, so that no write is large. */
 const FULL_BYTES = 128 * 1024
@@ -45,7 +45,10 @@ export class Pages {
     return { since, minutesSince: dropped && dropped + 1 }
   }
 
-  /** False: try again. @param id recognizes a write that succeeded although the store did not say so */
+  /**
+   * Writes a line as a small segment. False: another leader has written first, so try again.
+   * @param id recognizes a write that succeeded although the store did not say so
+   */
   async add(line: string, id: string): Promise<boolean> {
     const { writes = [] } = this.#segments.catalog
     if (writes.includes(id)) return true

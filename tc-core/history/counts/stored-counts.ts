@@ -20,7 +20,7 @@ const WRITE_MS = 3_000
 const PAUSE_MS = 100
 /** How long a leader that has handed over tries to write its last counts (ms). */
 export const LAST_WRITE_MS = 3_000
-/** Batches that wait for the store. While a write hangs, each has a minute. */
+/** The most batches that wait for the store. While a write hangs, each batch covers a minute. */
 const MAX_WAITING = 60
 const MAX_QUERIES = 20
 const UNSENT = Number.POSITIVE_INFINITY
@@ -36,7 +36,7 @@ export interface StoredCountsOptions {
 
 interface Waiting {
   readonly batch: Batch
-  /** Its transactions ended in this record or before. */
+  /** The batch's transactions ended in this record of the log, or before it. */
   index: number
 }
 
@@ -46,7 +46,7 @@ export class StoredCounts {
   readonly #segments: Segments
   readonly #pages: Pages
   #waiting: Waiting[] = []
-  /** The last of them, while it takes further transactions. */
+  /** The last waiting batch, as long as it takes further transactions. */
   #open: Waiting | null = null
   #work: Promise<unknown> = Promise.resolve()
   #queries = 0
@@ -54,7 +54,10 @@ export class StoredCounts {
   #isFound = false
   #isWriting = false
   #hasFailed = false
-  /** The last record that was sent to the store, and the one when the last segment was written. */
+  /**
+   * The index of the last record that was sent to the store. `#sentBefore` is its value when the last segment was
+   * written.
+   */
   #sent = 0
   #sentBefore = UNSENT
   /** Until then, the last counts are written although the lead has ended (steady ms). */
@@ -84,7 +87,10 @@ export class StoredCounts {
     return this.#open.batch.tallyOf(key)
   }
 
-  /** False as well while that is not known. Counts that cannot be read are not worth keeping. */
+  /**
+   * Whether all counts have expired; false while that is not known. Counts that cannot be read are not worth keeping,
+   * and count as expired.
+   */
   get haveExpired(): boolean {
     if (!this.#isFound) {
       this.#finding ??= this.#inTurn(async () => {}).catch((error) => this.#failed(error))
@@ -130,7 +136,7 @@ export class StoredCounts {
     await this.#inTurn(() => this.#write(due)).catch((error) => this.#failed(error))
   }
 
-  /** The process closes its store. */
+  /** To be called when the process closes its store: gives up writing the last counts. */
   close(): void {
     this.#lastUntil = Number.NEGATIVE_INFINITY
   }

@@ -29,7 +29,7 @@ export const GlobalStatus = {
 
 /** The `extraData` of a status request that wants Committed instead of Finished. Java servers and nodes before 0.4 ignore it. */
 export const TELL_COMMITTED = 'tell-committed'
-/** The same for any remembered outcome. Java servers and nodes before 0.7 ignore it. */
+/** Like TELL_COMMITTED, for any remembered outcome. Java servers and nodes before 0.7 ignore it. */
 export const TELL_OUTCOME = 'tell-outcome'
 /**
  * The `extraData` of a rollback of seata-go, which may stand for a late commit. Near the deadline, the leader records a

@@ -12,7 +12,7 @@ export const transactionResult = {
   transactionExceptionCode: u8
 }
 
-/** The same for the four results in which seata-go writes `msg` with a one-byte length. */
+/** Like `transactionResult`, for the four results in which seata-go writes `msg` with a one-byte length. */
 export const shortResult = { ...transactionResult, msg: when(failed, msg) }
 
 const globalEnd = { xid: text16, extraData: text16 }

@@ -24,7 +24,7 @@ export function dialectOf(codec: number, version: 0 | 1 | 2, shortMsg: boolean):
   return isProtobuf(codec) ? PROTOBUF_DIALECT : { version, shortMsg }
 }
 
-/** What is assumed of a client until its first protobuf message. */
+/** The context that is assumed for a client until its first protobuf message. */
 export function newContext(): Context {
   return { package: PACKAGES[0] }
 }
