@@ -65,7 +65,7 @@ const STALE_LEARNER_MS = 60_000
 /** Resolves when this member may start. Rejects when `signal` aborts, or if the port is taken. */
 export async function bootstrapMember(options: BootstrapOptions): Promise<InitialCluster> {
   const { name, topology, peerUrl, signal, etcd } = options
-  const attempt: Attempt = { ID: '', since: 0, isHeir: false, isSpare: false }
+  const attempt: Attempt = { ID: '', since: 0, replacesLostMember: false, isSpare: false }
   const closePort = await openPort(options, attempt)
   try {
     for (;;) {
@@ -154,7 +154,7 @@ interface Attempt {
   ID: string
   since: number
   /** This node has removed a lost member, and takes its place even if the cluster has its wanted size. */
-  isHeir: boolean
+  replacesLostMember: boolean
   isSpare: boolean
 }
 
@@ -188,10 +188,10 @@ async function joinCluster(
       logger.warn({ member: lost.name, id: lost.ID }, 'a new etcd member takes the place of one that is lost')
       await etcd.removeMember(addresses, lost.ID)
       list = list.filter((member) => member !== lost)
-      attempt.isHeir = true
+      attempt.replacesLostMember = true
     }
     await removeStaleLearner(etcd, addresses, list, attempt)
-    const size = (!attempt.isHeir && options.size?.()) || MAX_MEMBERS
+    const size = (!attempt.replacesLostMember && options.size?.()) || MAX_MEMBERS
     // Only voters count here, because a learner may never be promoted, and its place is then free again.
     attempt.isSpare = list.filter(({ isLearner }) => !isLearner).length >= size
     if (list.length >= size) {

@@ -96,12 +96,12 @@ export function commonName(
   const hosts = [host, ...others.map((other) => other.host)]
   // A node that does not answer is assumed to have the former name. If our certificate has that node's address, the
   // node's certificate probably has all nodes' addresses too. Other names cannot be assumed.
-  const isAt = ({ host, certificate }: OtherNode, name: string) =>
+  const isValidFor = ({ host, certificate }: OtherNode, name: string) =>
     certificate ? hasName(certificate, name) : name === former || (hosts.includes(name) && hasName(own, host))
   // The sort is stable: the former name is kept unless the certificates now have a better one.
   const candidates = [...(former === undefined ? [] : [former]), ...hosts, ...listed]
   candidates.sort((a, b) => rankOf(a) - rankOf(b))
-  return candidates.find((name) => hasName(own, name) && others.every((other) => isAt(other, name))) ?? null
+  return candidates.find((name) => hasName(own, name) && others.every((other) => isValidFor(other, name))) ?? null
 }
 
 /**

@@ -35,8 +35,10 @@ export function needOf(
     return `without ${name}, ${title} would have no majority, because it lacks ${missing.join(', ')}: start or remove that first`
   }
   if (!lives || staying.length >= GROUP_SIZE) return null
-  const hasHeir = (group === 0 ? state.named('member') : unseated(state)).some((other) => !voters.includes(other))
-  if (!hasHeir) return group === 0 ? null : `no node can take the place of ${name} in ${title}: add one first`
+  const hasReplacement = (group === 0 ? state.named('member') : unseated(state)).some(
+    (other) => !voters.includes(other)
+  )
+  if (!hasReplacement) return group === 0 ? null : `no node can take the place of ${name} in ${title}: add one first`
   return voters.length < GROUP_SIZE
     ? `another node has yet to take the free place in the etcd of ${voters.join(', ')}: repeat the command when it has`
     : null

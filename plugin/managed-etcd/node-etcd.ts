@@ -21,7 +21,7 @@ export class NodeEtcd {
     this.#first = new ManagedEtcd({
       ...options,
       size: () => this.#firstSize,
-      staysOut: () => this.#groups.seat !== undefined && !this.#standsIn
+      staysOut: () => this.#groups.seat !== undefined && !this.#fillsFirstGroup
     })
     this.#groups = new EtcdGroups(options, () => this.#lacksSpares)
   }
@@ -32,7 +32,7 @@ export class NodeEtcd {
   }
 
   /** Whether this node should join the first group as well: that group lacks a member, and there are no spare nodes. */
-  get #standsIn(): boolean {
+  get #fillsFirstGroup(): boolean {
     const { log, name } = this.#options
     return this.#lacksSpares && this.#first.names!.length < GROUP_SIZE && log.state.named('member').includes(name)
   }

@@ -41,16 +41,18 @@ function canListenOn(ip: string): boolean {
   if (process.platform !== 'darwin') own.addSubnet('127.0.0.0', 8)
   for (const one of Object.values(networkInterfaces()).flatMap((list) => list ?? []))
     own.addAddress(one.address, one.family === 'IPv6' ? 'ipv6' : 'ipv4')
-  return own.check(ip, family) || Number(ofLinux(`sys/net/${family}/ip_nonlocal_bind`)) === 1
+  return own.check(ip, family) || Number(readProc(`sys/net/${family}/ip_nonlocal_bind`)) === 1
 }
 
 function lowestPort(): number {
-  const [, capabilities = '0'] = /^CapEff:\s*(\w+)/m.exec(ofLinux('self/status')) ?? []
-  return BigInt(`0x${capabilities}`) & NET_BIND_SERVICE ? 0 : Number(ofLinux('sys/net/ipv4/ip_unprivileged_port_start'))
+  const [, capabilities = '0'] = /^CapEff:\s*(\w+)/m.exec(readProc('self/status')) ?? []
+  return BigInt(`0x${capabilities}`) & NET_BIND_SERVICE
+    ? 0
+    : Number(readProc('sys/net/ipv4/ip_unprivileged_port_start'))
 }
 
 /** Reads a file below /proc; empty on other systems. */
-function ofLinux(path: string): string {
+function readProc(path: string): string {
   try {
     return readFileSync(`/proc/${path}`, 'utf8')
   } catch {

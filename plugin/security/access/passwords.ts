@@ -98,7 +98,7 @@ export class Passwords {
     const again = this.#running.get(own)
     if (again) return again
     if (this.#waiting >= MAX_WAITING) return { wait: BUSY_MS }
-    const checked = this.#inTurn(async () => {
+    const checked = this.#enqueue(async () => {
       // Check the limit again: other attempts from this address may have failed meanwhile. Only failures count, because
       // many users can share an address.
       const wait = this.#attempts.waitOf(id, address)
@@ -124,7 +124,7 @@ export class Passwords {
     return users[chance % users.length]?.password ?? NOBODY
   }
 
-  #inTurn(work: () => Promise<Checked>): Promise<Checked> {
+  #enqueue(work: () => Promise<Checked>): Promise<Checked> {
     this.#waiting++
     let began = 0
     const done = this.#last

@@ -50,7 +50,7 @@ export class AuditLog implements Audit {
   #trouble: string | null = null
   #lost = 0
   /** The lost lines that the audit log itself has not reported yet. */
-  #untold = 0
+  #unreportedLost = 0
   #isClosing = false
   #wake: () => void = () => {}
 
@@ -75,9 +75,9 @@ export class AuditLog implements Audit {
   #add(what: AuditRecord, times = 1): void {
     const { process, logger, maxWaiting = MAX_WAITING } = this.#options
     if (this.#size >= maxWaiting) {
-      if (this.#untold === 0) logger.error({}, 'lines of the audit log are lost: too many wait to be written')
+      if (this.#unreportedLost === 0) logger.error({}, 'lines of the audit log are lost: too many wait to be written')
       this.#lost++
-      this.#untold++
+      this.#unreportedLost++
       return
     }
     const line = lineOf(what, process, Date.now(), times)
@@ -118,9 +118,9 @@ export class AuditLog implements Audit {
   #works(): void {
     if (this.#trouble !== null) this.#options.logger.info({ lost: this.#lost }, 'the audit log can be written again')
     this.#trouble = null
-    if (this.#untold === 0 || this.#lines.length > 0) return
-    const reason = `${this.#untold} lines were lost, because they could not be written in time`
-    this.#untold = 0
+    if (this.#unreportedLost === 0 || this.#lines.length > 0) return
+    const reason = `${this.#unreportedLost} lines were lost, because they could not be written in time`
+    this.#unreportedLost = 0
     this.#add({ result: 'failed', action: 'audit', subject: '', who: '', from: '', reason })
   }
 

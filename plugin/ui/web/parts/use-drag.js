@@ -4,7 +4,7 @@ import { percent } from '../model/traces.js'
 import { html } from './html.js'
 
 /** A shorter drag counts as a click (px). */
-const MIN_WAY = 6
+const MIN_DISTANCE = 6
 
 /**
  * @param {(from: number, to: number) => void} onSelect gets shares of the width
@@ -18,7 +18,9 @@ export function useDrag(onSelect) {
     const share = (/** @type {number} */ x) => Math.min(1, Math.max(0, (x - left) / width))
     /** @type {(event: PointerEvent) => [number, number] | null} */
     const partAt = ({ clientX: x }) =>
-      Math.abs(x - down.clientX) < MIN_WAY ? null : [share(Math.min(x, down.clientX)), share(Math.max(x, down.clientX))]
+      Math.abs(x - down.clientX) < MIN_DISTANCE
+        ? null
+        : [share(Math.min(x, down.clientX)), share(Math.max(x, down.clientX))]
     const listening = new AbortController()
     const { signal } = listening
     const end = (/** @type {PointerEvent} */ event) => {

@@ -19,7 +19,7 @@ function textOf(problem, isChange) {
 }
 
 /** The same request may succeed soon, for example when a fragment has a leader again. @param {unknown} problem */
-const isPassing = (problem) => !(problem instanceof Failure) || [...NO_ANSWER, 503].includes(problem.code)
+const isTemporary = (problem) => !(problem instanceof Failure) || [...NO_ANSWER, 503].includes(problem.code)
 const AGAIN_MS = 1_000
 
 export function useRequest() {
@@ -54,7 +54,7 @@ export function useRequest() {
         setError('')
       } catch (problem) {
         setError(textOf(problem, false))
-        if (isPassing(problem)) setTimeout(attempt, AGAIN_MS)
+        if (isTemporary(problem)) setTimeout(attempt, AGAIN_MS)
       }
     }
     attempt()
