@@ -7,8 +7,8 @@ import type { Alert } from './alert.ts'
 import { chatText, withoutMarkup } from './chat-text.ts'
 
 /**
- * Slack asks for at most 4,000 characters. DingTalk and Feishu accept bodies of 20,000 bytes, which is meant to leave
- * room for JSON's escapes.
+ * Slack asks for at most 4,000 characters. DingTalk and Feishu accept bodies of 20,000 bytes, and a text of this size
+ * stays below that even with JSON's escapes.
  */
 const CHAT_BYTES = 4_000
 const WECOM_BYTES = 2_048

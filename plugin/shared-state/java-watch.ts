@@ -11,8 +11,8 @@ import { type SeataTables, withTables } from './seata-tables.ts'
 /** Polls must be frequent, because Seata keeps a committed transaction for up to a second only (ms). */
 const POLL_MS = 250
 /**
- * A pause lasts at least this many times as long as the query before it. The query reads the whole table, in which
- * leftovers may have piled up.
+ * A pause is this many times as long as the query before it, between POLL_MS and ROUND_MS. The query reads the whole
+ * table, in which leftovers may have piled up.
  */
 const PAUSE_FACTOR = 50
 /** How long one round of polls lasts, because its connection is lent for a limited time (ms). */
