@@ -43,7 +43,7 @@ export class ClientSide implements IntakeTarget {
   /** `host:port` where clients reach the gateway, once it listens. */
   advertised = ''
   isStopping = false
-  /** It stops, and no other gateway would serve a new transaction. */
+  /** The gateway is stopping, and no other gateway would serve a new transaction. */
   refusesBegins = false
   readonly #options: GatewayOptions
   readonly #requests: Requests
@@ -143,7 +143,7 @@ export class ClientSide implements IntakeTarget {
     return Math.min(this.#options.limits.maxNameBytes ?? MAX_TEXT_BYTES, MAX_TEXT_BYTES - ADDRESS_BYTES)
   }
 
-  /** Begins may be waiting for their turn, which prolongs a stop. */
+  /** Whether begins may be waiting for their turn under load control, which prolongs a stop. */
   get hasQueued(): boolean {
     return [...this.sessions].some(({ queued }) => queued.size > 0)
   }
@@ -162,8 +162,9 @@ export class ClientSide implements IntakeTarget {
   }
 
   /**
-   * Accepts no more connections, waits up to `ms` for requests in flight, and closes the connections. Without other gateways, begins are refused,
-   * because nobody would serve their transactions. Otherwise clients are served for a while, and each connection is closed when it is quiet.
+   * Accepts no more connections, waits up to `ms` for requests in flight, and closes the connections. Without other
+   * gateways, begins are refused, because their transactions could not be served. Otherwise clients are served for a
+   * while, and each connection is closed when it is quiet.
    */
   async stop(ms: number): Promise<void> {
     let until = this.#runtime.steady() + ms
@@ -180,7 +181,7 @@ export class ClientSide implements IntakeTarget {
     })
     while ((this.#listener.busy(!this.refusesBegins) || !mayLeave()) && this.#runtime.steady() < until) {
       if (!this.refusesBegins) drain.step(this.#listener.sessions, this.#runtime.steady())
-      // Java's client would not repeat its waiting begins at another gateway.
+      // The stop is prolonged for queued begins, because Java's client would not repeat them at another gateway.
       if (!this.refusesBegins && this.hasQueued) until = Math.min(latest, this.#runtime.steady() + ms)
       await this.#runtime.sleep(DRAIN_POLL_MS)
     }

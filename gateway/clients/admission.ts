@@ -18,14 +18,18 @@ export interface Admission {
   refuseRegistration(session: ClientSession, message: AnyMessage, again: () => void): string | null | typeof LATER
   /** Called before each begin. Returns the error with which it is refused, or null. */
   refuseBegin(session: ClientSession): Overload | null
-  /** Which resources a registered client may use; null: all. Records what it may not use as refused. */
+  /**
+   * Returns a test for the resources that a registered client may use; null if it may use all. The test records each
+   * refusal.
+   */
   resourcesOf(session: ClientSession): ((resourceId: string) => boolean) | null
 }
 
 const { branchType, resourceId } = BranchRegister.fields
 
 /**
- * Returns the resource of a request, for people, if the client may not use it: nobody may lock rows of others, or ask for their locks.
+ * Returns the resource of a request, without secrets, if the client may not use it. No client may lock the rows of
+ * others, or ask for their locks.
  * @param r positioned after the XID, and left there. Throws if the rest of the body cannot be read.
  */
 export function foreignResource(admission: Admission, request: Pending, r: Reader): string | null {

@@ -21,7 +21,7 @@ export interface SessionOwner {
   now(): number
   /** Runs `then` after the input of this turn of the event loop has been read. */
   defer(then: () => void): void
-  /** Gets the first bytes of the connection. True: they are not Seata's frames, and the owner has taken them. */
+  /** Gets the first bytes of the connection. True: they are not Seata's frames, and the owner has taken them over. */
   handOver(session: ClientSession, first: Buffer): boolean
   /** A complete frame; valid only during the call. */
   frame(session: ClientSession, frame: Frame): void
@@ -71,7 +71,7 @@ export class ClientSession {
   /** The socket is not read at the moment. */
   paused = false
   closed = false
-  /** The stream has closed. The session follows when its input is read. */
+  /** The stream has closed. The session closes too once its remaining input is read. */
   #isGone = false
   /** When the last bytes arrived or reading was resumed (ms). */
   receivedAt: number
@@ -92,7 +92,10 @@ export class ClientSession {
   isOwnClient = false
   goodbye: 'none' | 'sent' | 'heard' = 'none'
   readonly resources = new ResourceList()
-  /** Of the branches that it has registered, if the size of its calls is limited. See call-size.ts. */
+  /**
+   * The longest resource id among the branches that the client has registered. Tracked only if the size of its calls is
+   * limited: see call-size.ts.
+   */
   longestResourceBytes = 0
   /** Dialect and serializer of the registration. Calls to the client use the same. */
   dialect: Dialect = { version: 1, shortMsg: false }
@@ -112,9 +115,9 @@ export class ClientSession {
   #isReading = false
   /** Ids of phase-two calls that the client has not answered yet. */
   readonly calls = new SlotMap<number, true>()
-  /** The client's answers to calls of other processes, while they are on their way to the leaders. */
+  /** The number of the client's answers to calls of other processes that are on their way to the leaders. */
   strayAnswers = 0
-  /** Its unanswered begins that may be waiting for their turn under load control. */
+  /** The client's unanswered begins that may be waiting for their turn under load control. */
   readonly queued = new Set<object>()
 
   constructor(stream: ClientStream, owner: SessionOwner) {
@@ -140,7 +143,7 @@ export class ClientSession {
   #onClose(): void {
     const owner = this.#owner
     this.#isGone = true
-    // Its last rollbacks and answers may be among the input that was read ahead.
+    // The client's last rollbacks and answers may be among the input that was read ahead.
     if (this.#postponed.isWaiting && !this.closed && !this.#ignoresInput) return owner.defer(() => this.#onClose())
     this.closed = true
     // The client is gone, so its requests no longer wait.
@@ -160,7 +163,7 @@ export class ClientSession {
     return this.#inFlight
   }
 
-  /** The same with those that have long been waiting to be read. */
+  /** Like `inFlight`, plus the requests that have long been waiting to be read. */
   get waiting(): number {
     return this.#inFlight + this.#postponed.requests
   }
@@ -356,7 +359,10 @@ export class ClientSession {
     else this.#adjustReading()
   }
 
-  /** The client owes an answer to a phase-two call. It may be behind requests that were not read yet. */
+  /**
+   * The client owes an answer to a phase-two call. Reading resumes, because that answer may lie behind requests that
+   * were not read yet.
+   */
   addCall(call: number): void {
     this.calls.set(call, true)
     if (this.paused) this.#adjustReading()

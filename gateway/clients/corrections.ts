@@ -38,7 +38,7 @@ export class Corrections {
       const longer = withTimeForSaga(begin as MessageOf<typeof GlobalBegin>)
       if (longer) this.#replace(pending, longer)
     } catch (error) {
-      // Its fragment refuses an unreadable begin.
+      // An unreadable begin goes on unchanged, and its fragment refuses it.
       if (!isBadBody(error)) throw error
     }
   }
@@ -57,7 +57,7 @@ export class Corrections {
     return afterOwnRollback ? this.#rollbacks.corrected(pending, answer) : answer
   }
 
-  /** Whoever registers a branch can also end it. */
+  /** Adds the branch's resource to the connection, because a client that registers a branch can also end it. */
   #adoptResource(pending: Pending): void {
     const { session } = pending
     const parts = unregisteredResource(pending, session.resources, this.#owner.phaseTwo.rms.bytes)

@@ -12,7 +12,10 @@ const MAX_WAITING = 1_000
 export class Door {
   readonly #whyClosed: () => string | null
   readonly #clock: Clock
-  /** Until then, registrations wait for the start. A refused Java client may not come back for a minute. */
+  /**
+   * Until this time, registrations wait for the gateway to start instead of being refused. A refused Java client may
+   * not come back for a minute.
+   */
   readonly #patientUntil: number
   #waiting = 0
 

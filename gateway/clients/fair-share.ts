@@ -7,7 +7,7 @@ interface Application {
   waiting: number
   /** Connections with such requests. */
   connections: number
-  /** When it was last refused a slot (ms). */
+  /** When the application was last refused a slot (ms). */
   refusedAt: number
 }
 

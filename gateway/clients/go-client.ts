@@ -20,7 +20,7 @@ export function revealsGo(version: number, type: number): boolean {
 }
 
 /**
- * The resource of a BranchRegister, in parts, if its connection does not serve it yet and has room for it.
+ * The resource of a BranchRegister, in parts, if its connection does not serve it yet and it fits within the limits.
  * @param allBytes the size of the resources of all connections
  */
 export function unregisteredResource(

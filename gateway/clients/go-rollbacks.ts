@@ -9,7 +9,10 @@ import { asTimeout, isLateRollback, statusIn, withStatus } from './misread-answe
 import type { Pending } from './pending.ts'
 import { fieldsIn, KEPT_XIDS, requestOf } from './rollbacks.ts'
 
-/** The request has failed, or the transaction is forgotten, so no leader has judged it. */
+/**
+ * With these statuses, the request has failed or the transaction is forgotten, so no leader has judged whether the
+ * rollback is late.
+ */
 const MAY_HIDE_TIMEOUT: readonly number[] = [GlobalStatus.UnKnown, GlobalStatus.Finished]
 
 export class GoRollbacks {

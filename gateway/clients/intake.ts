@@ -57,7 +57,7 @@ const NO_BODY = Buffer.alloc(0)
 /** The answer to a refused begin. The bytes are the same for clients of every version and dialect. */
 interface RefusedBegin {
   readonly code: AnswerCode
-  /** The numbers in the text are recent enough until then (ms). */
+  /** The answer is reused until this time (ms). After that, the numbers in its text are outdated. */
   readonly until: number
   readonly body: Buffer
 }
@@ -288,7 +288,7 @@ export class Intake {
     ...details: unknown[]
   ): void {
     const { id, messageType } = frame
-    // The other limits of a registration are no options.
+    // Only the limit on names is an option. The other limits of a registration are fixed.
     const isLongName = code === 'SEATA_REGISTRATION_TOO_LARGE' && details.at(-1) === this.#target.maxNameBytes
     const option = isLongName ? 'maxNameBytes' : undefined
     // An unreadable response of an RM ends its call.

@@ -123,7 +123,7 @@ export class Listener implements SessionOwner {
     this.#sessions.add(new ClientSession(stream, this))
   }
 
-  /** Null if there is room for one more client. Otherwise the reason is also logged. */
+  /** Null if one more client is allowed. Otherwise the reason, which is also logged. */
   #whyFull(): string | null {
     const { used, limit } = this.usage
     if (used < limit) return null
@@ -171,7 +171,7 @@ export class Listener implements SessionOwner {
       this.#grpc.delete(connection)
       this.#unused.delete(connection)
     })
-    // It was accepted just before the stop.
+    // The connection was accepted just before the stop.
     if (!this.#isAccepting) connection.end()
   }
 

@@ -42,7 +42,7 @@ export function routeFamily(corrected: () => number): Family {
   return single(counter, 'seata_gateway_routes_corrected_total', help, corrected)
 }
 
-/** It has no sample until the gateway has reached a node. */
+/** The gauge has no sample until the gateway has reached a node. */
 export function leaderlessFamily(fragments: () => readonly { readonly leader: string | null }[]): Family {
   return gauge('seata_gateway_fragments_without_leader', 'Fragments for which this gateway reaches no leader.', () => {
     const all = fragments()
@@ -82,12 +82,15 @@ export class GatewayMetrics {
   overloaded = 0
   rateLimited = 0
   #lateCommits = 0
-  /** By the type of request. */
+  /** Attempts and refusals by the type of request. */
   readonly attempts = new Attempts()
-  /** Only refusals, by the limit's option or by service. One kind of transaction may always fail among many others. */
+  /**
+   * Only refusals, by the limit's option or by service. They are counted apart, because one kind of transaction may
+   * always fail among many others that succeed.
+   */
   readonly overLimits = new Attempts()
 
-  /** Prometheus misses the first increase of a series that does not start at 0. */
+  /** Starts the usual series at 0, because Prometheus misses the first increase of a series that does not. */
   constructor() {
     for (const { code } of [GlobalBegin, BranchRegister, GlobalCommit, GlobalRollback, RegisterTM, RegisterRM])
       this.#of(code)
@@ -117,7 +120,7 @@ export class GatewayMetrics {
     this.exceptions.add(failure.exception)
   }
 
-  /** @param option of the limit that has refused it, if any */
+  /** @param option the option of the limit that has refused the request, if any */
   #countRefusal(type: string, reason: string, option?: string): void {
     const isDeliberate = option === 'beginRate' || option === 'loadControl'
     this.attempts.count(type, isDeliberate ? 'throttled' : 'refusals', reason)
@@ -228,7 +231,7 @@ export class GatewayMetrics {
   }
 }
 
-/** It exists also without a registry. */
+/** This family is exported even without a registry. */
 export function registeredFamily(health: () => readonly { registry: string; registered: boolean }[]): Family {
   const samples = () =>
     health().map(({ registry, registered }) => ({ labels: { registry }, value: Number(registered) }))

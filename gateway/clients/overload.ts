@@ -20,7 +20,10 @@ export class OverloadGuard {
   readonly #metrics: GatewayMetrics
   readonly #share: FairShare
   readonly #logLimit = new RateLimited()
-  /** Slots are divided among the applications until then (ms). Otherwise the one that sends most would get those that become free. */
+  /**
+   * Slots are divided among the applications until this time (ms). Otherwise the application that sends most would get
+   * all slots that become free.
+   */
   #scarceUntil = 0
 
   constructor(listener: Listener, options: Options, metrics: GatewayMetrics) {

@@ -22,7 +22,7 @@ export interface RequestSteps {
   parked(fragment: number, now?: number): void
   /**
    * @param failure null if the request succeeded
-   * @param answer the result that the client gets; null if nobody gets one
+   * @param answer the result that the client gets; null if it gets none
    */
   end(failure: { type: string; message: string } | null, answer: Buffer | null): void
 }
@@ -52,7 +52,7 @@ export interface PendingOwner {
   refused(pending: Pending, reason: Refusal): void
   /** A full fragment has refused the begin. Returns false if no other one is asked. */
   beginElsewhere(pending: Pending): boolean
-  /** Whether the failure comes from an outage, and the request waits for the end of that. */
+  /** Whether the failure comes from an outage, and the request should wait for its end instead of failing. */
   outwaits(pending: Pending, failure: Failure): boolean
   /** The end of a request that no client waits for. */
   dropped(pending: Pending): void
@@ -76,13 +76,16 @@ export class Pending implements LinkRequest {
   readonly id: number
   readonly type: number
   fragment = -1
-  /** Set while it waits for the fragment that guards its rows, and not for its own. */
+  /** Set while the request waits for the fragment that guards its rows, and not for its own. */
   lockHome: number | undefined = undefined
   bytes: Buffer
   start: number
   end: number
   proposed = ''
-  /** Counts the requests of this gateway. A retry keeps its number. */
+  /**
+   * The request's number in this gateway, from which its idempotency key follows. It stays when the request is resent
+   * after parking, and changes when the request is routed anew.
+   */
   number = 0
   isRetry = false
   mayWait = false
@@ -90,9 +93,12 @@ export class Pending implements LinkRequest {
   /** For a begin under load control: the fragment of its name. Otherwise -1. */
   listedAt = -1
   waited = 0
-  /** When it was last sent to a fragment (ms); 0 if never. */
+  /** When the request was last sent to a fragment (ms); 0 if never. */
   sentAt = 0
-  /** Since when it waits for a leader (ms). The time that a leader spent on ending the transaction does not count. */
+  /**
+   * Since when the request has waited for a leader (ms). The time that a leader spent on ending the transaction does
+   * not count.
+   */
   waitingSince: number
   kept = false
   policy: WaitPolicy
@@ -104,14 +110,14 @@ export class Pending implements LinkRequest {
   readonly traceparent: string
   /** Null if the request is not traced. */
   spans: RequestSteps | null = null
-  /** For a span that is made afterwards. */
+  /** The XID, kept for a span that is made afterwards. */
   xid = ''
   wasParked = false
   origin = ''
   /** The merged request that this is a part of; null if the request has its own frame. */
   readonly envelope: Envelope | null
   readonly part: number
-  /** When it arrived (ms). */
+  /** When the request arrived (ms). */
   readonly arrivedAt: number
   /** The same with fractions of a millisecond, for durations. */
   readonly arrivedAtExact: number
@@ -151,7 +157,7 @@ export class Pending implements LinkRequest {
     return this.#owner.idempotencyKeyOf(this.number)
   }
 
-  /** The fragment that must serve before it is sent again. */
+  /** The fragment that must serve before the request is sent again. */
   get awaited(): number {
     return this.lockHome ?? this.fragment
   }
@@ -184,14 +190,17 @@ export class Pending implements LinkRequest {
     this.spans?.delayed(wait, this.fragment)
   }
 
-  /** Whether the gateway knows the fragment that the XID names. */
+  /** Whether the gateway knows the fragment that the XID names. If not, it is noted in `unknown`. */
   names(fragment: number): boolean {
     const isKnown = this.#owner.exists(fragment)
     this.unknown = isKnown ? -1 : fragment
     return isKnown
   }
 
-  /** The cluster has just added its fragment. Nodes of version 0.2 then still answer that the transaction has ended. */
+  /**
+   * The request went to another fragment, and the gateway has since learned of the one that its XID names. Nodes of
+   * version 0.2 then still answer that the transaction has ended.
+   */
   get hasMoved(): boolean {
     return this.unknown >= 0 && this.#owner.exists(this.unknown)
   }

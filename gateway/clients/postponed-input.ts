@@ -4,23 +4,26 @@
 // sockets, where commits wait behind ever more begins. So if a connection stays behind, the gateway takes in some of its
 // input early, and counts that among the waiting requests.
 
-/** Of all connections together. */
+/** The input that was read ahead, of all connections together. */
 export interface ReadAhead {
   bytes: number
   requests: number
 }
 
 const MAX_READ_AHEAD_BYTES = 2 * 1024 * 1024
-/** A queue stands when it has lasted this long without such a break (ms). A shorter one is a batch, and no overload. */
+/**
+ * A queue is standing when it has lasted for `ms` without a break of `breakMs`. A shorter one is a batch, and no
+ * overload.
+ */
 const STANDING = { ms: 1_000, breakMs: 250 }
-/** A standing queue is worked off in so many turns, so that the requests of all connections wait equally long. */
+/** A standing queue is worked off in this many turns, so that the requests of all connections wait equally long. */
 const TURNS = 8
 const MAX_TURN_BYTES = 32 * 1024
 
 export class PostponedInput {
   /** The connection waits for another turn. */
   isWaiting = false
-  /** About how many requests it has; 0 unless the queue stands. */
+  /** About how many requests the waiting input contains; 0 unless the queue is standing. */
   requests = 0
   bytes = 0
   readonly #all: ReadAhead
@@ -59,7 +62,10 @@ export class PostponedInput {
     return count === 1 ? taken[0]!.subarray(0, length) : Buffer.concat(taken, length)
   }
 
-  /** @param framesPerByte in the input that was read last */
+  /**
+   * Leaves the remaining input for a later turn.
+   * @param framesPerByte measured in the input that was read last
+   */
   wait(now: number, framesPerByte: number): void {
     if (!this.isWaiting && now - this.#emptiedAt >= STANDING.breakMs) this.#since = now
     this.isWaiting = true

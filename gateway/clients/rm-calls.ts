@@ -119,8 +119,9 @@ export class RmCalls {
   }
 
   /**
-   * Handles an RM's answer. The id alone does not identify the call: Java's RM answers over whatever connection it has by then, and other processes
-   * use the same ids. Apart from the branch, only the branch status counts. Nobody can answer for another application.
+   * Handles an RM's answer. The id alone does not identify the call: Java's RM answers over whatever connection it has
+   * by then, and other processes use the same ids. Apart from the branch, only the branch status counts. No client can
+   * answer for another application.
    */
   answered(session: ClientSession, id: number, bytes: Buffer, start: number, end: number, dialect: Dialect): void {
     const answer = readAnswer(bytes, start, end, dialect)
@@ -137,7 +138,7 @@ export class RmCalls {
     return this.#end(id, branchStatus, resultCode === ResultCode.Failed ? firstBytes(shownMessage(msg)) : '')
   }
 
-  /** Returns false if nobody waits for the call any more. */
+  /** Ends a call. Returns false if the call is unknown, or its caller no longer waits. */
   #end(id: number, outcome: CallOutcome, text = ''): boolean {
     const waiting = this.#waiting.get(id)
     if (!waiting) return false
@@ -216,7 +217,7 @@ function firstBytes(text: string): string {
   return bytes.toString('utf8', 0, end)
 }
 
-/** The fields after the message, with the value 0. */
+/** Zeros that stand in for the fields after the message, if an RM has left them out. */
 const OMITTED = Buffer.alloc(12)
 
 /** Returns undefined if the answer cannot be read. */

@@ -19,7 +19,7 @@ interface StrayTarget extends PendingOwner {
 
 const HEADER = { version: OWN_DIALECT.version, codec: Codec.Seata, compressor: 0, id: 0 }
 
-/** Sends the answer like a request of this connection, except that nobody waits for the result. */
+/** Sends the answer like a request of this connection, except that no client waits for the result. */
 export function forwardStrayAnswer(
   session: ClientSession,
   answer: BranchAnswer,
@@ -32,7 +32,7 @@ export function forwardStrayAnswer(
     branchStatus <= BranchStatus.PhaseTwo_RollbackFailed_XAER_NOTA_Retryable
   // A saga is called as a whole, without a branch id.
   if (!session.client || !isPhaseTwo || branchId <= 0n || session.strayAnswers >= MAX_STRAY_ANSWERS) return
-  // Only our own nodes understand it. A Java server would replace the branch's application data.
+  // Only our own nodes understand such a report. A Java server would replace the branch's application data.
   if (upstream.javaServers?.fragmentOf(xid, session.client) !== undefined) return
   const writer = new Writer(128)
   const report = { type: BranchReport.code, xid, branchId, branchStatus, branchType: BranchType.AT }

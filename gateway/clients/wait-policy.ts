@@ -2,14 +2,14 @@
 import { DECISION_MS } from '../../tc-core/link/failover-times.ts'
 
 export interface WaitPolicy {
-  /** How long after its arrival it may wait (ms). Default: the option `outageWait`. */
+  /** How long after its arrival the request may wait (ms). Default: the option `outageWait`. */
   readonly patience?: number
   /**
-   * It ends a transaction, so it also waits during a long outage, and never gives up its place. If its client is sent
-   * away, it gets no answer, which makes the client repeat it at another gateway.
+   * The request ends a transaction, so it also waits during a long outage, and is never evicted by other requests. If
+   * its client is sent away, it gets no answer, which makes the client repeat it at another gateway.
    */
   readonly persists: boolean
-  /** The part of the room for parked requests that it may use. */
+  /** The share of the capacity for parked requests that such requests may use. */
   readonly room: number
 }
 
@@ -19,7 +19,7 @@ export const DECISION: WaitPolicy = { patience: DECISION_MS, persists: true, roo
 /** A begin under load control. It may have waited long for its turn when its leader is lost. */
 export const QUEUED_BEGIN: WaitPolicy = { patience: DECISION_MS, persists: false, room: 1 }
 /**
- * A rollback whose client is gone, or was told that it has failed. It leaves room for clients that still wait. In the
- * end, the timeout of its transaction does its work.
+ * A rollback whose client is gone, or was told that it has failed. It leaves capacity for clients that still wait. If
+ * it is given up, the transaction's timeout rolls back in the end.
  */
 export const UNATTENDED: WaitPolicy = { patience: 3_600_000, persists: true, room: 0.5 }

@@ -13,30 +13,36 @@ import {
 } from './misread-answers.ts'
 
 export interface Workarounds {
-  /** Null if it understands all answers to commits and rollbacks. */
+  /** Null if the client understands all answers to commits and rollbacks. */
   readonly misreading: Misreading | null
-  /** It commits even after its own rollback. This makes an answer that raises no error. See rollbacks.ts. */
+  /**
+   * The client commits even after its own rollback. This function makes an answer that raises no error. See
+   * rollbacks.ts.
+   */
   readonly afterOwnRollback: ((answer: Buffer) => Buffer) | null
-  /** Past the timeout, it sends a rollback in place of the commit, and reports a success. See rollbacks.ts. */
+  /** Past the timeout, the client sends a rollback in place of the commit, and reports a success. See rollbacks.ts. */
   readonly rollsBackLate: boolean
-  /** The same, but only a long silence makes it report an error. See go-rollbacks.ts. */
+  /** Like `rollsBackLate`, but only a long silence makes the client report an error. See go-rollbacks.ts. */
   readonly needsSilence: boolean
-  /** It registers its resources once in its life, over any one of its connections. See go-client.ts. */
+  /** The client registers its resources once in its life, over any one of its connections. See go-client.ts. */
   readonly registersOnce: boolean
-  /** Over Dubbo or SOFA, it registers the TCC branches of the services that it calls. See remote-action.ts. */
+  /** Over Dubbo or SOFA, the client registers the TCC branches of the services that it calls. See remote-action.ts. */
   readonly registersRemoteActions: boolean
-  /** The timeout of its sagas is a million times too short. See go-client.ts. */
+  /** The timeout of the client's sagas is a million times too short. See go-client.ts. */
   readonly shortensSagas: boolean
-  /** It connects again after a reset, but never after an orderly close. */
+  /** The client connects again after a reset, but never after an orderly close. */
   readonly needsReset: boolean
-  /** It sends no answer if the commit or rollback of a branch fails. */
+  /** The client sends no answer if the commit or rollback of a branch fails. */
   readonly hidesFailures: boolean
-  /** RocketMQ producers ask for a status as RMs, and discard their message for Finished. Java's TMs wait for that. */
+  /**
+   * A status request should answer Committed instead of Finished. RocketMQ producers ask as RMs, and discard their
+   * message for Finished. Java's TMs, in contrast, wait for Finished.
+   */
   readonly wantsCommitted: boolean
-  /** It takes the answers of a merged request only all at once. */
+  /** The client accepts the answers of a merged request only all at once. */
   readonly needsJointAnswers: boolean
   readonly deletesUndoLogs: boolean
-  /** It cannot read a phase-two call whose texts are larger. See call-size.ts. */
+  /** The client cannot read a phase-two call whose texts are larger than this. See call-size.ts. */
   readonly maxCallBytes: number | null
 }
 

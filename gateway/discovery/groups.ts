@@ -22,7 +22,7 @@ export function transactionGroupsOf(sessions: Iterable<Pick<ClientSession, 'clie
 }
 
 export interface DiscoveryGroupsOptions {
-  /** All others are refused; empty: none is. */
+  /** The groups that are served. All others are refused, unless the list is empty. */
   readonly served: readonly string[]
   /** See transactionGroupsOf. */
   transactionGroups(): readonly string[]
@@ -46,7 +46,7 @@ export class DiscoveryGroups {
     return this.#served.size > 0
   }
 
-  /** Those that are served; if all are, those that clients have asked for. */
+  /** The groups that are served. If all are, the groups that clients have asked for. */
   get names(): string[] {
     return [...(this.areListed ? this.#served : new Set([DEFAULT_GROUP, ...this.#asked.keys()]))].sort()
   }

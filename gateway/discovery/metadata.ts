@@ -19,10 +19,10 @@ export class Metadata {
   wasAsked = false
   /** `host:port` that leads to some gateway even when all have moved; empty if there is none. */
   fixedAddress = ''
-  /** Those that clients are told. */
+  /** The gateways that clients are told. */
   #gateways: readonly GatewayAddress[] = []
   #reported: readonly GatewayAddress[] = []
-  /** The last report that had more than one. */
+  /** The last reported list that had more than one gateway. */
   #lastCompany: readonly GatewayAddress[] = []
   #avoided: string | null = null
   #learners = 0
@@ -85,7 +85,7 @@ export class Metadata {
     const node = (gateway: GatewayAddress, role: string) => {
       const transaction = endpoint(gateway.transaction)
       const control = overSeataPort ? transaction : endpoint(gateway.control)
-      // A client with `registry.preferredNetworks` uses only these, and fails if any node has none.
+      // A client with `registry.preferredNetworks` uses only the external addresses, and fails if any node has none.
       const external = gateway.external?.split(',').map(externalEndpoint) ?? [
         { host: transaction.host, controlPort: control.port, transactionPort: transaction.port }
       ]

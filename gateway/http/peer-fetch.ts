@@ -38,7 +38,7 @@ export function connectPeersWith(own: Connect): () => void {
   }
 }
 
-/** The same for some addresses, given as `host:port`. Others are reached as before. */
+/** Like `connectPeersWith`, for some addresses, given as `host:port`. Others are reached as before. */
 export function connectSomePeersWith(own: Connect, applies: (address: string) => boolean): () => void {
   // undici has over a hundred files, which a peer may never need.
   const usual: Connect =
@@ -57,7 +57,7 @@ export function requestPeer(url: string, request: HttpRequest): Promise<HttpAnsw
   return httpRequest(url, request, peerFetch)
 }
 
-/** For answers that are read as a stream. It has no limits: all others use {@link requestPeer}. */
+/** A `fetch` for answers that are read as a stream. It has no limits, so all other requests use {@link requestPeer}. */
 export const peerFetch: Fetch = (url, init) =>
   untraced(() => send(url, { ...init, headers: { ...untracedHeaders(openTelemetry), ...init?.headers } }))
 

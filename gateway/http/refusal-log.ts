@@ -4,7 +4,7 @@ import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import { excerpt } from '../../tc-core/base/one-line.ts'
 import { refusalOf } from './signed-post.ts'
 
-/** Consoles and scrapers ask again every few seconds (ms). */
+/** A refusal is logged at most once in this time (ms), because consoles and scrapers ask again every few seconds. */
 const EVERY_MS = 60_000
 const MAX_REASON = 300
 

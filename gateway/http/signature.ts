@@ -18,7 +18,7 @@ export function authorization(key: string, path: string, now: number, method = '
 
 const timeIn = (header: string): number => Number(/^Seata (\d+):/.exec(header)?.[1])
 
-/** Set if a signature is refused because of its time. */
+/** The advice for a signature that is refused because of its time; undefined if the time is fine. */
 export function clockTrouble(header = ''): string | undefined {
   const ms = Math.abs(Date.now() - timeIn(header))
   if (!(ms > MAX_CLOCK_SKEW_MS)) return undefined

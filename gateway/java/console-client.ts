@@ -24,7 +24,7 @@ export interface JavaSession {
   readonly transactionName?: string | null
   readonly beginTime: string | number
   readonly timeout: string | number
-  /** When its row was inserted, by the clock of the database. Only in db mode. */
+  /** When the session's row was inserted, by the clock of the database. Only in db mode. */
   readonly gmtCreate?: string | number | null
   readonly branchSessionVOs?: readonly JavaBranch[] | null
 }
@@ -68,7 +68,7 @@ export class ConsoleClient {
     this.#upstream = upstream
   }
 
-  /** @param number of the page, from 1 */
+  /** @param number the page's number, from 1 */
   sessions(filter: SessionFilter, number: number, size: number): Promise<Page<JavaSession>> {
     return this.#page('globalSession', { withBranch: true, ...filter, pageNum: number, pageSize: size })
   }
@@ -141,7 +141,7 @@ export class ConsoleClient {
   }
 }
 
-/** With `fetch`, which keeps its connections: a long list takes many requests. */
+/** Uses `fetch`, which keeps its connections, because a long list takes many requests. */
 function send(url: string, request: Omit<HttpRequest, 'timeoutMs'>): Promise<HttpAnswer> {
   return httpRequest(url, { ...request, timeoutMs: REQUEST_TIMEOUT_MS }, outsideFetch)
 }

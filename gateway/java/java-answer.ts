@@ -65,8 +65,9 @@ export function answerFor(
 }
 
 /**
- * Of the result of a commit, Java's TM only looks at the status, and takes Begin and Committing for a success. The server also gives them with a failure
- * when it has not found out the status, and may then roll back after the timeout.
+ * In the result of a commit, Java's TM looks only at the status, and takes Begin and Committing for a success. But the
+ * server also sends these with a failure when it has not found out the status, and may then roll back after the
+ * timeout.
  */
 function statusOfCommit({ resultCode, globalStatus = GlobalStatus.UnKnown }: AnyResult): number {
   const isUnknown = resultCode === ResultCode.Failed && globalStatus <= GlobalStatus.Committing

@@ -46,7 +46,7 @@ export class JavaApplication {
   readonly #retiring = new Map<JavaConnection, () => void>()
   /** Connections that were lost since the last stable one. */
   #losses = 0
-  /** Those of these losses that happened while the server could be reached. */
+  /** How many of these losses happened while the server could be reached. */
   #refusals = 0
   #readyAt = 0
   #stopPause = () => {}

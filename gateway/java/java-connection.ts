@@ -169,7 +169,7 @@ export class JavaConnection {
     if (!isKnownCodec(codec))
       return this.close(`it uses the serializer ${serializerName(codec)}, but only seata and protobuf are supported`)
     const body = toSeata(codec, bodyOf(frame), this.#protobuf)
-    // What cannot be read closes the connection, so that nobody waits for an answer that was in it.
+    // An unreadable body closes the connection, so that no request keeps waiting for an answer that was in it.
     if (messageType !== MessageType.Response) this.#called(id, body)
     else if (this.#registrations.has(id)) this.#registered(id, body)
     else this.#owner.answered(id, body)
@@ -177,7 +177,7 @@ export class JavaConnection {
 
   #called(id: number, body: Buffer): void {
     const type = body.readUInt16BE(0)
-    // Undo logs are deleted by the gateway itself.
+    // Other calls, such as UndoLogDelete, are ignored. The gateway itself tells RMs to delete undo logs.
     if (type !== BranchCommit.code && type !== BranchRollback.code) return
     const call = readBody(new Reader(body), SERVER_DIALECT) as JavaCall
     this.calls.add(id)

@@ -32,7 +32,10 @@ const ROLLBACKS: readonly number[] = [
   GlobalStatus.RollbackRetryTimeout,
   GlobalStatus.Deleting
 ]
-/** Statuses in which the server still has to call RMs, although no row is held any more. In the same kind of order. */
+/**
+ * Statuses in which the server still has to call RMs, although no row is held any more. They are ordered like
+ * ROLLBACKS.
+ */
 const COMMITS: readonly number[] = [
   GlobalStatus.Committing,
   GlobalStatus.CommitRetrying,
@@ -48,21 +51,21 @@ const SHOWN = [...new Set([...FAILED_COMMITS, ...ROLLBACKS, GlobalStatus.Begin, 
   .concat(LINGERING)
 
 export interface JavaSessions {
-  /** The first ones, in any order. */
+  /** The sessions that were read, in any order. */
   readonly sessions: readonly JavaSession[]
-  /** How many there may be. */
+  /** How many sessions there may be in all. */
   readonly total: number
 }
 
 interface OpenSession extends JavaSession {
-  /** When it was seen (ms). */
+  /** The session's age when it was seen (ms). */
   readonly age: number
 }
 
 /** What a move waits for. */
 interface Search {
   readonly purpose: Purpose
-  /** Whether it only waits for transactions that hold rows, or may lock some. */
+  /** Whether the move waits only for transactions that hold rows, or may lock some. */
   readonly onlyRows: boolean
   readonly isOfGroups: (session: JavaSession) => boolean
 }
@@ -114,7 +117,10 @@ export class JavaConsole {
     return (isInDoubt ? await read() : sessions).filter(counts)
   }
 
-  /** Sessions in this status, and maybe others. Unless it is for a forecast, one that `counts` is among them if there is any. */
+  /**
+   * Reads the sessions in this status, and maybe others. Except in a forecast, the result includes one that `counts` if
+   * there is any.
+   */
   async #read(status: number, search: Search, counts: (one: JavaSession) => boolean): Promise<readonly JavaSession[]> {
     const { mode } = this.#upstream.url
     const first = await this.#first(status)
@@ -172,7 +178,10 @@ export class JavaConsole {
     return holders
   }
 
-  /** The live transactions, for people: one that changes its status meanwhile may be missing. Rejects if the servers do not tell. */
+  /**
+   * The live transactions, for display only: one that changes its status meanwhile may be missing. Rejects if the
+   * servers do not tell.
+   */
   async sessions(xid?: string): Promise<JavaSessions> {
     const inMemory = keepsInMemory(this.#upstream.url.mode)
     const size = inMemory ? MAX_SHOWN : PAGE_SIZE
@@ -183,7 +192,9 @@ export class JavaConsole {
     return { sessions, total: sessions.length + unread }
   }
 
-  /** Without a status, the later pages of redis mode leave sessions out. */
+  /**
+   * Reads the sessions status by status, because without a status, the later pages of redis mode leave sessions out.
+   */
   async #byStatus(): Promise<Page<JavaSession>> {
     const items = new Map<string, JavaSession>()
     let unread = 0

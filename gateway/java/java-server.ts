@@ -69,9 +69,9 @@ interface Entry {
    * longer busy, because servers never free the memory of a closed connection. A lost one is replaced when it is needed.
    */
   readonly more: Set<JavaConnection>
-  /** When it may get the next one (ms). */
+  /** When the application may get its next connection (ms). */
   moreAt: number
-  /** Its connected clients. */
+  /** The number of the application's connected clients. */
   clients: number
   stopTimer: () => void
 }
@@ -92,7 +92,7 @@ export class JavaServer {
   readonly #stopSweeping: () => void
   readonly #limitLog = new RateLimited(LIMIT_LOG_MS)
   #lastId: number
-  /** When it last answered a request, or got the first one that waits (ms). */
+  /** When the server last answered a request, or got the first one that still waits (ms). */
   #answeredAt = 0
   #isClosed = false
   /** What the owner was told last; null if nothing. */
@@ -188,8 +188,9 @@ export class JavaServer {
     const entry = this.#entryOf(request.client)
     if (!entry) return null
     const first = entry.application.connection
-    // Without the first one, the server does not know the resources, and could not call the RMs when a transaction ends.
-    // In phase two, it first looks for the connection over which the branch was registered, among those with the resource.
+    // Without the first connection, the server does not know the resources, and could not call the RMs when a
+    // transaction ends. A branch is always registered over that one, because in phase two the server first looks for
+    // the registering connection among those with the resource.
     if (!first || typeOf(request) === BranchRegister.code) return first
     let best = first
     for (const one of entry.more) if (one.isReady && loadOf(one) < loadOf(best)) best = one
@@ -262,7 +263,10 @@ export class JavaServer {
     this.#owner.changed(this, trouble)
   }
 
-  /** An answer of another type is that of another gateway at the same address: servers send answers to it when its own connection is lost. */
+  /**
+   * An answer of the wrong type belongs to another gateway at the same address: a server sends answers here when that
+   * gateway's connection is lost.
+   */
   #answered(id: number, body: Buffer): void {
     const waiting = this.#requests.get(id)
     if (!waiting) return
@@ -293,7 +297,7 @@ export class JavaServer {
     this.#end(() => true)
   }
 
-  /** These requests get no answer. */
+  /** Gives up the matching requests, which will get no answer. */
   #end(fits: (waiting: Waiting) => boolean): void {
     const ended = [...this.#requests].filter(([, waiting]) => fits(waiting))
     for (const [id, { connection }] of ended) {

@@ -38,11 +38,17 @@ import { messageOf, typeOf, xidOf } from './requests.ts'
 
 /** How long a Java server waits for an RM (ms). */
 const CALL_MS = 30_000
-/** The client of older branches is forgotten. Then any client of the application is called that serves the resource. */
+/**
+ * The most branches whose client is remembered. For older ones, any client of the application is called that serves the
+ * resource.
+ */
 const MAX_BRANCHES = 100_000
-/** Addresses in XIDs. A server has one, and may have had others before. */
+/** The most addresses in XIDs that are remembered. A server has one, and may have had others before. */
 const MAX_PREFIXES = 1_000
-/** At most one line in this time (ms): a group whose members disagree may lose its leader all the time. */
+/**
+ * The lack of a leader is logged at most once in this time (ms), because a group whose members disagree may lose its
+ * leader all the time.
+ */
 const NO_LEADER_LOG_MS = 10_000
 
 export interface JavaUpstreamOptions {
@@ -56,7 +62,7 @@ export interface JavaUpstreamOptions {
   readonly loadControl?: { readonly names: string; readonly metrics: LoadControlMetrics }
 }
 
-/** The state of a server, for people. */
+/** The state of a server, as operators see it. */
 export interface JavaServerState {
   readonly address: string
   readonly up: boolean
@@ -81,7 +87,10 @@ export class JavaUpstream {
   #loggedLeader: JavaServer | null = null
   #turn = 0
   #isServed = false
-  /** When a server was reached last that had been out of reach (steady ms). Its Raft group may need some seconds to find a leader. */
+  /**
+   * When a server that had been out of reach was last reached again (steady ms). Its Raft group may need some seconds
+   * to find a leader.
+   */
   reachedAt = 0
   /** Called before a client learns that its transaction has ended. */
   onEnded: (xid: string) => void = () => {}
@@ -281,7 +290,9 @@ export class JavaUpstream {
     commit.answer(this.#withOutcome(GlobalCommit.code, xid, body))
   }
 
-  /** Phase two. If no client can carry it out, the server is told at once, and tries again later. */
+  /**
+   * Carries out a phase-two call of the server. If no client can, the server is told at once, and tries again later.
+   */
   #called(server: JavaServer, connection: JavaConnection, id: number, call: JavaCall): void {
     const { xid, branchId, branchType, resourceId, applicationData } = call
     const kind = call.type === BranchCommit.code ? 'commit' : 'rollback'

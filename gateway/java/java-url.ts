@@ -85,7 +85,7 @@ function repeated(names: readonly string[]): string[] {
   return [...new Set(names.filter((name, i) => names.indexOf(name) !== i))]
 }
 
-/** The URL without its parameters, for people. */
+/** The URL without its login and parameters. This is the upstream's name, in messages and in the record of moves. */
 export function nameOf({ mode, servers }: Pick<JavaUrl, 'mode' | 'servers'>): string {
   return `java:${mode}://${servers.map(formatAddress).join(',')}`
 }

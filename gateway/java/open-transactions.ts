@@ -9,16 +9,16 @@ export interface OpenTransactions {
   readonly open: number
   /** How long ago the oldest one began (ms). */
   readonly oldest: number
-  /** How long they stay open if the old ones have been abandoned, and run into their timeout (ms). */
+  /** How long the transactions stay open if the old ones have been abandoned, and run into their timeout (ms). */
   readonly wait: number
-  /** Some of them, for people. */
+  /** The XIDs of some open transactions, to show to operators. */
   readonly xids: readonly string[]
 }
 
 /** A `proof` misses no transaction, but may end at the first one. A `forecast` looks at all kinds of transactions, but may miss some. */
 export type Purpose = 'proof' | 'forecast'
 
-/** Rejects if it is not known. */
+/** Asks an upstream for the open transactions of some groups. Rejects if they are not known. */
 export type AskOpen = (groups: readonly string[], purpose?: Purpose) => Promise<OpenTransactions>
 
 /** Asks our own nodes. */
@@ -32,7 +32,7 @@ export function openAtNodes(nodes: Upstream, record: GroupRecord): AskOpen {
     // A leader counts with its newest decisions, which may not be durable yet. They are when it has answered a request and still leads.
     await Promise.all(first.map(({ fragment }) => confirmed(nodes, fragment)))
     const second = await record.openTransactions(groups)
-    // The answers came behind the news of earlier changes.
+    // The nodes' answers arrive behind their news of earlier changes, so the number of fragments is up to date now.
     if (allFragments(nodes).length !== fragments) throw new Error('the cluster has added or removed a fragment')
     const hasLed = ({ fragment, term }: OpenInFragment) =>
       second.some((other) => other.fragment === fragment && other.term === term)

@@ -3,10 +3,10 @@
 import type { JavaSession, Page } from './console-client.ts'
 import { type JavaMode, keepsInMemory } from './java-url.ts'
 
-/** The limits of db mode, and of redis mode since Seata 2.6. */
+/** The largest page, and the most pages, in db mode, and in redis mode since Seata 2.6. */
 export const PAGE_SIZE = 100
 const MAX_PAGES = 999
-/** After so many requests, no further pass over a table begins. */
+/** After this many requests, no further pass over a table begins. */
 const MAX_REQUESTS = 500
 /** The pages of successive passes over a table end at different rows. */
 const SIZES = [PAGE_SIZE, 89, 97, 79, 83, 73]
@@ -15,7 +15,7 @@ export type ReadPage = (number: number, size: number) => Promise<Page<JavaSessio
 
 export interface SessionList {
   readonly sessions: readonly JavaSession[]
-  /** Whether every session is among them that was in the list during the whole reading. */
+  /** Whether `sessions` includes every session that was in the list during the whole reading. */
   readonly isComplete: boolean
 }
 
@@ -35,7 +35,8 @@ export function readList(
   isEnough: (sessions: readonly JavaSession[]) => boolean
 ): Promise<SessionList> {
   if (keepsInMemory(mode)) return readAtOnce(first, read)
-  // Nothing else fails if the URL says redis for servers with a database.
+  // Rows of a table are also recognized by `gmtCreate`, because nothing else fails if the URL says redis for servers
+  // with a database.
   const isTable = mode === 'db' || first.items.some(({ gmtCreate }) => gmtCreate)
   return isTable ? readTable(first, read, isEnough) : readBackwards(first, read)
 }
@@ -81,7 +82,7 @@ async function readTable(
 
 interface Sighting {
   readonly session: JavaSession
-  /** The first and the last page that had it, in the order of the requests. */
+  /** The first and the last page that had the session, in the order of the requests. */
   readonly first: number
   readonly last: number
 }

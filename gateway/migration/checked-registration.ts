@@ -15,7 +15,7 @@ import { WrappedRequest } from './wrapped-request.ts'
 export class CheckedRegistration extends WrappedRequest {
   readonly #servers: JavaUpstream
   readonly #assignments: GroupAssignments
-  /** The last move that had finished when it was sent. */
+  /** The id of the last move that had finished when the registration was sent. */
   readonly #after: string | undefined
 
   constructor(registration: LinkRequest, servers: JavaUpstream, assignments: GroupAssignments) {

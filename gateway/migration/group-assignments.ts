@@ -15,7 +15,10 @@ import { HeldBegins } from './held-begins.ts'
 
 /** Pause before the record is asked again (ms). */
 const RETRY_MS = 250
-/** A gateway that has just started reaches no node yet. So only this attempt is logged, and no earlier one. */
+/**
+ * The attempt whose failure is logged. Earlier ones are not, because a gateway that has just started reaches no node
+ * yet.
+ */
 const LOGGED_ATTEMPT = 10
 /** How often the record is read in any case (ms). */
 const READ_MS = 5_000
@@ -37,7 +40,7 @@ export class GroupAssignments {
   readonly #held: HeldBegins
   /** Begins without an answer, by group. */
   readonly #inFlight = new Map<string, number>()
-  /** Null until it is known. */
+  /** The state of the record; null until it is known. */
   #state: GroupState | null = null
   /** The upstream of each group that was moved. */
   #moved = new Map<string, string>()
@@ -166,7 +169,7 @@ export class GroupAssignments {
     return this.#state
   }
 
-  /** Those that have Java servers; null while that is not known. */
+  /** The gateways that have Java servers as an upstream; null while they are not known. */
   get gateways(): readonly MovingGateway[] | null {
     return this.#isStale ? null : (this.#state?.gateways ?? null)
   }

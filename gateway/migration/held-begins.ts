@@ -33,7 +33,7 @@ export class HeldBegins {
     for (const { begin } of expired) begin.refuse('unavailable')
   }
 
-  /** They are sent to where their group belongs now. */
+  /** Lets the begins be routed again, to where their group belongs now. */
   release(): void {
     const begins = this.#begins
     this.#begins = []

@@ -28,12 +28,15 @@ export const BODY_BYTES = 2 * 1024 * 1024
 export class HttpPeer implements GatewayPeer {
   readonly #gateway: MovingGateway
   readonly #key: string
-  /** Whether it uses the same network interfaces as this process. Then the address where it listens leads to it, or to nobody any more. */
+  /**
+   * Whether the other gateway uses the same network interfaces as this process. Then the address where it listens leads
+   * to it, or to no process any more.
+   */
   readonly #isNear: boolean
   readonly #direct: string | undefined
 
   /**
-   * @param network of this process
+   * @param network identifies the network interfaces of this process
    * @param direct see GatewayAddress
    */
   constructor(gateway: MovingGateway, key: string, network: string, direct?: string) {
@@ -85,7 +88,7 @@ function partsOf({ uses, foreign }: News): News[] {
   ].flatMap(partsOf)
 }
 
-/** Nobody listens there, or another process does. */
+/** No process listens at the gateway's address, or another one does. */
 function isElsewhere(error: unknown): boolean {
   return error instanceof PostFailed
     ? error.status === NOT_ME

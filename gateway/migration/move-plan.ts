@@ -1,4 +1,4 @@
-// What a move would do, and its description for people.
+// What a move would do, and its description for operators.
 import { type GroupState, QUIET_MS } from '../../tc-core/link/group-state.ts'
 import { shownResource } from '../../tc-core/wire/shown-resource.ts'
 import type { OpenTransactions } from '../java/open-transactions.ts'
@@ -6,14 +6,16 @@ import { type Member, type Use, unitOf } from './shared-resources.ts'
 
 /** What a gateway knows that matters for a move. */
 export interface Survey {
-  /** The upstreams that it is configured with, each with its groups. It must be the same at every gateway. */
+  /**
+   * The upstreams that the gateway is configured with, each with its groups. They must be the same at every gateway.
+   */
   readonly upstreams: readonly (readonly [name: string, groups: readonly string[]])[]
   readonly uses: readonly Use[]
-  /** The groups whose transactions it has seen. */
+  /** The groups whose transactions the gateway has seen. */
   readonly seen: readonly string[]
-  /** For how long it knows them, from its own transactions and from gateways that are older (ms). */
+  /** For how long the gateway has been learning the uses, from its own transactions and from older gateways (ms). */
   readonly learnedFor: number
-  /** Whether it takes the name of an upstream for all of its groups. Missing up to version 0.2. */
+  /** Whether the gateway takes the name of an upstream for all of that upstream's groups. Missing up to version 0.2. */
   readonly movesUpstreams?: boolean
   /** See shared-names.ts. Only if the registries were asked, which versions up to 0.6 never do. */
   readonly objections?: readonly string[]
@@ -23,9 +25,12 @@ export interface Plan {
   readonly unit: readonly Member[]
   /** The groups of the unit that are not at the new upstream yet. */
   readonly groups: readonly string[]
-  /** The upstreams that they leave. */
+  /** The upstreams that these groups leave. */
   readonly from: readonly string[]
-  /** Those of them that all other groups have left before. Nobody asks them for anything afterwards, so they have to finish all their work. */
+  /**
+   * The upstreams in `from` that all other groups have left before. They are never asked for anything afterwards, so
+   * they have to finish all their work.
+   */
   readonly retiring: readonly string[]
   /** The groups that were asked for, but whose transactions no gateway has seen. */
   readonly unseen: readonly string[]
@@ -90,8 +95,8 @@ export function* describe({ unit, groups, from, unseen, learnedFor }: Plan, to: 
 }
 
 /**
- * How long new transactions will wait. A transaction mostly needs about as long again as it has been open. Nobody can see whether its application has
- * abandoned it, so the timeout is only named as the worst case.
+ * Describes how long new transactions will wait. A transaction usually needs about as long again as it has been open.
+ * Whether its application has abandoned it cannot be seen, so the timeout is only named as the worst case.
  * @param asking how long it took to find the open transactions (ms). A move has to ask once more when they have ended
  */
 export function* forecast(found: OpenTransactions, asking: number, patience: number): Generator<string, void> {
@@ -108,12 +113,12 @@ export function* forecast(found: OpenTransactions, asking: number, patience: num
   yield `if an application has abandoned one of these until its timeout, ${worst}`
 }
 
-/** For people. */
+/** Formats a duration for a message, as in "12 s". */
 export function seconds(ms: number): string {
   return `${(ms / 1_000).toFixed(ms < 10_000 ? 1 : 0)} s`
 }
 
-/** The beginning of a sentence. */
+/** The beginning of a sentence, as in "3 transactions are". */
 export function transactionsAre(number: number): string {
   return number === 1 ? '1 transaction is' : `${number} transactions are`
 }

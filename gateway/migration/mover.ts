@@ -50,7 +50,10 @@ export interface MoverOptions {
 }
 
 export interface MoveRequest {
-  /** The name of Java servers stands for all groups that belong to them, also those that nobody has seen yet. */
+  /**
+   * The groups to move. The name of Java servers stands for all groups that belong to them, including those that no
+   * gateway has seen yet.
+   */
   readonly groups: readonly string[]
   /** NODES, or the name of an upstream. */
   readonly to: string
@@ -62,7 +65,7 @@ export interface MoveRequest {
   readonly dryRun: boolean
   /** Names of gateways that the operator declares dead. The move goes on without them if they do not answer. */
   readonly gone: readonly string[]
-  /** Who asks for it. */
+  /** Who asks for the move. */
   readonly by?: string
   /** Why, for the audit log. */
   readonly reason?: string
@@ -89,7 +92,10 @@ export class Mover {
     this.#options = options
   }
 
-  /** Yields progress in words, for people. Throws MoveRefused. `cancelled` cancels the move, if it is not finished yet. */
+  /**
+   * Yields lines of progress for the operator. Throws MoveRefused. `cancelled` cancels the move, if it is not finished
+   * yet.
+   */
   async *move(request: MoveRequest, cancelled: () => boolean): AsyncGenerator<string, void> {
     const { clock, record } = this.#options
     const { to, patience, quietBelow, dryRun } = request
@@ -202,7 +208,10 @@ export class Mover {
     return sum(reports)
   }
 
-  /** Waits for another move to end. If its mover has died before any gateway heard of it, nobody else ends it. */
+  /**
+   * Waits for another move to end, and cancels it when its time is up. If its mover has died before any gateway heard
+   * of it, nothing else would end it.
+   */
   async *#untilOtherMovesEnd(cancelled: () => boolean): AsyncGenerator<string, void> {
     const { clock, record } = this.#options
     let id = ''
@@ -252,7 +261,7 @@ export class Mover {
           trouble = noAnswerText(gateway, error)
         }
         if (dead.has(gateway.id)) return void (await record.change({ kind: 'gateway-gone', id: gateway.id }))
-        // It may have stopped in the meantime, or listen at another address.
+        // The gateway may have stopped in the meantime, or listen at another address.
         const newest = accepted(await record.change(NO_CHANGE)).state
         const found = newest.gateways.find(({ id }) => id === gateway.id)
         if (!found && newest.number > state.number) return

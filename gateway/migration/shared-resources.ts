@@ -18,7 +18,10 @@ const MAX_FOREIGN = 5_000
 const { applicationData: _, ...fields } = BranchRegister.fields
 const UP_TO_LOCK_KEY = schema(BranchRegister.code, BranchRegister.name, fields)
 
-/** A transaction of this group has locked rows of this resource. Its name is without a password, because it appears in logs and plans. */
+/**
+ * A transaction of this group has locked rows of this resource. The resource's name has no password, because it appears
+ * in logs and plans.
+ */
 export type Use = readonly [group: string, resource: string]
 /** A transaction that has locked rows of this resource. Only the gateway where it began knows its group. */
 export type ForeignUse = readonly [xid: string, resource: string]

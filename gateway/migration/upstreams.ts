@@ -111,7 +111,9 @@ export class Upstreams implements Upstream {
     )
   }
 
-  /** The Java servers without those that all groups have left. Those may be stopped: nothing waits for them any more. */
+  /**
+   * The Java servers, except those that all groups have left. These may be stopped, so nothing waits for them any more.
+   */
   get javaInUse(): JavaUpstream[] {
     return this.java.filter(({ name }) => !this.assignments.isRetired(name))
   }

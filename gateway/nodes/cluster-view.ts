@@ -21,7 +21,7 @@ export interface ClusterView {
   readonly loadControl?: string
   /** See tc-core/link/lock-homes.ts. */
   readonly lockParts: number
-  /** Nodes before version 0.3 do not send it. */
+  /** The tables that have moved. Nodes before version 0.3 do not send this. */
   readonly layout?: Layout
   /** See tc-core/link/protocol.ts. Nodes of the first release do not send it. */
   readonly protocol?: number
@@ -35,7 +35,10 @@ export interface ClusterView {
   }[]
 }
 
-/** Nodes send the generation apart, because gateways before version 0.4 know none. */
+/**
+ * Adds the generation to `born`. Nodes send it as a separate field, because gateways before version 0.4 know no
+ * generations.
+ */
 export function parseView(json: string): ClusterView {
   const { generation, ...view } = JSON.parse(json) as ClusterView & { generation?: number }
   return { ...view, born: withGeneration(view.born, generation) }

@@ -37,7 +37,7 @@ export interface LinksOptions {
   readonly cluster: string
   /** If not empty, nodes whose store has another id are not used. */
   readonly storeId?: string
-  /** The name of this gateway, for people. */
+  /** The name of this gateway, as operators see it. */
   readonly name: string
   readonly logger: Logger
   /** The key of the cluster; empty or undefined if there is none. */
@@ -51,7 +51,7 @@ export interface LinksOptions {
   readonly newestProtocol?: number
 }
 
-/** The state of a link, for people. */
+/** The state of a link, as operators see it. */
 export interface LinkState {
   readonly node: string
   readonly address: string
@@ -170,7 +170,7 @@ export class Links implements Upstream, NodeLinkOwner {
   troubles(): string[] {
     if (this.#isTied) return [TIE]
     if (this.#view.fragments === 0) return ['no node has been reached yet', ...this.#reasons]
-    // A fragment that has just been added gets its first leader soon, and nobody needs it before.
+    // A fragment that has just been added gets its first leader soon, and is not needed before that.
     const isNew = (fragment: number) => fragment >= this.#view.fragments && !this.#leaders.wereLed.has(fragment)
     const leaderless = this.leaders.flatMap(({ fragment, leader }) =>
       leader === null && !isNew(fragment) ? [`fragment ${fragment}: it has no leader`] : []
@@ -184,7 +184,9 @@ export class Links implements Upstream, NodeLinkOwner {
     return Array.from(reasons, ([address, reason]) => `${address}: ${reason}`)
   }
 
-  /** Whether any fragment has a leader here, and which nodes answer. One that refuses connections is in no list. */
+  /**
+   * Whether any fragment has a leader here, and which nodes answer. A node that refuses connections is in neither list.
+   */
   get reach(): { hasLeader: boolean; linked: string[]; silent: string[] } {
     const links = this.#view.members.map(({ name, link }) => ({ name, link: this.#links.get(link) }))
     return {
@@ -339,7 +341,7 @@ export class Links implements Upstream, NodeLinkOwner {
       .filter(({ length }) => length > 1)
       .flat()
     const shared = this.closest.filter(([fragment]) => homes.includes(fragment))
-    // Its other nodes would get nothing.
+    // Unless each of this gateway's own nodes has such a home, the nodes without one would get no begins.
     const nodesOf = (some: WeightedFragments) => new Set(some.map(([fragment]) => this.#leaders.of(fragment))).size
     return nodesOf(shared) === nodesOf(this.closest) ? shared : []
   }

@@ -5,24 +5,30 @@
 const BUSY = 70
 /** By how much another node must be less busy (percent of its time). Otherwise that node could not help. */
 const DIFFERENCE = 20
-/** So many samples in a row must show that. What gives way makes other nodes busy, so reacting to chance would never end. */
+/**
+ * This many samples in a row must show the difference. Begins that go elsewhere make other nodes busy, so reacting to
+ * chance would never end.
+ */
 const SAMPLES = 3
-/** Percent of what would best begin at a node. With every further sample in which it is too busy, its share is halved; with another one it grows. */
+/**
+ * A node's share, in percent of the transactions that would best begin there. It is halved with each further sample in
+ * which the node is too busy, down to LEAST. With any other sample it grows by MORE.
+ */
 const WHOLE = 100
 const MORE = 10
 const LEAST = 5
 
-/** While a node has not said how busy it is, it is too busy if so many requests wait. */
+/** While a node has not said how busy it is, it counts as too busy if this many requests wait. */
 const MANY_WAITING = 256
 
 export interface Node {
-  /** How much of the time it was at work (percent); null if it has not said so. */
+  /** The share of the time in which the node was busy (percent); null if it has not said so. */
   readonly busy: number | null
 }
 
 interface Share {
   percent: number
-  /** What earlier transactions have left of it. */
+  /** The credit that earlier transactions have left over (percent). */
   rest: number
 }
 
@@ -47,8 +53,8 @@ export class LoadShares {
   }
 
   /**
-   * Whether the next transaction that would best begin at the node does.
-   * @param waiting requests that wait for an answer
+   * Whether the next transaction that would best begin at this node should really begin there.
+   * @param waiting the number of requests that wait for an answer
    */
   takes(node: Node | undefined, waiting: number): boolean {
     if (!node || node.busy === null) return waiting < MANY_WAITING

@@ -69,7 +69,10 @@ export class NodeLink {
   #lastClient = 0
   /** How often the link came up. */
   #connects = 0
-  /** Set while the node has not named the needed member. It has the node's last frame of each type. */
+  /**
+   * Set while the node has not named the member that `memberNeededAt` demands. `frames` has the node's last frame of
+   * each type.
+   */
   #unproven: { readonly node: string; readonly frames: Map<number, f.LinkFrame> } | null = null
 
   constructor(address: string, owner: NodeLinkOwner) {
@@ -100,7 +103,7 @@ export class NodeLink {
     return this.#link.address
   }
 
-  /** How much of the time the node was at work (percent), if it leads fragments and has said so. */
+  /** The share of the time in which the node was busy (percent); null unless it leads fragments and has said so. */
   get busy(): number | null {
     const [load] = this.loads.values()
     return this.isUp && load ? load.busy : null

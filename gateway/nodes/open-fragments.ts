@@ -14,9 +14,9 @@ interface Leader {
 export interface OpenFragments {
   /** If no fragment has a leader, begins go to any fragment and are parked. */
   readonly all: readonly number[]
-  /** Those that have room; all of them if none has. */
+  /** The open fragments that are not nearly full; all of them if each is. */
   readonly roomy: readonly number[]
-  /** Those of them that the gateway's own nodes lead: see BeginPlacement. */
+  /** The `roomy` fragments that the gateway's own nodes lead: see BeginPlacement. */
   readonly closest: WeightedFragments
 }
 

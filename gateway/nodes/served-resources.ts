@@ -25,7 +25,10 @@ export class ServedResources {
     return this.#byClient.delete(clientId)
   }
 
-  /** All of them, for a link that has just come up. Resources that were registered together stay in one frame. */
+  /**
+   * The frames for all resources, for a link that has just come up. Resources that were registered together stay in one
+   * frame.
+   */
   *frames(): Generator<LinkFrame> {
     for (const [clientId, resources] of this.#byClient) {
       let list: string[] = []

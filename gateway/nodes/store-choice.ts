@@ -30,7 +30,9 @@ export function firstChoice(reports: readonly Report[], isLate: boolean): Cluste
   return second?.members.length === best.members.length ? 'tie' : best
 }
 
-/** As among nodes, the generation that most of them have counts, and in a tie the later one. */
+/**
+ * Keeps one generation of each cluster. As among nodes, it is the one that most nodes have, and in a tie the later one.
+ */
 function withoutOtherGenerations(views: readonly ClusterView[]): ClusterView[] {
   const count = (id: string) => views.filter(({ born, hasMoved }) => born === id && !hasMoved).length
   const wins = (a: string, b: string) =>

@@ -7,8 +7,8 @@ import type { Operations } from './operations.ts'
 const MAX_NAMED = 5
 
 /**
- * Returns anything but the number of a known transaction as it is.
- * @param addresses those with which the XIDs of the running gateways begin
+ * Returns the XID if `name` is the number of a known transaction, and otherwise `name` itself.
+ * @param addresses the addresses with which the XIDs of the running gateways begin
  */
 export async function resolveXid(
   operations: Operations,

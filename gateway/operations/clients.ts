@@ -15,11 +15,11 @@ const SLICE = 500
 
 export interface OtherGateway {
   readonly name: string
-  /** The base URL of its routes. */
+  /** The base URL of the gateway's routes. */
   readonly url: string
   /** The key of the cluster; empty if it has none. */
   readonly key: string
-  /** Its routes do not include the API, so a request would reach the app in which it runs. */
+  /** The gateway's routes do not include the API, so a request would reach the app in which it runs. */
   readonly lacksApi?: boolean
 }
 

@@ -38,7 +38,7 @@ const PAUSE_MS = 100
 export class ClusterOperations implements Operations {
   readonly #options: ClusterOperationsOptions
   readonly #queries: AdminQueries
-  /** Ended transactions of rankings; null if the history does not have one. */
+  /** A cache of the ended transactions that rankings name; null if the history does not have one. */
   readonly #ended = new RecentMap<string, TransactionSummary | null>(100)
 
   constructor(options: ClusterOperationsOptions) {
@@ -87,7 +87,10 @@ export class ClusterOperations implements Operations {
     }
   }
 
-  /** The home of a row remembers whom it has refused, but only their own fragments know whether they can still wait. */
+  /**
+   * Removes the waiters that are already decided. The home of a row remembers whom it has refused, but only their own
+   * fragments know whether they can still wait.
+   */
   async #withoutDecided(locks: LockPage['items'], unavailable: readonly number[]): Promise<LockPage['items']> {
     const waiters = Map.groupBy(new Set(locks.flatMap(({ waiting }) => waiting.map(({ xid }) => xid))), fragmentOf)
     const answers = [...waiters].map(([fragment, xids]) =>
@@ -205,14 +208,18 @@ export class ClusterOperations implements Operations {
   async #fragmentOf(xid: string): Promise<number | null> {
     const fragment = fragmentOf(xid)
     const isKnown = () => this.#queries.fragments.includes(fragment)
-    // It may have been added lately. A node that is asked for the transaction tells the gateway so before it answers.
+    // The fragment may have been added lately. A node that is asked for the transaction tells the gateway so before it
+    // answers.
     if (!isKnown() && fragment >= 0 && this.#queries.fragments.length > 0)
       await findTransaction(this.#options.upstream, 0, xid)
     return isKnown() ? fragment : null
   }
 }
 
-/** @param next why the action was refused after an attempt that may have been successful */
+/**
+ * Whether an attempt whose answer was lost has carried out the action.
+ * @param next the plan that refuses the action after that attempt
+ */
 function wasDone({ action }: Action, { status }: ActionPlan, next: ActionPlan): boolean {
   const { before } = next.status
   if (action === 'retry') return true

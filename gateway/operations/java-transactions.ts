@@ -26,7 +26,7 @@ interface JavaSource {
 
 interface JavaList {
   readonly items: readonly TransactionDetail[]
-  /** Why some are missing; empty if none are. */
+  /** Why some transactions are missing; empty if none are. */
   readonly reasons: readonly string[]
 }
 
@@ -53,7 +53,10 @@ export class JavaTransactions {
     return { items: [], reasons: [`${this.#source.name}: ${reason}`] }
   }
 
-  /** Only a later reading can list the transaction again, as it does while the servers clean up after a commit. */
+  /**
+   * Removes a transaction from the list. Only a later reading can list it again, as happens while the servers clean up
+   * after a commit.
+   */
   ended(xid: string): void {
     this.#live.delete(xid)
     if (this.#reading && this.#endedWhileReading.size < MAX_ENDED) this.#endedWhileReading.add(xid)
@@ -165,7 +168,10 @@ function detailOf(session: JavaSession, server: string): TransactionDetail {
   }
 }
 
-/** The servers do not say why. */
+/**
+ * Names the first unfinished branch of a transaction that is retried or has failed. The servers do not say why it is
+ * unfinished.
+ */
 function troubleOf(status: number, branches: readonly BranchDetail[]): string {
   const branch = /Retry|Failed/.test(statusName(status)) && branches.find(({ done }) => !done)
   return branch ? `The branch of ${branch.resource} is not finished: check ${branch.client}.` : ''

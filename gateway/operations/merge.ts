@@ -1,4 +1,4 @@
-// Makes one answer of those of all fragments.
+// Merges the answers of all fragments into one.
 import type {
   ConflictReport,
   Cursor,
@@ -17,9 +17,11 @@ const MAX_RANKED = 10
 /** A fragment's part of a list. */
 export interface Part {
   readonly items: readonly TransactionSummary[]
-  /** It may have further ones. */
+  /** The fragment may have further transactions. */
   readonly more: boolean
-  /** Where they begin, if that is not after the last item: a search may end before it has found anything. */
+  /**
+   * Where the further transactions begin, if not after the last item: a search may end before it has found anything.
+   */
   readonly next?: Cursor | null
 }
 
@@ -79,7 +81,7 @@ function refusalsOf(parts: readonly { readonly refusals: number }[]): number {
   return parts.reduce((sum, { refusals }) => sum + refusals, 0)
 }
 
-/** Of each group the newest, with the refusals of all. */
+/** Ranks groups by the sum of their refusals. Each group is represented by its newest entry. */
 function ranked<T extends { readonly refusals: number; readonly last: number }>(groups: Iterable<T[]>): T[] {
   const all = [...groups].map((group) => ({
     ...group.sort((a, b) => b.last - a.last)[0]!,

@@ -20,7 +20,7 @@ export async function searchAll(
   { limit, after, ended }: Paging
 ): Promise<TransactionPage> {
   const request = { limit: limit + 1, ...(after && { after }) }
-  // The live ones come first, so that a transaction which ends meanwhile is found twice, and not never.
+  // Live transactions are searched first, so that one which ends meanwhile is found twice instead of being missed.
   const live = ended
     ? null
     : await inBothForms(filter, (filter) =>

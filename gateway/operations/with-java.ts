@@ -1,4 +1,4 @@
-// Adds the transactions at Java servers to what operators see of our own nodes. Nobody can act on them here.
+// Adds the transactions at Java servers to what operators see of our own nodes. Operators cannot act on them here.
 
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import type {

@@ -42,12 +42,14 @@ const MAX_KINDS = 256
 /** Where the name is in a begin: behind the type, the timeout and its length. */
 export const NAME_AT = 8
 
-/** Begins that go to one fragment: how many it still takes, and when it ends (ms). */
+/** A batch of begins that go to one fragment: how many more it takes, and when it ends (ms). */
 class Batch {
   fragment = NO_FRAGMENT
   left = 0
   until = 0
-  /** Counts the batches that were offered to the own nodes, also those that they were too busy to take. */
+  /**
+   * Counts the batches that were offered to the gateway's own nodes, including those that they were too busy to take.
+   */
   readonly loads = new BoundedLoads()
 }
 
@@ -144,8 +146,9 @@ export class Begins {
 }
 
 /**
- * Few large messages between a gateway and its own nodes cost least, so other nodes are skipped unless the own one is
- * too busy. A transaction of a spread table shares log records with the locks of others, if it begins at one of the homes.
+ * Chooses the fragment of a batch. Few large messages between a gateway and its own nodes cost least, so other nodes
+ * are skipped unless the own one is too busy. A transaction of a spread table shares log records with the locks of
+ * others, if it begins at one of the homes.
  */
 function onRing(
   key: string,

@@ -35,14 +35,17 @@ export class BoundedLoads {
 
 type Candidates = readonly (readonly [id: number, weight: number, ...unknown[]])[]
 
-/** Each one's share of the keys so far, minus those assigned to it. It earns nothing while it is no candidate. */
+/**
+ * The credit of each node or fragment: its share of the keys so far, minus the keys assigned to it. It earns nothing
+ * while it is not a candidate.
+ */
 class Credits {
   readonly #byId = new Map<number, number>()
 
-  /** Those that are not over their share; at least one. */
+  /** The candidates that are not over their share; at least one. */
   due(candidates: Candidates): number[] {
     const ids = candidates.map(([id]) => id)
-    // Not always 0, because former candidates keep their credits.
+    // The mean is not always 0, because former candidates keep their credits.
     const mean = ids.reduce((sum, id) => sum + this.#of(id), 0) / ids.length
     return ids.filter((id) => this.#of(id) > mean - EPSILON)
   }

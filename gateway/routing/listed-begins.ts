@@ -5,7 +5,7 @@ import { NAME_AT, NO_FRAGMENT } from './begins.ts'
 import { Ring } from './ring.ts'
 
 export class ListedBegins {
-  /** Of the fragments that the cluster was created with: they are never closed, so a name never moves. */
+  /** The ring of the fragments that the cluster was created with. These are never closed, so a name never moves. */
   #ring = new Ring([])
 
   /** NO_FRAGMENT if the begin may go anywhere. */

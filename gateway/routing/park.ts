@@ -22,7 +22,7 @@ export interface ParkOptions {
   readonly upstream: Pick<Upstream, 'serves' | 'reachedAt'>
   /** The fragment of these requests is served. */
   resume(parked: readonly Pending[]): void
-  /** Nobody has served the request in time. */
+  /** The request's fragment was not served in time. */
   expired(pending: Pending): void
   /** A decision has taken the place of the request. */
   evicted(pending: Pending): void
@@ -34,7 +34,10 @@ export class Park {
   readonly #byFragment = new Map<number, Set<Pending>>()
   /** The requests that give their place to a decision, oldest first. */
   readonly #evictable = new Set<Pending>()
-  /** The rollbacks that nobody waits for. Each is kept once, so that one client's retries leave room for others. */
+  /**
+   * The keys of the parked rollbacks that no client waits for. Each is kept once, so that one client's retries leave
+   * capacity for others.
+   */
   readonly #unattended = new Set<string>()
   #bytes = 0
   #size = 0
@@ -53,8 +56,8 @@ export class Park {
   }
 
   /**
-   * Returns false if there is no room, or the same unattended rollback is here already. A request may take at most half
-   * of what is left, so large requests are refused before small ones.
+   * Returns false if the park is full, or the same unattended rollback is here already. A request may take at most half
+   * of the bytes that are left, so large requests are refused before small ones.
    */
   add(pending: Pending): boolean {
     const bytes = pending.end - pending.start
@@ -88,7 +91,10 @@ export class Park {
     }
   }
 
-  /** The fragment has answered a request, even if it never seems to be ready: it may be at the limit of its load. */
+  /**
+   * Ends the outage of a fragment that has answered a request, even if it never seems to be ready. It may just be at
+   * the limit of its load.
+   */
   answered(fragment: number): void {
     if (this.#outages.some) this.#outages.observe(fragment, true, 0)
   }
@@ -107,7 +113,7 @@ export class Park {
     this.#options.resume(resumed)
   }
 
-  /** To be called with the number of all fragments. One that was removed is not out of service. */
+  /** To be called with the number of all fragments, so that a removed one does not count as out of service. */
   fragmentsChanged(total: number): void {
     if (total !== this.#total) this.#outages.forget()
     this.#total = total

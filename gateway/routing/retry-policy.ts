@@ -15,7 +15,7 @@ const END_MS = 60_000
  */
 type NextStep = 'route' | 'propose' | 'wait' | 'give-up'
 
-/** Also notes in the request whether it may have been executed, and since when it waits. */
+/** Chooses the next step. Also notes in the request whether it may have been executed, and since when it waits. */
 export function afterRefusal(pending: Pending, reason: Exclude<Refusal, 'uncertain'>, now: number): NextStep {
   if (reason === 'moved') pending.waitingSince = now
   if (reason === 'moved' || reason === 'xid-taken') {
@@ -35,7 +35,10 @@ export function deadlineOf({ arrivedAt, waitingSince, patience }: Pending): numb
   return Math.max(waitingSince + Math.min(PARK_MS, patience), arrivedAt + patience)
 }
 
-/** How much of its time at a leader a request cannot use (ms). */
+/**
+ * The value for `LinkRequest.waited`: how much of the time that a leader would allow the request is already used up
+ * (ms).
+ */
 export function waitedOf(pending: Pending): number {
   const { sentAt, arrivedAt, policy } = pending
   if (policy === QUEUED_BEGIN) return Math.min(pending.patience, sentAt - arrivedAt)

@@ -3,7 +3,7 @@
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import type { Ring } from './ring.ts'
 
-/** They are numbered from 0. */
+/** Returns the numbers of all fragments, which count from 0. */
 export function allFragments(upstream: { exists(fragment: number): boolean }): number[] {
   const all: number[] = []
   while (upstream.exists(all.length)) all.push(all.length)

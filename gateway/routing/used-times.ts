@@ -6,7 +6,7 @@ import { EPOCH_MS } from '../../tc-core/wire/xid.ts'
 const MAX_RANGES = 16
 
 export class UsedTimes {
-  /** In order. The first has all times before the epoch, whose ids would be negative. */
+  /** The used ranges, in order. The first covers all times before the epoch, whose ids would be negative. */
   readonly #ranges = [{ from: Number.NEGATIVE_INFINITY, to: EPOCH_MS }]
 
   /** Takes the first unused millisecond from `now` on. */

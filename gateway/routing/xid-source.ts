@@ -5,7 +5,7 @@ import { UsedTimes } from './used-times.ts'
 
 /** XIDs per millisecond, for traced and for untraced transactions: see isTraced. */
 const SEQUENCES = 2048
-/** The sequence only changes the last digits of an id: their number, and the limit of their value. */
+/** The sequence changes only the last DIGITS digits of an id, whose value stays under BELOW. */
 const DIGITS = 9
 const BELOW = 1e9
 const MAX_DIGITS = 19

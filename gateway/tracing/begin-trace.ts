@@ -1,5 +1,5 @@
-// The trace of a begin whose XID comes with the answer. Until then nobody knows to which trace it belongs, so its steps are only written down.
-// Every begin pays for that, so the clock is read only once for all that arrive together.
+// The trace of a begin whose XID comes with the answer. Until then its trace is unknown, so its steps are only written
+// down. Every begin pays for that, so the clock is read only once for all that arrive together.
 import { Reader } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { unixTurn } from '../../tc-core/base/runtime.ts'

@@ -40,7 +40,10 @@ export const SUBJECTS: Readonly<Record<number, string | undefined>> = {
   [GlobalRollback.code]: Attribute.CauseReason
 }
 
-/** Empty if it has none. */
+/**
+ * What a request is about: the name of a begin, the resource of a branch or lock query, or the reason for a rollback.
+ * Empty if there is none.
+ */
 export function subjectOf(pending: Pending): string {
   const { type } = pending
   if (!SUBJECTS[type]) return ''
@@ -53,7 +56,7 @@ const isDecision = (type: number) => type === GlobalCommit.code || type === Glob
 /** The report of a decision; empty if it has none. */
 export const workOf = (pending: Pending): string => (isDecision(pending.type) ? workIn(textOf(pending)) : '')
 
-/** The labels of a begin or a decision. Call it before the request is sent. */
+/** The labels of a begin or a decision. */
 export function labelsOf({ type, session, bytes, start, end, dialect }: Pending): LabelTexts | undefined {
   if (!session.isOwnClient || !(type === GlobalBegin.code || isDecision(type))) return undefined
   try {
@@ -66,7 +69,7 @@ export function labelsOf({ type, session, bytes, start, end, dialect }: Pending)
   }
 }
 
-/** The first text other than the XID. Call it before the request is sent: its bytes are used again. */
+/** The first text in the body other than the XID; empty if the body cannot be read. */
 function textOf({ type, bytes, start, end, dialect }: Pending): string {
   try {
     reader.reset(bytes, start + 2, end)

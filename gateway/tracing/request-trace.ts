@@ -32,7 +32,7 @@ interface Details {
   readonly branchType?: number | undefined
   /** The begin was already sent under another XID. */
   readonly proposedBefore?: boolean
-  /** It goes to a Java server, which makes no spans. */
+  /** The request goes to a Java server, which makes no spans. */
   readonly isJava?: boolean
 }
 
@@ -161,7 +161,7 @@ export class RequestTrace implements RequestSteps {
     this.#close(now)
   }
 
-  /** Adds a wait for a leader that is over. */
+  /** Adds the span of a past wait for a leader. */
   wasParked(fragment: number, from: number, to: number): void {
     this.parked(fragment, from)
     this.#close(to)
@@ -183,7 +183,7 @@ export class RequestTrace implements RequestSteps {
     const status = result.at(-1)!
     this.#server.setAttribute(Attribute.Status, statusName(status))
     const reason = NOT_COMMITTED[status]
-    // Our own nodes say it on the span of the transaction.
+    // Our own nodes mark the failure on the span of the transaction instead.
     if (reason && this.#isJava) this.#server.fail(reason)
   }
 }

@@ -22,7 +22,7 @@ import { RequestTrace } from './request-trace.ts'
 import type { ServerCounts } from './server-counts.ts'
 import { ServerTracing } from './server-tracing.ts'
 
-/** Transactions whose begin is remembered with the client's trace: at least so many, at most twice as many. */
+/** The transactions whose begin is remembered with the client's trace: at least this many, at most twice as many. */
 const REMEMBERED = 10_000
 
 export class GatewayTracing {
@@ -43,7 +43,7 @@ export class GatewayTracing {
     return this.tracing.enabled || this.counts !== null
   }
 
-  /** Our own leaders count their transactions themselves. */
+  /** Null unless there are Java servers to count for. Our own leaders count their transactions themselves. */
   get counts(): ServerCounts | null {
     return this.tracing.names && this.#upstream.javaServers ? this.#servers.counts : null
   }
@@ -71,7 +71,7 @@ export class GatewayTracing {
 
   #trace(pending: Pending, xid: string, isBegin: boolean, xidsBy: XidsBy): void {
     const { spans, traceparent } = pending
-    // The request is dispatched again when it is known.
+    // The request is dispatched again when its upstream is known.
     if (xidsBy === 'unknown') return
     if (spans instanceof RequestTrace && !isBegin) return spans.routed(pending.fragment, traceTime())
     // Java's TM asks every ten seconds, for as long as its transaction is stuck.
@@ -111,7 +111,7 @@ export class GatewayTracing {
     return trace
   }
 
-  /** A request was answered after so many ms. If it has no span and stands out, it gets one now. */
+  /** A request was answered after `ms`. If it has no span and stands out, it gets one now. */
   answered(pending: Pending, ms: number, failure: Failure | null, answer: Buffer): void {
     const { tracing } = this
     const { xid, fragment } = pending
@@ -161,7 +161,10 @@ export class GatewayTracing {
     }
   }
 
-  /** Not the caller's span if there is another: if that node is killed, its spans are lost, and the span of the call would have no parent. */
+  /**
+   * Prefers the transaction's root span to the caller's span. If the calling node is killed, its spans are lost, and
+   * the span of the call would have no parent.
+   */
   #parentFor(caller: SpanContext, xid: string): SpanContext {
     return this.tracing.hasRoots ? { ...caller, spanId: rootSpanIdOf(xid) } : caller
   }

@@ -24,14 +24,16 @@ export interface Begun {
   readonly since: number
   readonly timeout: number
   readonly services: string[]
-  /** What the server has asked of its RMs, and when it last did. A TM that has gone is told nothing. */
+  /**
+   * The outcome that the server has asked of the RMs, and when it last did. This is the only source if the TM has gone.
+   */
   called: Outcome | null
   calledAt: number
   hasOutline: boolean
-  /** Its last branch was refused because of a locked row. */
+  /** The transaction's last branch was refused because of a locked row. */
   hasConflict?: boolean
   labels?: LabelTexts | undefined
-  /** Why its application has rolled it back. */
+  /** Why the application has rolled the transaction back. */
   reason?: string
 }
 

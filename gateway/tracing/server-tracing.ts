@@ -23,7 +23,7 @@ import { Unsampled } from './unsampled.ts'
 
 /** Maximum number of transactions whose decision is remembered; the oldest are forgotten first. */
 const REMEMBERED = 20_000
-/** As the parent of a span: it has none. */
+/** Stands for the parent of a span that has none. */
 const NO_PARENT: SpanContext = { traceId: '', spanId: '', traceFlags: 0 }
 
 export class ServerTracing {
@@ -151,8 +151,9 @@ export class ServerTracing {
   }
 
   /**
-   * The transaction's own span, the parent of all others. It covers only the begin: nobody sees the end of every transaction, and now no other gateway
-   * can know the XID yet. So there is exactly one such span, and it is sent before any span that needs it.
+   * Adds the transaction's own span, the parent of all others. It covers only the begin: no gateway sees the end of
+   * every transaction, and at the begin no other gateway can know the XID yet. So there is exactly one such span, and
+   * it is sent before any span that needs it.
    */
   #addTransaction(traceparent: string, { xid, name, application, group, since, hasOutline, labels }: Begun): void {
     const span = this.#tracing

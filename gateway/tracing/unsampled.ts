@@ -1,7 +1,10 @@
 // What a gateway remembers of a Java server's transactions that it does not trace. At a high load that is nearly all of them, and maps by XID took
 // 4 % of its CPU time. So they are known by the last digits of their XIDs.
 
-/** Their number is a small integer for V8. Servers count up, so two recent XIDs hardly ever share them, and then only a trace is missing. */
+/**
+ * This many digits make a small integer for V8. Servers count up, so two recent XIDs hardly ever share them, and if
+ * they do, only a trace is missing.
+ */
 const DIGITS = 9
 /** A transaction is forgotten when another one needs its slot. Its XID then decides once more whether it is traced. */
 const SLOTS = 2 ** 16

@@ -8,7 +8,7 @@ export interface ClientTransport {
   readonly idleMs: number
   /** A serializer that only this transport has. */
   readonly codec?: number
-  /** What its clients need, whatever their version is. See ../workarounds.ts. */
+  /** What the clients of this transport need, whatever their version is. See ../workarounds.ts. */
   readonly workarounds?: { readonly maxCallBytes: number; readonly hidesFailures: boolean }
 }
 
@@ -18,7 +18,10 @@ export const TCP: ClientTransport = { name: 'TCP', idleMs: 15_000 }
 export interface ClientStream extends ByteStream {
   /** Default: TCP. */
   readonly transport?: ClientTransport
-  /** Input that it keeps until a frame is complete. Each change comes with a `data` event, which may be empty. */
+  /**
+   * Bytes of input that the stream keeps until a frame is complete. Each change comes with a `data` event, which may be
+   * empty.
+   */
   readonly heldBytes?: number
   /** The client sends nothing more, but still reads its answers. */
   readonly isHalfClosed?: boolean

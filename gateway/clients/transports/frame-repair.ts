@@ -65,7 +65,7 @@ export class FrameRepair {
 
   /**
    * Gives each message to Java its own frame. Flow control still holds, because no byte leaves earlier than it would
-   * have. Nor can it stall: Java opens its window after 32 KiB of 64, and less than 16 are held back.
+   * have. Nor can it stall: Java opens its window of 64 KiB after 32 KiB, and less than 16 KiB are held back.
    */
   toClient(chunk: Buffer): Buffer {
     const frames = this.#output.push(chunk).flatMap((frame) => {

@@ -30,7 +30,7 @@ export function trailersOf(status: number, message: string): OutgoingHttpHeaders
 /** The connection, as its streams see it. */
 export interface StreamOwner {
   readonly socket: ByteStream
-  /** The stream is closed because of this. */
+  /** Reports the error for which the stream is closed. */
   failed(error: unknown): void
   /** The stream was closed before its client had read everything. */
   abandoned(): void
@@ -44,7 +44,7 @@ export class GrpcStream extends EventEmitter implements ClientStream {
   readonly remoteAddress: string
   readonly remotePort: number
   readonly origin: { readonly ip: string; readonly port: number }
-  /** The gateway has ended it, although the client wanted to go on. */
+  /** The gateway has ended the stream, although the client wanted to go on. */
   isSentAway = false
   readonly #stream: ServerHttp2Stream
   readonly #owner: StreamOwner
@@ -60,7 +60,8 @@ export class GrpcStream extends EventEmitter implements ClientStream {
     this.carrier = owner.socket
     this.remoteAddress = (owner.socket.remoteAddress ?? '').replace(/^::ffff:/, '')
     this.remotePort = owner.socket.remotePort ?? 0
-    // Phase two calls only the newest of several RMs with the same client id.
+    // Each stream gets its own port in the client id, because phase two calls only the newest of several RMs with the
+    // same id.
     this.origin = { ip: this.remoteAddress, port: this.remotePort + index * PORTS }
     stream.respond(RESPONSE_HEADERS, { waitForTrailers: true })
     stream.on('data', (chunk: Buffer) => this.#read(chunk))
@@ -98,7 +99,7 @@ export class GrpcStream extends EventEmitter implements ClientStream {
     if (!this.#stream.isPaused()) this.#read(Buffer.alloc(0))
   }
 
-  /** @param frames complete ones */
+  /** @param frames must be complete frames */
   write(frames: Uint8Array): void {
     if (!this.#stream.writable) return
     const messages = new Writer(2 * frames.length)

@@ -28,7 +28,7 @@ export function openConsul(url: RegistryUrl, { transaction: { host, port } }: En
       Interval: '10s',
       Timeout: '1s',
       DeregisterCriticalServiceAfter: '20s',
-      // Otherwise clients would not see it before the first check.
+      // Otherwise clients would not see the gateway before the first check.
       Status: 'passing'
     }
   }
@@ -37,7 +37,7 @@ export function openConsul(url: RegistryUrl, { transaction: { host, port } }: En
     async keep() {
       const path = `/v1/agent/service/${encodeURIComponent(id)}`
       const found = await servers.send({ method: 'GET', path })
-      // Not written each time, because that starts the check again.
+      // The service is registered only if it is missing, because each registration restarts the check.
       if (found.status === 404)
         accepted(await servers.send({ method: 'PUT', path: '/v1/agent/service/register', json: service }))
       else jsonOf(accepted(found))

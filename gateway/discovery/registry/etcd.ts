@@ -43,7 +43,7 @@ export function openEtcd(url: RegistryUrl, { transaction }: Entry): Registry {
   }
 }
 
-/** As for clients, this includes the clusters whose names only begin with ours. */
+/** The result includes the clusters whose names only begin with ours, as it does for clients. */
 export async function listedInEtcd(url: RegistryUrl): Promise<string[]> {
   const range = { key: base64(prefixOf(url)), rangeEnd: base64(`${prefixOf(url)}\u{10ffff}`) }
   const { kvs = [] } = (await callerOf(url)('kv/range', range)) as { kvs?: { value: string }[] }

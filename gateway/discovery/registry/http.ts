@@ -135,7 +135,7 @@ export function jsonOf({ text }: Answer): Readonly<Record<string, unknown>> {
 }
 
 function describe({ status, text }: Answer): string {
-  // Of JSON only the message, because what is around it may differ each time.
+  // Of a JSON answer, only the message is shown, because the rest may differ each time.
   const { message } = fieldsOf(text)
   const reason = excerpt(typeof message === 'string' ? message : text, MAX_REASON)
   const refused = status === 401 || status === 403 ? ' (the login is refused)' : ''

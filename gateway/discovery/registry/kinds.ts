@@ -5,7 +5,7 @@ export interface Kind {
   readonly port: number
   readonly path?: string
   readonly options: Readonly<Record<string, string>>
-  /** Who can log in: a user, or anybody who knows the password. Default: nobody. */
+  /** What a login needs: a user and a password, or only a password. Default: there is no login. */
   readonly login?: 'user' | 'password'
   /**
    * How several servers belong together. `one`: there can be only one. `separate`: they share nothing, so the gateway registers at each of them.

@@ -5,7 +5,10 @@ import type { RegistryUrl } from './registry.ts'
 
 const NOT_FOUND = 20004
 
-/** The result resolves with the text of a data ID in the namespace and group of the URL, or with undefined if there is none. */
+/**
+ * The returned function resolves with the text of a data ID in the namespace and group of the URL, or with undefined if
+ * there is none.
+ */
 export function openNacosConfig(url: RegistryUrl, timeoutMs: number): (dataId: string) => Promise<string | undefined> {
   const { namespace, group } = url.options as { namespace: string; group: string }
   const places = placesOf(url).map((place) => nacosServers(place, timeoutMs))

@@ -43,7 +43,7 @@ export function openNacos(url: RegistryUrl, entry: Entry): Registry {
     const before = channels
     channels = ways[(ways.indexOf(channels) + 1) % ways.length]!
     await onAll(step, changesLeft - 1).catch((error: Error) => {
-      // Behind a proxy, a wrong path may fail in any way. It must not be kept.
+      // Behind a proxy, a wrong path may fail in any way, so go back to the previous one.
       if (!(error instanceof NotListed)) channels = before
       throw error
     })

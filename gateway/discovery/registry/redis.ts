@@ -22,7 +22,10 @@ export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
     if (!address.includes('-')) await connection?.send(['PUBLISH', channel, `${address}-${change}`])
   }
 
-  /** Without hashes, or without the right to this one, all newer clients still find the gateway. */
+  /**
+   * Runs a command on the hash. A server without hashes, or a user without the right to this one, is no error, because
+   * all newer clients still find the gateway.
+   */
   async function onHash(command: string, ...args: string[]): Promise<unknown> {
     try {
       return await connection?.send([command, channel, ...args])
@@ -49,7 +52,7 @@ export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
       const isNew = !connection?.up
       if (!connection?.up) connection = await connect(url)
       await connection.send(['SET', keyOf(ownAddress), OWNER, 'EX', LIFE_S]).catch((error: Error) => {
-        // After a failover, the old server stays connected, and the name leads to the new one.
+        // Reconnect, because after a failover the old server stays connected, while the host name leads to the new one.
         connection?.drop(error.message)
         throw error
       })

@@ -26,7 +26,7 @@ export interface RegistrationHealth {
   /** The registry's URL without login. */
   readonly registry: string
   readonly registered: boolean
-  /** Why it is not registered; null if it is, or if the registry has not had the time to list it. */
+  /** Why the gateway is not registered; null if it is, or if the registry has not had the time to list it. */
   readonly trouble: string | null
 }
 
@@ -37,7 +37,7 @@ export class Registration {
   #registry: Registry | null = null
   #registered = false
   #trouble: string | null = null
-  /** Why it failed since it was last registered. */
+  /** The reasons for failures that were logged since the gateway was last registered. */
   readonly #reasons = new Set<string>()
   readonly #stopping = new AbortController()
   #running: Promise<void> = Promise.resolve()
@@ -100,7 +100,7 @@ export class Registration {
     const wasRegistered = this.#registered
     this.#registered = false
     try {
-      // Also if the last attempt failed: the registry may have executed it.
+      // Remove the entry even if the last attempt failed, because the registry may have executed it.
       await untraced(() => this.#registry?.remove())
       if (wasRegistered) this.#logger.info({ registry: this.#url.shown }, 'left a service registry')
     } catch (error) {

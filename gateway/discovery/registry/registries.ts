@@ -70,7 +70,7 @@ export class Registries {
     if (this.#isAnnounced) this.#removal = this.#remove()
   }
 
-  /** Removes them for good. Resolves within two seconds, also if a registry does not answer. */
+  /** Removes the entries for good. Resolves within two seconds, even if a registry does not answer. */
   async withdraw(): Promise<void> {
     this.#hasWithdrawn = true
     this.pause()

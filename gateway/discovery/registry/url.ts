@@ -4,7 +4,7 @@ import { parseServer, splitUrl, type UrlParts } from '../../../tc-core/base/url.
 import { KINDS, type Kind } from './kinds.ts'
 import type { RegistryUrl } from './registry.ts'
 
-/** A secret, and what tells no registrations apart. */
+/** Options that are not shown: one is a secret, and the other does not tell registrations apart. */
 const HIDDEN = ['token', 'fallbackPath']
 
 /** Returns the registries of a URL: usually one, or one for each server if they are separate. Throws an error that says what is wrong. */
@@ -36,7 +36,7 @@ export function parseRegistryUrl(text: string): RegistryUrl[] {
   return kind.servers === 'separate' ? servers.map((server) => registry([server])) : [registry(servers)]
 }
 
-/** Without what may be secret and what is default. The rest tells registrations at the same servers apart. */
+/** The URL to show, without secrets and defaults. The rest tells registrations at the same servers apart. */
 function shownOf(
   standard: Kind,
   { kind, path, options }: Pick<RegistryUrl, 'kind' | 'path' | 'options'>,
