@@ -22,7 +22,10 @@ export function formatAddress(at: Address | { readonly address: string; readonly
   return host.includes(':') ? `[${host}]:${at.port}` : `${host}:${at.port}`
 }
 
-/** They work only within one link. Pods with IPv6 only may have such an IPv4 address for their way out. */
+/**
+ * Link-local addresses work only within one network link. Pods with IPv6 only may have such an IPv4 address for their
+ * way out.
+ */
 const LINK_LOCAL = /^(169\.254\.|fe80:)/i
 
 /** Bridges for containers and virtual machines. They often have the same address on every machine. */

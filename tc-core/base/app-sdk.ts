@@ -12,7 +12,7 @@ export function hasTracerProvider(): boolean {
   return registered()?.trace !== undefined
 }
 
-/** That of the SDK. Unlike the API, it needs no modules to be loaded. */
+/** The context manager of the SDK. Unlike the API, this needs no modules to be loaded. */
 export function contextManager(): ContextManager | undefined {
   return registered()?.context
 }

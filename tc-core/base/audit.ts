@@ -1,16 +1,16 @@
 // The audit log, as the parts of a process see it: who did what, and who was refused.
 
-/** Characters of the reason that a caller gives for an action. */
+/** The most characters in the reason that a caller gives for an action. */
 export const MAX_REASON = 1_000
 
 export interface AuditRecord {
-  /** `refused`: somebody was not allowed to do it. `failed`: it was allowed, and did not work. */
+  /** `refused`: the caller was not allowed to do it. `failed`: it was allowed, and did not work. */
   readonly result: 'done' | 'refused' | 'failed'
   /** What was done or tried, for example `retry`, `drain` or `register`. */
   readonly action: string
   /** What it is about: an XID, a node, a resource. */
   readonly subject: string
-  /** The user, token or application; empty if nobody is known. */
+  /** The user, token or application; empty if the caller is unknown. */
   readonly who: string
   /** `ip:port`, or the name of another process. */
   readonly from: string

@@ -196,7 +196,7 @@ export class Writer {
   shortText(value: string): void {
     const at = this.room(1)
     const length = this.text(value)
-    // Only now: the text may have replaced `bytes`.
+    // The length is stored only now, because writing the text may have replaced `bytes`.
     this.bytes[at] = length
   }
 

@@ -34,7 +34,7 @@ export function validityOf(certificate: PeerCertificateOfNode | null): Validity 
   return certificateEnd ? { certificateStart, certificateEnd } : undefined
 }
 
-/** The same for the other end of a connection; undefined if it is not encrypted. */
+/** The validity of the certificate at the other end of a connection; undefined if it is not encrypted. */
 export function peerValidityOf(socket: unknown): Validity | undefined {
   return socket instanceof TLSSocket ? validityOf(socket.getPeerCertificate()) : undefined
 }

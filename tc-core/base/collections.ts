@@ -36,7 +36,7 @@ export class SlotMap<K extends string | number, V> {
   }
 
   set(key: K, value: V): void {
-    // Many have only one entry, and an array that grows from nothing reserves room for 17.
+    // Many maps have only one entry, and an array that grows from nothing reserves space for 17.
     if (this.#values.length === 0) {
       this.#slots.set(key, 0)
       this.#values = [value]

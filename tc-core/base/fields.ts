@@ -137,7 +137,7 @@ export const text16: Field<string> = {
   }
 }
 
-/** The same for text that only people read: longer text is shortened at a character boundary. */
+/** Like `text16`, for text that only people read: longer text is shortened at a character boundary. */
 export const str16: Field<string> = {
   ...text16,
   write(w, v) {

@@ -18,7 +18,7 @@ export interface HttpRequest {
   readonly body?: string | undefined
   /** A body that is sent as JSON, with its content type. */
   readonly json?: unknown
-  /** Up to the last byte of the answer. */
+  /** The time limit up to the last byte of the answer. */
   readonly timeoutMs: number
   readonly maxBytes?: number
   /** A body that is too long, breaks off or never ends is no failure: the answer has the part that was read. */
@@ -42,7 +42,8 @@ export type Transport = (
 ) => Promise<Pick<HttpAnswer, 'status' | 'headers'> & { body: AsyncIterable<Uint8Array> | null }>
 
 /**
- * Resolves with the answer, whatever its status is. Rejects with a reason for people, which contains no login, and with a `code` such as ECONNREFUSED.
+ * Resolves with the answer, whatever its status is. Rejects with a readable reason, which contains no login, and with a
+ * `code` such as ECONNREFUSED.
  * @param transport by default the one for services outside the cluster
  */
 export async function httpRequest(
@@ -134,7 +135,7 @@ async function send(url: string, { body, ...options }: Parameters<Transport>[1],
   // The process may end before a slow service answers.
   sent.on('socket', (socket) => socket.unref())
   sent.on('error', reject)
-  // Also after an answer that is none, such as 101. If there was a real one, this changes nothing.
+  // This also covers a reply that is not a response, such as 101. If there was a real response, it changes nothing.
   sent.on('close', () => reject(new Error('it closed the connection')))
   // Node.js does not abort a request that still waits for the proxy's tunnel.
   const abort = () => reject(signal.reason)

@@ -9,7 +9,7 @@ type Accept = (stream: ByteStream) => void
 export function connectingInProcess(runtime: Runtime): Runtime {
   /** By `host:port`. */
   const servers = new Map<string, Accept>()
-  // The dot lets every version tell it from the application in a client id.
+  // With the dot, every version reads this name as an IP address in a client id, and not as a part of the application.
   const process = `process.${BigInt.asUintN(40, runtime.id()).toString(16)}`
   let connections = 0
   return {
@@ -65,7 +65,10 @@ type Listener = (value?: never) => void
 class End implements ByteStream {
   readonly remoteAddress = '127.0.0.1'
   readonly remotePort = 0
-  /** The real address is the same in all replicas of an app, and phase two has to tell them apart. */
+  /**
+   * Replaces the address in the client id. The real one is the same in all replicas of an app, and phase two has to
+   * tell them apart.
+   */
   origin: ByteStream['origin']
   other!: End
   isClosed = false

@@ -56,15 +56,18 @@ export const BRANCH_ID_GAP = 2 ** 24
  * Further calls are queued.
  */
 export const MAX_CALLS_PER_RESOURCE = 512
-/** With so many calls in such a queue, that application gets no new branches for that resource. */
+/** With this many calls in such a queue, that application gets no new branches for that resource. */
 export const MAX_CALLS_IN_LINE = 10_000
-/** Nor does it get any while so many callers wait long in the queue, because these take `maxWaiting` from others. */
+/**
+ * An application also gets no new branches while this many callers wait long in the queue, because these take
+ * `maxWaiting` from others.
+ */
 export function maxCallersInLine({ maxWaiting }: Pick<Limits, 'maxWaiting'>): number {
   return Math.max(MAX_CALLS_PER_RESOURCE, 0.8 * maxWaiting)
 }
 /** Retries of one service that may fail in each second at one node. See core/step/retry-budget.ts. */
 export const FAILING_RETRIES_PER_SECOND = 1_000
-/** With so many failing branches of one service in a fragment, operators are alerted. */
+/** With this many failing branches of one service in a fragment, operators are alerted. */
 export const ALERTED_BACKLOG = 10_000
 /** Requests of a fragment that wait for the homes of their rows. Further requests are refused. */
 export const MAX_WAITING_FOR_HOMES = 20_000
@@ -173,7 +176,10 @@ export const MAX_I32 = 2 ** 31 - 1
 export const MAX_STORES = 32
 
 const RENEWAL_MS = 14 * 24 * 60 * 60 * 1000
-/** Tools renew a certificate when a half or a third of its lifetime is left. */
+/**
+ * Operators are warned when this share of a certificate's lifetime is left, but at most RENEWAL_MS. Tools renew
+ * earlier, when a half or a third is left.
+ */
 const RENEWAL_SHARE = 0.2
 
 /** From when on operators are warned of a certificate's end. All are Unix ms. Nodes before 0.10 do not tell the start. */

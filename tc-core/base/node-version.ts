@@ -10,7 +10,7 @@ export function tooOld(version: string, oldest: readonly [number, number] = OLDE
   return fits ? null : `fastify-seata needs Node.js ${OLDEST.join('.')} or later, but this is ${version}`
 }
 
-/** Both report a version of Node.js too. */
+/** The name of the runtime if it is Bun or Deno. Both report a version of Node.js too. */
 export const OTHER_RUNTIME = process.versions.bun ? 'Bun' : process.versions.deno ? 'Deno' : undefined
 
 export function refuseOnDeno(what: string): void {

@@ -1,10 +1,13 @@
-// Texts that people read in a terminal, without commands to it and without marks that reverse the text around them.
+// Makes texts safe for a terminal: escapes control sequences, and marks that reverse the text around them.
 
 /** JSON escapes line breaks and most commands to terminals, but not these. */
 const UNSAFE_IN_JSON = /[\u007f-\u009f\u2028\u2029]|\p{Cf}/gu
 const UNSAFE = /(?![\n\t])[\p{Cc}\p{Cf}\u2028\u2029]/gu
 const UNSAFE_IN_LINE = /[\p{Cc}\p{Cf}\u2028\u2029]/gu
-/** The same without line feeds, which the format of metrics escapes itself, and with backslashes that begin one of our escapes. */
+/**
+ * Like UNSAFE_IN_LINE, but without line feeds, which the format of metrics escapes itself, and with backslashes that
+ * begin one of our escapes.
+ */
 const UNSAFE_IN_LABEL = /(?!\n)[\p{Cc}\p{Cf}\u2028\u2029]|\\(?=u([\da-f]{4}))/gu
 const ESCAPED_UNIT = /[\p{Cc}\p{Cf}\p{Cs}\u2028\u2029\\]/u
 const HTML_MARKUP = /<(style|script)\b.*?(<\/\1>|$)|<[^<>]*>/gis

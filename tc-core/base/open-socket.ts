@@ -3,7 +3,9 @@ import { connect, type Socket } from 'node:net'
 import type { Address } from './address.ts'
 import { untraced } from './untraced.ts'
 
-/** Whoever gets the socket handles its errors. `host` is the one that was dialled, if it is not that of the address. */
+/**
+ * The receiver of the socket handles its errors. `host` is the one that was dialled, if it is not that of the address.
+ */
 export type Opened = (
   ...result: [error: null, socket: Socket, host?: string] | [error: NodeJS.ErrnoException, socket: null]
 ) => void

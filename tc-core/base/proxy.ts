@@ -6,8 +6,8 @@ import { BlockList, isIP } from 'node:net'
 type Variables = Readonly<Record<string, string | undefined>>
 
 /**
- * Undefined unless Node.js was told to use a proxy: by NODE_USE_ENV_PROXY, `--use-env-proxy` or `http.setGlobalProxyFromEnv()`. Of node:http, it
- * applies these only to the global agents.
+ * The proxy variables; undefined unless Node.js was told to use a proxy: by NODE_USE_ENV_PROXY, `--use-env-proxy` or
+ * `http.setGlobalProxyFromEnv()`. In node:http, Node.js applies them only to the global agents.
  */
 export function proxyVariables(): Variables | undefined {
   const agents = [https.globalAgent, http.globalAgent] as { options?: AgentOptions }[]

@@ -20,7 +20,7 @@ export class Retention {
     this.#offset = clock.now() - this.#jumpedAt
   }
 
-  /** The one of this process. It watches the clock from the first call on. */
+  /** Returns the instance of this process, which watches the clock from the first call on. */
   static of(clock: Clocks): Retention {
     let retention = Retention.#all.get(clock)
     if (!retention) Retention.#all.set(clock, (retention = new Retention(clock)))

@@ -8,14 +8,14 @@ export const STORE_FAILURES = [
   'read-only',
   'locked',
   'unreachable',
-  // It answers reads, but leaves writes unanswered.
+  // The store answers reads, but leaves writes unanswered.
   'no-writes',
   // A reply does not fit its request.
   'replies',
-  // It has lost data, or is not the store of this cluster.
+  // The store has lost data, or is not the store of this cluster.
   'data',
   'repair',
-  // It has answered with an error that is none of the above.
+  // The store has answered with an error that is none of the above.
   'other'
 ] as const
 export type StoreFailureKind = (typeof STORE_FAILURES)[number]

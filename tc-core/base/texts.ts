@@ -1,11 +1,11 @@
 // Texts for people. Most come from clients, so any character is possible, and any length.
 
-/** Characters of a name, a row or a message in an answer. */
+/** The most characters of a name, a row or a message in an answer. */
 export const MAX_TEXT = 300
-/** Characters of the application data. */
+/** The most characters of application data in an answer. */
 export const MAX_DATA = 1_000
 
-/** At most `max` characters. Does not split a character that takes two places. */
+/** Shortens a text to at most `max` characters, without splitting a surrogate pair. */
 export function cut(text: string, max = MAX_TEXT): string {
   if (text.length <= max) return text
   const last = text.charCodeAt(max - 2)
@@ -25,7 +25,7 @@ export function inline(text: string, max: number): string {
   )
 }
 
-/** Of an exception with its stack, the first line tells most. */
+/** The first line of a text. For an exception with its stack, that line tells most. */
 export function firstLine(text: string): string {
   return text.trimStart().split(/[\r\n]/, 1)[0]!
 }

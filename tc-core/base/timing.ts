@@ -23,7 +23,10 @@ export function withDeadline<T, Late = undefined>(
   })
 }
 
-/** The pause after so many failures in a row (ms): none without a failure, `firstMs` after one, then twice as long each time, up to `maxMs`. */
+/**
+ * The pause after this many failures in a row (ms): none without a failure, `firstMs` after one, then twice as long
+ * each time, up to `maxMs`.
+ */
 export function backoff(failures: number, firstMs: number, maxMs: number): number {
   return failures < 1 ? 0 : Math.min(firstMs * 2 ** (failures - 1), maxMs)
 }

@@ -1,4 +1,4 @@
-// Admits at most so many events a second. Times are in ms, and an earlier time than before counts as no time.
+// Admits at most a given number of events a second. Times are in ms. If the time goes back, no credit is added.
 
 /** Credit is counted in thousandths of an event, so that whole rates and times need no rounding. */
 const ONE = 1000
@@ -8,7 +8,7 @@ export class TokenBucket {
   readonly #maxCredit: number
   #credit: number
   #at = 0
-  /** How many were not admitted. */
+  /** How many events were not admitted. */
   refused = 0
 
   /** @param burst how many may come at once after a quiet time */
@@ -17,7 +17,7 @@ export class TokenBucket {
     this.#credit = this.#maxCredit = burst * ONE
   }
 
-  /** Admits one event, if there is room for it. */
+  /** Admits one event, if there is enough credit. */
   pass(now: number): boolean {
     if (!this.admits(now)) {
       this.refused++
@@ -27,12 +27,12 @@ export class TokenBucket {
     return true
   }
 
-  /** Whether one would pass. */
+  /** Whether an event would be admitted now. This takes no credit. */
   admits(now: number): boolean {
     return this.#creditAt(now) >= ONE
   }
 
-  /** An event that has passed did not take place. */
+  /** Returns the credit of an event that was admitted, but did not take place. */
   giveBack(): void {
     this.#credit += ONE
   }

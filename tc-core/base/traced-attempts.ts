@@ -2,7 +2,7 @@
 import { RecentMap } from './collections.ts'
 
 export const FIRST_ATTEMPTS = 3
-/** Whatever is forgotten starts again with its first attempts. */
+/** The attempts of at least this many keys are remembered. A forgotten key starts again with its first attempts. */
 const REMEMBERED = 20_000
 
 /** The first three, and then the powers of two. */
@@ -13,7 +13,7 @@ export const isTracedAttempt = (attempt: number): boolean =>
 export class TracedAttempts {
   readonly #counts = new RecentMap<string, number>(REMEMBERED)
 
-  /** Counts one, and returns whether it gets spans. */
+  /** Counts an attempt, and returns whether it gets spans. */
   next(key: string): boolean {
     const attempt = (this.#counts.get(key) ?? 0) + 1
     this.#counts.set(key, attempt)

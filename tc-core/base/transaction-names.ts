@@ -55,8 +55,8 @@ export class ListedNames {
   }
 
   /**
-   * The listed name that stands for this transaction name: `purchase` also does for `purchase(int)`. A name that looks
-   * like a list itself needs all its parts, and the last one counts.
+   * The listed name that stands for this transaction name: `purchase` also stands for `purchase(int)`. If the name
+   * looks like a list itself, all its parts must be listed, and the last one counts.
    */
   find(name: string): string | undefined {
     if (this.limits.size === 0 || name.length > MAX_NAME_LENGTH) return undefined

@@ -7,7 +7,7 @@ export interface UndiciRequest {
   readonly host: string | null
   readonly method: string
   readonly path: string
-  /** Names and values in turn. A text before undici 6. */
+  /** Alternating names and values. Before undici 6, the headers are one text. */
   headers: unknown[] | string
   addHeader(name: string, value: string): unknown
 }

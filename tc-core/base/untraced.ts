@@ -31,7 +31,7 @@ export function untraced<T>(work: () => T): T {
 }
 
 /**
- * The same for all methods of an object. Without an SDK, it returns the object itself.
+ * Applies `untraced` to all methods of an object. Without an SDK, it returns the object itself.
  * @param parts names of properties and methods, at any depth, whose objects are treated likewise
  */
 export function withUntracedMethods<T extends object>(target: T, parts: readonly PropertyKey[]): T {

@@ -19,7 +19,7 @@ export const STEP_MS = 10_000
 export const MAX_CLOCK_DIFFERENCE_MS = 2_000
 
 export class WallClock {
-  /** This clock calls it once for each jump forward, with the size of the jump (ms). */
+  /** Called once for each jump forward, with the size of the jump (ms). */
   onJumpForward = (_ms: number) => {}
   readonly #wall: () => number
   readonly #steady: () => number

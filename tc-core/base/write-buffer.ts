@@ -7,14 +7,17 @@ const FIRST_BYTES = 1024
 type Sink = Pick<ByteStream, 'write' | 'writableLength'>
 
 export class WriteBuffer {
-  /** May be another one after each flush. */
+  /** A flush may replace this writer. */
   writer = new Writer(FIRST_BYTES)
-  /** That of the last write which was not done at once. Encrypted streams never write at once, so two writers take turns. */
+  /**
+   * The writer of the last write that was not done at once. Encrypted streams never write at once, so two writers take
+   * turns.
+   */
   #sent: Writer | null = null
   readonly #stream: Sink
   readonly #maxKept: number
 
-  /** @param maxKept a writer that has grown beyond so many bytes is not used again */
+  /** @param maxKept a writer that has grown beyond this many bytes is not used again */
   constructor(stream: Sink, maxKept = 256 * 1024) {
     this.#stream = stream
     this.#maxKept = maxKept

@@ -12,8 +12,8 @@ export const FAILURE_KINDS = [
 export type FailureKind = (typeof FAILURE_KINDS)[number]
 
 /**
- * Rollbacks by their reason. `times` counts those since the reason got its place, so it is a lower bound. `weight` also
- * has those of the reasons that it has replaced, and only decides which one leaves next.
+ * Rollbacks by their reason. `times` counts the rollbacks since the reason entered the list, so it is a lower bound.
+ * `weight` also includes those of the reasons that it has replaced, and only decides which reason leaves next.
  */
 export type Reasons = Map<string, { times: number; weight: number }>
 

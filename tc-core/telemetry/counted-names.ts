@@ -6,7 +6,10 @@ import { HOUR_MS, type Key, MAX_EXAMPLES, type Outcome, REST, startOf } from '..
 import { counter, type Family, Histogram, histogram } from './metrics.ts'
 import { MAX_NAME, shortened } from './trace-head.ts'
 
-/** An application leaves one place free for every four that it has, so it cannot take those of all others. */
+/**
+ * An application must leave one name free for every four that it has, so that it cannot use up the limit for all
+ * others.
+ */
 const OWN_PER_FREE = 4
 const SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60]
 
@@ -49,7 +52,7 @@ export class CountedNames {
   readonly #applications = new Map<string, Map<string, Entry>>()
   #rest: Entry | null = null
   #free: number
-  /** A name has found no place in this hour. */
+  /** A name was counted as `(other)` in this hour, because of the limit. */
   #isCrowded = false
   #nextHour = 0
 
@@ -83,7 +86,7 @@ export class CountedNames {
     return entry
   }
 
-  /** If places are short, names that were not used for an hour give theirs up. */
+  /** If the limit was reached, names that were not used for an hour are dropped. */
   #beginHour(now: number): void {
     this.#nextHour = startOf(now, HOUR_MS) + HOUR_MS
     for (const [application, names] of this.#isCrowded ? this.#applications : []) {

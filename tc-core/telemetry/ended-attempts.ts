@@ -20,7 +20,7 @@ interface Rollback {
 export class EndedAttempts extends Attempts {
   /** Each subject has the application and the name, in a line each. */
   readonly byName = new Attempts()
-  /** The next transaction mostly has the same name. */
+  /** Caches the last subject, because the next transaction usually has the same name. */
   #last = { application: '', name: '', subject: '\n' }
 
   ended(application: string, name: string, rollback?: Rollback): void {

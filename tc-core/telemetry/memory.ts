@@ -20,7 +20,7 @@ const GUEST_BYTES = 16 * MIB
 /** The app's own share of the limit above which a peer gives up its replicas, and below which it takes them again. */
 const CROWDED = { above: 0.9, until: 0.8 }
 
-/** How much room the app leaves for transactions. `severe`: they will soon be refused because of the app. */
+/** How much of the memory the app itself takes. `severe`: transactions will soon be refused because of the app. */
 export type Crowding = 'none' | 'some' | 'severe'
 
 /** Sizes in bytes after a garbage collection. */
@@ -37,7 +37,7 @@ export interface MemoryReading {
 export interface Footprint {
   /** On the heap now. */
   readonly objects: number
-  /** What they can need on the heap besides that: when they are unpacked, and in phase two. */
+  /** What the transactions can need on the heap besides that: when they are unpacked, and in phase two. */
   readonly reserved: number
   /** Outside the heap, while they are packed. */
   readonly packed: number
@@ -134,7 +134,7 @@ export class Memory {
 
   /** Null while transactions may begin. */
   get full(): MemoryUse | null {
-    // Live transactions need room to grow.
+    // Begins stop before the granted memory is used up, because live transactions need to be able to grow.
     if (this.saturation < 1 || this.#isGranted(this.#own * GROWTH_LIMIT)) return null
     const level = this.hasRoomFor(0) ? MemoryLevel.Full : MemoryLevel.Exhausted
     return { level, usedMiB: mib(this.#needed), limitMiB: mib(this.#limit) }
@@ -145,7 +145,7 @@ export class Memory {
     return Math.max(this.#limit - this.#other, this.guests > 0 ? GUEST_BYTES : 0)
   }
 
-  /** Followers get a share of the room too, because they hold as much as leaders. */
+  /** The memory for each replica. Followers get a share too, because they hold as much as leaders. */
   get roomPerReplica(): number {
     return this.#room / Math.max(1, this.#accounts)
   }
@@ -241,7 +241,7 @@ function residentBytes(): number {
   try {
     lastResidentBytes = process.memoryUsage.rss()
   } catch {
-    // On Linux this opens a file, and a process that has run out of them must not crash here.
+    // On Linux this opens a file. A process that has run out of file descriptors must not crash here.
   }
   return lastResidentBytes
 }

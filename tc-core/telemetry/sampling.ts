@@ -44,11 +44,17 @@ export class Load {
   }
 }
 
-/** If only the console wants spans, all transactions are traced up to this rate, and at a high load only so many a second. */
+/**
+ * If only the console wants spans, all transactions are traced up to this many a second. At a high load, only
+ * AT_HIGH_LOAD a second are.
+ */
 const ALL_UP_TO = 30
 const AT_HIGH_LOAD = 2
 
-/** How many of so many transactions a second are traced for the console. A busy process has the least time for it. */
+/**
+ * How many transactions a second are traced for the console, at a load of `load` a second. A busy process has the least
+ * time for tracing.
+ */
 export const consoleRate = (load: number): number => Math.max(AT_HIGH_LOAD, ALL_UP_TO * Math.min(1, ALL_UP_TO / load))
 
 /** Nothing shorter counts as slow (ms). */

@@ -1,9 +1,15 @@
 // Limits how many transactions are traced where every gateway decides for itself, so that gateways with a similar load choose the same ones.
 import { consoleRate, isOver } from './sampling.ts'
 
-/** A gateway takes fewer transactions that began elsewhere, so that it takes none that the other gateway has left out. */
+/**
+ * If spans are exported, a gateway takes fewer of the transactions that began elsewhere, so that it takes none that the
+ * other gateway has left out.
+ */
 const FEWER = 0.75
-/** Or more, so that it leaves out none that the other has taken. The console ignores spans without a begin. */
+/**
+ * Otherwise it takes more, so that it leaves out none that the other gateway has taken. The console ignores spans
+ * without a begin.
+ */
 const MORE = 1.5
 /** The share of the highest load that still counts after a second. */
 const DECAY = 0.9

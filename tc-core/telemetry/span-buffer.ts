@@ -5,11 +5,14 @@ import { type Base, lineOf, type RecordedSpan, spanIn } from './span-lines.ts'
 import { SpanName } from './span-names.ts'
 import { durationOf, isFailure, MAX_NAME, newHead, noteSpan, RANKS, type TraceHead } from './trace-head.ts'
 
-/** For blocks and heads together. Blocks that were used once stay in memory, so the worst case is below twice as much. */
+/**
+ * The size limit for blocks and heads together. Blocks that were used once stay in memory, so the worst case is below
+ * twice as much.
+ */
 export const BUFFER_BYTES = 12 * 2 ** 20
 const MAX_TRACES = 4_000
 const BLOCK = 512
-/** Of a trace in the heap, without its texts. */
+/** The heap memory of a trace, without its texts. */
 const HEAD_BYTES = 700
 /** Shares of the buffer: for one trace, for the slow ones and again for the failed ones, and what is left after thinning. */
 const ONE_TRACE = 1 / 8
@@ -21,9 +24,9 @@ const FADE_MS = 600_000
 interface Part extends Base {
   readonly head: TraceHead
   readonly blocks: number[]
-  /** Bytes of its lines. */
+  /** The bytes of the trace's lines. */
   length: number
-  /** What it counts towards the limit. */
+  /** How much the trace counts towards the limit. */
   bytes: number
 }
 
@@ -75,9 +78,9 @@ export class SpanBuffer implements SpanSink {
     if (this.bytes > this.#max || this.#parts.size > MAX_TRACES) this.#thin(end)
   }
 
-  /** Returns false if there is no room. */
+  /** Returns false if the buffer has no space for the line. */
   #write(part: Part, line: Buffer): boolean {
-    // The system provides its pages only when they are written.
+    // The system provides the buffer's pages only when they are written.
     const memory = (this.#memory ??= Buffer.allocUnsafeSlow(this.#max))
     if ((this.#blocks - this.#free.length + 1) * BLOCK + line.length > memory.length) return false
     for (let from = 0; from < line.length; ) {
@@ -107,7 +110,7 @@ export class SpanBuffer implements SpanSink {
     }
   }
 
-  /** The first ones, as many as their share holds. */
+  /** The first traces of the list, as many as fit into the share SPARED. */
   #spared(sorted: readonly { readonly part: Part }[]): Set<Part> {
     const spared = new Set<Part>()
     let room = this.#max * SPARED

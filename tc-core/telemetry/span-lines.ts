@@ -14,7 +14,7 @@ export interface RecordedSpan {
   readonly attributes: Values
   readonly events: readonly SpanEvent[]
   readonly links: readonly { readonly trace: string; readonly id: string }[]
-  /** Why it failed. */
+  /** Why the span failed. */
   readonly message: string
 }
 
@@ -27,7 +27,7 @@ export interface Base {
 const MAX_TEXT = 400
 const MAX_LINKS = 8
 
-/** All of them are written in our code, so there are few. */
+/** The names by their numbers. All names are written in our code, so there are few. */
 const names: string[] = []
 const numbers = new Map<string, number>()
 

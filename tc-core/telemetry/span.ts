@@ -23,12 +23,12 @@ export interface SpanSink {
 
 /** `SpanStatusCode.ERROR`, without loading the API. */
 const ERROR = 2
-/** A store that is down adds one with each retry. */
+/** The most events of a span. A store that is down adds one with each retry. */
 const MAX_EVENTS = 64
 const NO_LINKS: readonly SpanContext[] = []
 
 export class Span {
-  /** The transaction under which the buffer keeps it; empty if there is none. */
+  /** The transaction under which the buffer keeps the span; empty if there is none. */
   xid: string
   readonly name: string
   readonly kind: SpanKind
@@ -36,7 +36,7 @@ export class Span {
   readonly start: number
   parentId = ''
   links = NO_LINKS
-  /** Names and values in turn, which is cheaper than an object. */
+  /** Alternating names and values, which is cheaper than an object. */
   readonly attributes: Value[] = []
   readonly events: SpanEvent[] = []
   message = ''

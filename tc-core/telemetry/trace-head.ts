@@ -1,4 +1,5 @@
-// What lists need of a trace. Each process notes it while spans end, so that nobody has to read spans to find a trace.
+// What lists need of a trace. Each process notes it while spans end, so that a trace can be found without reading its
+// spans.
 
 import { rootSpanIdOf } from '../base/trace-context.ts'
 import { joinLabels, type LabelTexts, labelsInAttributes } from '../wire/labels.ts'
@@ -10,7 +11,7 @@ export interface TraceHead {
   /** A hash of the XID below `RANKS`. All processes keep traces with a low rank longest, so these stay whole. */
   readonly rank: number
   name: string
-  /** That of the TM, and all that took part. */
+  /** The application of the TM, and all applications that took part. */
   application: string
   applications: string[]
   /** The last known status; empty if nothing is decided. */
@@ -23,7 +24,9 @@ export interface TraceHead {
   isHindered: boolean
   /** Something went wrong, even if the transaction has committed. */
   hasErrors: boolean
-  /** The reason of its rollback, and whether its last request for rows was refused. Missing before 0.8. */
+  /**
+   * The reason for the transaction's rollback, and whether its last request for rows was refused. Missing before 0.8.
+   */
   reason?: string | undefined
   isRefusedRow?: boolean | undefined
   labels?: LabelTexts | undefined
@@ -35,9 +38,9 @@ export interface TraceHead {
   ended: number
   /** When a client was first told the outcome; 0 if that is not known. AT's cleanup ends later. */
   answered: number
-  /** A Java server serves it. */
+  /** A Java server serves the transaction. */
   isJava: boolean
-  /** It was not sampled, and has spans because it stands out. */
+  /** The transaction was not sampled, and has spans because it stands out. */
   isOutline: boolean
   spans: number
   /** Spans that did not fit. */
@@ -52,10 +55,10 @@ const FINE = new Set(['', 'Begin', 'Committing', 'AsyncCommitting', 'Committed',
 /** Answers that do not say how a transaction has ended. */
 const VAGUE = new Set(['', 'UnKnown', 'Finished'])
 
-/** It was rolled back, or its phase two does not succeed. */
+/** Whether a transaction with this status was rolled back, or its phase two does not succeed. */
 export const isFailure = (status: string): boolean => !FINE.has(status)
 
-/** A copy, because a slice would keep the whole text in memory. */
+/** Shortens a text. The result is a copy, because a slice would keep the whole text in memory. */
 export function shortened(text: string, max: number): string {
   return text.length <= max ? text : Buffer.from(`${text.slice(0, max - 1)}…`).toString()
 }
@@ -94,7 +97,7 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   head.last = Math.max(head.last, end)
   if (!isRoot && !isRequest(name) && !isRmCall(name)) return
   const error = textOf(span, 'error.type')
-  // Clients ask again for a locked row.
+  // A lock conflict is no error, because clients ask again for the row.
   head.hasErrors ||= error !== '' && !error.startsWith('LockKeyConflict')
   head.reason ||= textOf(span, Attribute.CauseReason)
   if (isRequest(name) && span.attribute(Attribute.Resource)) head.isRefusedRow = error.startsWith('LockKeyConflict')
@@ -113,20 +116,23 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   }
   head.isJava ||= span.attribute(Attribute.Upstream) === 'java'
   head.isOutline ||= span.attribute(Attribute.Outline) === true
-  // A Java server tells nobody of a timeout.
+  // A Java server does not announce a timeout, so its rollback call may be the only sign of one.
   if (name === RM_CALL.rollback) head.status ||= 'Rollbacking'
   const status = textOf(span, Attribute.Status)
   // A saga may end as Finished.
   const isEnd = FINAL.has(status) || (isRoot && status === 'Finished')
   if ((isRoot && isEnd) || (head.ended === 0 && !VAGUE.has(status))) head.status = status
   head.isConfirmed ||= isRoot && isEnd
-  // Whoever asks again later does not make the transaction longer.
+  // A request that is repeated after the end does not make the transaction longer.
   const isFirst = head.ended === 0 || span.start <= head.ended
   if (isEnd && !isRoot && isFirst && status !== 'TimeoutRollbacked') head.answered ||= end
   if (isEnd && (isRoot || isFirst)) head.ended = Math.max(head.ended, isRoot ? endOf(span, status, end) : end)
 }
 
-/** The span lasts until the end is in the log, for which nobody waits. */
+/**
+ * When the transaction reached its final status. Its span lasts longer, until the end is in the log, but no caller
+ * waits for that.
+ */
 function endOf({ events }: Span, status: string, end: number): number {
   return events.find((one) => one.name === EventName.Status && one.attributes[Attribute.Status] === status)?.at ?? end
 }
@@ -162,6 +168,6 @@ export function mergeHeads(a: TraceHead, b: TraceHead): TraceHead {
   }
 }
 
-/** Until the caller had the outcome, or so far (ms). */
+/** The time until the caller had the outcome, or the time so far (ms). */
 export const durationOf = ({ start, last, ended, answered }: TraceHead): number =>
   Math.max(0, (answered || ended || last) - start)

@@ -58,12 +58,12 @@ export interface TracingOptions {
   readonly slowMs?: number
   /** Null: the ids of spans cannot be chosen, so the span of a transaction is not the parent of the others. */
   readonly ids?: RootIds | null
-  /** Of the web console, for a link from the span of a transaction to its page. */
+  /** The URL of the web console, for a link from the span of a transaction to its page. */
   readonly consoleUrl?: string
 }
 
 export const LIBRARY = 'fastify-seata'
-/** A transaction with more requests counts as several. */
+/** When the load is estimated from requests, this many count as one transaction. */
 const USUAL_REQUESTS = 6
 /** Failed transactions a second that get an outline. */
 const FAILURES_PER_SECOND = 10
@@ -118,7 +118,7 @@ interface RmCall {
   readonly xid: string
   readonly kind: keyof typeof RM_CALL
   readonly branchId: bigint
-  /** Without its password. */
+  /** The resource's name without its password. */
   readonly resourceId: string
   readonly clientId: string
 }
@@ -182,13 +182,13 @@ export class Tracing {
     this.#begins.add(now)
     const load = Math.max(this.#begins.perSecond, this.exports ? 0 : this.requests.perSecond / USUAL_REQUESTS)
     const wanted = this.exports ? this.#perSecond : Math.min(this.#perSecond, consoleRate(load))
-    // By chance, because the first ones of each second are not typical.
+    // Choose at random, because the first transactions of each second are not typical.
     return Math.random() * load < wanted && this.#sampledLimit.take(now)
   }
 
   /**
-   * The same for a transaction whose XID was chosen without us, so that it does not contain a decision. Gateways with the same ratio choose the same
-   * transactions. Called once for each transaction.
+   * Like `sample`, for a transaction whose XID was chosen without us, so that it does not contain a decision. Gateways
+   * with the same ratio choose the same transactions. Called once for each transaction.
    */
   sampleByXid(xid: string, beganHere: boolean, now: number): boolean {
     if (this.#appSampler?.sample() === false) return false
@@ -229,7 +229,7 @@ export class Tracing {
     return { traceId: client?.traceId ?? traceIdOf(xid), spanId, traceFlags: 1, isRemote: true }
   }
 
-  /** The same for spans that are not exported. */
+  /** Like `contextOf`, for spans that are not exported. */
   localContextOf(xid: string, origin = ''): Parent {
     const traceId = parseTraceparent(origin)?.traceId ?? traceIdOf(xid)
     return { traceId, spanId: rootSpanIdOf(xid), traceFlags: 1, isLocal: true }
@@ -283,7 +283,7 @@ export class Tracing {
 
   #exportRoot(own: SpanContext, parent: SpanContext | null, startTime: number): SdkSpan {
     const { trace, ROOT_CONTEXT } = openTelemetry()
-    // Beside the other spans, so that the trace still shows the outcome.
+    // If ids cannot be chosen, this span goes beside the other spans, so that the trace still shows the outcome.
     if (!this.#ids) {
       const above = parent ?? { traceId: own.traceId, spanId: own.spanId, traceFlags: 1, isRemote: true }
       return this.#tracer!.startSpan(SpanName.Transaction, { startTime }, trace.setSpanContext(ROOT_CONTEXT, above))
