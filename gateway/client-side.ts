@@ -139,7 +139,8 @@ export class ClientSide implements IntakeTarget {
   }
 
   get maxNameBytes(): number {
-    // The application id and an address together must fit into a client id. In a cluster, `maxNameBytes` is unset here and checked by the nodes.
+    // The application id and an address together must fit into a client id. In a cluster, `maxNameBytes` is unset here
+    // and checked by the nodes.
     return Math.min(this.#options.limits.maxNameBytes ?? MAX_TEXT_BYTES, MAX_TEXT_BYTES - ADDRESS_BYTES)
   }
 
@@ -189,7 +190,8 @@ export class ClientSide implements IntakeTarget {
     this.#requests.stopParking()
     this.#requests.failParked(this.sessions)
     await this.#listener.close(Math.max(100, until - this.#runtime.steady()))
-    // Leaders may have sent calls before they heard that the RMs are gone. They are told so now, and find the RMs through another gateway.
+    // Leaders may have sent calls before they heard that the RMs are gone. They are told so now, and find the RMs
+    // through another gateway.
     if (this.#options.drain > 0) await this.#runtime.sleep(LAST_CALLS_MS)
   }
 }

@@ -18,16 +18,25 @@ export interface GatewayOptions {
   readonly outageWait?: number
   /** How long clients are still served when the gateway stops, if other gateways go on (ms). 0: there are no others. */
   readonly drain: number
-  /** Asked during a stop, once no client waits for an answer. False while other gateways still need the RMs that are connected here. Default: true. */
+  /**
+   * Asked during a stop, once no client waits for an answer. False while other gateways still need the RMs that are
+   * connected here. Default: true.
+   */
   readonly mayLeave?: () => boolean
-  /** A reason while this gateway cannot serve, and another one can. Clients are then sent away, so that they try their next address. */
+  /**
+   * A reason while this gateway cannot serve, and another one can. Clients are then sent away, so that they try their
+   * next address.
+   */
   readonly whyNoClients?: (() => string | null) | undefined
   /** Null unless another coordinator grants the same rows. */
   readonly whyNoBegins?: () => string | null
   /** seata-go gets an answer even to a rollback that may stand for a late commit. Default: false. */
   readonly answerGoRollbacks?: boolean
   readonly upstream: Upstream
-  /** Takes over a connection that speaks HTTP, with the bytes that were read from it. Default: such connections are closed. */
+  /**
+   * Takes over a connection that speaks HTTP, with the bytes that were read from it. Default: such connections are
+   * closed.
+   */
   readonly http?: ((stream: ByteStream, first: Buffer) => void) | undefined
   /** Default: every client may register, and begin as many transactions as the gateway can take. */
   readonly admission?: Admission | null

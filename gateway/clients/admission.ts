@@ -1,4 +1,5 @@
-// Rules for Seata clients, as the gateway sees them: who may register, which resources clients may use, and how many transactions may begin.
+// Rules for Seata clients, as the gateway sees them: who may register, which resources clients may use, and how many
+// transactions may begin.
 
 import type { Reader } from '../../tc-core/base/bytes.ts'
 import type { AnswerCode } from '../../tc-core/base/errors.ts'
@@ -14,7 +15,10 @@ import type { LATER } from './registration.ts'
 export type Overload = readonly [AnswerCode, ...details: unknown[]]
 
 export interface Admission {
-  /** Called before a client is registered. Returns why it is refused, or null. After LATER, `again` is called to register it once more. */
+  /**
+   * Called before a client is registered. Returns why it is refused, or null. After LATER, `again` is called to
+   * register it once more.
+   */
   refuseRegistration(session: ClientSession, message: AnyMessage, again: () => void): string | null | typeof LATER
   /** Called before each begin. Returns the error with which it is refused, or null. */
   refuseBegin(session: ClientSession): Overload | null

@@ -45,7 +45,9 @@ export interface SessionOwner {
 
 /** Bytes that are read from one connection before others get their turn: some hundred requests. */
 const TURN_BYTES = 16 * 1024
-/** The same limit for the work that the input causes, in bytes. Compressed bodies count with their uncompressed size. */
+/**
+ * The same limit for the work that the input causes, in bytes. Compressed bodies count with their uncompressed size.
+ */
 const TURN_WORK = 256 * 1024
 /** See `keepAlive` (ms). */
 const KEEP_ALIVE_MS = 7_000
@@ -103,7 +105,10 @@ export class ClientSession {
   workarounds: Workarounds = workaroundsFor(0, this.dialect, false)
   /** How the client speaks protobuf, if it does. */
   readonly protobuf = newContext()
-  /** Answers are held back, to leave together with the end of the connection. A client that waits for an answer sends no new request here. */
+  /**
+   * Answers are held back, to leave together with the end of the connection. A client that waits for an answer sends no
+   * new request here.
+   */
   #holdsAnswers = false
   /** Nothing more is read until the answers are released or the connection ends. */
   #readingStopped = false
@@ -271,7 +276,10 @@ export class ClientSession {
     return Math.max(this.#inFlight < MANY_IN_FLIGHT ? TURN_BYTES : TURN_BYTES / 4, this.#postponed.turnBytes)
   }
 
-  /** The current input causes as much work as `bytes` would. Above a limit, the rest of it is read in a later turn of the event loop. */
+  /**
+   * The current input causes as much work as `bytes` would. Above a limit, the rest of it is read in a later turn of
+   * the event loop.
+   */
   addWork(bytes: number): void {
     this.#work += bytes
     if (this.#work > TURN_WORK) this.#reader.paused = true
@@ -281,7 +289,10 @@ export class ClientSession {
     if (this.#postponed.isWaiting) this.#read(this.#postponed.take(this.#turnBytes))
   }
 
-  /** Handles input of a former turn of the event loop, unless the connection is closed. A fault of ours closes it, and affects no other client. */
+  /**
+   * Handles input of a former turn of the event loop, unless the connection is closed. A fault of ours closes it, and
+   * affects no other client.
+   */
   handle(then: () => void): void {
     if (this.closed) return
     try {
@@ -334,8 +345,9 @@ export class ClientSession {
   }
 
   /**
-   * Appends a frame. `body` is in Seata's own serializer. All frames of one turn of the event loop leave in one write. But a client that waits for
-   * nothing else gets its answer at once, and can send its next request while others are still being answered.
+   * Appends a frame. `body` is in Seata's own serializer. All frames of one turn of the event loop leave in one write.
+   * But a client that waits for nothing else gets its answer at once, and can send its next request while others are
+   * still being answered.
    */
   send(header: Header, body: Buffer): void {
     if (this.closed || this.#isGone) return
@@ -374,8 +386,9 @@ export class ClientSession {
   }
 
   /**
-   * Backpressure: a client that does not read its answers, or has too many requests in flight, is not read. Other clients are not affected. While the
-   * client owes answers to phase-two calls, the limit of requests does not apply: a commit may wait for the very client that sent it.
+   * Backpressure: a client that does not read its answers, or has too many requests in flight, is not read. Other
+   * clients are not affected. While the client owes answers to phase-two calls, the limit of requests does not apply: a
+   * commit may wait for the very client that sent it.
    */
   #adjustReading(): void {
     const hold =
@@ -448,7 +461,9 @@ export class ClientSession {
     this.#adjustReading()
   }
 
-  /** Sends what is left and closes. Input is still read, because the client's end of the stream is only seen behind it. */
+  /**
+   * Sends what is left and closes. Input is still read, because the client's end of the stream is only seen behind it.
+   */
   end(): void {
     if (this.#ignoresInput) return
     this.#ignoresInput = true

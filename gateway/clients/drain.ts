@@ -1,7 +1,7 @@
 // Closes client connections when this gateway stops and others go on.
-// Seata's protocol cannot tell a client to connect elsewhere. A client that gets an answer sends its next request on the same connection, and a
-// request that arrives after the end gets no answer. So the last answers of a connection leave together with its end.
-// Our own client is told to leave first.
+// Seata's protocol cannot tell a client to connect elsewhere. A client that gets an answer sends its next request on
+// the same connection, and a request that arrives after the end gets no answer. So the last answers of a connection
+// leave together with its end. Our own client is told to leave first.
 
 import { isInProcess } from '../../tc-core/base/in-process.ts'
 import type { Client } from '../../tc-core/link/contract.ts'
@@ -10,7 +10,10 @@ import type { RmCalls } from './rm-calls.ts'
 
 /** A connection that has been silent for this long is closed early (ms). */
 const QUIET_MS = 100
-/** How long answers are held back until no request waits for one (ms). Each failed attempt doubles the time, up to the maximum. */
+/**
+ * How long answers are held back until no request waits for one (ms). Each failed attempt doubles the time, up to the
+ * maximum.
+ */
 const HOLD_MS = 50
 const MAX_HOLD_MS = 400
 /** Between two attempts, the connection is served as usual (ms). */

@@ -1,5 +1,6 @@
-// Divides the slots for requests among the applications while there are too few. Each gets as many as it wants, up to a share that is the same for all,
-// however many connections it has. Within an application, connections with many requests are refused first.
+// Divides the slots for requests among the applications while there are too few. Each gets as many as it wants, up to a
+// share that is the same for all, however many connections it has. Within an application, connections with many
+// requests are refused first.
 import type { ClientSession } from './client-session.ts'
 
 interface Application {
@@ -15,7 +16,10 @@ interface Application {
 const COUNT_MS = 10
 /** An application that was refused a slot wants more for this long (ms). */
 export const SCARCE_MS = 100
-/** An application may exceed its share by this factor, but only with its less busy connections. So a busy connection cannot starve the others. */
+/**
+ * An application may exceed its share by this factor, but only with its less busy connections. So a busy connection
+ * cannot starve the others.
+ */
 const SPARE = 1.25
 
 export class FairShare {

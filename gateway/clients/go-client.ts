@@ -14,7 +14,10 @@ import { endsTransaction } from './treatment.ts'
 /** What every release of seata-go says in RegisterRM. */
 const RM_VERSION = parseVersion('1.5.2')
 
-/** Whether a request on a connection that has only seen RegisterRM is from seata-go. Java's RM of that version neither begins nor ends transactions. */
+/**
+ * Whether a request on a connection that has only seen RegisterRM is from seata-go. Java's RM of that version neither
+ * begins nor ends transactions.
+ */
 export function revealsGo(version: number, type: number): boolean {
   return version === RM_VERSION && (type === GlobalBegin.code || endsTransaction(type))
 }
@@ -42,7 +45,9 @@ export function unregisteredResource(
 /** Seata's server looks for timeouts once a second. */
 const LEAST_SAGA_MS = 1_000
 
-/** seata-go 2.1 takes a saga's milliseconds for nanoseconds, so 30 minutes arrive as 1 ms. Null if the begin is fine. */
+/**
+ * seata-go 2.1 takes a saga's milliseconds for nanoseconds, so 30 minutes arrive as 1 ms. Null if the begin is fine.
+ */
 export function withTimeForSaga(begin: MessageOf<typeof GlobalBegin>): MessageOf<typeof GlobalBegin> | null {
   const isTooShort = begin.timeout < LEAST_SAGA_MS && begin.transactionName.startsWith(SAGA_NAME_PREFIX)
   return isTooShort ? { ...begin, timeout: LEAST_SAGA_MS } : null

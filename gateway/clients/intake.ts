@@ -1,4 +1,5 @@
-// Handles each frame of a client: a ping, a registration, requests to fragments, or the answer to a phase-two call. All else gets a clear error.
+// Handles each frame of a client: a ping, a registration, requests to fragments, or the answer to a phase-two call. All
+// else gets a clear error.
 
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import { type AnswerCode, ERRORS, errorText } from '../../tc-core/base/errors.ts'
@@ -117,7 +118,8 @@ export class Intake {
         if (!session.isTm && revealsGo(session.client!.version, type))
           session.speaks({ version, shortMsg: true }, false)
         if (session.overfull) return this.#error(session, frame, dialect, type, 'SEATA_OVERLOADED', session.inFlight)
-        // This check comes as early as possible: refusing must cost almost nothing, or transactions that have begun make no progress.
+        // This check comes as early as possible: refusing must cost almost nothing, or transactions that have begun
+        // make no progress.
         if (treatment === 'begin') {
           const overload = this.#target.refuseBegin(session)
           if (overload) return session.answer(frame, this.#refusedBegin(session, overload))
@@ -168,7 +170,10 @@ export class Intake {
     return null
   }
 
-  /** The body cannot be read, so its type is unknown. Clients first register, as TM or RM: they get both results, and ignore the other one. */
+  /**
+   * The body cannot be read, so its type is unknown. Clients first register, as TM or RM: they get both results, and
+   * ignore the other one.
+   */
   #unknownSerializer(session: ClientSession, frame: Frame, dialect: Dialect): null {
     // From 2.1 on, a client cannot read the refusal, which is in another serializer than its own.
     const name = serializerName(frame.codec)
@@ -243,7 +248,8 @@ export class Intake {
   }
 
   /**
-   * Dispatches the parts of a merged request from `first` on. Large requests take several turns of the event loop, so that other clients get theirs.
+   * Dispatches the parts of a merged request from `first` on. Large requests take several turns of the event loop, so
+   * that other clients get theirs.
    * @param offset where `bytes` begins in the buffer that the parts refer to
    */
   #parts(merged: Merged, first: number, bytes: Buffer, offset: number): void {
@@ -302,7 +308,10 @@ export class Intake {
   }
 }
 
-/** seata-go may have sent the registration over another connection. It recovers by connecting again, and would take a failed commit for a success. */
+/**
+ * seata-go may have sent the registration over another connection. It recovers by connecting again, and would take a
+ * failed commit for a success.
+ */
 function closeUnregistered(session: ClientSession): void {
   session.warn('unregistered', `the connection is closed: ${errorText('SEATA_NOT_REGISTERED')}`)
   session.destroy(true)

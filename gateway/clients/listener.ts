@@ -35,7 +35,9 @@ export interface ListenerOptions {
 
 const grpc = lazy<typeof import('./transports/grpc-connection.ts')>(import.meta, './transports/grpc-connection.ts')
 
-/** If a response's header is not followed by its body within this time (ms), the RM failed while it wrote the response. */
+/**
+ * If a response's header is not followed by its body within this time (ms), the RM failed while it wrote the response.
+ */
 const HEADER_ONLY_MS = 1_000
 const SWEEP_MS = 500
 const LATE_MS = 4 * SWEEP_MS

@@ -1,4 +1,5 @@
-// Merged requests (MergedWarp): finds their parts, and returns the answers in the form that the client's version expects.
+// Merged requests (MergedWarp): finds their parts, and returns the answers in the form that the client's version
+// expects.
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import { envelopeEnd, skipFields } from '../../tc-core/base/schema.ts'
 import type { Header } from '../../tc-core/wire/frame.ts'
@@ -40,8 +41,9 @@ export function splitMerged(body: Body): Parts {
 }
 
 /**
- * Clients from 2.3.0 on get each answer as soon as it is ready. Older clients get all results at once, by position. A merged request with a
- * GlobalStatus is always answered as a whole, because Java's RM has no handler for that result on its own.
+ * Clients from 2.3.0 on get each answer as soon as it is ready. Older clients get all results at once, by position. A
+ * merged request with a GlobalStatus is always answered as a whole, because Java's RM has no handler for that result on
+ * its own.
  */
 export class MergedAnswers implements Envelope {
   readonly #session: ClientSession

@@ -139,7 +139,10 @@ export class GatewayMetrics {
     if (status !== GlobalStatus.Committed && /Rollback|Finished/.test(statusName(status))) this.#lateCommits++
   }
 
-  /** Counts a request that was refused before any work was done, so it has no duration. Unknown message types count as type 0. */
+  /**
+   * Counts a request that was refused before any work was done, so it has no duration. Unknown message types count as
+   * type 0.
+   */
   rejected(type: number, exception: ExceptionName, reason?: string, option?: string): void {
     const requests = this.#of(messages.find(type) ? type : 0)
     requests.failed++

@@ -1,8 +1,8 @@
 // The input of a connection that waits until others have had their turn.
 //
 // A process that is gateway and node is overloaded before many requests are in progress: the excess stays in the
-// sockets, where commits wait behind ever more begins. So if a connection stays behind, the gateway takes in some of its
-// input early, and counts that among the waiting requests.
+// sockets, where commits wait behind ever more begins. So if a connection stays behind, the gateway takes in some of
+// its input early, and counts that among the waiting requests.
 
 /** The input that was read ahead, of all connections together. */
 export interface ReadAhead {

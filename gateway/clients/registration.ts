@@ -13,7 +13,10 @@ import { OLDEST_FIRST } from '../../tc-core/wire/own-client.ts'
 import { bytesOfList, splitResourceIds } from '../../tc-core/wire/resource-list.ts'
 import type { ClientSession } from './client-session.ts'
 
-/** The version that clients are told. Clients up to 2.6 only log it. A 2.7 client sends UnregisterRM to servers from 2.6.0 on, which we support. */
+/**
+ * The version that clients are told. Clients up to 2.6 only log it. A 2.7 client sends UnregisterRM to servers from
+ * 2.6.0 on, which we support.
+ */
 const SERVER_VERSION = '2.6.0'
 
 export type ClientIdentity = MessageOf<typeof RegisterTM>

@@ -22,12 +22,15 @@ import { canRead } from './call-size.ts'
 import type { ClientSession } from './client-session.ts'
 
 /**
- * Request ids of the coordinator start here. seata-go keeps its own requests and its answers to ours in one table by id, so our ids must not meet its
- * small ones.
+ * Request ids of the coordinator start here. seata-go keeps its own requests and its answers to ours in one table by
+ * id, so our ids must not meet its small ones.
  */
 const FIRST_ID = 0x4000_0000
 const ID_COUNT = 0x4000_0000
-/** How long a call is kept (ms). An RM may need longer than the leader waits, and its result still counts. The caller decides when to give up. */
+/**
+ * How long a call is kept (ms). An RM may need longer than the leader waits, and its result still counts. The caller
+ * decides when to give up.
+ */
 const KEEP_MS = 600_000
 /** The index of calls by branch may lack calls of this last interval (ms). */
 const INDEX_MS = 100
@@ -165,8 +168,9 @@ export class RmCalls {
   }
 
   /**
-   * Gives up calls that have had no answer for very long. Silence after the timeout means that an RM is still at work, unless it never answers a failure.
-   * Then the call has failed, and the leader repeats it. If an answer still comes, it is forwarded as a stray one.
+   * Gives up calls that have had no answer for very long. Silence after the timeout means that an RM is still at work,
+   * unless it never answers a failure. Then the call has failed, and the leader repeats it. If an answer still comes,
+   * it is forwarded as a stray one.
    */
   sweep(): void {
     const now = this.#owner.now()
@@ -237,7 +241,8 @@ function tryRead(
   dialect: Dialect,
   omitted: number
 ): BranchAnswer | undefined {
-  // seata-go writes the message of a failure with a length of one byte. If the usual form leaves bytes over, that form is tried.
+  // seata-go writes the message of a failure with a length of one byte. If the usual form leaves bytes over, that form
+  // is tried.
   for (const shortMsg of [false, true]) {
     const reader = new Reader(bytes, start, end)
     try {

@@ -53,8 +53,8 @@ export class Rollbacks {
     }
     const by = this.#rolledBackBy.get(xid)
     if (by !== undefined) return markOwnRollback(answer, by === pending.client.clientId)
-    // The rollback may have passed through another gateway. Our leaders mark that, and Java servers do not. For Finished
-    // without the mark, even Java 1.6 repeats its commit, and so can reach that gateway.
+    // The rollback may have passed through another gateway. Our leaders mark that, and Java servers do not. For
+    // Finished without the mark, even Java 1.6 repeats its commit, and so can reach that gateway.
     const isUnclear = this.#hasJavaServers() && isRefusedCommit(answer) && !followsOwnRollback(answer)
     return isUnclear && rollsBackLate ? FINISHED : answer
   }

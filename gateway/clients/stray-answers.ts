@@ -1,5 +1,5 @@
-// Forwards answers of RMs to calls that another process made: one that was killed since, or another gateway behind the same address. They go to the
-// leader of their transaction.
+// Forwards answers of RMs to calls that another process made: one that was killed since, or another gateway behind the
+// same address. They go to the leader of their transaction.
 
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { OWN_DIALECT } from '../../tc-core/base/fields.ts'

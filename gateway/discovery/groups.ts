@@ -1,5 +1,6 @@
-// The groups that clients of Seata's discovery ask for: Java's settings call them clusters, in `service.vgroupMapping.<group>`. All have the same gateways,
-// so a wrong name works as well, unless the option discoveryGroups lists the right ones. The log names what clients ask for.
+// The groups that clients of Seata's discovery ask for: Java's settings call them clusters, in
+// `service.vgroupMapping.<group>`. All have the same gateways, so a wrong name works as well, unless the option
+// discoveryGroups lists the right ones. The log names what clients ask for.
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import type { ClientSession } from '../clients/client-session.ts'

@@ -1,6 +1,6 @@
 // What clients with `registry.type: raft` discover: lists the gateways, and lets clients wait for changes.
-// Every gateway serves every transaction, so the leader's role only spreads the clients: each client has a leader of its own, and all gateways name
-// the same one for it.
+// Every gateway serves every transaction, so the leader's role only spreads the clients: each client has a leader of
+// its own, and all gateways name the same one for it.
 
 import { createHash } from 'node:crypto'
 import { type Address, parseAddress } from '../../tc-core/base/address.ts'
@@ -8,8 +8,8 @@ import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import { DEFAULT_GROUP } from './groups.ts'
 
 /**
- * Watches that may wait for their full time. As many again wait for a second, because Java's client repeats its request at once. More are not kept
- * waiting.
+ * Watches that may wait for their full time. As many again wait for a second, because Java's client repeats its request
+ * at once. More are not kept waiting.
  */
 const MAX_WATCHES = 10_000
 const FULL_MS = 1_000
@@ -74,10 +74,11 @@ export class Metadata {
   }
 
   /**
-   * The answer has exactly the properties that every client version can read: Java rejects all of it if one is unknown. Learners accept no clients,
-   * so each is listed with the addresses of the client's leader.
+   * The answer has exactly the properties that every client version can read: Java rejects all of it if one is unknown.
+   * Learners accept no clients, so each is listed with the addresses of the client's leader.
    * @param client the client's address
-   * @param overSeataPort whether the client asked over a Seata port. It may reach no other, so it is told to ask there again
+   * @param overSeataPort whether the client asked over a Seata port. It may reach no other, so it is told to ask there
+   * again
    */
   cluster(group: string, client: string, overSeataPort = false): object {
     this.wasAsked = true
@@ -99,7 +100,10 @@ export class Metadata {
     return { nodes: [...fixed, ...nodes, ...learners], storeMode: 'raft', term: this.#term }
   }
 
-  /** Calls `answer` once: with true as soon as the term is above `known`, or with false after `ms`. Returns a function that cancels the watch. */
+  /**
+   * Calls `answer` once: with true as soon as the term is above `known`, or with false after `ms`. Returns a function
+   * that cancels the watch.
+   */
   watch(known: number, ms: number, answer: (changed: boolean) => void): () => void {
     this.wasAsked = true
     if ((this.#term > known && this.open) || this.#closed) {
@@ -132,7 +136,10 @@ export class Metadata {
   }
 }
 
-/** Rendezvous hashing: all gateways choose the same leader for a client, and when a gateway leaves, only its clients get another one. */
+/**
+ * Rendezvous hashing: all gateways choose the same leader for a client, and when a gateway leaves, only its clients get
+ * another one.
+ */
 function leaderFor(client: string, gateways: readonly GatewayAddress[]): GatewayAddress | undefined {
   const score = ({ name }: GatewayAddress) => createHash('md5').update(`${client} ${name}`).digest('hex')
   const scored = gateways.map((gateway) => ({ gateway, score: score(gateway) }))

@@ -1,6 +1,7 @@
-// HTTP requests to other processes of the cluster. They are encrypted if this process has a certificate, also if the URL says `http`: other processes
-// only know the address, and whether a port takes encrypted connections may change while the cluster runs.
-// A proxy is for services outside the cluster, so its processes never use one to reach each other.
+// HTTP requests to other processes of the cluster. They are encrypted if this process has a certificate, also if the
+// URL says `http`: other processes only know the address, and whether a port takes encrypted connections may change
+// while the cluster runs. A proxy is for services outside the cluster, so its processes never use one to reach each
+// other.
 
 import type { buildConnector } from 'undici'
 import { formatAddress } from '../../tc-core/base/address.ts'
@@ -13,7 +14,8 @@ import { type Fetch, fetchOver } from './outside-fetch.ts'
 export type Connect = buildConnector.connector
 
 /**
- * Global, because a process has one certificate. Several plugins in one process each add theirs, and requests use the newest that is left.
+ * Global, because a process has one certificate. Several plugins in one process each add theirs, and requests use the
+ * newest that is left.
  */
 const connects: Connect[] = []
 let ownFetch: Promise<Fetch> | null = null

@@ -1,4 +1,5 @@
-// Logs why another process of the cluster refuses a request whose answer is otherwise just left out, as in the list of clients.
+// Logs why another process of the cluster refuses a request whose answer is otherwise just left out, as in the list of
+// clients.
 import type { HttpAnswer } from '../../tc-core/base/http-client.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import { excerpt } from '../../tc-core/base/one-line.ts'

@@ -7,8 +7,8 @@ import { spellingsOf } from '../../tc-core/base/secrets.ts'
 const MAX_CLOCK_SKEW_MS = 60_000
 
 /**
- * The `authorization` header of a call. It proves that the caller knows the cluster's key, without revealing it, and is valid for this call and for a
- * minute.
+ * The `authorization` header of a call. It proves that the caller knows the cluster's key, without revealing it, and is
+ * valid for this call and for a minute.
  * @param path on the node, for example `/members/n3/leave`
  */
 export function authorization(key: string, path: string, now: number, method = 'POST'): string {

@@ -128,8 +128,8 @@ export class ConsoleClient {
   }
 
   /**
-   * Where the console may be. Of a Raft group only the leader knows the newest transactions. No other port is tried: another coordinator on the same
-   * machine may answer there, and would list none of these transactions.
+   * Where the console may be. Of a Raft group only the leader knows the newest transactions. No other port is tried:
+   * another coordinator on the same machine may answer there, and would list none of these transactions.
    */
   #bases(): string[] {
     const { url, servers, version } = this.#upstream
@@ -146,7 +146,10 @@ function send(url: string, request: Omit<HttpRequest, 'timeoutMs'>): Promise<Htt
   return httpRequest(url, { ...request, timeoutMs: REQUEST_TIMEOUT_MS }, outsideFetch)
 }
 
-/** Seata 2.4 reports a failure with HTTP 200 and a code, all other versions with HTTP 500. What is not a page must never pass for an empty one. */
+/**
+ * Seata 2.4 reports a failure with HTTP 200 and a code, all other versions with HTTP 500. What is not a page must never
+ * pass for an empty one.
+ */
 function pageOf<Item>({ ok, status, text }: HttpAnswer): Page<Item> {
   if (!ok) {
     const reason = excerpt(text, MAX_REASON)

@@ -1,4 +1,5 @@
-// Reads a Java server's answers, and converts them for a client: the numbers of exceptions and statuses depend on the releases of both.
+// Reads a Java server's answers, and converts them for a client: the numbers of exceptions and statuses depend on the
+// releases of both.
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
 import {

@@ -1,5 +1,5 @@
-// An application at one Java server. All its clients share one connection, because servers send answers to any connection of an application and
-// address, and call any such connection in phase two.
+// An application at one Java server. All its clients share one connection, because servers send answers to any
+// connection of an application and address, and call any such connection in phase two.
 import type { Address } from '../../tc-core/base/address.ts'
 import type { Client } from '../../tc-core/link/contract.ts'
 import { type Identity, JavaConnection, type JavaConnectionOwner } from './java-connection.ts'
@@ -9,13 +9,13 @@ const PAUSES_MS = [0, 100, 200, 500, 1_000]
 /** A connection that was ready for this long ends a series of attempts (ms). */
 const STABLE_MS = 10_000
 /**
- * A resource that no client serves any more is withdrawn after this time (ms), by a new connection without it: as long as the server finds a connection
- * with the resource, it does not ask other gateways.
+ * A resource that no client serves any more is withdrawn after this time (ms), by a new connection without it: as long
+ * as the server finds a connection with the resource, it does not ask other gateways.
  */
 const WITHDRAW_MS = 1_000
 /**
- * A connection is closed this long after it is no longer needed (ms), and later if something is still under way. If the server had a call under way, it
- * would wait 15 s for it, and other calls behind it.
+ * A connection is closed this long after it is no longer needed (ms), and later if something is still under way. If the
+ * server had a call under way, it would wait 15 s for it, and other calls behind it.
  */
 const RETIRE_MS = 3_000
 const MAX_RETIRE_MS = 30_000
@@ -25,9 +25,15 @@ export interface JavaApplicationOwner extends Omit<JavaConnectionOwner, 'ready' 
   ready(application: JavaApplication): void
   /** Requests that were sent over this connection get no answer. */
   lost(application: JavaApplication, connection: JavaConnection, reason: string): void
-  /** Whether the server can be reached. If not, that the application cannot be connected says nothing about the application. */
+  /**
+   * Whether the server can be reached. If not, that the application cannot be connected says nothing about the
+   * application.
+   */
   isUp(): boolean
-  /** The application could not be connected several times while the server could be reached. Called once in a series of attempts. */
+  /**
+   * The application could not be connected several times while the server could be reached. Called once in a series of
+   * attempts.
+   */
   failed(application: JavaApplication, reason: string): void
 }
 
@@ -154,7 +160,10 @@ export class JavaApplication {
     if (connection === this.#connection && !this.#isClosed) this.#reconnect(reason)
   }
 
-  /** The pauses only start over after a stable connection, because a server may accept each connection and close it at once. */
+  /**
+   * The pauses only start over after a stable connection, because a server may accept each connection and close it at
+   * once.
+   */
   #reconnect(reason: string): void {
     const { runtime } = this.#owner
     if (this.#readyAt > 0 && runtime.steady() - this.#readyAt > STABLE_MS) this.#losses = this.#refusals = 0

@@ -1,4 +1,5 @@
-// One connection to a Java server. It registers an application with its resources, and carries the requests of all clients of that application.
+// One connection to a Java server. It registers an application with its resources, and carries the requests of all
+// clients of that application.
 
 import type { Address } from '../../tc-core/base/address.ts'
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
@@ -20,7 +21,10 @@ import { parseVersion } from '../../tc-core/wire/messages/version.ts'
 import { isKnownCodec, newContext, toSeata } from '../../tc-core/wire/serializers/serializer.ts'
 import { bodyOf, SERVER_DIALECT, Transport, type TransportLimits } from '../../tc-core/wire/transport.ts'
 
-/** The version that the gateway names. Servers only use it to choose the form of answers to merged requests, which are never sent to them. */
+/**
+ * The version that the gateway names. Servers only use it to choose the form of answers to merged requests, which are
+ * never sent to them.
+ */
 const CLIENT_VERSION = '2.0.0'
 /** JavaServer limits the unsent bytes, by refusing requests. */
 const LIMITS: TransportLimits = { tickMs: 1_000, pingTicks: 5, silentTicks: 12, silentReason: 'it does not answer' }
@@ -30,7 +34,10 @@ const REGISTER_TICKS = 5
 /** Resource ids of one registration, in characters. Servers read frames of up to 8 MiB. */
 const MAX_LIST_LENGTH = 1024 * 1024
 
-/** Who a connection is registered as. The server writes both names into every transaction that begins over the connection. */
+/**
+ * Who a connection is registered as. The server writes both names into every transaction that begins over the
+ * connection.
+ */
 export type Identity = Pick<Client, 'applicationId' | 'transactionServiceGroup'>
 
 /** A phase-two call of the server. */
@@ -42,7 +49,10 @@ export type BranchResult = Omit<MessageOf<typeof BranchCommitResult>, 'type' | '
 
 export interface JavaConnectionOwner {
   readonly runtime: Runtime
-  /** A new request id. It must be unique for the server, which may send an answer over any connection of the same application. */
+  /**
+   * A new request id. It must be unique for the server, which may send an answer over any connection of the same
+   * application.
+   */
   nextId(): number
   /** The server has accepted the application with its resources, and requests can be sent. Called once. */
   ready(connection: JavaConnection): void
@@ -95,7 +105,10 @@ export class JavaConnection {
     })
   }
 
-  /** Requests do not wait for resources that are added later: a client that registers many of them would delay all others. */
+  /**
+   * Requests do not wait for resources that are added later: a client that registers many of them would delay all
+   * others.
+   */
   get isReady(): boolean {
     return this.#isRegistered && !this.isClosed
   }
@@ -132,7 +145,10 @@ export class JavaConnection {
     if (this.#isConnected) this.#register(more)
   }
 
-  /** The server's threads do not keep the order of registrations and requests, so the connection is not ready until the server has answered the first. */
+  /**
+   * The server's threads do not keep the order of registrations and requests, so the connection is not ready until the
+   * server has answered the first.
+   */
   #register(resources: Iterable<string>): void {
     let list = ''
     for (const resource of resources) {

@@ -1,5 +1,5 @@
-// Asks the console of Java servers for their transactions. It is the only complete source: transactions may have begun before this gateway was started,
-// or without it.
+// Asks the console of Java servers for their transactions. It is the only complete source: transactions may have begun
+// before this gateway was started, or without it.
 import { expectedWait } from '../../tc-core/link/group-state.ts'
 import { stageOf } from '../../tc-core/link/operator.ts'
 import { findTransaction, NO_XID } from '../../tc-core/link/own-requests.ts'
@@ -17,8 +17,9 @@ const MAX_SHOWN = 1_000
 /** The length of a group's name in Seata's table. */
 const GROUP_COLUMN = 32
 /**
- * Statuses in which branches that are not rolled back yet hold their rows. A transaction only goes on to a later one of this list, so it is not missed
- * if they are asked for in this order, one by one. An operator can stop and restart the retries, so that status comes twice.
+ * Statuses in which branches that are not rolled back yet hold their rows. A transaction only goes on to a later one of
+ * this list, so it is not missed if they are asked for in this order, one by one. An operator can stop and restart the
+ * retries, so that status comes twice.
  */
 const ROLLBACKS: readonly number[] = [
   GlobalStatus.Rollbacking,
@@ -42,7 +43,10 @@ const COMMITS: readonly number[] = [
   GlobalStatus.StopCommitOrCommitRetry,
   GlobalStatus.AsyncCommitting
 ]
-/** In db and redis mode, a transaction that has ended keeps one of these statuses, without branches, until 130 s after its begin. */
+/**
+ * In db and redis mode, a transaction that has ended keeps one of these statuses, without branches, until 130 s after
+ * its begin.
+ */
 const LINGERING: readonly number[] = [GlobalStatus.Rollbacking, GlobalStatus.Committing]
 const FAILED_COMMITS = [GlobalStatus.CommitFailed, GlobalStatus.CommitRetryTimeout]
 /** The statuses that the web console lists. The lingering ones are last, so that they do not crowd out the others. */
@@ -80,8 +84,8 @@ export class JavaConsole {
   }
 
   /**
-   * The transactions of these groups that hold rows, or may lock some. With the name of the upstream among the groups: all transactions for which the
-   * servers are still needed. Rejects if the servers do not tell.
+   * The transactions of these groups that hold rows, or may lock some. With the name of the upstream among the groups:
+   * all transactions for which the servers are still needed. Rejects if the servers do not tell.
    */
   async open(groups: readonly string[], purpose: Purpose = 'proof'): Promise<OpenTransactions> {
     const onlyRows = !groups.includes(this.#upstream.name)
@@ -112,7 +116,8 @@ export class JavaConsole {
     const counts = (one: JavaSession) => search.isOfGroups(one) && (search.onlyRows ? mayHoldRows : needsServer)(one)
     const read = async () => (await this.#read(status, search, counts)).filter(search.isOfGroups)
     const sessions = await read()
-    // A server that removes a branch while it lists the branches may leave out the next one, which may be the one with rows.
+    // A server that removes a branch while it lists the branches may leave out the next one, which may be the one with
+    // rows.
     const isInDoubt = !sessions.some(counts) && sessions.some((one) => branchesOf(one).length > 0)
     return (isInDoubt ? await read() : sessions).filter(counts)
   }
@@ -141,7 +146,10 @@ export class JavaConsole {
     return this.#client.sessions({ status, withBranch: status !== GlobalStatus.Begin }, number, size)
   }
 
-  /** In redis mode, a server fails if it is asked for a status that it does not have. Those after RollbackRetryTimeout came with Seata 2.4. */
+  /**
+   * In redis mode, a server fails if it is asked for a status that it does not have. Those after RollbackRetryTimeout
+   * came with Seata 2.4.
+   */
   async #first(status: number): Promise<Page<JavaSession>> {
     const { version, url } = this.#upstream
     const isNew = status > GlobalStatus.RollbackRetryTimeout && url.mode === 'redis'
@@ -154,7 +162,10 @@ export class JavaConsole {
     }
   }
 
-  /** The version does not always tell: a build may name none, and the console may be that of an older server than the newest. */
+  /**
+   * The version does not always tell: a build may name none, and the console may be that of an older server than the
+   * newest.
+   */
   async #lacksNewStatuses(): Promise<boolean> {
     const fails = (status: number) =>
       this.#page(status, 1, 1).then(
@@ -166,8 +177,8 @@ export class JavaConsole {
   }
 
   /**
-   * The sessions that have rows in the table of locks, which is mostly far shorter than the list of rollbacks. Null if it is longer than a page, or if
-   * the locks are in another store.
+   * The sessions that have rows in the table of locks, which is mostly far shorter than the list of rollbacks. Null if
+   * it is longer than a page, or if the locks are in another store.
    */
   async #lockHolders(): Promise<JavaSession[] | null> {
     const locks = await this.#client.locks(PAGE_SIZE).catch(() => null)
@@ -212,7 +223,10 @@ export class JavaConsole {
 
 const NO_SESSIONS: Page<JavaSession> = { items: [], total: 0 }
 
-/** MySQL without its strict mode cuts a long name off, and stores a question mark for each character that a table in Latin-1 lacks. */
+/**
+ * MySQL without its strict mode cuts a long name off, and stores a question mark for each character that a table in
+ * Latin-1 lacks.
+ */
 function storedNames(group: string): string[] {
   const characters = [...group].slice(0, GROUP_COLUMN)
   return [group, characters.join(''), characters.map((one) => (one > '\xff' ? '?' : one)).join('')]

@@ -1,4 +1,5 @@
-// One Java server: the applications that the gateway registers there, the requests that wait for an answer, and whether the server can be reached.
+// One Java server: the applications that the gateway registers there, the requests that wait for an answer, and whether
+// the server can be reached.
 import { type Address, formatAddress } from '../../tc-core/base/address.ts'
 import { SlotMap } from '../../tc-core/base/collections.ts'
 import { RateLimited } from '../../tc-core/base/logger.ts'
@@ -12,13 +13,22 @@ import { JavaApplication } from './java-application.ts'
 import { type Identity, type JavaCall, JavaConnection, type JavaConnectionOwner } from './java-connection.ts'
 import { typeOf } from './requests.ts'
 
-/** A server may send us answers for another gateway at the same address, so each gateway starts its request ids at a random number below this. */
+/**
+ * A server may send us answers for another gateway at the same address, so each gateway starts its request ids at a
+ * random number below this.
+ */
 const MAX_ID = 0x3fff_ffff
 /** Requests in flight to one server; more are parked. */
 const MAX_REQUESTS = 100_000
-/** Maximum number of bytes that wait for the server to read them, over one connection. A request may take at most half of what is left. */
+/**
+ * Maximum number of bytes that wait for the server to read them, over one connection. A request may take at most half
+ * of what is left.
+ */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
-/** A request without an answer for this long counts as lost (ms). Servers drop requests when their threads are busy, and clients wait 30 s. */
+/**
+ * A request without an answer for this long counts as lost (ms). Servers drop requests when their threads are busy, and
+ * clients wait 30 s.
+ */
 const REQUEST_TIMEOUT_MS = 60_000
 const SWEEP_MS = 1_000
 /** A server that answers nothing for this long may be frozen (ms). */
@@ -29,8 +39,8 @@ const KEEP_MS = 10_000
 const MAX_APPLICATIONS = 1_000
 const LIMIT_LOG_MS = 60_000
 /**
- * An application with this many requests under way gets another connection. If all come over one, the threads of a Java server wait for each other,
- * and it needs up to a third more CPU time.
+ * An application with this many requests under way gets another connection. If all come over one, the threads of a Java
+ * server wait for each other, and it needs up to a third more CPU time.
  */
 const BUSY_REQUESTS = 8
 const MAX_CONNECTIONS = 4
@@ -39,7 +49,10 @@ const MAX_CONNECTIONS = 4
  * has this many more under way than another one, so that a stuck connection does not attract all requests.
  */
 const SHARED_WRITE_REQUESTS = 32
-/** A busy application gets one more connection in this time (ms): a short burst does not need all, and the server may have refused the last one. */
+/**
+ * A busy application gets one more connection in this time (ms): a short burst does not need all, and the server may
+ * have refused the last one.
+ */
 const CONNECT_MS = 1_000
 
 export interface JavaServerOwner {
@@ -65,8 +78,9 @@ interface Waiting {
 interface Entry {
   readonly application: JavaApplication
   /**
-   * Further connections of a busy application, registered without resources, so the server never calls an RM over them. They stay open when it is no
-   * longer busy, because servers never free the memory of a closed connection. A lost one is replaced when it is needed.
+   * Further connections of a busy application, registered without resources, so the server never calls an RM over them.
+   * They stay open when it is no longer busy, because servers never free the memory of a closed connection. A lost one
+   * is replaced when it is needed.
    */
   readonly more: Set<JavaConnection>
   /** When the application may get its next connection (ms). */
@@ -161,8 +175,8 @@ export class JavaServer {
   }
 
   /**
-   * The application of a client, which is registered if necessary: the server stores both of its names in each transaction. Undefined if there are too
-   * many.
+   * The application of a client, which is registered if necessary: the server stores both of its names in each
+   * transaction. Undefined if there are too many.
    */
   #entryOf(client: Client): Entry | undefined {
     const known = this.#clients.get(client)

@@ -76,7 +76,10 @@ export class JavaUpstream {
   readonly #options: JavaUpstreamOptions
   readonly #servers: readonly JavaServer[]
   readonly #raft: RaftLeader | null
-  /** The client that registered each branch. A Java server only knows the gateway, so its phase-two calls do not name the client. */
+  /**
+   * The client that registered each branch. A Java server only knows the gateway, so its phase-two calls do not name
+   * the client.
+   */
   readonly #clientIds = new RecentMap<bigint, string>(MAX_BRANCHES)
   readonly #loadControl: LoadControl
   readonly #outcomes = new Outcomes()
@@ -125,8 +128,9 @@ export class JavaUpstream {
               'a Java server does not accept an application'
             ),
           answered: (server, request, result, body) => this.#answered(server, request, result, body),
-          // A repeated registration could add a second branch, whose RM would be told to commit work that it never did. Other requests are safe to
-          // repeat: a repeated begin only leaves a transaction without branches, which times out.
+          // A repeated registration could add a second branch, whose RM would be told to commit work that it never did.
+          // Other requests are safe to repeat: a repeated begin only leaves a transaction without branches, which times
+          // out.
           lost: (request) => request.refuse(typeOf(request) === BranchRegister.code ? 'uncertain' : 'lost'),
           called: (server, connection, id, call) => this.#called(server, connection, id, call)
         })
@@ -278,8 +282,9 @@ export class JavaUpstream {
   }
 
   /**
-   * Past the timeout, a server answers every commit with TimeoutRollbacking, even if an earlier attempt of the client or of this gateway has committed.
-   * So the real status is asked for. If our own attempt may still be running there, a rollback asks: it waits for that decision, and undoes no commit.
+   * Past the timeout, a server answers every commit with TimeoutRollbacking, even if an earlier attempt of the client
+   * or of this gateway has committed. So the real status is asked for. If our own attempt may still be running there, a
+   * rollback asks: it waits for that decision, and undoes no commit.
    */
   async #checkTimeout(commit: LinkRequest, body: Buffer): Promise<void> {
     const xid = xidOf(commit)

@@ -15,7 +15,10 @@ export interface OpenTransactions {
   readonly xids: readonly string[]
 }
 
-/** A `proof` misses no transaction, but may end at the first one. A `forecast` looks at all kinds of transactions, but may miss some. */
+/**
+ * A `proof` misses no transaction, but may end at the first one. A `forecast` looks at all kinds of transactions, but
+ * may miss some.
+ */
 export type Purpose = 'proof' | 'forecast'
 
 /** Asks an upstream for the open transactions of some groups. Rejects if they are not known. */
@@ -29,7 +32,8 @@ export function openAtNodes(nodes: Upstream, record: GroupRecord): AskOpen {
     const fragments = allFragments(nodes).length
     if (first.length < fragments || fragments === 0) throw new Error('some fragments have no leader')
     if (first.some(({ open }) => open > 0)) return sum(first)
-    // A leader counts with its newest decisions, which may not be durable yet. They are when it has answered a request and still leads.
+    // A leader counts with its newest decisions, which may not be durable yet. They are when it has answered a request
+    // and still leads.
     await Promise.all(first.map(({ fragment }) => confirmed(nodes, fragment)))
     const second = await record.openTransactions(groups)
     // The nodes' answers arrive behind their news of earlier changes, so the number of fragments is up to date now.

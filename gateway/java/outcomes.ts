@@ -1,5 +1,6 @@
-// Remembers how transactions ended, as far as phase two passed through this gateway. A Java server answers Finished when the end of a transaction is
-// requested again, or when a new leader has rolled it back. Then the client would not learn the outcome.
+// Remembers how transactions ended, as far as phase two passed through this gateway. A Java server answers Finished
+// when the end of a transaction is requested again, or when a new leader has rolled it back. Then the client would not
+// learn the outcome.
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import { answerToCommit, BranchStatus, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { GlobalCommit } from '../../tc-core/wire/messages/index.ts'
@@ -12,7 +13,10 @@ const FAILED_FOR_GOOD: ReadonlySet<number | undefined> = new Set([
 ])
 
 export class Outcomes {
-  /** By XID: what the last RM answered. A call alone does not say how it ended: a saga may roll back when it is told to commit. */
+  /**
+   * By XID: what the last RM answered. A call alone does not say how it ended: a saga may roll back when it is told to
+   * commit.
+   */
   readonly #answers = new RecentMap<string, number>(REMEMBERED)
 
   /** An RM answered a phase-two call, or could not be asked. */
@@ -22,7 +26,8 @@ export class Outcomes {
   }
 
   /**
-   * Completes the result of a commit or rollback: replaces Finished if the outcome is known, and no TM takes a rollback for a successful commit.
+   * Completes the result of a commit or rollback: replaces Finished if the outcome is known, and no TM takes a rollback
+   * for a successful commit.
    * @param type of the request
    */
   complete(type: number, xid: string, body: Buffer): Buffer {

@@ -1,5 +1,5 @@
-// Finds the leader of a Raft group of Java servers. A member that does not lead refuses every request and says so, so it is asked for the status of a
-// transaction. This needs neither HTTP nor a login.
+// Finds the leader of a Raft group of Java servers. A member that does not lead refuses every request and says so, so
+// it is asked for the status of a transaction. This needs neither HTTP nor a login.
 
 import { every, type Runtime } from '../../tc-core/base/runtime.ts'
 import { NO_XID, statusQuery } from '../../tc-core/link/own-requests.ts'
@@ -8,11 +8,14 @@ import type { JavaServer } from './java-server.ts'
 const TICK_MS = 100
 /** A leader that has answered nothing for this long is asked whether it still leads (ms). */
 const ASK_LEADER_MS = 1_000
-/** After this time, all members are asked (ms). This is shorter than an election. Members that do not lead log an error for each question. */
+/**
+ * After this time, all members are asked (ms). This is shorter than an election. Members that do not lead log an error
+ * for each question.
+ */
 const ASK_ALL_MS = 1_500
 /**
- * After a leader has refused a request, its answers to status queries do not make it the leader again for this long (ms). A member that was frozen may
- * answer queries and refuse requests until it is restarted.
+ * After a leader has refused a request, its answers to status queries do not make it the leader again for this long
+ * (ms). A member that was frozen may answer queries and refuse requests until it is restarted.
  */
 const DOUBT_MS = 1_000
 

@@ -1,5 +1,5 @@
-// Reads a list of sessions that is longer than a page of the console, while the list changes. Reading page after page would miss sessions, so each
-// store has its own way to prove that none was missed.
+// Reads a list of sessions that is longer than a page of the console, while the list changes. Reading page after page
+// would miss sessions, so each store has its own way to prove that none was missed.
 import type { JavaSession, Page } from './console-client.ts'
 import { type JavaMode, keepsInMemory } from './java-url.ts'
 
@@ -19,7 +19,10 @@ export interface SessionList {
   readonly isComplete: boolean
 }
 
-/** Whether a first page is the whole list. Neither number alone shows it: sessions may end between the count and the reading of the page. */
+/**
+ * Whether a first page is the whole list. Neither number alone shows it: sessions may end between the count and the
+ * reading of the page.
+ */
 export function isWhole({ items, total }: Page<unknown>, size = PAGE_SIZE): boolean {
   return items.length < size && total < size
 }
@@ -51,7 +54,10 @@ async function readAtOnce(first: Page<JavaSession>, read: ReadPage): Promise<Ses
   }
 }
 
-/** Redis appends to its lists, so a session only moves towards the first page. It cannot slip past a reader who goes the same way. */
+/**
+ * Redis appends to its lists, so a session only moves towards the first page. It cannot slip past a reader who goes the
+ * same way.
+ */
 async function readBackwards({ items, total }: Page<JavaSession>, read: ReadPage): Promise<SessionList> {
   const pages = Math.max(1, Math.ceil(total / PAGE_SIZE))
   if (pages > MAX_PAGES) return { sessions: items, isComplete: false }
@@ -61,7 +67,10 @@ async function readBackwards({ items, total }: Page<JavaSession>, read: ReadPage
   return { sessions: [...sessions.values()], isComplete: true }
 }
 
-/** A database lists the newest sessions first, but those of one second in any order, which may differ for each page. So passes are repeated. */
+/**
+ * A database lists the newest sessions first, but those of one second in any order, which may differ for each page. So
+ * passes are repeated.
+ */
 async function readTable(
   first: Page<JavaSession>,
   read: ReadPage,
@@ -124,7 +133,10 @@ class TablePages {
     return this.#coversAllTimes() || this.#matchesTotal()
   }
 
-  /** The proof for a list that keeps changing. It needs pages that overlap, so it fails if about a page of sessions are of the same second. */
+  /**
+   * The proof for a list that keeps changing. It needs pages that overlap, so it fails if about a page of sessions are
+   * of the same second.
+   */
   #coversAllTimes(): boolean {
     let uncovered = this.#start
     for (const { newest, oldest } of this.#spans.toSorted((a, b) => b.newest - a.newest))
@@ -132,7 +144,10 @@ class TablePages {
     return uncovered === Number.NEGATIVE_INFINITY
   }
 
-  /** The proof for a list that stands still for a moment. A session that was seen before and after a count was counted, so no other one was. */
+  /**
+   * The proof for a list that stands still for a moment. A session that was seen before and after a count was counted,
+   * so no other one was.
+   */
   #matchesTotal(): boolean {
     const changes = this.#totals.map(() => 0)
     for (const { first, last } of this.#sightings.values()) {

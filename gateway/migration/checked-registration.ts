@@ -1,6 +1,7 @@
-// The registration of a branch at Java servers in db or redis mode. These do not lock a transaction while they add a branch, so they may add one that holds
-// rows after the transaction has rolled back, when a move has already found nothing to wait for. So around a move, the RM gets the branch only if the
-// transaction is still open once the branch is stored. Otherwise it does not commit its change, and the rows do not matter.
+// The registration of a branch at Java servers in db or redis mode. These do not lock a transaction while they add a
+// branch, so they may add one that holds rows after the transaction has rolled back, when a move has already found
+// nothing to wait for. So around a move, the RM gets the branch only if the transaction is still open once the branch
+// is stored. Otherwise it does not commit its change, and the rows do not matter.
 import { Reader } from '../../tc-core/base/bytes.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'

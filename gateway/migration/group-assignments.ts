@@ -1,5 +1,5 @@
-// Where new transactions of each group begin, as far as this gateway knows. While a group moves, its begins are held back. A gateway that does not know
-// the newest record sends no begins of a moving group anywhere.
+// Where new transactions of each group begin, as far as this gateway knows. While a group moves, its begins are held
+// back. A gateway that does not know the newest record sends no begins of a moving group anywhere.
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, type Runtime } from '../../tc-core/base/runtime.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
@@ -60,7 +60,10 @@ export class GroupAssignments {
     this.#held = new HeldBegins(options.runtime)
   }
 
-  /** Takes part in moves from now on. Begins wait until the record is known. To be called again when the gateway has another address. */
+  /**
+   * Takes part in moves from now on. Begins wait until the record is known. To be called again when the gateway has
+   * another address.
+   */
   async join(gateway: MovingGateway): Promise<void> {
     const { record, runtime } = this.#options
     if (!record) return
@@ -70,7 +73,10 @@ export class GroupAssignments {
     if (isFirst && !this.#isClosed) this.#stopReading = every(runtime, READ_MS, () => this.#read())
   }
 
-  /** Reads the record, because an update may have been missed. It also registers this gateway again, in case a move has removed it as dead. */
+  /**
+   * Reads the record, because an update may have been missed. It also registers this gateway again, in case a move has
+   * removed it as dead.
+   */
   async #read(): Promise<void> {
     this.#isStale = await this.#change({ kind: 'gateway-started', gateway: this.#self! }).then(
       () => false,
@@ -134,8 +140,8 @@ export class GroupAssignments {
   }
 
   /**
-   * Adopts the state of the record, unless a newer one is known. If groups are being moved, it resolves with true when none of their begins is under way
-   * any more, and with false if that takes longer.
+   * Adopts the state of the record, unless a newer one is known. If groups are being moved, it resolves with true when
+   * none of their begins is under way any more, and with false if that takes longer.
    */
   async adopt(state: GroupState): Promise<boolean> {
     this.#setState(state)

@@ -1,5 +1,6 @@
-// A request that goes to an upstream only because of the address in its XID. Another upstream may use that address too, so an answer that the
-// transaction does not exist is held back until the others have been asked (the rule `proven-finished`).
+// A request that goes to an upstream only because of the address in its XID. Another upstream may use that address too,
+// so an answer that the transaction does not exist is held back until the others have been asked (the rule
+// `proven-finished`).
 import { Reader } from '../../tc-core/base/bytes.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
 import { failureIn } from '../../tc-core/wire/failure.ts'
@@ -8,7 +9,10 @@ import { GlobalLockQuery, GlobalReport, readBody } from '../../tc-core/wire/mess
 import type { AnyResult } from '../java/java-answer.ts'
 import { WrappedRequest } from './wrapped-request.ts'
 
-/** The answer to other requests looks the same at an upstream that does not know the transaction, so they are never sent on a guess. */
+/**
+ * The answer to other requests looks the same at an upstream that does not know the transaction, so they are never sent
+ * on a guess.
+ */
 export function mayBeGuessed(type: number): boolean {
   return type !== GlobalReport.code && type !== GlobalLockQuery.code
 }

@@ -7,7 +7,10 @@ import type { News } from './shared-resources.ts'
 
 export const MOVE_PATH = '/groups/move'
 
-/** How long new transactions may wait for a move (ms). Gateways hold them for a few seconds longer, and clients wait 30 s. */
+/**
+ * How long new transactions may wait for a move (ms). Gateways hold them for a few seconds longer, and clients wait 30
+ * s.
+ */
 export const MAX_PATIENCE_MS = 15_000
 
 /** A line of the answer to a move: progress, or why the move was not made. */

@@ -1,5 +1,5 @@
-// The lock query of a local transaction (Seata's @GlobalLock) with several upstreams. It has no XID, and any upstream may have locked the rows: all are
-// asked, and a row is free if all say so.
+// The lock query of a local transaction (Seata's @GlobalLock) with several upstreams. It has no XID, and any upstream
+// may have locked the rows: all are asked, and a row is free if all say so.
 import { Reader } from '../../tc-core/base/bytes.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
 import type { LinkRequest, Refusal } from '../../tc-core/link/contract.ts'

@@ -1,5 +1,6 @@
-// Moves transaction groups from one upstream to another: holds their begins back at every gateway, waits until none of their transactions holds rows at the
-// old upstream, and records the new one. Whatever fails before that record cancels the move without any effect.
+// Moves transaction groups from one upstream to another: holds their begins back at every gateway, waits until none of
+// their transactions holds rows at the old upstream, and records the new one. Whatever fails before that record cancels
+// the move without any effect.
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import {
   type GroupAnswer,
@@ -25,7 +26,10 @@ import {
 /** Another gateway, or this one. Both reject with a GatewayGone if its process has ended. */
 export interface GatewayPeer {
   survey(asksRegistries?: boolean): Promise<Survey>
-  /** Resolves when the gateway has adopted the state. The result tells whether no begin of a moving group is under way any more. */
+  /**
+   * Resolves when the gateway has adopted the state. The result tells whether no begin of a moving group is under way
+   * any more.
+   */
   adopt(state: GroupState): Promise<boolean>
 }
 
@@ -78,7 +82,10 @@ export class MoveRefused extends Error {}
 
 const POLL_MS = 25
 const QUIET_POLL_MS = 200
-/** How often the wait for a quiet moment is reported (ms). Without any news, clients close the connection after five minutes. */
+/**
+ * How often the wait for a quiet moment is reported (ms). Without any news, clients close the connection after five
+ * minutes.
+ */
 const REPORT_MS = 60_000
 /** Gateways wait this much longer than the mover before they cancel a move themselves (ms). */
 const MARGIN_MS = 2_000
@@ -145,7 +152,9 @@ export class Mover {
     yield `moved to ${to}; new transactions waited for ${seconds(clock.steady() - since)}`
   }
 
-  /** The newest state of the record. Every gateway has to be in it, because the others do not know where groups belong. */
+  /**
+   * The newest state of the record. Every gateway has to be in it, because the others do not know where groups belong.
+   */
   async #read(): Promise<GroupState> {
     const { clock, record, gateways } = this.#options
     for (const until = clock.steady() + JOIN_MS; ; await clock.sleep(POLL_MS)) {
@@ -246,7 +255,10 @@ export class Mover {
     }
   }
 
-  /** Every gateway has to confirm, because one that does not know of the move would go on sending begins to the old upstream. */
+  /**
+   * Every gateway has to confirm, because one that does not know of the move would go on sending begins to the old
+   * upstream.
+   */
   async #hold(state: GroupState, { dead }: Plan, checkTime: (trouble: string) => void): Promise<void> {
     const { clock, peer, record } = this.#options
     const confirm = async (gateway: MovingGateway) => {

@@ -37,7 +37,9 @@ export class NodeRecord implements GroupRecord {
     throw last
   }
 
-  /** Each node counts what it leads. After a change of leader two may answer, and the one with the higher term is right. */
+  /**
+   * Each node counts what it leads. After a change of leader two may answer, and the one with the higher term is right.
+   */
   async openTransactions(groups: readonly string[]): Promise<readonly OpenInFragment[]> {
     const leaders = this.#nodes().filter(({ leads }) => leads)
     const answers = await Promise.all(

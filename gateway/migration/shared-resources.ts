@@ -1,4 +1,5 @@
-// Learns which transaction groups lock rows of the same resources. These groups must be served by the same upstream, because no other knows their locks.
+// Learns which transaction groups lock rows of the same resources. These groups must be served by the same upstream,
+// because no other knows their locks.
 
 import { Reader } from '../../tc-core/base/bytes.ts'
 import { RecentMap } from '../../tc-core/base/collections.ts'

@@ -1,4 +1,5 @@
-// A begin on its way to an upstream. It reports when it has an answer, because a group can only move when none of its begins is under way.
+// A begin on its way to an upstream. It reports when it has an answer, because a group can only move when none of its
+// begins is under way.
 import { Reader } from '../../tc-core/base/bytes.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
 import type { LinkRequest, Refusal } from '../../tc-core/link/contract.ts'

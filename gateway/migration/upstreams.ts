@@ -1,5 +1,5 @@
-// Several upstreams as one: our own nodes and any number of Java servers. Each transaction group belongs to one of them, and a transaction stays where
-// it began.
+// Several upstreams as one: our own nodes and any number of Java servers. Each transaction group belongs to one of
+// them, and a transaction stays where it began.
 
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
@@ -66,7 +66,10 @@ export class Upstreams implements Upstream {
   readonly #all: readonly (Upstream | JavaUpstream)[]
   /** `host:port` in XIDs of our nodes, also of those that were begun by gateways which are gone. */
   readonly #ownPrefixes = new Set<string>()
-  /** By XID: the upstream of transactions that began here or were searched for. Null if none has it: then it goes to the upstream of its client's group. */
+  /**
+   * By XID: the upstream of transactions that began here or were searched for. Null if none has it: then it goes to the
+   * upstream of its client's group.
+   */
   readonly #found = new RecentMap<string, string | null>(REMEMBERED)
   /** Transactions that are not where their XID suggests. */
   readonly #misguessed = new RecentMap<string, true>(REMEMBERED)
@@ -174,8 +177,8 @@ export class Upstreams implements Upstream {
   }
 
   /**
-   * The address in an XID is a good guess where the transaction began. But several upstreams may use one address: servers in containers often have the
-   * same one, or one that another server had before.
+   * The address in an XID is a good guess where the transaction began. But several upstreams may use one address:
+   * servers in containers often have the same one, or one that another server had before.
    */
   fragmentOf(xid: string, client: Client): number | undefined {
     if (this.hasNodes && xid.length > MAX_XID_LENGTH) return undefined
@@ -240,7 +243,10 @@ export class Upstreams implements Upstream {
     return [...this.javaInUse.map((servers) => this.#fragmentOfJava(servers)), ...(this.exists(own) ? [own] : [])]
   }
 
-  /** Every begin passes here just before it is sent, also one that was parked or that is repeated. So none reaches an upstream that its group has left. */
+  /**
+   * Every begin passes here just before it is sent, also one that was parked or that is repeated. So none reaches an
+   * upstream that its group has left.
+   */
   #begin(begin: LinkRequest): void {
     if (!this.#options.record) return this.#forward(this.#hasChoice ? this.#tracked(begin) : begin)
     const group = begin.client.transactionServiceGroup
@@ -280,7 +286,8 @@ export class Upstreams implements Upstream {
       errors.every((answer) => answer === 'unknown') ? null : undefined
     )
     if (name === undefined) {
-      // Some upstream did not answer. The request has to be parked for that one, and not be sent to the guessed one again.
+      // Some upstream did not answer. The request has to be parked for that one, and not be sent to the guessed one
+      // again.
       if (unknown) this.#misguessed.set(xid, true)
       return request.refuse(unknown ? 'moved' : 'unavailable')
     }
@@ -305,7 +312,10 @@ export class Upstreams implements Upstream {
     return this.#at(fragment) ? 'server' : 'gateway'
   }
 
-  /** Whether transactions can begin at an upstream. It has to answer a query, because a frozen server still counts as reachable for some seconds. */
+  /**
+   * Whether transactions can begin at an upstream. It has to answer a query, because a frozen server still counts as
+   * reachable for some seconds.
+   */
   async servesAt(name: string): Promise<boolean> {
     const upstream = name === NODES ? this.#options.nodes : this.#javaAt(name)
     if (!upstream) return false
@@ -313,7 +323,10 @@ export class Upstreams implements Upstream {
     return (await withDeadline(this.#options.runtime, PROBE_TIMEOUT_MS, answer, () => 'no answer')) !== 'no answer'
   }
 
-  /** Why transactions of some groups cannot begin, in words: for example, they were moved to an upstream which this gateway does not have. */
+  /**
+   * Why transactions of some groups cannot begin, in words: for example, they were moved to an upstream which this
+   * gateway does not have.
+   */
   get troubles(): string[] {
     const { trouble, state } = this.assignments
     if (trouble !== '') return [trouble]

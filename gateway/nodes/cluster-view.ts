@@ -2,7 +2,9 @@
 import type { Layout } from '../../tc-core/link/lock-layout.ts'
 import { withGeneration } from '../../tc-core/link/store-id.ts'
 
-/** The cluster as a node reports it, see tc-core/cluster/metadata/cluster-state.ts. The highest version is the newest. */
+/**
+ * The cluster as a node reports it, see tc-core/cluster/metadata/cluster-state.ts. The highest version is the newest.
+ */
 export interface ClusterView {
   /** Identifies the cluster. It changes if the cluster is created again in an emptied store, or restored. */
   readonly born: string

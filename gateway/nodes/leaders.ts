@@ -19,7 +19,10 @@ export class Leaders {
     return this.#leaders.get(fragment)?.link
   }
 
-  /** The fragments that these nodes say they lead, and those that are routed to them. Default: all nodes, also those that are gone. */
+  /**
+   * The fragments that these nodes say they lead, and those that are routed to them. Default: all nodes, also those
+   * that are gone.
+   */
   fragmentsOf(only?: NodeLink): number[] {
     const reported = [...(only ? [only] : this.#links.values())].flatMap(({ terms }) => [...terms.keys()])
     const routed = [...this.#leaders].flatMap(([fragment, { link }]) => (!only || link === only ? fragment : []))

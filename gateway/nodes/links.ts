@@ -196,7 +196,10 @@ export class Links implements Upstream, NodeLinkOwner {
     }
   }
 
-  /** With several stores, some fragments may be without a leader for long. Clients must stay, because the others work, and no gateway could do more. */
+  /**
+   * With several stores, some fragments may be without a leader for long. Clients must stay, because the others work,
+   * and no gateway could do more.
+   */
   get isDegraded(): boolean {
     return !this.#isTied && (this.#view.stores ?? 1) > 1 && this.leaders.some(({ leader }) => leader !== null)
   }
@@ -294,7 +297,10 @@ export class Links implements Upstream, NodeLinkOwner {
     this.#redialWhenAlone()
   }
 
-  /** All nodes may have moved. The configured addresses may be names that lead to their new addresses, so they are dialled until a node answers. */
+  /**
+   * All nodes may have moved. The configured addresses may be names that lead to their new addresses, so they are
+   * dialled until a node answers.
+   */
   #redialWhenAlone(): void {
     if (!this.#closed && !this.#all.some(({ isUp }) => isUp)) this.#redial()
   }
@@ -426,8 +432,8 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   /**
-   * A node with another store is in another cluster, which does not know the transactions and locks of this one. It gets no requests. Its link is closed,
-   * except for a member: that may be started again with the right store.
+   * A node with another store is in another cluster, which does not know the transactions and locks of this one. It
+   * gets no requests. Its link is closed, except for a member: that may be started again with the right store.
    */
   #checkStore({ node, address, born }: NodeLink): void {
     // A node that has just started has no cluster yet.
@@ -448,8 +454,8 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   /**
-   * Closes links to nodes that left. A configured address stays until its node is connected under the address that the cluster reports, or the
-   * cluster no longer has that node.
+   * Closes links to nodes that left. A configured address stays until its node is connected under the address that the
+   * cluster reports, or the cluster no longer has that node.
    */
   #prune(): void {
     const { members } = this.#view

@@ -1,5 +1,6 @@
-// Decides how many of the transactions that would best begin at a node do begin there. A node that is much busier than others gets fewer from sample to
-// sample, and more again when it is not: this way a worker with the busiest clients does not also lead all their transactions.
+// Decides how many of the transactions that would best begin at a node do begin there. A node that is much busier than
+// others gets fewer from sample to sample, and more again when it is not: this way a worker with the busiest clients
+// does not also lead all their transactions.
 
 /** A node below this load (percent of its time) helps best by taking what belongs to it. */
 const BUSY = 70

@@ -43,8 +43,8 @@ const MAX_ID = 0x7fff_ffff
 /** Requests in flight to one node; more are parked. */
 const MAX_REQUESTS = 100_000
 /**
- * Maximum number of bytes that wait for the node to read them, far below the limit at which a link is closed. A request may take at most half of what
- * is left, so large requests wait and others hardly notice.
+ * Maximum number of bytes that wait for the node to read them, far below the limit at which a link is closed. A request
+ * may take at most half of what is left, so large requests wait and others hardly notice.
  */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
 
@@ -242,7 +242,8 @@ export class NodeLink {
       if (!this.isUp || ups !== this.#connects) return false
       const number = typeof outcome === 'number' ? outcome : -1 - CALL_FAILURES.indexOf(outcome)
       this.send({ type: f.Called.code, id, outcome: number, text })
-      // A leader that transfers the lead still waits for the outcome for a moment. One that has stopped does not, and the new leader has to be told.
+      // A leader that transfers the lead still waits for the outcome for a moment. One that has stopped does not, and
+      // the new leader has to be told.
       return this.terms.has(fragmentOf(xid))
     })
   }

@@ -21,8 +21,8 @@ export interface OpenFragments {
 }
 
 /**
- * How long a gateway waits before transactions begin in an added fragment (ms). By then all gateways and nodes usually know it. For those that do not,
- * see tc-core/node/stray-requests.ts.
+ * How long a gateway waits before transactions begin in an added fragment (ms). By then all gateways and nodes usually
+ * know it. For those that do not, see tc-core/node/stray-requests.ts.
  */
 const ADDED_MS = 2_000
 

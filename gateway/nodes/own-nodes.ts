@@ -1,8 +1,10 @@
-// Divides the nodes among the gateways, without messages: all gateways know the same names. While they do not, load is uneven, and nothing worse.
+// Divides the nodes among the gateways, without messages: all gateways know the same names. While they do not, load is
+// uneven, and nothing worse.
 
 /**
- * The nodes at which `me` begins its transactions. Imagine the nodes as equal pieces of a line, and the gateways too: a gateway gets the nodes beside
- * its piece, each as often as they overlap. So every node has the same share, whatever the two numbers are.
+ * The nodes at which `me` begins its transactions. Imagine the nodes as equal pieces of a line, and the gateways too: a
+ * gateway gets the nodes beside its piece, each as often as they overlap. So every node has the same share, whatever
+ * the two numbers are.
  * @param gateways empty or without `me` until it has announced itself
  */
 export function ownNodes(me: string, gateways: readonly string[], nodes: readonly string[]): string[] {

@@ -2,7 +2,10 @@
 import { type LinkFrame, RmDrops, RmServes } from '../../tc-core/link/link-frames.ts'
 import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 
-/** A frame gets no further resource ids when their list has this many characters. That is well below the limit of a frame. */
+/**
+ * A frame gets no further resource ids when their list has this many characters. That is well below the limit of a
+ * frame.
+ */
 const MAX_LIST_LENGTH = 256 * 1024
 
 export class ServedResources {

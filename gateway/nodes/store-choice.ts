@@ -1,5 +1,5 @@
-// Which cluster a gateway serves if its nodes have different stores. Nodes on an emptied or wrong store would call every open transaction finished, so a
-// gateway chooses with care when it starts, and then stays with its choice.
+// Which cluster a gateway serves if its nodes have different stores. Nodes on an emptied or wrong store would call
+// every open transaction finished, so a gateway chooses with care when it starts, and then stays with its choice.
 import { generationOf, isSameOrigin } from '../../tc-core/link/store-id.ts'
 import type { ClusterView } from './cluster-view.ts'
 
@@ -40,7 +40,10 @@ function withoutOtherGenerations(views: readonly ClusterView[]): ClusterView[] {
   return views.filter(({ born }) => !views.some((other) => wins(other.born, born)))
 }
 
-/** Whether the first choice was a member of `other` that had been started with a wrong store, while the rest of `other` could not be reached. */
+/**
+ * Whether the first choice was a member of `other` that had been started with a wrong store, while the rest of `other`
+ * could not be reached.
+ */
 export function wasMistake(chosen: ClusterView, other: ClusterView): boolean {
   if (isSameOrigin(chosen.born, other.born)) return false
   return other.members.length > chosen.members.length && chosen.members.every(({ link }) => hasMemberAt(other, link))

@@ -13,13 +13,18 @@ import { NotAnswered } from './not-answered.ts'
 
 /** How long one fragment may take to answer (ms): a new leader is usually found in this time. */
 export const QUERY_TIMEOUT_MS = 5_000
-/** Shorter when all fragments are asked, so that one without a leader does not delay the answers of the others for long. */
+/**
+ * Shorter when all fragments are asked, so that one without a leader does not delay the answers of the others for long.
+ */
 const QUERY_ALL_TIMEOUT_MS = 2_000
 /** A search ends in time for its partial answer to arrive. */
 export const SEARCH_MS = QUERY_ALL_TIMEOUT_MS - 500
 /** Pause before a query is repeated (ms). */
 const PAUSE_MS = 50
-/** The errors of nodes that are too old for operators' queries: they cannot read the message, or do not accept it as a request. */
+/**
+ * The errors of nodes that are too old for operators' queries: they cannot read the message, or do not accept it as a
+ * request.
+ */
 const UNKNOWN = [errorText('SEATA_BODY_UNREADABLE', ''), errorText('SEATA_NOT_A_REQUEST', Operate.code)]
 
 const NO_NODE = 'this gateway has not reached any node yet'
@@ -94,7 +99,8 @@ export class AdminQueries {
   }
 
   /**
-   * Asks once. `unavailable`: the request was not carried out. `lost`: the leader was replaced, and may have carried it out. `late`: it may still do so.
+   * Asks once. `unavailable`: the request was not carried out. `lost`: the leader was replaced, and may have carried it
+   * out. `late`: it may still do so.
    * @param key stays the same when the request is repeated
    */
   async askOnce<A extends Ask>(

@@ -1,4 +1,5 @@
-// Lets operators name a transaction by the number at the end of its XID, which is all that many logs of applications have.
+// Lets operators name a transaction by the number at the end of its XID, which is all that many logs of applications
+// have.
 import { fragmentOf, isNumber } from '../../tc-core/wire/xid.ts'
 import { NotAnswered } from './not-answered.ts'
 import type { Operations } from './operations.ts'

@@ -147,8 +147,8 @@ export class ClusterOperations implements Operations {
   }
 
   /**
-   * An action that was carried out is refused the next time, except for `retry`, which is safe to repeat. So if the leader is lost before it answers,
-   * the plan of the next leader shows whether the action was carried out.
+   * An action that was carried out is refused the next time, except for `retry`, which is safe to repeat. So if the
+   * leader is lost before it answers, the plan of the next leader shows whether the action was carried out.
    */
   async #actAt(fragment: number, action: Action, actor: Actor): Promise<ActionPlan> {
     const plan = await this.#planAt(fragment, action)

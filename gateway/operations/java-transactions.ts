@@ -1,4 +1,5 @@
-// The live transactions at Java servers, as the console of these servers lists them. They can only be shown: the Java servers decide about them.
+// The live transactions at Java servers, as the console of these servers lists them. They can only be shown: the Java
+// servers decide about them.
 
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'

@@ -1,5 +1,5 @@
-// What every gateway can tell operators about the whole cluster, and do for them. The HTTP API, the pages, the command line and the endpoints of Seata's
-// console all use it.
+// What every gateway can tell operators about the whole cluster, and do for them. The HTTP API, the pages, the command
+// line and the endpoints of Seata's console all use it.
 import { flag, list, object, oneOf, orNull, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
 import {
   type Action,

@@ -1,4 +1,5 @@
-// Decides in which fragment a transaction begins: near the rows that it will probably lock, and otherwise where the hash ring says.
+// Decides in which fragment a transaction begins: near the rows that it will probably lock, and otherwise where the
+// hash ring says.
 import type { Reader } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { readFields, schema } from '../../tc-core/base/schema.ts'
@@ -17,7 +18,10 @@ export interface BeginContext {
   /** Knows which fragments are close, and which are too busy to get all begins. */
   readonly upstream: Pick<Upstream, 'placement'>
   readonly ring: Ring
-  /** Tells which fragment guards the rows of a table. Null if that is not known, or if begins are to be spread in any case. */
+  /**
+   * Tells which fragment guards the rows of a table. Null if that is not known, or if begins are to be spread in any
+   * case.
+   */
   readonly homes: TableHomes | null
   /** Requests that wait for an answer. */
   readonly waiting: number
@@ -28,13 +32,19 @@ export const NO_FRAGMENT = -1
 /** A batch of begins goes to one fragment. It ends after this many begins or after this time. */
 const BATCH_SIZE = 512
 const BATCH_MS = 100
-/** A fragment that has refused a begin because it is full gets no more for this time (ms), unless all others have refused one as well. */
+/**
+ * A fragment that has refused a begin because it is full gets no more for this time (ms), unless all others have
+ * refused one as well.
+ */
 const FULL_MS = 100
 /** A begin is tried in at most this many fragments: more attempts only add load to a full cluster. */
 const MAX_ATTEMPTS = 4
 /** One begin per interval is followed, to learn which rows its transaction locks. */
 const FOLLOW_MS = 10
-/** One of this many begins without a known home is followed too. Sampling only by time would mostly find the same few kinds. */
+/**
+ * One of this many begins without a known home is followed too. Sampling only by time would mostly find the same few
+ * kinds.
+ */
 const FOLLOW_UNKNOWN = 31
 const MAX_FOLLOWED = 1_024
 /** Kinds of transactions whose home is remembered. The one learned longest ago is dropped first. */
@@ -67,10 +77,11 @@ export class Begins {
   #unknown = 0
 
   /**
-   * A transaction that locks rows in its own fragment needs one log record there and asks no other fragment. A begin does not say which rows will be
-   * locked, so we assume that transactions of the same application and name lock rows of the same fragment.
-   * All other begins go in batches: those that arrive together go to one fragment and share a log record. So do the next requests of their
-   * transactions, which arrive together as well. The ring chooses that fragment, by the batch's number and its first application.
+   * A transaction that locks rows in its own fragment needs one log record there and asks no other fragment. A begin
+   * does not say which rows will be locked, so we assume that transactions of the same application and name lock rows
+   * of the same fragment. All other begins go in batches: those that arrive together go to one fragment and share a log
+   * record. So do the next requests of their transactions, which arrive together as well. The ring chooses that
+   * fragment, by the batch's number and its first application.
    */
   pickFragment(pending: Pending, context: BeginContext): number {
     const { homes } = context
@@ -123,7 +134,10 @@ export class Begins {
     remember(this.#followed, pending.proposed, kindOfBegin(pending), MAX_FOLLOWED)
   }
 
-  /** Called when a transaction registers a branch; `r` is positioned after the XID. Throws if the rest of the body cannot be read. */
+  /**
+   * Called when a transaction registers a branch; `r` is positioned after the XID. Throws if the rest of the body
+   * cannot be read.
+   */
   learnHome(xid: string, r: Reader, dialect: Dialect, homes: TableHomes): void {
     const kind = this.#followed.get(xid)
     if (kind === undefined) return

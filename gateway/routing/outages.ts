@@ -1,4 +1,5 @@
-// Since when fragments are not served. After the first seconds of an outage, requests fail at once instead of waiting for its end.
+// Since when fragments are not served. After the first seconds of an outage, requests fail at once instead of waiting
+// for its end.
 
 export class Outages {
   /** A fragment that was never served may be starting, and requests wait for that. */

@@ -1,4 +1,5 @@
-// Keeps requests while no node serves their fragment, within limits. They go on when it is served, and fail when their time is up.
+// Keeps requests while no node serves their fragment, within limits. They go on when it is served, and fail when their
+// time is up.
 
 import { hash } from 'node:crypto'
 import type { Clock } from '../../tc-core/base/runtime.ts'

@@ -10,8 +10,8 @@ import { QUEUED_BEGIN } from '../clients/wait-policy.ts'
 const END_MS = 60_000
 
 /**
- * `route`: find its fragment again. `propose`: send the begin again with another XID. `wait`: until the fragment has a leader. `give-up`: it has waited
- * too long.
+ * `route`: find its fragment again. `propose`: send the begin again with another XID. `wait`: until the fragment has a
+ * leader. `give-up`: it has waited too long.
  */
 type NextStep = 'route' | 'propose' | 'wait' | 'give-up'
 

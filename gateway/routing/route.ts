@@ -10,7 +10,10 @@ export function allFragments(upstream: { exists(fragment: number): boolean }): n
   return all
 }
 
-/** Returns the fragment that an XID names. If there is no such fragment, another one is chosen, which will answer that the XID is unknown. */
+/**
+ * Returns the fragment that an XID names. If there is no such fragment, another one is chosen, which will answer that
+ * the XID is unknown.
+ */
 export function fragmentOfXid(xid: string, exists: (fragment: number) => boolean, ring: Ring): number {
   const fragment = fragmentOf(xid)
   return fragment >= 0 && exists(fragment) ? fragment : ring.fragmentOf(xid)

@@ -11,8 +11,9 @@ const BELOW = 1e9
 const MAX_DIGITS = 19
 
 /**
- * An XID never repeats within a gateway: in each millisecond the sequence starts at random and goes on from there, and when it is used up, the next
- * millisecond is used. Two gateways may still propose the same XID. The fragment refuses the second one.
+ * An XID never repeats within a gateway: in each millisecond the sequence starts at random and goes on from there, and
+ * when it is used up, the next millisecond is used. Two gateways may still propose the same XID. The fragment refuses
+ * the second one.
  */
 export class XidSource {
   readonly #prefix: string

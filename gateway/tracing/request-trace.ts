@@ -1,4 +1,5 @@
-// The spans of one request, from its frame to its answer: the request itself, the time it is parked, and each hop over a link.
+// The spans of one request, from its frame to its answer: the request itself, the time it is parked, and each hop over
+// a link.
 
 import type { SpanContext } from '@opentelemetry/api'
 import type { ByteStream } from '../../tc-core/base/runtime.ts'
@@ -36,7 +37,9 @@ interface Details {
   readonly isJava?: boolean
 }
 
-/** All spans are exported together when the request ends, outer spans first, so that no span is ever without its parent. */
+/**
+ * All spans are exported together when the request ends, outer spans first, so that no span is ever without its parent.
+ */
 export class RequestTrace implements RequestSteps {
   readonly #tracing: Tracing
   readonly #server: Span

@@ -52,7 +52,10 @@ export class GatewayTracing {
     return this.#upstream.javaServers?.xidsBy(fragment) ?? 'gateway'
   }
 
-  /** Whether the XID for this begin says that it is traced. The client's decision counts if we follow clients, otherwise it is sampled. */
+  /**
+   * Whether the XID for this begin says that it is traced. The client's decision counts if we follow clients, otherwise
+   * it is sampled.
+   */
   isTraced({ traceparent, fragment, arrivedAt: since }: Pending): boolean {
     if (!this.tracing.enabled || this.#xidsBy(fragment) !== 'gateway') return false
     const client = this.tracing.followsClients ? parseTraceparent(traceparent) : null
@@ -87,7 +90,8 @@ export class GatewayTracing {
     const origin = traceparent || (isBegin ? '' : (this.#origins.get(xid) ?? ''))
     const followed = client && this.tracing.followsClients
     const parent = followed ? (isSampled(client) ? client : null) : this.tracing.contextOf(xid, origin)
-    // The trace id derives from the XID unless the client chose one. So a new XID needs a new trace, and the spans of the old one are dropped.
+    // The trace id derives from the XID unless the client chose one. So a new XID needs a new trace, and the spans of
+    // the old one are dropped.
     if (spans instanceof RequestTrace && client) spans.proposedAnew(xid, pending.fragment)
     else if (!parent) pending.spans = null
     else if (isBegin) pending.spans = this.#begin(pending, xid, parent)
@@ -129,8 +133,8 @@ export class GatewayTracing {
   }
 
   /**
-   * Wraps `done` so that it records a phase-two call as a span, if this gateway traces at all: nodes may trace without it. Within one process there is
-   * none, because the leader's own span says the same.
+   * Wraps `done` so that it records a phase-two call as a span, if this gateway traces at all: nodes may trace without
+   * it. Within one process there is none, because the leader's own span says the same.
    */
   called(call: BranchCall, done: CallDone): CallDone {
     if (call.trace === undefined) this.counts?.called(call.xid, call.kind)
@@ -145,7 +149,8 @@ export class GatewayTracing {
 
   /** @param parent null if the transaction is not sampled: then only a call that stands out gets a span */
   #timed(call: BranchCall, done: CallDone, parent: SpanContext | null, links?: SpanContext[]): CallDone {
-    // The closure must not hold the call itself: the answer may take minutes, and the call's application data may be large.
+    // The closure must not hold the call itself: the answer may take minutes, and the call's application data may be
+    // large.
     const { node = '', kind, xid, branchId, resourceId, clientId } = call
     const { tracing } = this
     const start = parent ? traceTime() : unixTurn()

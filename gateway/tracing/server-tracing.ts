@@ -1,5 +1,5 @@
-// Traces transactions whose XIDs are chosen by the server that serves them. Such servers do not trace, and the gateways on the way of a transaction do
-// not talk to each other, so everything that they have to agree on follows from the XID.
+// Traces transactions whose XIDs are chosen by the server that serves them. Such servers do not trace, and the gateways
+// on the way of a transaction do not talk to each other, so everything that they have to agree on follows from the XID.
 
 import type { SpanContext } from '@opentelemetry/api'
 import { RecentMap } from '../../tc-core/base/collections.ts'
@@ -29,7 +29,10 @@ const NO_PARENT: SpanContext = { traceId: '', spanId: '', traceFlags: 0 }
 export class ServerTracing {
   readonly counts: ServerCounts
   readonly #tracing: Tracing
-  /** By XID: the traceparent of the client that began the transaction, which may be empty. Null if that client has not sampled it. */
+  /**
+   * By XID: the traceparent of the client that began the transaction, which may be empty. Null if that client has not
+   * sampled it.
+   */
   readonly #origins = new RecentMap<string, string | null>(REMEMBERED)
   readonly #unsampled = new Unsampled()
 
@@ -100,7 +103,9 @@ export class ServerTracing {
     return isWanted
   }
 
-  /** Returns whether something of a transaction that was not sampled stands out. If so, the transaction gets an outline. */
+  /**
+   * Returns whether something of a transaction that was not sampled stands out. If so, the transaction gets an outline.
+   */
   outline(xid: string, ms: number, hasFailed: boolean): boolean {
     if (!this.#tracing.wantsOutline(ms, hasFailed)) return false
     const begun = this.counts.find(xid)

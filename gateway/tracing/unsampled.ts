@@ -1,5 +1,5 @@
-// What a gateway remembers of a Java server's transactions that it does not trace. At a high load that is nearly all of them, and maps by XID took
-// 4 % of its CPU time. So they are known by the last digits of their XIDs.
+// What a gateway remembers of a Java server's transactions that it does not trace. At a high load that is nearly all of
+// them, and maps by XID took 4 % of its CPU time. So they are known by the last digits of their XIDs.
 
 /**
  * This many digits make a small integer for V8. Servers count up, so two recent XIDs hardly ever share them, and if

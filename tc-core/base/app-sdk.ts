@@ -25,7 +25,8 @@ export function propagatedFields(): string[] | undefined {
 let checked: object | undefined
 
 /**
- * A copy of the API silently ignores an SDK that an older copy has registered. This says so once for each SDK, and is cheap to call again.
+ * A copy of the API silently ignores an SDK that an older copy has registered. This says so once for each SDK, and is
+ * cheap to call again.
  * @param api returns our copy
  */
 export function warnIfSdkIsIgnored(api: () => { trace: TraceAPI }, logger: Logger): void {

@@ -1,9 +1,15 @@
 // Cursors for reading and writing big-endian bytes. Every codec of this project uses them.
 
-/** The input ends inside a value. There is one shared instance, because incomplete input is normal (v0 frames) and must be cheap. */
+/**
+ * The input ends inside a value. There is one shared instance, because incomplete input is normal (v0 frames) and must
+ * be cheap.
+ */
 export class ShortInput extends Error {
   static readonly instance = new ShortInput('input ends inside a value')
-  /** Position in the reader's bytes where the incomplete value ends. Reading again is useless until that many bytes are there. */
+  /**
+   * Position in the reader's bytes where the incomplete value ends. Reading again is useless until that many bytes are
+   * there.
+   */
   need = 0
 }
 
@@ -13,12 +19,16 @@ const wide = new DataView(new ArrayBuffer(8))
 /** Up to this many bytes or characters, a loop in JavaScript is faster than a call into Node's native code. */
 const SHORT = 64
 
-/** The last text of each length in bytes. The next text is often the same; reusing it saves creating and hashing a new string. */
+/**
+ * The last text of each length in bytes. The next text is often the same; reusing it saves creating and hashing a new
+ * string.
+ */
 const lastTexts: string[] = new Array(SHORT + 1).fill('')
 
 /** Whether the `n` bytes are this text. Compares from the end, because XIDs start with the same characters. */
 function isAt(text: string, bytes: Buffer, at: number, n: number): boolean {
-  // Equal numbers of characters and bytes mean that the text is ASCII: other characters take more bytes, or were invalid UTF-8.
+  // Equal numbers of characters and bytes mean that the text is ASCII: other characters take more bytes, or were
+  // invalid UTF-8.
   if (text.length !== n) return false
   for (let i = n - 1; i >= 0; i--) if (text.charCodeAt(i) !== bytes[at + i]) return false
   return true
@@ -121,7 +131,9 @@ const MAX_VIEW = 256
 export class Writer {
   bytes: Buffer
   pos = 0
-  /** Cached views of `written`, by length. Lengths repeat often, and creating a view costs more than writing its bytes. */
+  /**
+   * Cached views of `written`, by length. Lengths repeat often, and creating a view costs more than writing its bytes.
+   */
   #views: (Buffer | undefined)[] = []
 
   constructor(size = 1024) {

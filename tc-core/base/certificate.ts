@@ -40,8 +40,8 @@ export function peerValidityOf(socket: unknown): Validity | undefined {
 }
 
 /**
- * @param text the alternative names of a certificate as Node.js writes them. It puts a name with special characters into quotes, so that it cannot look
- * like several names; such a name is left out.
+ * @param text the alternative names of a certificate as Node.js writes them. It puts a name with special characters
+ * into quotes, so that it cannot look like several names; such a name is left out.
  */
 export function dnsNamesIn(text = ''): string[] {
   const names = [...text.matchAll(ALTERNATIVE_NAME)]

@@ -1,13 +1,20 @@
-// Collections for entries that come and go thousands of times per second, designed to keep garbage collection pauses short.
-// V8 rebuilds the table of a Map or Set every few dozen changes, in the old generation. Everything that the previous table referenced stays alive
-// until the next major collection. With a small, busy Map, nearly all values therefore survive the minor collections, which copy them instead of
-// dropping them: pauses of 10 ms, several per second. And the dead tables fill the old generation, which causes major collections. So the Maps here hold
-// only keys and numbers, and are replaced by a copy now and then: V8 rebuilds a young table in the young generation.
+// Collections for entries that come and go thousands of times per second, designed to keep garbage collection pauses
+// short.
+// V8 rebuilds the table of a Map or Set every few dozen changes, in the old generation. Everything that the previous
+// table referenced stays alive until the next major collection. With a small, busy Map, nearly all values therefore
+// survive the minor collections, which copy them instead of dropping them: pauses of 10 ms, several per second. And the
+// dead tables fill the old generation, which causes major collections. So the Maps here hold only keys and numbers, and
+// are replaced by a copy now and then: V8 rebuilds a young table in the young generation.
 
-/** The Map is replaced after `REPLACE_AFTER + REPLACE_AFTER_EACH * size` deletions, so copying costs little for each. */
+/**
+ * The Map is replaced after `REPLACE_AFTER + REPLACE_AFTER_EACH * size` deletions, so copying costs little for each.
+ */
 const REPLACE_AFTER = 256
 const REPLACE_AFTER_EACH = 16
-/** After a peak of more entries, the Map is not replaced until it has been empty: a large table does not stay young, and serial numbers would cost memory. */
+/**
+ * After a peak of more entries, the Map is not replaced until it has been empty: a large table does not stay young, and
+ * serial numbers would cost memory.
+ */
 const MAX_REPLACED = 2_048
 /** An empty SlotMap keeps at most this many places. */
 const MAX_EMPTY = 1_024
@@ -16,7 +23,10 @@ const MAX_EMPTY = 1_024
 export class SlotMap<K extends string | number, V> {
   #slots = new Map<K, number>()
   #values: (V | undefined)[] = []
-  /** Serial numbers of the entries in the first {@link MAX_REPLACED} places. They let an iteration find its position again after `#slots` was replaced. */
+  /**
+   * Serial numbers of the entries in the first {@link MAX_REPLACED} places. They let an iteration find its position
+   * again after `#slots` was replaced.
+   */
   #serials: number[] = []
   #free: number[] = []
   #added = 0
@@ -90,7 +100,8 @@ export class SlotMap<K extends string | number, V> {
     do {
       slots = this.#slots
       for (const [key, place] of slots) {
-        // An entry without a serial number was added after the last replacement, so it cannot have been visited before that.
+        // An entry without a serial number was added after the last replacement, so it cannot have been visited before
+        // that.
         if (place < MAX_REPLACED) {
           if (this.#serials[place]! <= visited) continue
           visited = this.#serials[place]!
@@ -149,8 +160,9 @@ export class SmallMap<V extends object> {
 }
 
 /**
- * Keeps at least the last `min` entries, at most twice as many, and forgets older ones all at once. Deleting the oldest key of a Map for each new one
- * is slow: V8 steps over all keys that were deleted before it, which takes 0.05 ms if there are 20,000 entries.
+ * Keeps at least the last `min` entries, at most twice as many, and forgets older ones all at once. Deleting the oldest
+ * key of a Map for each new one is slow: V8 steps over all keys that were deleted before it, which takes 0.05 ms if
+ * there are 20,000 entries.
  */
 export class RecentMap<K, V> {
   readonly #min: number

@@ -1,4 +1,5 @@
-// Defaults of the core that are also options. They are here so that the option table can be read without loading a node.
+// Defaults of the core that are also options. They are here so that the option table can be read without loading a
+// node.
 
 /** How transactions are retried, given up and protected; see `Settings`. */
 export const DEFAULT_POLICY = {

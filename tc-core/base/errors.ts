@@ -1,6 +1,10 @@
-// All errors of the product by code: errors that clients receive, and errors with another effect. docs/reference/errors.md describes this table.
+// All errors of the product by code: errors that clients receive, and errors with another effect.
+// docs/reference/errors.md describes this table.
 
-/** Exception codes by name, in the order of Seata 2.0. Clients receive a number that depends on their version, see {@link exceptionOrdinal}. */
+/**
+ * Exception codes by name, in the order of Seata 2.0. Clients receive a number that depends on their version, see
+ * {@link exceptionOrdinal}.
+ */
 export const EXCEPTIONS = [
   'Unknown',
   'BeginFailed',
@@ -34,12 +38,16 @@ export const AFTER_DAMAGE =
   'Keep healthy processes running, because they still have the data. If this lasts, read docs/guides/operate/damage.md, and restore a backup or run fastify-seata accept-loss'
 
 interface Answer {
-  /** The client receives resultCode Failed with this exception code. The name is mapped to a number for the client's version. */
+  /**
+   * The client receives resultCode Failed with this exception code. The name is mapped to a number for the client's
+   * version.
+   */
   readonly exception: ExceptionName
   /** Java's wrapper around the text: TransactionException[…] or RuntimeException[…]. */
   readonly wrapper: 'TransactionException' | 'RuntimeException'
   /**
-   * Each `%s` is replaced by a detail, in order. Seata's own texts are kept literally, including their mistakes, because operators search for them.
+   * Each `%s` is replaced by a detail, in order. Seata's own texts are kept literally, including their mistakes,
+   * because operators search for them.
    */
   readonly text: string
 }

@@ -43,7 +43,10 @@ function length(n: number): number {
   return n
 }
 
-/** Up to this length, a text needs no second check: invalid UTF-8 takes at most three times as many bytes when it is written again. */
+/**
+ * Up to this length, a text needs no second check: invalid UTF-8 takes at most three times as many bytes when it is
+ * written again.
+ */
 const SURELY_FITS = Math.floor(MAX_TEXT_BYTES / 3)
 
 function number<T>(width: number, initial: T, read: (r: Reader) => T, write: (w: Writer, v: T) => void): Field<T> {
@@ -107,7 +110,9 @@ export const bool16 = number<boolean>(
   (w, v) => w.u16(v ? 1 : 0)
 )
 
-/** Shortens the text just written at `at` to at most `max` bytes, without splitting a character. Returns its new length. */
+/**
+ * Shortens the text just written at `at` to at most `max` bytes, without splitting a character. Returns its new length.
+ */
 function truncate(w: Writer, at: number, n: number, max: number): number {
   if (n <= max) return n
   n = max
@@ -124,7 +129,10 @@ function readText16(r: Reader): string {
   return text
 }
 
-/** Text with an i16 length. Null is written as empty text. More than 32,767 bytes are an error: a shortened name or id would mean something else. */
+/**
+ * Text with an i16 length. Null is written as empty text. More than 32,767 bytes are an error: a shortened name or id
+ * would mean something else.
+ */
 export const text16: Field<string> = {
   initial: '',
   read: readText16,

@@ -1,4 +1,5 @@
-// Sends an HTTP request and reads its answer, within a time limit and a size limit. Requests to our own processes use gateway/http/peer-fetch.ts.
+// Sends an HTTP request and reads its answer, within a time limit and a size limit. Requests to our own processes use
+// gateway/http/peer-fetch.ts.
 import http, { type Agent, type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { proxyFor, throughProxy } from './proxy.ts'
@@ -6,7 +7,9 @@ import { untraced } from './untraced.ts'
 
 /** Far above the largest real answers, which are lists of transactions, and below the maximum length of a string. */
 const MAX_ANSWER_BYTES = 256 * 1024 * 1024
-/** A connection to a proxy that stays silent is closed after this time (ms). The signal of a request does not reach it. */
+/**
+ * A connection to a proxy that stays silent is closed after this time (ms). The signal of a request does not reach it.
+ */
 const TUNNEL_MS = 30_000
 /** An unused connection is closed after this time (ms), which is before common servers do so. */
 const IDLE_MS = 1_000
@@ -35,7 +38,10 @@ export interface HttpAnswer {
   readonly text: string
 }
 
-/** Resolves when the headers of the answer have arrived. The signal also ends the reading of the body. `fetch` is such a function. */
+/**
+ * Resolves when the headers of the answer have arrived. The signal also ends the reading of the body. `fetch` is such a
+ * function.
+ */
 export type Transport = (
   url: string,
   init: { method: string; headers: Record<string, string>; body: string | null; signal: AbortSignal }
@@ -92,8 +98,8 @@ export function fieldsOf<Fields = Record<string, unknown>>(text: string): Partia
 }
 
 /**
- * Why a request has failed. The message of `fetch` only says that it did, and the refusal of a proxy is even the cause of a cause. A host with
- * several addresses gives only a code.
+ * Why a request has failed. The message of `fetch` only says that it did, and the refusal of a proxy is even the cause
+ * of a cause. A host with several addresses gives only a code.
  */
 export function reasonOf(error: unknown): string {
   const { message, code, cause } = error as NodeJS.ErrnoException
@@ -127,7 +133,10 @@ export function keptConnections(): { readonly transport: Transport; close(): voi
   return { transport, close }
 }
 
-/** Goes through the proxy that Node.js was told to use. Unlike `fetch`, it accepts every port and a login in the URL, and follows no redirects. */
+/**
+ * Goes through the proxy that Node.js was told to use. Unlike `fetch`, it accepts every port and a login in the URL,
+ * and follows no redirects.
+ */
 async function send(url: string, { body, ...options }: Parameters<Transport>[1], agent: Agent): ReturnType<Transport> {
   const { signal } = options
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>()

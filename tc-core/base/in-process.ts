@@ -1,5 +1,5 @@
-// A runtime in which connections to a server of the same process need no sockets: a gateway beside its node would otherwise pay the operating system for
-// every message.
+// A runtime in which connections to a server of the same process need no sockets: a gateway beside its node would
+// otherwise pay the operating system for every message.
 import { formatAddress } from './address.ts'
 import type { ByteStream, Clock, Runtime } from './runtime.ts'
 
@@ -61,7 +61,10 @@ function pair(clock: Clock): [End, End] {
 
 type Listener = (value?: never) => void
 
-/** One end of a connection. What is written in one turn of the event loop arrives in a later one, as it does over a socket. */
+/**
+ * One end of a connection. What is written in one turn of the event loop arrives in a later one, as it does over a
+ * socket.
+ */
 class End implements ByteStream {
   readonly remoteAddress = '127.0.0.1'
   readonly remotePort = 0

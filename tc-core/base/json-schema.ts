@@ -1,4 +1,5 @@
-// Short forms for JSON schemas, from which TypeBox derives the types. Every field has a description, so that OpenAPI has one.
+// Short forms for JSON schemas, from which TypeBox derives the types. Every field has a description, so that OpenAPI
+// has one.
 // TypeBox's own builders would load 373 modules at every start, so only its types are imported.
 import type { Static } from 'typebox'
 

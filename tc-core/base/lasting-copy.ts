@@ -1,5 +1,6 @@
-// Copies of bytes that are kept for a second or so, which is long enough to reach V8's old generation. `Buffer.from` would put them into Node's common
-// pool, between short-lived buffers, and the whole pool would then stay until a major collection. V8 starts one for every 64 MB that pile up like this.
+// Copies of bytes that are kept for a second or so, which is long enough to reach V8's old generation. `Buffer.from`
+// would put them into Node's common pool, between short-lived buffers, and the whole pool would then stay until a major
+// collection. V8 starts one for every 64 MB that pile up like this.
 
 const POOL_BYTES = 64 * 1024
 /** Larger copies get memory of their own, so that little of a pool stays unused. */

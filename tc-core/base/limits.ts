@@ -18,7 +18,10 @@ export interface Limits {
   maxClients: number
   /** Unanswered requests of a connection. At the limit, the gateway stops reading from it. */
   maxInFlight: number
-  /** Unanswered requests of all connections of a gateway. At the limit, begins are refused, so that existing transactions can end. */
+  /**
+   * Unanswered requests of all connections of a gateway. At the limit, begins are refused, so that existing
+   * transactions can end.
+   */
   maxWaiting: number
   /** Requests that a gateway parks while their fragment has no leader. Further requests are refused. */
   maxParked: number
@@ -75,9 +78,14 @@ export const MAX_WAITING_FOR_HOMES = 20_000
 export const MAX_UNSENT_BYTES = 1024 * 1024
 /** Bytes of answers in a client's socket above which the connection is closed, because the client does not read. */
 export const MAX_UNSENT_BYTES_HARD = 64 * 1024 * 1024
-/** Bytes of incomplete frames of all connections of a gateway. Above this, the connections that hold most are closed. */
+/**
+ * Bytes of incomplete frames of all connections of a gateway. Above this, the connections that hold most are closed.
+ */
 export const MAX_HELD_BYTES = 256 * 1024 * 1024
-/** Bytes that wait to be read by all clients of a gateway. Above this, the connections with the most unread bytes are closed. */
+/**
+ * Bytes that wait to be read by all clients of a gateway. Above this, the connections with the most unread bytes are
+ * closed.
+ */
 export const MAX_UNREAD_BYTES = 512 * 1024 * 1024
 /** Approximate memory for the resource ids of one connection (bytes). Further registrations are refused. */
 export const MAX_RESOURCES_BYTES = 4 * 1024 * 1024
@@ -85,7 +93,10 @@ export const MAX_RESOURCES_BYTES = 4 * 1024 * 1024
 export const MAX_ALL_RESOURCES_BYTES = 128 * 1024 * 1024
 /** Largest size of an unpacked body for bzip2 and 7z. bzip2 takes about a second for 10 MB. */
 export const MAX_SLOW_UNPACKED_BYTES = 1024 * 1024
-/** Zip entries or 7z chunks in a packed body, because each one takes time. Java clients send one zip entry, and about 16 chunks per MiB. */
+/**
+ * Zip entries or 7z chunks in a packed body, because each one takes time. Java clients send one zip entry, and about 16
+ * chunks per MiB.
+ */
 export const MAX_PACKED_PIECES = 64
 
 const KiB = 1024
@@ -117,7 +128,10 @@ export interface Sizes {
 
 /** Maximum number of texts with a 16-bit length in one effect: a begin has four. */
 const TEXTS_IN_EFFECT = 4
-/** Numbers and lengths in an effect, and the homes of a branch's rows: up to 1,024 homes of 6 bytes, twice while tables move. */
+/**
+ * Numbers and lengths in an effect, and the homes of a branch's rows: up to 1,024 homes of 6 bytes, twice while tables
+ * move.
+ */
 const EFFECT_NUMBERS = 14 * KiB
 /** Size of a record without its effects: index, term, writer, checksum. */
 const RECORD_HEAD = 512
@@ -182,7 +196,9 @@ const RENEWAL_MS = 14 * 24 * 60 * 60 * 1000
  */
 const RENEWAL_SHARE = 0.2
 
-/** From when on operators are warned of a certificate's end. All are Unix ms. Nodes before 0.10 do not tell the start. */
+/**
+ * From when on operators are warned of a certificate's end. All are Unix ms. Nodes before 0.10 do not tell the start.
+ */
 export function renewalTime(start: number | undefined, end: number): number {
   return end - Math.min(RENEWAL_MS, (end - (start ?? 0)) * RENEWAL_SHARE)
 }

@@ -1,4 +1,5 @@
-// The logger interface that all folders use (a subset of pino's), and a rate limit for log lines that clients can cause.
+// The logger interface that all folders use (a subset of pino's), and a rate limit for log lines that clients can
+// cause.
 
 export interface Logger {
   debug(fields: object, text: string): void

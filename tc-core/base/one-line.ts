@@ -27,13 +27,19 @@ export function safeLine(text: string): string {
   return text.replace(UNSAFE_IN_LINE, escaped)
 }
 
-/** The beginning of another program's answer, in one line. Of an HTML page it is the words, which may come after a long style sheet. */
+/**
+ * The beginning of another program's answer, in one line. Of an HTML page it is the words, which may come after a long
+ * style sheet.
+ */
 export function excerpt(answer: string, maxLength: number): string {
   const words = /<html/i.test(answer) ? answer.replace(HTML_MARKUP, ' ') : answer
   return safeLine(words.replace(/\s+/g, ' ').trim().slice(0, maxLength))
 }
 
-/** The value of a metric's label. Different texts stay different, because Prometheus refuses a series that is there twice. */
+/**
+ * The value of a metric's label. Different texts stay different, because Prometheus refuses a series that is there
+ * twice.
+ */
 export function safeLabel(text: string): string {
   return text.replace(UNSAFE_IN_LABEL, (character, code?: string) =>
     code === undefined || ESCAPED_UNIT.test(String.fromCharCode(Number.parseInt(code, 16)))

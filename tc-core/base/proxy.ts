@@ -1,4 +1,5 @@
-// Decides which proxy a request to an outside service uses. node:http, `fetch` and gRPC each read NO_PROXY in another way, so it is read here for all.
+// Decides which proxy a request to an outside service uses. node:http, `fetch` and gRPC each read NO_PROXY in another
+// way, so it is read here for all.
 import http, { type AgentOptions } from 'node:http'
 import https from 'node:https'
 import { BlockList, isIP } from 'node:net'

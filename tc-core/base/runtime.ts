@@ -14,8 +14,8 @@ export interface Clock {
    */
   now(): number
   /**
-   * A monotonic clock in whole ms, unaffected by corrections of the wall clock: for timeouts, pauses and other durations. It starts at a large
-   * number, so 0 always means "long ago".
+   * A monotonic clock in whole ms, unaffected by corrections of the wall clock: for timeouts, pauses and other
+   * durations. It starts at a large number, so 0 always means "long ago".
    */
   steady(): number
   sleep(ms: number): Promise<void>
@@ -25,7 +25,10 @@ export interface Clock {
   defer(then: () => void): void
 }
 
-/** The part of a socket's interface that is used here. Bytes passed to `write` must not be changed while `writableLength` is above 0. */
+/**
+ * The part of a socket's interface that is used here. Bytes passed to `write` must not be changed while
+ * `writableLength` is above 0.
+ */
 export interface ByteStream {
   readonly localAddress?: string | undefined
   readonly localPort?: number | undefined
@@ -75,8 +78,8 @@ const forget = () => {
 }
 
 /**
- * Like performance.now(), but constant while code runs without a break. Reading the clock takes a good part of the time that a request needs, and
- * dozens of requests are handled in one go.
+ * Like performance.now(), but constant while code runs without a break. Reading the clock takes a good part of the time
+ * that a request needs, and dozens of requests are handled in one go.
  */
 export function exactNow(): number {
   if (turn < 0) {

@@ -47,8 +47,9 @@ export function schema<const C extends number, F extends Fields>(
 }
 
 /**
- * Generates the code of a schema as source text, once. A generic loop would see objects of every shape, which V8 cannot optimize. It also gives all
- * messages of a schema the same shape. The source contains only names from our own schemas, never input.
+ * Generates the code of a schema as source text, once. A generic loop would see objects of every shape, which V8 cannot
+ * optimize. It also gives all messages of a schema the same shape. The source contains only names from our own schemas,
+ * never input.
  */
 function compile({ code, entries }: Schema): Codec {
   const fields = entries.map(([, field]) => field)

@@ -10,15 +10,19 @@ export type Secret = string | (() => string)
 
 export const secretOf = (secret: Secret) => (typeof secret === 'string' ? secret : secret())
 
-/** A secret without what files and variables add by accident: white space, a byte order mark, and quotes that no shell has removed. */
+/**
+ * A secret without what files and variables add by accident: white space, a byte order mark, and quotes that no shell
+ * has removed.
+ */
 export function bareSecret(secret: string): string {
   return secret.trim().replace(/^(["'])(.*)\1$/s, '$2')
 }
 
 /**
- * The forms in which another program may have the same secret, the given one first. A Kubernetes secret made from a file ends with a line break, which
- * a shell removes; `docker run --env-file` keeps quotes, which Compose removes. A secret is accepted in all these forms. It is never changed for
- * signing, because earlier versions accept only the exact one.
+ * The forms in which another program may have the same secret, the given one first. A Kubernetes secret made from a
+ * file ends with a line break, which a shell removes; `docker run --env-file` keeps quotes, which Compose removes. A
+ * secret is accepted in all these forms. It is never changed for signing, because earlier versions accept only the
+ * exact one.
  */
 export function spellingsOf(secret: string): string[] {
   const bare = bareSecret(secret)
@@ -26,7 +30,10 @@ export function spellingsOf(secret: string): string[] {
   return [...new Set([secret, bare, `${bare}\n`, `${bare}\r\n`, `${bare}\r`, `"${bare}"`, `'${bare}'`])]
 }
 
-/** Whether a URL has no `@`, and begins with something that is rather USER:PASSWORD than HOST:PORT. A `#` in a password may have begun a comment. */
+/**
+ * Whether a URL has no `@`, and begins with something that is rather USER:PASSWORD than HOST:PORT. A `#` in a password
+ * may have begun a comment.
+ */
 export function mayBeCutInLogin(url: string): boolean {
   return !url.includes('@') && /^\W*(\w+:){1,2}\/\/(:|[^:[/?,;\s]+:(?!\d+([/?,;\s]|$)))/.test(url)
 }

@@ -1,5 +1,5 @@
-// Work whose callers need a run that begins after their call, such as reading a log to its end. All calls during one run
-// share the next one, so many callers cannot build up a queue.
+// Work whose callers need a run that begins after their call, such as reading a log to its end. All calls during one
+// run share the next one, so many callers cannot build up a queue.
 
 export class SharedRuns {
   readonly #work: () => Promise<void>

@@ -1,4 +1,5 @@
-// The one answer that a thread gives to its parent. Others post on the same port, such as Node.js itself with `--watch`.
+// The one answer that a thread gives to its parent. Others post on the same port, such as Node.js itself with
+// `--watch`.
 import { parentPort, type Worker } from 'node:worker_threads'
 
 export function answerParent(answer: unknown): void {

@@ -2,8 +2,8 @@
 import type { Clock } from './runtime.ts'
 
 /**
- * Settles like `work`, unless that takes longer than `ms`: then with what `onTimeout` returns or throws. The work is not cancelled, and its later
- * result or failure is ignored. No timer is left behind.
+ * Settles like `work`, unless that takes longer than `ms`: then with what `onTimeout` returns or throws. The work is
+ * not cancelled, and its later result or failure is ignored. No timer is left behind.
  */
 export function withDeadline<T, Late = undefined>(
   clock: Pick<Clock, 'timer'>,

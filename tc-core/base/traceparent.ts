@@ -6,7 +6,10 @@ export const NO_TRACE = '0'.repeat(32)
 export const NO_SPAN = '0'.repeat(16)
 const SAMPLED = 1
 
-/** Parses a traceparent of any version of W3C Trace Context. Returns null if it is invalid, as the recommendation requires. */
+/**
+ * Parses a traceparent of any version of W3C Trace Context. Returns null if it is invalid, as the recommendation
+ * requires.
+ */
 export function parseTraceparent(text: string | null | undefined): SpanContext | null {
   if (!text || !TRACEPARENT.test(text.slice(0, 55)) || text.startsWith('ff')) return null
   if (text.length > 55 && (text.startsWith('00') || text[55] !== '-')) return null

@@ -1,4 +1,5 @@
-// Lists of transaction names. A name may contain spaces, and Java's also commas: `purchase(java.lang.String, int), POST /orders`.
+// Lists of transaction names. A name may contain spaces, and Java's also commas: `purchase(java.lang.String, int), POST
+// /orders`.
 
 /** Splits a list outside of parentheses, and writes parameters as Java does. */
 export function splitNames(list: string): string[] {
@@ -10,7 +11,10 @@ export const MAX_BEGIN_LIMIT = 10_000
 /** Longer names are not compared, so that they cost no time. */
 const MAX_NAME_LENGTH = 1_024
 
-/** False for slips that would silently match no transaction: a switch, the next flag, a pattern, JSON, or half a signature. A route may end in `/*`. */
+/**
+ * False for slips that would silently match no transaction: a switch, the next flag, a pattern, JSON, or half a
+ * signature. A route may end in `/*`.
+ */
 export function isTransactionName(name: string): boolean {
   const isSwitch = /^(true|false|yes|no|on|off|y|n|1|0|all|none|enabled?|disabled?)$/i.test(name)
   const isWhole = name.split('(').length === name.split(')').length

@@ -3,14 +3,17 @@
 
 /** How often the wall clock is read (ms). Every request asks for the time dozens of times. */
 const CORRECT_EVERY_MS = 100
-/** A correction changes the speed of time by at most this share: a timeout of 60 s is at most 6 s off, however large the correction is. */
+/**
+ * A correction changes the speed of time by at most this share: a timeout of 60 s is at most 6 s off, however large the
+ * correction is.
+ */
 const SLEW = 0.1
 /**
  * Larger differences are not drift (ms): the machine slept, or its clock was wrong and has been set.
  *
- * If the wall clock is ahead, its time is used at once. After a sleep, that time has passed for everybody else, and transactions older than their
- * timeout must end. If the clock had been wrong, a few transactions may be rolled back too early, once. Otherwise all transactions that begin here in
- * the next hours would look too old to the next leader.
+ * If the wall clock is ahead, its time is used at once. After a sleep, that time has passed for everybody else, and
+ * transactions older than their timeout must end. If the clock had been wrong, a few transactions may be rolled back
+ * too early, once. Otherwise all transactions that begin here in the next hours would look too old to the next leader.
  *
  * The same holds if it is behind, or a clock that was a year ahead for a moment would do harm for a year.
  */
@@ -40,7 +43,10 @@ export class WallClock {
     this.#correctedAt = steady()
   }
 
-  /** Unix time in ms, with a fraction. `steady` is the current time of the monotonic clock, or a value read a moment ago. */
+  /**
+   * Unix time in ms, with a fraction. `steady` is the current time of the monotonic clock, or a value read a moment
+   * ago.
+   */
   at(steady: number): number {
     if (steady - this.#correctedAt >= CORRECT_EVERY_MS) this.#correct(steady)
     const time = this.#offset + steady
@@ -58,7 +64,10 @@ export class WallClock {
     if (wrong > STEP_MS) this.onJumpForward(Math.round(wrong))
   }
 
-  /** The true offset. A process that is interrupted between the two clocks measures too little, so the higher of two readings counts. */
+  /**
+   * The true offset. A process that is interrupted between the two clocks measures too little, so the higher of two
+   * readings counts.
+   */
   #measure(): number {
     return Math.max(this.#wall() - this.#steady(), this.#wall() - this.#steady())
   }

@@ -41,7 +41,10 @@ export interface Catalog {
   readonly rows: readonly Row[]
   /** The numbers of segments that are no longer needed, and are still to be deleted. */
   readonly dead: readonly number[]
-  /** The segments that were deleted last. They are deleted once more, because a frozen process may have written one meanwhile. */
+  /**
+   * The segments that were deleted last. They are deleted once more, because a frozen process may have written one
+   * meanwhile.
+   */
   readonly deleted: readonly number[]
   /**
    * Below this number, the placeholders of deleted segments are gone too, except for a few that stay forever: see

@@ -1,4 +1,5 @@
-// The history of a fragment on one replica. It learns of every transaction that ends, whoever leads; only the leader writes.
+// The history of a fragment on one replica. It learns of every transaction that ends, whoever leads; only the leader
+// writes.
 
 import type { Logger } from '../base/logger.ts'
 import { Retention } from '../base/retention.ts'
@@ -41,7 +42,10 @@ export class FragmentHistory {
   readonly #options: FragmentHistoryOptions
   #ended: EndedList
   #recorder: Recorder | null = null
-  /** While the log is read from its beginning: the latest begin so far, which is the only time that the log knows (Unix ms). */
+  /**
+   * While the log is read from its beginning: the latest begin so far, which is the only time that the log knows (Unix
+   * ms).
+   */
   #replayed = 0
   #isReplaying = true
   /** When the last transaction ended (Unix ms). `#busy` is the time that has passed until then, without long pauses. */

@@ -1,4 +1,5 @@
-// The history of a fragment while this node leads it: collects what ends, has it written now and then, and answers operators.
+// The history of a fragment while this node leads it: collects what ends, has it written now and then, and answers
+// operators.
 
 import type { Logger } from '../base/logger.ts'
 import { Retention } from '../base/retention.ts'
@@ -138,7 +139,9 @@ export class Recorder {
     if (isAll) this.#options.ended.seal(index)
   }
 
-  /** Resolves when all transactions that ended up to this record are in the history, or with false after some seconds. */
+  /**
+   * Resolves when all transactions that ended up to this record are in the history, or with false after some seconds.
+   */
   async saved(index: number, ms = SNAPSHOT_MS): Promise<boolean> {
     const { ended, clock, log } = this.#options
     const until = clock.steady() + ms
@@ -167,7 +170,8 @@ export class Recorder {
     try {
       await this.#find()
       if (this.#isOff || log.abandoned()) return
-      // A record that was sent later is in the log: so no other node had taken the lead when the last segment was written.
+      // A record that was sent later is in the log: so no other node had taken the lead when the last segment was
+      // written.
       if (log.position.index > this.#sentBefore) await this.#segments.sweep()
       await this.#writer.write(log.position.index)
       this.#sentBefore = this.#sent

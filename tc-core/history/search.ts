@@ -1,4 +1,5 @@
-// Searches the history, the newest transactions first. Reads one segment after the other until enough is found, or the time is over.
+// Searches the history, the newest transactions first. Reads one segment after the other until enough is found, or the
+// time is over.
 import type { Clock } from '../base/runtime.ts'
 import type { Cursor, TransactionDetail, TransactionFilter } from '../link/operator.ts'
 import { compareNewest, cursorAt } from '../link/operator-lists.ts'
@@ -108,7 +109,10 @@ async function lookUp<T extends Cursor>(
   return isCertain && found.size <= limit ? [...found.values()].sort(compareNewest) : null
 }
 
-/** The times that the range of a segment must contain for this transaction. If a clock was wrong, its XID has another time than its begin. */
+/**
+ * The times that the range of a segment must contain for this transaction. If a clock was wrong, its XID has another
+ * time than its begin.
+ */
 export function timesOf({ xid, beginTime }: { readonly xid: string; readonly beginTime: number }): number[] {
   const time = timeOf(xid)
   return time === 0 || Math.abs(time - beginTime) <= NEAR_MS ? [beginTime] : [beginTime, time]

@@ -1,5 +1,5 @@
-// The value of a segment in the store: a format number, the length of the catalog, the catalog, and its transactions as JSON lines. Both parts are
-// compressed with a checksum.
+// The value of a segment in the store: a format number, the length of the catalog, the catalog, and its transactions as
+// JSON lines. Both parts are compressed with a checksum.
 import type { Catalog, Kind, Row } from './catalog.ts'
 import type { Packer } from './packer.ts'
 

@@ -89,7 +89,8 @@ export class Segments {
   }
 
   /**
-   * Writes a segment with a new catalog. False: another leader has written one, and the catalog has changed. Then decide again.
+   * Writes a segment with a new catalog. False: another leader has written one, and the catalog has changed. Then
+   * decide again.
    * @param change makes the catalog for a segment with this number
    */
   async add(lines: Buffer, change: (catalog: Catalog, n: number) => Catalog): Promise<boolean> {
@@ -120,8 +121,8 @@ export class Segments {
   }
 
   /**
-   * Deletes dead segments. Call it only when this node certainly led after the last `add`: the catalog of a former leader may call segments dead that its
-   * successor needs.
+   * Deletes dead segments. Call it only when this node certainly led after the last `add`: the catalog of a former
+   * leader may call segments dead that its successor needs.
    */
   async sweep(): Promise<void> {
     const { dead, deleted, rows, swept } = this.catalog

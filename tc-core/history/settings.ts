@@ -39,7 +39,10 @@ const NOTABLE_PER_SECOND = 2_000
 const ORDINARY_SHARE = 0.5
 /** Counts get this much on top, so that an upgrade does not shorten the history. */
 const COUNTS_SHARE = 0.25
-/** Ended transactions that wait for their place in the history, and as much for those that this process follows (bytes of memory). */
+/**
+ * Ended transactions that wait for their place in the history, and as much for those that this process follows (bytes
+ * of memory).
+ */
 const MAX_HELD_BYTES = 64 * 1024 * 1024
 /** A node may follow several leaders at once, and each of them may record as many as its own rate allows. */
 const FOLLOWED = 4

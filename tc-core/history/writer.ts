@@ -108,7 +108,8 @@ export class Writer {
         continue
       }
       const row = { ...NEW_ROW, kind, bytes: packed.length, unpacked: text.length, ...extent(pieces) }
-      // Only with the last part is everything up to that record in the history. If this leader dies before, the next one writes all parts again.
+      // Only with the last part is everything up to that record in the history. If this leader dies before, the next
+      // one writes all parts again.
       const upTo = parts.length === 0 ? some.at(-1)!.index : 0
       if (!(await this.#put(packed, row, [], upTo))) return
     }

@@ -1,5 +1,5 @@
-// The contract between gateways and nodes: requests go up, phase-two calls go down. In one process these are plain method calls; between processes,
-// links carry them.
+// The contract between gateways and nodes: requests go up, phase-two calls go down. In one process these are plain
+// method calls; between processes, links carry them.
 
 import type { Dialect } from '../base/fields.ts'
 import type { ListedNames } from '../base/transaction-names.ts'
@@ -16,7 +16,10 @@ export interface Client {
   readonly version: number
 }
 
-/** A request to the leader of its fragment, and the way back for its answer. Exactly one of `answer` and `refuse` is called, once. */
+/**
+ * A request to the leader of its fragment, and the way back for its answer. Exactly one of `answer` and `refuse` is
+ * called, once.
+ */
 export interface LinkRequest {
   readonly client: Client
   readonly fragment: number
@@ -34,7 +37,8 @@ export interface LinkRequest {
   /** The request was sent before and may have been executed. */
   readonly isRetry: boolean
   /**
-   * How long the request had waited at the gateway when it was sent this time (ms). The client's timeout keeps running, wherever the request is sent.
+   * How long the request had waited at the gateway when it was sent this time (ms). The client's timeout keeps running,
+   * wherever the request is sent.
    */
   readonly waited: number
   /** Load control may delay this begin: no other answer waits for it, and its gateway is not stopping. */
@@ -45,7 +49,10 @@ export interface LinkRequest {
   readonly isAbandoned?: boolean
   /** The traceparent of the span that this request belongs to. Empty or undefined: the request is not traced. */
   readonly trace?: string
-  /** For GlobalBegin: the traceparent that the client sent; the transaction belongs to that trace. Empty or undefined: the client sent none. */
+  /**
+   * For GlobalBegin: the traceparent that the client sent; the transaction belongs to that trace. Empty or undefined:
+   * the client sent none.
+   */
   readonly origin?: string
   /** The span in `trace` is the request's own, because the request has made no hop. */
   readonly isDirect?: boolean
@@ -60,7 +67,10 @@ export interface LinkRequest {
   refuse(reason: Refusal): void
 }
 
-/** A begin has waited for `ms`, because only `limit` transactions could run at once. `row` is the hot one, as `table:key`. */
+/**
+ * A begin has waited for `ms`, because only `limit` transactions could run at once. `row` is the hot one, as
+ * `table:key`.
+ */
 export interface BeginWait {
   readonly ms: number
   readonly limit: number
@@ -93,11 +103,15 @@ export interface BranchCall {
   /** Client id of the connection that registered the branch, or that of the provider of a remote action. */
   readonly clientId: string
   readonly applicationData: string
-  /** Any application that registered the resource may carry out the call, not only the one that registered the branch. */
+  /**
+   * Any application that registered the resource may carry out the call, not only the one that registered the branch.
+   */
   readonly anyApplication: boolean
   /** After this time, the leader no longer waits for the answer (ms). */
   readonly timeout: number
-  /** Traceparent, see LinkRequest.trace. Undefined with a `node` that does not trace: then the gateway decides about it. */
+  /**
+   * Traceparent, see LinkRequest.trace. Undefined with a `node` that does not trace: then the gateway decides about it.
+   */
   readonly trace?: string
   /** The calling node, or the address of the calling server. Undefined if the caller is in this process. */
   readonly node?: string
@@ -105,7 +119,10 @@ export interface BranchCall {
 
 export const MAX_MESSAGE_BYTES = 400
 
-/** `not-connected`: no matching connection. `no-answer`: the call was sent, or may have been, and the RM gave no valid answer. */
+/**
+ * `not-connected`: no matching connection. `no-answer`: the call was sent, or may have been, and the RM gave no valid
+ * answer.
+ */
 export const CALL_FAILURES = ['not-connected', 'no-answer'] as const
 export type CallFailure = (typeof CALL_FAILURES)[number]
 
@@ -130,8 +147,8 @@ export const servesApi = ({ direct }: GatewayAddress): boolean => !direct?.endsW
 export const httpAddressOf = (place: GatewayAddress): string => (servesApi(place) && place.direct) || place.control
 
 /**
- * Where a gateway forwards requests: to the nodes of this product, in the same process or over links, or to Java servers. A fragment is any place that
- * serves its own transactions.
+ * Where a gateway forwards requests: to the nodes of this product, in the same process or over links, or to Java
+ * servers. A fragment is any place that serves its own transactions.
  */
 export interface Upstream {
   request(request: LinkRequest): void
@@ -193,8 +210,8 @@ export interface JavaServerRouting {
   /** The fragment that serves a transaction of this client. Undefined if the XID names it, see wire/xid.ts. */
   fragmentOf(xid: string, client: Client): number | undefined
   /**
-   * Who creates the XIDs of a fragment's transactions: the gateway, which proposes one with the begin, or the server, whose answer contains it.
-   * `unknown`: it is still to be found out where the transaction is served.
+   * Who creates the XIDs of a fragment's transactions: the gateway, which proposes one with the begin, or the server,
+   * whose answer contains it. `unknown`: it is still to be found out where the transaction is served.
    */
   xidsBy(fragment: number): XidsBy
   /** The name that operators see, if the fragment has another one than its number. */
@@ -217,7 +234,8 @@ export interface OwnNode {
 }
 
 /**
- * Takes the outcome of a call, and what the RM says of a failure, with at most MAX_MESSAGE_BYTES. It returns false if the caller has ended in the meantime.
+ * Takes the outcome of a call, and what the RM says of a failure, with at most MAX_MESSAGE_BYTES. It returns false if
+ * the caller has ended in the meantime.
  */
 export type CallDone = (outcome: CallOutcome, text?: string) => unknown
 

@@ -1,7 +1,10 @@
-// The times that decide how fast a failure is noticed and a new leader serves, all in ms. A wrong guess costs time, never safety.
-// test/tc-core/link/failover-times.test.ts asserts the order that they need.
+// The times that decide how fast a failure is noticed and a new leader serves, all in ms. A wrong guess costs time,
+// never safety. test/tc-core/link/failover-times.test.ts asserts the order that they need.
 
-/** Each side of a link sends a frame this often. For a slower network, raise this: the times that depend on the network follow from it. */
+/**
+ * Each side of a link sends a frame this often. For a slower network, raise this: the times that depend on the network
+ * follow from it.
+ */
 export const HEARTBEAT_MS = 150
 /** How often a node checks these times, because no event announces them. */
 export const TICK_MS = 50
@@ -55,7 +58,10 @@ export const CLAIM_MS = 2 * RESERVATION_MS
 
 /** The longest pause between two attempts. */
 export const REDIAL_MAX_MS = 500
-/** Time limit until the link is up. The kernel accepts connections even for a frozen process, so CONNECT_MS alone is not enough. */
+/**
+ * Time limit until the link is up. The kernel accepts connections even for a frozen process, so CONNECT_MS alone is not
+ * enough.
+ */
 export const LINK_UP_MS = 10 * HEARTBEAT_MS
 /** Time limit for the TCP connection. */
 export const CONNECT_MS = LINK_UP_MS - 500

@@ -37,8 +37,8 @@ export interface GroupState {
   /** Grows with every change. */
   readonly number: number
   /**
-   * The groups that were moved, with their upstream. All others are where the configuration puts them. Here and in a move, the name of Java servers
-   * stands for all groups that the configuration puts there.
+   * The groups that were moved, with their upstream. All others are where the configuration puts them. Here and in a
+   * move, the name of Java servers stands for all groups that the configuration puts there.
    */
   readonly places: readonly (readonly [group: string, place: string])[]
   readonly move: Move | null
@@ -78,10 +78,16 @@ export const GROUP_CHANGES = [
   'move-cancelled'
 ] as const satisfies readonly GroupChange['kind'][]
 export type GroupChange =
-  /** A gateway begins to serve clients, or stops. A new one that listens at the same place has replaced the one before it. */
+  /**
+   * A gateway begins to serve clients, or stops. A new one that listens at the same place has replaced the one before
+   * it.
+   */
   | { readonly kind: 'gateway-started'; readonly gateway: MovingGateway }
   | { readonly kind: 'gateway-gone'; readonly id: string }
-  /** From now on no gateway sends begins of these groups anywhere. `after` is the last finished move that the plan takes into account. */
+  /**
+   * From now on no gateway sends begins of these groups anywhere. `after` is the last finished move that the plan takes
+   * into account.
+   */
   | { readonly kind: 'move-began'; readonly move: Move; readonly after: string }
   /** The groups belong to the new upstream. */
   | { readonly kind: 'move-finished'; readonly id: string }

@@ -1,5 +1,6 @@
-// The kind of a transaction is a hash of its application and its name. Transactions of one kind usually lock rows of the same tables, so gateways let
-// them begin in the fragment that guards these. If two kinds have the same hash, some transactions begin elsewhere, which only costs time.
+// The kind of a transaction is a hash of its application and its name. Transactions of one kind usually lock rows of
+// the same tables, so gateways let them begin in the fragment that guards these. If two kinds have the same hash, some
+// transactions begin elsewhere, which only costs time.
 
 /** At most this many characters of the application id are hashed, and as many bytes of the name. */
 const LENGTH = 256

@@ -1,5 +1,5 @@
-// One attempt to open a link: connects to a node, directly or through a relay, and exchanges hellos. The link is up when both sides have accepted
-// each other's hello.
+// One attempt to open a link: connects to a node, directly or through a relay, and exchanges hellos. The link is up
+// when both sides have accepted each other's hello.
 
 import type { Address } from '../base/address.ts'
 import type { Explained } from '../base/open-socket.ts'

@@ -1,4 +1,5 @@
-// One end of a link: frames over a byte stream, with heartbeats. Frames sent in one turn of the event loop leave in one write.
+// One end of a link: frames over a byte stream, with heartbeats. Frames sent in one turn of the event loop leave in one
+// write.
 
 import { Reader } from '../base/bytes.ts'
 import { OWN_DIALECT } from '../base/fields.ts'
@@ -13,15 +14,18 @@ import { TurnLimit } from './turn-limit.ts'
 export interface LinkHandler {
   /** The frame is valid only during the call. */
   frame(frame: LinkFrame): void
-  /** Nothing has arrived for longer than a healthy process stays silent. Repeated with every heartbeat until something arrives. */
+  /**
+   * Nothing has arrived for longer than a healthy process stays silent. Repeated with every heartbeat until something
+   * arrives.
+   */
   quiet?(): void
   /** Called once; no other call follows. */
   closed(reason: string): void
 }
 
 /**
- * Number of own heartbeats without any data from the other side after which the link counts as quiet. Counting is safer than a clock: a process that
- * was frozen itself has sent no heartbeats.
+ * Number of own heartbeats without any data from the other side after which the link counts as quiet. Counting is safer
+ * than a clock: a process that was frozen itself has sent no heartbeats.
  */
 const QUIET_HEARTBEATS = 3
 /**
@@ -94,7 +98,9 @@ export class LinkConnection {
     return this.#out.unsent
   }
 
-  /** By how much the other side's clock is ahead (ms); undefined if it has not told. A delay can only lower a reading. */
+  /**
+   * By how much the other side's clock is ahead (ms); undefined if it has not told. A delay can only lower a reading.
+   */
   get aheadMs(): number | undefined {
     return this.#clockDifferences.length < TIME.kept ? undefined : Math.max(...this.#clockDifferences)
   }
@@ -109,16 +115,16 @@ export class LinkConnection {
   }
 
   /**
-   * Why the other side must get no more frames; null if it may. The link may have come up before this process knew the protocol of the cluster, or
-   * before the protocol was confirmed.
+   * Why the other side must get no more frames; null if it may. The link may have come up before this process knew the
+   * protocol of the cluster, or before the protocol was confirmed.
    */
   get #refusal(): string | null {
     return this.#helloReceived ? this.#protocol.refusalOfOther(this.supports) : null
   }
 
   /**
-   * A heartbeat goes first, because it tells which protocols this side supports. A hello cannot: the first release takes all that follows its known
-   * fields for the challenge.
+   * A heartbeat goes first, because it tells which protocols this side supports. A hello cannot: the first release
+   * takes all that follows its known fields for the challenge.
    */
   sendHello(hello: Omit<MessageOf<typeof Hello>, 'type'>): void {
     this.#ping()
@@ -236,15 +242,16 @@ export class LinkConnection {
   }
 
   #heartbeat(): void {
-    // Count heartbeats instead of comparing times: after a suspended process resumes, its timers run before it reads the data that arrived meanwhile.
+    // Count heartbeats instead of comparing times: after a suspended process resumes, its timers run before it reads
+    // the data that arrived meanwhile.
     if ((this.#heartbeatsWithoutData + 1) * HEARTBEAT_MS >= LINK_SILENT_MS)
       this.close(`nothing came for ${LINK_SILENT_MS} ms`)
     else if (!this.#helloReceived && this.#clock.steady() - this.#openedAt > HELLO_MS)
       this.close(`no hello came within ${HELLO_MS} ms`)
     else if (this.#refusal !== null) this.close(this.#refusal)
     else {
-      // Any frame counts as a heartbeat, and heartbeats are not answered, because the other side sends its own. After a pause of this process, send a
-      // ping at once to show that it is alive.
+      // Any frame counts as a heartbeat, and heartbeats are not answered, because the other side sends its own. After a
+      // pause of this process, send a ping at once to show that it is alive.
       const now = this.#clock.steady()
       if (++this.#heartbeats % TIME.every === 0) this.#ping(this.#clock.now())
       else if (!this.#sentSinceHeartbeat || now - this.#lastHeartbeatAt > 1.5 * HEARTBEAT_MS) this.#ping()
@@ -255,7 +262,10 @@ export class LinkConnection {
     }
   }
 
-  /** To be called while a frame is handled. This end ignores everything after that frame; `then` gets the bytes that have already arrived. */
+  /**
+   * To be called while a frame is handled. This end ignores everything after that frame; `then` gets the bytes that
+   * have already arrived.
+   */
   release(then: (rest: Buffer) => void): void {
     this.flush()
     this.#closed = true

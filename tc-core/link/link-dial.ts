@@ -1,4 +1,5 @@
-// The dialling end of a link. It keeps the link up, dials again when it is down, and uses a relay while the node cannot be reached directly.
+// The dialling end of a link. It keeps the link up, dials again when it is down, and uses a relay while the node cannot
+// be reached directly.
 
 import { parseAddress } from '../base/address.ts'
 import type { Runtime } from '../base/runtime.ts'
@@ -16,9 +17,14 @@ export interface DialHandler {
   down(reason: string): void
   /** The connection was refused: the process that listened there is gone. */
   refused(): void
-  /** A process listens there, but it does not belong to this cluster. Dialling goes on; each reason is reported once. */
+  /**
+   * A process listens there, but it does not belong to this cluster. Dialling goes on; each reason is reported once.
+   */
   foreign(reason: string): void
-  /** Finds a node that can relay the link, as `host:port`; undefined if there is none. Called when the other side cannot be reached directly. */
+  /**
+   * Finds a node that can relay the link, as `host:port`; undefined if there is none. Called when the other side cannot
+   * be reached directly.
+   */
   findRelay?(): string | undefined
 }
 
@@ -35,8 +41,8 @@ export class DialledLink {
   /** The link in use, or the attempt to open it. */
   #attempt: Attempt | null = null
   /**
-   * A second attempt to reach the same node: over a relay while nothing arrives on a direct link, or directly while a relay is in use. It replaces
-   * the current link once it is up.
+   * A second attempt to reach the same node: over a relay while nothing arrives on a direct link, or directly while a
+   * relay is in use. It replaces the current link once it is up.
    */
   #alternative: Attempt | null = null
   #up = false
@@ -69,7 +75,9 @@ export class DialledLink {
     return this.#up
   }
 
-  /** Why the process at the address was refused at the last attempt that reached one; empty if it was not, or is gone. */
+  /**
+   * Why the process at the address was refused at the last attempt that reached one; empty if it was not, or is gone.
+   */
   get refusal(): string {
     return this.#foreign
   }
@@ -139,7 +147,8 @@ export class DialledLink {
   }
 
   /**
-   * Nothing arrives. If the node is frozen, another node will soon lead its fragments. If only the network between us is cut, a relay can reach it.
+   * Nothing arrives. If the node is frozen, another node will soon lead its fragments. If only the network between us
+   * is cut, a relay can reach it.
    */
   #tryRelay(): void {
     const relay = this.#handler.findRelay?.()

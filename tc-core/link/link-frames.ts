@@ -100,8 +100,9 @@ const fragmentEnds: Field<readonly FragmentEnd[]> = {
 }
 
 /**
- * Both sides introduce themselves with it. `protocol`: the one that the cluster uses, as far as the sender knows: see protocol.ts. `writer` is a random
- * number, new at every start of a process. `challenge`: 16 random bytes, new for every link, if the process has a cluster key; otherwise empty.
+ * Both sides introduce themselves with it. `protocol`: the one that the cluster uses, as far as the sender knows: see
+ * protocol.ts. `writer` is a random number, new at every start of a process. `challenge`: 16 random bytes, new for
+ * every link, if the process has a cluster key; otherwise empty.
  */
 export const Hello = schema(1, 'hello', {
   protocol: u8,
@@ -131,7 +132,9 @@ export const ClientGone = schema(5, 'clientGone', { client: i32 })
 /** See `isRetry` and `mayWait` of LinkRequest. Versions before 0.4 read MayWait as First. */
 export const Attempt = { First: 0, Retry: 1, MayWait: 2 } as const
 
-/** Stands in `proposed` for `isRemoteAction` of LinkRequest. Versions before 1.0 ignore that field in a registration. */
+/**
+ * Stands in `proposed` for `isRemoteAction` of LinkRequest. Versions before 1.0 ignore that field in a registration.
+ */
 export const REMOTE_ACTION = 'remote'
 
 /** A request. `body` is Seata's body, unchanged. */
@@ -181,7 +184,10 @@ export const RmGone = schema(13, 'rmGone', { clientId: text16 })
 
 /** All fragments that this node leads and serves. Sent again whenever that changes. */
 export const Leads = schema(14, 'leads', { list: leadList() })
-/** The cluster as this node knows it: members, fragments, and the version of that knowledge. JSON, because it is sent rarely. */
+/**
+ * The cluster as this node knows it: members, fragments, and the version of that knowledge. JSON, because it is sent
+ * rarely.
+ */
 export const View = schema(15, 'view', { json: str32 })
 
 /** A message from one fragment to another. `term` is the sender's term. The message may get lost. */
@@ -191,9 +197,10 @@ export const Appended = schema(17, 'appended', { fragment: u16, record: rest })
 /** The leader has stopped at `index`. Node `to` takes the lead; the others do not compete. */
 export const LeadTransferred = schema(18, 'handOver', { fragment: u16, index: u53, to: text16 })
 /**
- * The last record that each replica has read, or written if it leads. A leader transfers the lead only to a node that has caught up, and a follower
- * need not read the store. `ready`: this node can reach the store, so it could lead. While its memory is full, the leaders of these
- * fragments admit no more. `reached`: the last record that each replica has ever known, even if it is not in `list`.
+ * The last record that each replica has read, or written if it leads. A leader transfers the lead only to a node that
+ * has caught up, and a follower need not read the store. `ready`: this node can reach the store, so it could lead.
+ * While its memory is full, the leaders of these fragments admit no more. `reached`: the last record that each replica
+ * has ever known, even if it is not in `list`.
  */
 export const Follows = schema(19, 'follows', {
   ready: bool8,
@@ -205,7 +212,10 @@ export const Follows = schema(19, 'follows', {
 /** A text at the end of a frame, which earlier versions neither write nor read. */
 const textOrNone: typeof text16 = { ...text16, read: (r, dialect) => (r.left > 0 ? text16.read(r, dialect) : '') }
 
-/** The addresses of a gateway for clients, `host:port` each. Sent by the gateway to the nodes. Empty: the gateway is stopping. */
+/**
+ * The addresses of a gateway for clients, `host:port` each. Sent by the gateway to the nodes. Empty: the gateway is
+ * stopping.
+ */
 export const GatewayAt = schema(20, 'gatewayAt', {
   transaction: text16,
   control: text16,
@@ -218,12 +228,15 @@ export const Gateways = schema(21, 'gateways', { json: str32 })
 /** Sent by both sides after their hellos if there is a cluster key, see link-key.ts. */
 export const Proof = schema(22, 'proof', { mac: rest })
 /**
- * Sent before its hello by a gateway that cannot reach a node directly: the rest of the connection is to be relayed to the node whose link address is
- * `link`.
+ * Sent before its hello by a gateway that cannot reach a node directly: the rest of the connection is to be relayed to
+ * the node whose link address is `link`.
  */
 export const Relay = schema(23, 'through', { link: text16 })
 
-/** The load of the fragments that this node leads, as JSON: see FragmentLoad. Sent since AUTOMATION_PROTOCOL, to gateways and nodes. */
+/**
+ * The load of the fragments that this node leads, as JSON: see FragmentLoad. Sent since AUTOMATION_PROTOCOL, to
+ * gateways and nodes.
+ */
 export const Loads = schema(24, 'loads', { json: str32 })
 
 /** A fragment with too few replicas. */
@@ -370,5 +383,7 @@ function leadList(): Field<readonly FragmentMark[]> {
 }
 
 export const LinkRole = { Gateway: 0, Node: 1 } as const
-/** Larger than any frame: a record is below 1 MiB, a client's frame below 8 MiB, and snapshots are not sent over links. */
+/**
+ * Larger than any frame: a record is below 1 MiB, a client's frame below 8 MiB, and snapshots are not sent over links.
+ */
 export const MAX_LINK_FRAME_BYTES = 9 * 1024 * 1024

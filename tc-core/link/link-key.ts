@@ -1,7 +1,8 @@
-// The cluster key: a secret that all processes of a cluster may share. Both ends of a link prove that they know it without sending it.
+// The cluster key: a secret that all processes of a cluster may share. Both ends of a link prove that they know it
+// without sending it.
 // A proof cannot be replayed or sent back: each end signs the other end's random challenge together with its own role.
-// An end may accept a second key beside its own, so that the processes can change to a new key one after the other. The listening end proves itself first,
-// and the dialling end answers with the same key.
+// An end may accept a second key beside its own, so that the processes can change to a new key one after the other. The
+// listening end proves itself first, and the dialling end answers with the same key.
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { type Secret, secretOf, spellingsOf } from '../base/secrets.ts'

@@ -1,5 +1,5 @@
-// The listening end of links: accepts connections from gateways and other nodes, and requires a hello first. A gateway that cannot reach another node
-// directly may ask this node to relay the connection.
+// The listening end of links: accepts connections from gateways and other nodes, and requires a hello first. A gateway
+// that cannot reach another node directly may ask this node to relay the connection.
 
 import type { AddressInfo } from 'node:net'
 import { formatAddress, parseAddress } from '../base/address.ts'

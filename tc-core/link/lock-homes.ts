@@ -1,6 +1,6 @@
-// The first layout of a cluster: finds the home of a row, the fragment that guards its lock, by consistent hashing over the initial fragments.
-// The result must never change while a cluster exists. Otherwise two transactions could ask two fragments and both get the same row. Tables that have
-// moved are exceptions to it: see lock-layout.ts.
+// The first layout of a cluster: finds the home of a row, the fragment that guards its lock, by consistent hashing over
+// the initial fragments. The result must never change while a cluster exists. Otherwise two transactions could ask two
+// fragments and both get the same row. Tables that have moved are exceptions to it: see lock-layout.ts.
 import { crc32 } from 'node:zlib'
 import { lazy } from '../base/lazy.ts'
 
@@ -51,13 +51,17 @@ export function onlyHome(fragment: number): LockHomes {
 }
 
 const VIRTUAL_NODES = 256
-/** Limits of the cache of homes: number of entries, and length of their keys in characters. Finding a home on the ring costs an MD5 hash. */
+/**
+ * Limits of the cache of homes: number of entries, and length of their keys in characters. Finding a home on the ring
+ * costs an MD5 hash.
+ */
 const MAX_REMEMBERED = 4096
 const MAX_NAME = 512
 
 /**
- * By default a table has one part. Then all locks of a transaction in one table have one home, which is asked once, and locks that many transactions
- * take at the same time share one log record. The cluster spreads a table that is too much for one fragment.
+ * By default a table has one part. Then all locks of a transaction in one table have one home, which is asked once, and
+ * locks that many transactions take at the same time share one log record. The cluster spreads a table that is too much
+ * for one fragment.
  */
 export function lockHomes({ fragments, lockParts }: InitialLayout): LockHomes {
   const names = Array.from({ length: fragments }, (_, fragment) => `home-${fragment}`)

@@ -1,5 +1,6 @@
-// The tables whose rows have other homes than the first layout gives them (lock-homes.ts), and the moves between homes. The cluster log decides both.
-// Processes learn of a change at different times: core/locking/drain.ts says why that is safe.
+// The tables whose rows have other homes than the first layout gives them (lock-homes.ts), and the moves between homes.
+// The cluster log decides both. Processes learn of a change at different times: core/locking/drain.ts says why that is
+// safe.
 import { crc32 } from 'node:zlib'
 import type { LockHomes } from './lock-homes.ts'
 
@@ -35,7 +36,10 @@ export interface Layout {
 
 export const FIRST_LAYOUT: Layout = { version: 0, tables: [] }
 
-/** Tables that can be away from their first homes at the same time, and the characters of their names. Every process holds the whole list. */
+/**
+ * Tables that can be away from their first homes at the same time, and the characters of their names. Every process
+ * holds the whole list.
+ */
 export const MAX_PLACED_TABLES = 256
 export const MAX_PLACED_NAME = 512
 

@@ -1,7 +1,10 @@
-// The order and the length of the lists that operators get. Leaders, the history and gateways share them, so that no page leaves out a transaction.
+// The order and the length of the lists that operators get. Leaders, the history and gateways share them, so that no
+// page leaves out a transaction.
 import type { Cursor, Timeline, TransactionDetail, TransactionSummary } from './operator.ts'
 
-/** Items of one answer, whatever limit was asked for: with the longest texts, they still fit into one frame of a link. */
+/**
+ * Items of one answer, whatever limit was asked for: with the longest texts, they still fit into one frame of a link.
+ */
 export const MAX_ITEMS = 500
 
 /** The most transactions that are remembered as waiting for a row. */

@@ -1,5 +1,6 @@
-// What operators ask the leader of a fragment, and what they can do to a transaction. Gateways send it as JSON in the message Operate, because it is
-// sent rarely, and fields can be added later. The HTTP API returns the same objects, and OpenAPI shows their schemas.
+// What operators ask the leader of a fragment, and what they can do to a transaction. Gateways send it as JSON in the
+// message Operate, because it is sent rarely, and fields can be added later. The HTTP API returns the same objects, and
+// OpenAPI shows their schemas.
 
 import { flag, list, object, oneOf, orNull, type TypeOf, text, time, whole } from '../base/json-schema.ts'
 import type { CountQuery, CountReport } from '../counts/report.ts'
@@ -32,9 +33,9 @@ export function stageOf(status: number): Stage {
 }
 
 /**
- * `retry`: call the RMs now, also if the transaction was given up. `pause`, `resume`: stop and continue phase two. `rollback`: roll back an open
- * transaction. `mark`: the data were repaired by hand, of one branch or of all. `give-up`: nobody will repair them; the transaction is forgotten.
- * `release`: free one row.
+ * `retry`: call the RMs now, also if the transaction was given up. `pause`, `resume`: stop and continue phase two.
+ * `rollback`: roll back an open transaction. `mark`: the data were repaired by hand, of one branch or of all.
+ * `give-up`: nobody will repair them; the transaction is forgotten. `release`: free one row.
  */
 export const ACTIONS = ['retry', 'pause', 'resume', 'rollback', 'mark', 'give-up', 'release'] as const
 export type ActionName = (typeof ACTIONS)[number]

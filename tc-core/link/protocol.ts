@@ -1,6 +1,6 @@
-// The protocol of a cluster: one number for everything that its processes send each other and write to the store. A process supports a range of
-// protocols, so a cluster can be upgraded process by process. New formats are used only after an operator has confirmed the newer protocol, and until
-// then every process can go back to the earlier version.
+// The protocol of a cluster: one number for everything that its processes send each other and write to the store. A
+// process supports a range of protocols, so a cluster can be upgraded process by process. New formats are used only
+// after an operator has confirmed the newer protocol, and until then every process can go back to the earlier version.
 
 /** The protocol of the first release. */
 export const OLDEST_PROTOCOL = 4

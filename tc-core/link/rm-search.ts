@@ -92,8 +92,9 @@ export class RmSearch<T extends Rm> {
   }
 
   /**
-   * Searches in the same order as Seata's Java server: the connection that registered the branch; the same application at the same IP address; the
-   * same application anywhere; and if `anyApplication` is set, any connection that serves the resource. Equal candidates are used in turn.
+   * Searches in the same order as Seata's Java server: the connection that registered the branch; the same application
+   * at the same IP address; the same application anywhere; and if `anyApplication` is set, any connection that serves
+   * the resource. Equal candidates are used in turn.
    */
   find(
     { clientId, resourceId, anyApplication }: Pick<BranchCall, 'clientId' | 'resourceId' | 'anyApplication'>,
@@ -126,7 +127,10 @@ function groupsOf(clientId: string): [string, string] {
   return [formatClientId(applicationId, ip, 0), anyClientOf(applicationId)]
 }
 
-/** Iterates over the smaller set, so that neither a resource with many RMs nor an application with many RMs slows down the search. */
+/**
+ * Iterates over the smaller set, so that neither a resource with many RMs nor an application with many RMs slows down
+ * the search.
+ */
 function nextOfBoth<T>(a: Ring<T>, b: Ring<T> | undefined, fits: (item: T) => boolean): T | undefined {
   if (!b) return undefined
   const [few, many] = b.items.length < a.items.length ? [b, a] : [a, b]

@@ -1,5 +1,7 @@
-// The id of a cluster's data in a store. It comes from the first record of the cluster log, so every store has one, and a backup keeps it.
-// Each restore begins a new generation, numbered by its time (Unix ms). The full id, ID.GENERATION, tells a restored copy from its original.
+// The id of a cluster's data in a store. It comes from the first record of the cluster log, so every store has one, and
+// a backup keeps it.
+// Each restore begins a new generation, numbered by its time (Unix ms). The full id, ID.GENERATION, tells a restored
+// copy from its original.
 
 /**
  * Four groups of hex digits, which no configuration file takes for a number. Empty for an empty store.

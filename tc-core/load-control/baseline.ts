@@ -7,7 +7,10 @@ import { type Outcome, type Run, rowsOf, Tally } from './run.ts'
 const MIN_MS = 1_500
 const MIN_ENDS = 48
 export const MAX_BASELINE_MS = 15_000
-/** A begin does not name its rows, so a limit delays all transactions of a kind. That only pays if this share of them is refused a row. */
+/**
+ * A begin does not name its rows, so a limit delays all transactions of a kind. That only pays if this share of them is
+ * refused a row.
+ */
 const MIN_REFUSED_SHARE = 0.6
 /** Of the refused transactions, this share must want the same row. */
 const MIN_ROW_SHARE = 0.2

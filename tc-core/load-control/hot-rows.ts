@@ -14,7 +14,10 @@ import { MAX_WAITERS, TICK_MS, waiterFor } from './waiter.ts'
 
 /** Clients wait 20 s or more for an answer, and a gateway tries for 5 s to find a leader (ms). */
 export const MAX_WAIT_MS = 3_000
-/** Java's client also checks the transaction's timeout itself, from before the begin. So a wait takes at most this share of it. */
+/**
+ * Java's client also checks the transaction's timeout itself, from before the begin. So a wait takes at most this share
+ * of it.
+ */
 const MAX_TIMEOUT_SHARE = 0.25
 /** Transactions are watched only after this many conflicts, and until there has been none for WATCH_MS. */
 const WATCH_CONFLICTS = 8

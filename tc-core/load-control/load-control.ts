@@ -1,6 +1,6 @@
 // Lets transactions of one name take turns, by delaying their begins. Otherwise they queue up for a row in the
-// database, the undo of a rollback queues up behind them, and each of them fails in turn. The user either sets the limit
-// of a name, or leaves it to a search. Nothing here is replicated, and no safety rule depends on it.
+// database, the undo of a rollback queues up behind them, and each of them fails in turn. The user either sets the
+// limit of a name, or leaves it to a search. Nothing here is replicated, and no safety rule depends on it.
 import type { AnyMessage, MessageOf } from '../base/schema.ts'
 import type { ListedNames } from '../base/transaction-names.ts'
 import type { LinkRequest } from '../link/contract.ts'

@@ -34,7 +34,10 @@ export class Search {
   size = 1
   /** How transactions have ended since the size was set. */
   tally = new Tally()
-  /** Begins have waited in vain since the last trial. Then too small a size fails transactions too, and mainly the commits count. */
+  /**
+   * Begins have waited in vain since the last trial. Then too small a size fails transactions too, and mainly the
+   * commits count.
+   */
   isOverloaded = false
   /** How transactions have ended since the last check. */
   #recent = new Tally()

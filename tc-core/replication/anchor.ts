@@ -1,5 +1,6 @@
-// Notices a store that has gone back in time: it was restored, emptied or replaced. A free index alone does not show that, so every append and every
-// reading also checks its anchor: the newest value that the log depends on, usually the previous record.
+// Notices a store that has gone back in time: it was restored, emptied or replaced. A free index alone does not show
+// that, so every append and every reading also checks its anchor: the newest value that the log depends on, usually the
+// previous record.
 
 import { errorText } from '../base/errors.ts'
 import { type Expected, isExpected, StorageError, ValueMissing } from '../storage/common/port.ts'
@@ -62,7 +63,10 @@ export function anchorOf(log: LogContext): Anchor | undefined {
   return last && snapshot !== index ? recordAnchor(log.keys, last) : snapshotAnchor(log)
 }
 
-/** Like `writeSlot`, but the outcome is `written` only if the store still has the anchor, or the snapshot that has replaced it. */
+/**
+ * Like `writeSlot`, but the outcome is `written` only if the store still has the anchor, or the snapshot that has
+ * replaced it.
+ */
 export async function writeAnchored(log: LogAccess, key: string, bytes: Buffer, anchor?: Anchor): Promise<SlotOutcome> {
   for (let current = anchor, isFirst = true; ; isFirst = false) {
     try {
@@ -134,7 +138,8 @@ export async function explainMissing(
         chunks = chunksOf(newest)
         continue
       }
-      // A stale read may miss the anchor, but then it cannot show what was written after it. Of two writes in flight, either may have been first.
+      // A stale read may miss the anchor, but then it cannot show what was written after it. Of two writes in flight,
+      // either may have been first.
       const isOrphan = own !== undefined && written?.equals(own.bytes) === true
       const isCurrent = (isOrphan && !anchor.confirmed) || (probe && values[0]?.equals(probe.bytes))
       if (!isCurrent && lossProofOf(log) !== 'read') {

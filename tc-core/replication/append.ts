@@ -59,7 +59,10 @@ export class Appender {
     return this.#next
   }
 
-  /** Appends effects. Resolves when this record and every earlier one is in the log; rejects with Abandoned when this leader was deposed. */
+  /**
+   * Appends effects. Resolves when this record and every earlier one is in the log; rejects with Abandoned when this
+   * leader was deposed.
+   */
   append(kind: typeof RecordKind.Data | typeof RecordKind.Barrier, payload: Buffer): Promise<void> {
     const log = this.#log
     const index = this.#next++
@@ -88,8 +91,8 @@ export class Appender {
         if (followsRetriedManifest) await confirmChunks(log)
         this.#retried = wasRetried ? this.#retried + 1 : 0
         invariant(index === log.position.index + 1, 'records are confirmed in order, without gaps', index)
-        // Count down in order: an append that was confirmed before its predecessor still counts as in flight. So no index is further ahead of the
-        // first open one than the window, and a new leader need not seal more than that.
+        // Count down in order: an append that was confirmed before its predecessor still counts as in flight. So no
+        // index is further ahead of the first open one than the window, and a new leader need not seal more than that.
         this.inflight--
         if (this.#sent === record) this.#sent = null
         advance(log.position, record)

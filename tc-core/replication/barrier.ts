@@ -64,8 +64,8 @@ export interface SnapshotSource {
 }
 
 /**
- * Saves the state after record `index` and adds it to the chain of snapshots. Only the leader that wrote this record does so. Null: a newer snapshot
- * exists.
+ * Saves the state after record `index` and adds it to the chain of snapshots. Only the leader that wrote this record
+ * does so. Null: a newer snapshot exists.
  */
 export async function saveSnapshot(
   log: LogContext,
@@ -118,7 +118,10 @@ async function saveManifest(log: LogContext, content: Omit<Manifest, 'k'>, ancho
   return null
 }
 
-/** Writes the chunks of one snapshot. Each is anchored in the one before, so no manifest names a chunk that the store has lost meanwhile. */
+/**
+ * Writes the chunks of one snapshot. Each is anchored in the one before, so no manifest names a chunk that the store
+ * has lost meanwhile.
+ */
 class ChunkWriter {
   readonly #log: LogContext
   readonly #index: number
@@ -182,8 +185,8 @@ export async function learnManifests(log: LogContext): Promise<void> {
 }
 
 /**
- * Deletes what the newest snapshot covers: all records up to it except lead records, and the chunks of earlier snapshots. Repeating this after an
- * interrupted trim is harmless.
+ * Deletes what the newest snapshot covers: all records up to it except lead records, and the chunks of earlier
+ * snapshots. Repeating this after an interrupted trim is harmless.
  */
 export async function trim(log: LogContext, pace: Pace = AT_ONCE): Promise<void> {
   const { position } = log
@@ -222,8 +225,9 @@ async function deleteRecords(log: LogContext, upTo: number, pace: Pace = AT_ONCE
 }
 
 /**
- * Finds what a new leader has to know before it trims: the newest snapshot, and the lead records between the trimmed part and that snapshot. A
- * replica that started from a snapshot has not read them, and an interrupted trim may have left records behind.
+ * Finds what a new leader has to know before it trims: the newest snapshot, and the lead records between the trimmed
+ * part and that snapshot. A replica that started from a snapshot has not read them, and an interrupted trim may have
+ * left records behind.
  */
 export async function findLeads(log: LogContext, pace: Pace = AT_ONCE): Promise<void> {
   const { position, keys } = log

@@ -1,6 +1,8 @@
-// Deletes the chunks of all snapshots before the newest one, except its base, because no reader needs them. Most of these snapshots have a manifest.
-// Others were left by a leader that died or was deposed before it could write one, and can never get one (the rule `chain-rises`).
-// A base that the newest snapshot does not need is never needed again: a leader writes deltas only of its own last full snapshot.
+// Deletes the chunks of all snapshots before the newest one, except its base, because no reader needs them. Most of
+// these snapshots have a manifest. Others were left by a leader that died or was deposed before it could write one, and
+// can never get one (the rule `chain-rises`).
+// A base that the newest snapshot does not need is never needed again: a leader writes deltas only of its own last full
+// snapshot.
 import { invariant } from '../base/invariant.ts'
 import type { LogContext } from './context.ts'
 import { retryBelowSnapshot } from './known-snapshot.ts'
@@ -11,10 +13,15 @@ import { intactManifest, readSwept, writeSwept } from './snapshots.ts'
 
 /** If a chunk exists behind the expected last one, the range to delete is extended by this many chunks. */
 const BATCH = 128
-/** Chunks that are deleted at once, and the pause after them (ms). An append that arrives meanwhile waits: 128 chunks would take 40 ms. */
+/**
+ * Chunks that are deleted at once, and the pause after them (ms). An append that arrives meanwhile waits: 128 chunks
+ * would take 40 ms.
+ */
 const DELETE_BATCH = 4
 const DELETE_PAUSE_MS = 2
-/** Keys in one read of the search, and the pause after it (ms): the search is not urgent, and must not delay appends. */
+/**
+ * Keys in one read of the search, and the pause after it (ms): the search is not urgent, and must not delay appends.
+ */
 const SEARCH_BATCH = 32
 const SEARCH_PAUSE_MS = 20
 /** Number of reads after which the progress of the search is saved. */
@@ -27,7 +34,8 @@ export async function sweep(log: LogContext, pace: Pace = AT_ONCE): Promise<void
   const { snapshot, base, bases, barriers } = position
   const isOver = (index: number) => index < snapshot && (index !== base || !keeps(log, 'base-stays'))
   const due = [...barriers.filter((index) => index >= swept), ...bases].filter(isOver)
-  // Delete each snapshot twice, one snapshot interval apart: a process that was frozen while writing chunks may have continued meanwhile.
+  // Delete each snapshot twice, one snapshot interval apart: a process that was frozen while writing chunks may have
+  // continued meanwhile.
   for (const [index, count] of position.deleted) await deleteChunks(log, index, count, pace)
   const deleted = new Map<number, number>()
   for (const index of new Set(due)) deleted.set(index, await deleteChunks(log, index, position.chunks, pace))
@@ -38,8 +46,8 @@ export async function sweep(log: LogContext, pace: Pace = AT_ONCE): Promise<void
 }
 
 /**
- * Searches for chunks among the records that this replica has not read: leaders of earlier versions left some behind, and nothing tells where. This
- * is done once for a store; a later leader continues where this one stops.
+ * Searches for chunks among the records that this replica has not read: leaders of earlier versions left some behind,
+ * and nothing tells where. This is done once for a store; a later leader continues where this one stops.
  */
 export async function searchLeftovers(log: LogContext, pace: Pace = AT_ONCE): Promise<void> {
   const { from } = log.position
@@ -58,8 +66,9 @@ export async function searchLeftovers(log: LogContext, pace: Pace = AT_ONCE): Pr
 }
 
 /**
- * The records after which chunks may have been left: those with a manifest, and all records between two manifests of different terms. Between two
- * manifests of the same term, one leader led all the time and completed every snapshot, so the search can skip years of records.
+ * The records after which chunks may have been left: those with a manifest, and all records between two manifests of
+ * different terms. Between two manifests of the same term, one leader led all the time and completed every snapshot, so
+ * the search can skip years of records.
  */
 async function* possibleLeftovers(log: LogContext): AsyncGenerator<number> {
   const { from } = log.position
@@ -105,8 +114,8 @@ async function saveProgress(log: LogContext, index: number): Promise<void> {
 }
 
 /**
- * Deletes the chunks of one snapshot, the last one first: after an interruption, the first ones show that there are more. There are `count` chunks,
- * or more if one is found behind them. Returns the number of keys that were deleted.
+ * Deletes the chunks of one snapshot, the last one first: after an interruption, the first ones show that there are
+ * more. There are `count` chunks, or more if one is found behind them. Returns the number of keys that were deleted.
  */
 export async function deleteChunks(
   log: LogContext,

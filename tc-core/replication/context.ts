@@ -8,14 +8,23 @@ import type { Header, Record } from './record.ts'
 import type { Rule } from './rules.ts'
 import type { SlotOptions } from './slot.ts'
 
-/** Maximum number of records in one read. Together with the anchor and a manifest, this is the number of keys that etcd reads at once. */
+/**
+ * Maximum number of records in one read. Together with the anchor and a manifest, this is the number of keys that etcd
+ * reads at once.
+ */
 export const MAX_BATCH = 30
-/** Appends that any leader may have in flight. No record contains this number, so it must stay the same in every version. */
+/**
+ * Appends that any leader may have in flight. No record contains this number, so it must stay the same in every
+ * version.
+ */
 export const WINDOW = 2
 
 /** The state that the records produce. */
 export interface Machine {
-  /** Applies a record (Lead, Data or Barrier). Called once for each record, in order, for records of other nodes and during replay. */
+  /**
+   * Applies a record (Lead, Data or Barrier). Called once for each record, in order, for records of other nodes and
+   * during replay.
+   */
   apply(record: Record): void
   /** Applies several records at once. The states between them are never visible, so this may take shortcuts. */
   applyAll?(records: readonly Record[]): void
@@ -23,7 +32,10 @@ export interface Machine {
   load(after: Pick<Header, 'index' | 'term'>): SnapshotLoader
 }
 
-/** Receives the chunks of a snapshot in order. Without a call of `end`, the snapshot is incomplete: another one begins, or reading stops. */
+/**
+ * Receives the chunks of a snapshot in order. Without a call of `end`, the snapshot is incomplete: another one begins,
+ * or reading stops.
+ */
 export interface SnapshotLoader {
   take(chunk: Buffer): void
   end(): void
@@ -47,14 +59,23 @@ export interface Position {
   manifest: number
   /** Index of the newest known snapshot. */
   snapshot: number
-  /** Records since the last barrier, and the size of their effects. They decide when the next snapshot is due, whichever node leads. */
+  /**
+   * Records since the last barrier, and the size of their effects. They decide when the next snapshot is due, whichever
+   * node leads.
+   */
   records: number
   bytes: number
-  /** Number of records in the next read. It is reduced after a failed read, which may have been too large for its timeout. */
+  /**
+   * Number of records in the next read. It is reduced after a failed read, which may have been too large for its
+   * timeout.
+   */
   batch: number
   /** The log is trimmed up to this index: only lead records remain there. */
   trimmed: number
-  /** Indexes of the lead records after `trimmed`. These records stay forever, so that an outdated leader meets the record of the next one. */
+  /**
+   * Indexes of the lead records after `trimmed`. These records stay forever, so that an outdated leader meets the
+   * record of the next one.
+   */
   leads: number[]
   /** Number of chunks of the newest known snapshot. */
   chunks: number
@@ -66,7 +87,10 @@ export interface Position {
   bases: readonly number[]
   /** The index of the snapshot from which this replica started. The replica has read every record after it. */
   from: number
-  /** Indexes of the barriers since then. A snapshot was begun after each of them, and may have left chunks with or without a manifest. */
+  /**
+   * Indexes of the barriers since then. A snapshot was begun after each of them, and may have left chunks with or
+   * without a manifest.
+   */
   barriers: number[]
   /**
    * The number of chunks that the last sweep deleted, by snapshot index. A process that was frozen meanwhile may have
@@ -102,7 +126,10 @@ export interface LogContext extends LogAccess {
   readonly window: number
   /** Maximum number of appends that this leader has in flight, at most the window. */
   readonly inflight: number
-  /** Chunks of a snapshot that the store reads while an earlier one is loaded; default 1. On a slow network, several could all time out. */
+  /**
+   * Chunks of a snapshot that the store reads while an earlier one is loaded; default 1. On a slow network, several
+   * could all time out.
+   */
   readonly readAhead?: number
   readonly machine: Machine
   readonly position: Position

@@ -1,9 +1,13 @@
-// A delta snapshot contains only the bytes that an earlier, full snapshot lacks: its base. Its last chunks are a table that says which ranges of the
-// base belong between these bytes. Put together, they are exactly the bytes of a full snapshot, so the state machine reads both kinds alike.
+// A delta snapshot contains only the bytes that an earlier, full snapshot lacks: its base. Its last chunks are a table
+// that says which ranges of the base belong between these bytes. Put together, they are exactly the bytes of a full
+// snapshot, so the state machine reads both kinds alike.
 import { Reader, Writer } from '../base/bytes.ts'
 import { CHUNK_BYTES } from '../base/limits.ts'
 
-/** A range of the base. Ranges are in ascending order and do not overlap, so the base is read once, from its beginning to its end. */
+/**
+ * A range of the base. Ranges are in ascending order and do not overlap, so the base is read once, from its beginning
+ * to its end.
+ */
 export interface Range {
   /** How many of the delta's own bytes precede the range. */
   readonly at: number
@@ -62,7 +66,10 @@ class Cursor {
   }
 }
 
-/** Passes the bytes of the whole snapshot to `take`, in pieces of up to two chunks. Both series of chunks are read to their end, where they are checked. */
+/**
+ * Passes the bytes of the whole snapshot to `take`, in pieces of up to two chunks. Both series of chunks are read to
+ * their end, where they are checked.
+ */
 export async function joinDelta(
   table: readonly Buffer[],
   ownChunks: AsyncIterator<Buffer>,

@@ -89,8 +89,8 @@ export async function readOn(log: LogContext): Promise<boolean> {
   const next = position.manifest + 1
   const anchor = anchorOf(log)
   let names: string[] = []
-  // Read the next manifest together with the records, never earlier. A record is genuine only if no snapshot covered its index by then: late retries
-  // may rewrite trimmed indexes, and some engines bring deleted keys back.
+  // Read the next manifest together with the records, never earlier. A record is genuine only if no snapshot covered
+  // its index by then: late retries may rewrite trimmed indexes, and some engines bring deleted keys back.
   const values = await retry(log, async () => {
     names = Array.from({ length: position.batch }, (_, i) => keys.entry(first + i))
     position.batch = Math.max(1, position.batch >> 1)
@@ -140,7 +140,10 @@ export function applyRecord(log: LogContext, record: Record): void {
   if (passRecord(log, record)) log.machine.apply(record)
 }
 
-/** Moves behind the record, and returns whether to apply it. One with a lower term than one seen before is from a deposed leader and is ignored. */
+/**
+ * Moves behind the record, and returns whether to apply it. One with a lower term than one seen before is from a
+ * deposed leader and is ignored.
+ */
 export function passRecord(log: LogContext, record: Record): boolean {
   const { position } = log
   advance(position, record)

@@ -42,8 +42,8 @@ async function search(log: LogAccess, known: number, from: number): Promise<{ la
 }
 
 /**
- * Versions before 0.11 take a gap for the end, and claim the lead there. Then a deposed leader seems to have written more
- * than can have been in flight.
+ * Versions before 0.11 take a gap for the end, and claim the lead there. Then a deposed leader seems to have written
+ * more than can have been in flight.
  */
 export function refuseHiddenGap({ position, window, keys }: LogContext, record: Record): void {
   const lead = position.terms.at(-1)
@@ -54,7 +54,8 @@ export function refuseHiddenGap({ position, window, keys }: LogContext, record: 
 }
 
 /**
- * The error for a gap after the record `end`. Null: that is not proved, and the log may just have grown or been trimmed.
+ * The error for a gap after the record `end`. Null: that is not proved, and the log may just have grown or been
+ * trimmed.
  * @param later keys that are written only after the record that follows `end`
  */
 export async function proveGap(log: LogAccess, end: number, later: readonly string[]): Promise<SeataError | null> {

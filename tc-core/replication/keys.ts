@@ -82,7 +82,10 @@ export class Keys {
     return `${this.prefix}:repaired`
   }
 
-  /** How far the logs in other stores have got, and a copy of a record of the cluster log: see cluster/stores/witness.ts. */
+  /**
+   * How far the logs in other stores have got, and a copy of a record of the cluster log: see
+   * cluster/stores/witness.ts.
+   */
   get seen(): string {
     return `${this.prefix}:seen`
   }

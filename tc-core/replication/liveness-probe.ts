@@ -1,5 +1,5 @@
-// Finds out through the store whether the leader's process is alive. Used by a process that lost the lead and has no link to the process that took
-// it. Nothing is written unless a process asks.
+// Finds out through the store whether the leader's process is alive. Used by a process that lost the lead and has no
+// link to the process that took it. Nothing is written unless a process asks.
 
 import { type Clock, every } from '../base/runtime.ts'
 import type { Lane } from '../storage/common/port.ts'
@@ -8,8 +8,8 @@ import type { Lane } from '../storage/common/port.ts'
 const POLL_INTERVAL_MS = 2_000
 
 /**
- * The value is a counter: an even number is a question, the next odd one its answer. Several processes may ask: while the leader is alive, all of
- * them see the counter grow, no matter which one reads the answer first.
+ * The value is a counter: an even number is a question, the next odd one its answer. Several processes may ask: while
+ * the leader is alive, all of them see the counter grow, no matter which one reads the answer first.
  */
 async function read(lane: Lane, key: string): Promise<number> {
   const number = Number.parseInt(String(await lane.get(key)), 10)
@@ -31,7 +31,10 @@ export function answerProbes(lane: Lane, key: string, clock: Clock): () => void 
   return every(clock, POLL_INTERVAL_MS, look)
 }
 
-/** Asks, unless a question is open. Resolves with the number of the open question: a new number means that the previous question was answered. */
+/**
+ * Asks, unless a question is open. Resolves with the number of the open question: a new number means that the previous
+ * question was answered.
+ */
 export async function probe(lane: Lane, key: string): Promise<number> {
   const number = await read(lane, key)
   if (isQuestion(number)) return number

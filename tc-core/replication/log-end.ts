@@ -18,7 +18,10 @@ export function furthest(known: LogEnd, next: LogEnd): LogEnd {
   return lacks(next, known) ? known : next
 }
 
-/** Whether a log that ends at `own` lacks the record `other`. After a loss, a late write may have put another term's record at the same index. */
+/**
+ * Whether a log that ends at `own` lacks the record `other`. After a loss, a late write may have put another term's
+ * record at the same index.
+ */
 export function lacks(own: LogEnd, other: LogEnd): boolean {
   if (other.index === own.index) return other.index > 0 && other.term > 0 && other.term !== own.term
   return other.index > own.index || other.term > own.term

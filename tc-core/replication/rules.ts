@@ -1,5 +1,5 @@
-// The rules that make the log safe on top of set-if-absent. Each has a name, so that the code shows where it is kept, and a test can break it and
-// show the consequence.
+// The rules that make the log safe on top of set-if-absent. Each has a name, so that the code shows where it is kept,
+// and a test can break it and show the consequence.
 
 export const RULES = {
   'lead-stays': 'lead records are never trimmed: an outdated leader meets the record of the next one',

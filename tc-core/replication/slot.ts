@@ -1,4 +1,5 @@
-// Writes one index of the log. The outcome is written, taken by another writer, or unknown, which is retried until it is one of the other two.
+// Writes one index of the log. The outcome is written, taken by another writer, or unknown, which is retried until it
+// is one of the other two.
 
 import { SeataError } from '../base/errors.ts'
 import { backoff } from '../base/timing.ts'
@@ -26,10 +27,15 @@ export class Abandoned extends Error {}
 
 export const RETRY_MIN_MS = 5
 const RETRY_MAX_MS = 100
-/** Reads may lag behind the write that took the key: read this many times before concluding that the value was deleted. */
+/**
+ * Reads may lag behind the write that took the key: read this many times before concluding that the value was deleted.
+ */
 const MAX_READS = 3
 
-/** Writes `bytes` at `key` unless another value is there. An unknown outcome is retried with the same key and the same bytes. Throws ValueMissing. */
+/**
+ * Writes `bytes` at `key` unless another value is there. An unknown outcome is retried with the same key and the same
+ * bytes. Throws ValueMissing.
+ */
 export async function writeSlot(
   options: SlotOptions,
   key: string,
@@ -51,8 +57,8 @@ export async function writeSlot(
 }
 
 /**
- * Reads the values of any number of keys. After a failed read, fewer are read at once: the read may have been too large for its timeout, and would
- * fail forever.
+ * Reads the values of any number of keys. After a failed read, fewer are read at once: the read may have been too large
+ * for its timeout, and would fail forever.
  */
 export async function readAll(options: SlotOptions, keys: readonly string[]): Promise<(Buffer | null)[]> {
   const values: (Buffer | null)[] = []
@@ -69,7 +75,10 @@ export async function readAll(options: SlotOptions, keys: readonly string[]): Pr
   return values
 }
 
-/** Retries an operation until it succeeds, with growing pauses. Throws SEATA_VALUE_TOO_LARGE and ValueMissing, because a retry would fail forever. */
+/**
+ * Retries an operation until it succeeds, with growing pauses. Throws SEATA_VALUE_TOO_LARGE and ValueMissing, because a
+ * retry would fail forever.
+ */
 export async function retry<T>(options: SlotOptions, operation: () => Promise<T>): Promise<T> {
   for (let failures = 1; ; failures++) {
     try {

@@ -1,4 +1,5 @@
-// Snapshots in the store: their chunks, and the chain of manifests. A snapshot is valid once its manifest is in the chain.
+// Snapshots in the store: their chunks, and the chain of manifests. A snapshot is valid once its manifest is in the
+// chain.
 
 import { crc32 } from 'node:zlib'
 import { Reader, Writer } from '../base/bytes.ts'
@@ -31,7 +32,10 @@ export function chunksOf({ chunks, delta }: Pick<Manifest, 'chunks' | 'delta'>):
   return chunks + (delta?.table.chunks ?? 0)
 }
 
-/** Where to begin the search for the newest snapshot. A process that was frozen may set it back: then the search takes longer, but finds the same. */
+/**
+ * Where to begin the search for the newest snapshot. A process that was frozen may set it back: then the search takes
+ * longer, but finds the same.
+ */
 export interface Hint {
   readonly k: number
   /** Every record up to this index that may be deleted is deleted. */

@@ -1,4 +1,5 @@
-// The lead records with which the newest terms begin. They reveal a fork: the store has lost records, and others were written in their place.
+// The lead records with which the newest terms begin. They reveal a fork: the store has lost records, and others were
+// written in their place.
 
 import type { LogContext, Position } from './context.ts'
 import { unlessDamaged } from './damage.ts'
@@ -19,7 +20,10 @@ export function endOf({ index, term, terms }: Position): LogEnd {
   return { index, term, writer: terms.find((lead) => lead.term === term)?.writer }
 }
 
-/** Whether `other` disagrees on where a term begins, or on its leader. Unlike a missing record, this proves a loss even where reads may be stale. */
+/**
+ * Whether `other` disagrees on where a term begins, or on its leader. Unlike a missing record, this proves a loss even
+ * where reads may be stale.
+ */
 export function isForked({ terms }: Pick<Position, 'terms'>, other: LogEnd): boolean {
   if (other.index === 0 || other.term === 0) return false
   return terms.some(({ index, term, writer }) =>
@@ -38,7 +42,10 @@ export function saveTerms(log: LogContext): Promise<void> {
   return writeIndexes(log, log.keys.terms, indexes)
 }
 
-/** The terms up to a snapshot. The stored list may be outdated or from a lost history, so only the records that it points to count. */
+/**
+ * The terms up to a snapshot. The stored list may be outdated or from a lost history, so only the records that it
+ * points to count.
+ */
 export async function loadTerms(log: LogContext, snapshot: number): Promise<Header[]> {
   const indexes = (await readIndexes(log, log.keys.terms)).filter((index) => index <= snapshot)
   const names = indexes.map((index) => log.keys.entry(index))

@@ -1,4 +1,5 @@
-// How busy this process is. JavaScript runs on one core, so at 100 percent the process can do no more, however many cores there are.
+// How busy this process is. JavaScript runs on one core, so at 100 percent the process can do no more, however many
+// cores there are.
 import { performance } from 'node:perf_hooks'
 import { cpuLimit } from './cpu-limit.ts'
 

@@ -1,5 +1,5 @@
-// Decides whether this process has enough memory for more transactions. The heap is measured after each full garbage collection. What has changed since
-// then, and what live transactions can need later, is estimated by the replicas.
+// Decides whether this process has enough memory for more transactions. The heap is measured after each full garbage
+// collection. What has changed since then, and what live transactions can need later, is estimated by the replicas.
 import { totalmem } from 'node:os'
 import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
@@ -52,7 +52,9 @@ export interface MemoryAccount {
   close(): void
 }
 
-/** `Full`: no transaction may begin. `Exhausted`: live ones may not grow either. These numbers are sent to other nodes. */
+/**
+ * `Full`: no transaction may begin. `Exhausted`: live ones may not grow either. These numbers are sent to other nodes.
+ */
 export const MemoryLevel = { Full: 1, Exhausted: 2 } as const
 
 export interface MemoryUse {
@@ -159,7 +161,10 @@ export class Memory {
     return this.#needed + bytes < this.#limit * GROWTH_LIMIT || this.#isGranted(this.#own + bytes)
   }
 
-  /** The heap itself is nearly full. This happens if the transactions were admitted with more memory, or by a version that reserved too little. */
+  /**
+   * The heap itself is nearly full. This happens if the transactions were admitted with more memory, or by a version
+   * that reserved too little.
+   */
   get isShort(): boolean {
     return this.#heap >= this.#limit * GROWTH_LIMIT && !this.#isGranted(this.#total.objects)
   }
@@ -223,8 +228,8 @@ function mib(bytes: number): number {
 }
 
 /**
- * The heap limit for long-lived objects (bytes). V8's own limit includes up to 192 MiB for young objects if the size of the old space was set. With
- * an old space of 256 MiB, 70 % of V8's limit would be more than there is.
+ * The heap limit for long-lived objects (bytes). V8's own limit includes up to 192 MiB for young objects if the size of
+ * the old space was set. With an old space of 256 MiB, 70 % of V8's limit would be more than there is.
  * @param flags the flags that Node was started with
  */
 export function limitOf(heapLimit: number, flags: string): number {

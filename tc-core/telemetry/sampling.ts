@@ -24,7 +24,10 @@ export class RateLimit {
   }
 }
 
-/** Counts events. A rise shows at once. A peak fades by half each second, so that bursts do not each start with a full sample. */
+/**
+ * Counts events. A rise shows at once. A peak fades by half each second, so that bursts do not each start with a full
+ * sample.
+ */
 export class Load {
   #before = 0
   #seen = 0
@@ -61,7 +64,10 @@ export const consoleRate = (load: number): number => Math.max(AT_HIGH_LOAD, ALL_
 export const SLOW_MS = 100
 const RAISE = 1.1
 
-/** Picks the slowest of all durations, about seven a second: each one that is taken raises the bar, which halves every second. */
+/**
+ * Picks the slowest of all durations, about seven a second: each one that is taken raises the bar, which halves every
+ * second.
+ */
 export class Slowest {
   #bar = SLOW_MS
   #at = 0

@@ -1,4 +1,5 @@
-// Limits how many transactions are traced where every gateway decides for itself, so that gateways with a similar load choose the same ones.
+// Limits how many transactions are traced where every gateway decides for itself, so that gateways with a similar load
+// choose the same ones.
 import { consoleRate, isOver } from './sampling.ts'
 
 /**
@@ -35,8 +36,8 @@ export class SharedLimit {
   }
 
   /**
-   * Called once for each transaction that passes this gateway. The higher the load, the fewer are taken, always those with the lowest `rank`. A sudden
-   * load may exceed the limit in its first second.
+   * Called once for each transaction that passes this gateway. The higher the load, the fewer are taken, always those
+   * with the lowest `rank`. A sudden load may exceed the limit in its first second.
    * @param rank from 0 to 1, the same at all gateways
    */
   take(rank: number, beganHere: boolean, now: number): boolean {

@@ -1,5 +1,6 @@
-// The recent spans of this process, for the console. They are kept outside the heap, in blocks that are used again, so the garbage collector never
-// sees them. A full buffer thins out old traces by a rule that all processes share, and spares slow and failed ones.
+// The recent spans of this process, for the console. They are kept outside the heap, in blocks that are used again, so
+// the garbage collector never sees them. A full buffer thins out old traces by a rule that all processes share, and
+// spares slow and failed ones.
 import type { Span, SpanSink } from './span.ts'
 import { type Base, lineOf, type RecordedSpan, spanIn } from './span-lines.ts'
 import { SpanName } from './span-names.ts'
@@ -14,7 +15,10 @@ const MAX_TRACES = 4_000
 const BLOCK = 512
 /** The heap memory of a trace, without its texts. */
 const HEAD_BYTES = 700
-/** Shares of the buffer: for one trace, for the slow ones and again for the failed ones, and what is left after thinning. */
+/**
+ * Shares of the buffer: for one trace, for the slow ones and again for the failed ones, and what is left after
+ * thinning.
+ */
 const ONE_TRACE = 1 / 8
 const SPARED = 1 / 4
 const LEFT = 0.85

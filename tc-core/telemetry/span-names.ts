@@ -4,7 +4,10 @@
 export const SpanKind = { INTERNAL: 0, SERVER: 1, CLIENT: 2 } as const
 export type SpanKind = (typeof SpanKind)[keyof typeof SpanKind]
 
-/** Names of spans that are not calls. Calls are named `seata.TC/<request>` and `seata.RM/<request>`, store operations `<operation> <cluster>`. */
+/**
+ * Names of spans that are not calls. Calls are named `seata.TC/<request>` and `seata.RM/<request>`, store operations
+ * `<operation> <cluster>`.
+ */
 export const SpanName = {
   Transaction: 'seata.transaction',
   Delay: 'seata.delay',

@@ -1,5 +1,5 @@
-// Tracing: the choice of traced transactions, and the only functions that start spans. Spans go to the buffer of the console, and through
-// OpenTelemetry's API to the given provider. See docs/guides/operate/tracing.md.
+// Tracing: the choice of traced transactions, and the only functions that start spans. Spans go to the buffer of the
+// console, and through OpenTelemetry's API to the given provider. See docs/guides/operate/tracing.md.
 
 import type { Context, Span as SdkSpan, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api'
 import { lazy } from '../base/lazy.ts'
@@ -16,7 +16,10 @@ import { type Parent, Span } from './span.ts'
 import type { SpanBuffer } from './span-buffer.ts'
 import { Attribute, EventName, RM_CALL, SpanKind, SpanName } from './span-names.ts'
 
-/** The API has 50 modules, so it is loaded only if there is an SDK. This is its CommonJS build, which prom-client loads as well. */
+/**
+ * The API has 50 modules, so it is loaded only if there is an SDK. This is its CommonJS build, which prom-client loads
+ * as well.
+ */
 export const openTelemetry = lazy<typeof import('@opentelemetry/api')>(import.meta, '@opentelemetry/api')
 
 /** Reasons to trace a transaction that was not sampled. */
@@ -45,11 +48,14 @@ export interface TracingOptions {
   readonly ratio?: number
   /** The sampler of an app's SDK, if the user has not set ours. It is asked about the same transactions as `ratio`. */
   readonly appSampler?: AppSampler | null
-  /** Whether a client's own sampling decision is followed (the default). If false, the ratio applies to all transactions. */
+  /**
+   * Whether a client's own sampling decision is followed (the default). If false, the ratio applies to all
+   * transactions.
+   */
   readonly followsClients?: boolean
   /**
-   * Maximum number of transactions per second that are traced. Further ones are not traced at all. The same limit applies separately to transactions
-   * that are traced for a reason in `keep`.
+   * Maximum number of transactions per second that are traced. Further ones are not traced at all. The same limit
+   * applies separately to transactions that are traced for a reason in `keep`.
    */
   readonly perSecond?: number
   /** Applies only with a provider. */
@@ -98,8 +104,8 @@ class SingleValueContext implements Context {
 const EMPTY_CONTEXT = new SingleValueContext(Symbol('nothing'), undefined)
 
 /**
- * Starts a span with these ids. The API has no way to choose them. An SDK without our generator returns the very context that it later exports, so the
- * ids are written into that.
+ * Starts a span with these ids. The API has no way to choose them. An SDK without our generator returns the very
+ * context that it later exports, so the ids are written into that.
  */
 export function startWithIds(ids: RootIds, wanted: NonNullable<RootIds['next']>, start: () => SdkSpan): SdkSpan {
   ids.next = wanted
@@ -196,7 +202,9 @@ export class Tracing {
     return rank < this.#ratio && this.#sharedLimit.take(rank / this.#ratio, beganHere, now)
   }
 
-  /** Whether the console gets an outline of something that was not sampled, now that its duration and outcome are known. */
+  /**
+   * Whether the console gets an outline of something that was not sampled, now that its duration and outcome are known.
+   */
   wantsOutline(ms: number, hasFailed: boolean): boolean {
     if ((ms < SLOW_MS && !hasFailed) || !this.buffer || this.#perSecond === 0) return false
     // Under overload every transaction gets here, so the clock is read only once for each turn.
@@ -204,7 +212,9 @@ export class Tracing {
     return this.#slowest.take(ms, now) || (hasFailed && this.#failures.take(now))
   }
 
-  /** Whether one more transaction that was not sampled may be traced after all. These have their own limit per second. */
+  /**
+   * Whether one more transaction that was not sampled may be traced after all. These have their own limit per second.
+   */
   admitKept(now: number): boolean {
     return this.#keptLimit.take(now)
   }
@@ -218,8 +228,8 @@ export class Tracing {
   }
 
   /**
-   * The context of the transaction's own span, as the parent of others; null if the transaction is not traced. `origin` is the traceparent that the
-   * client sent with its begin.
+   * The context of the transaction's own span, as the parent of others; null if the transaction is not traced. `origin`
+   * is the traceparent that the client sent with its begin.
    */
   contextOf(xid: string, origin: string, kept = false): SpanContext | null {
     if (!kept && !isTraced(xid)) return null
@@ -292,7 +302,8 @@ export class Tracing {
     const context = parent ? trace.setSpanContext(ROOT_CONTEXT, parent) : ROOT_CONTEXT
     const span = startWithIds(this.#ids, own, () => this.#tracer!.startSpan(SpanName.Transaction, options, context))
     if (parent || span.isRecording()) return span
-    // The sampler of an app drops some spans without a parent, but has taken all below this one. With a parent, it decides as it did for them.
+    // The sampler of an app drops some spans without a parent, but has taken all below this one. With a parent, it
+    // decides as it did for them.
     return this.#exportRoot(
       own,
       { traceId: own.traceId, spanId: randomSpanId(), traceFlags: 1, isRemote: true },

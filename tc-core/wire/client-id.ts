@@ -53,7 +53,10 @@ export function parseClientId(clientId: string): ClientIdParts {
   return parseBare(clientId, start, end)
 }
 
-/** Branches of earlier versions contain IPv6 addresses without brackets. The longest suffix that is a valid address is used. */
+/**
+ * Branches of earlier versions contain IPv6 addresses without brackets. The longest suffix that is a valid address is
+ * used.
+ */
 function parseBare(clientId: string, lastStart: number, end: number): ClientIdParts {
   let start = clientId.indexOf(':')
   while (start < lastStart && !isBareIpv6(clientId.slice(start + 1, end))) start = clientId.indexOf(':', start + 1)

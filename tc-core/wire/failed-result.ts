@@ -6,9 +6,9 @@ import { exceptionOrdinal, GlobalStatus, ResultCode, statusFor } from './message
 import { GlobalCommit, GlobalStatusResult, messages, RegisterTM } from './messages/index.ts'
 
 /**
- * A failed result for a request of this type. Messages that are not requests have no result type; they get a failed GlobalStatusResult, which every
- * client can read. In the results of commit, rollback and status, Java's TM checks only `globalStatus`, so that must be the real status, or say that
- * it is unknown.
+ * A failed result for a request of this type. Messages that are not requests have no result type; they get a failed
+ * GlobalStatusResult, which every client can read. In the results of commit, rollback and status, Java's TM checks only
+ * `globalStatus`, so that must be the real status, or say that it is unknown.
  */
 export function failedResult(
   requestType: number,
@@ -33,8 +33,8 @@ export function failedResult(
 }
 
 /**
- * A Java TM treats a failed commit as successful unless the status is Finished or a timeout status. Finished makes it throw CommitHeuristic, which
- * means that the outcome is unknown.
+ * A Java TM treats a failed commit as successful unless the status is Finished or a timeout status. Finished makes it
+ * throw CommitHeuristic, which means that the outcome is unknown.
  */
 function unknownStatus(requestType: number): number {
   return requestType === GlobalCommit.code ? GlobalStatus.Finished : GlobalStatus.UnKnown

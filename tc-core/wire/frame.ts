@@ -45,9 +45,9 @@ export class FrameError extends Error {}
 const V0_DIALECT: Dialect = { version: 0, shortMsg: false }
 
 /**
- * Splits a byte stream into frames. A frame within one chunk is not copied. `onFrame` gets a frame that is valid only during the call. The bytes of
- * an incomplete frame are kept, at most {@link MAX_FRAME_BYTES}. A frame's bytes are never overwritten, so that a request
- * can be sent again without a copy.
+ * Splits a byte stream into frames. A frame within one chunk is not copied. `onFrame` gets a frame that is valid only
+ * during the call. The bytes of an incomplete frame are kept, at most {@link MAX_FRAME_BYTES}. A frame's bytes are
+ * never overwritten, so that a request can be sent again without a copy.
  */
 export class FrameReader {
   readonly #onFrame: (frame: Frame) => void
@@ -68,13 +68,17 @@ export class FrameReader {
   #bufferedBytes = 0
   /** Number of bytes needed before the incomplete frame is checked again. */
   #neededBytes = 0
-  /** To be set while a frame is handled: the following frames then wait for the next call of `push`, whose chunk may be empty. */
+  /**
+   * To be set while a frame is handled: the following frames then wait for the next call of `push`, whose chunk may be
+   * empty.
+   */
   paused = false
 
   /**
-   * @param onHeaderOnly gets the id of a response that consists only of a header. A Java RM whose phase-two handler throws sends 16 bytes with old,
-   * plausible lengths, and the next frame follows immediately (seen in RM 2.6.0). No body of any serializer or compressor begins with the magic
-   * bytes, so this is detected as soon as the next two bytes have arrived.
+   * @param onHeaderOnly gets the id of a response that consists only of a header. A Java RM whose phase-two handler
+   * throws sends 16 bytes with old, plausible lengths, and the next frame follows immediately (seen in RM 2.6.0). No
+   * body of any serializer or compressor begins with the magic bytes, so this is detected as soon as the next two bytes
+   * have arrived.
    */
   constructor(onFrame: (frame: Frame) => void, onHeaderOnly: (id: number) => void) {
     this.#onFrame = onFrame
@@ -246,7 +250,8 @@ export interface Header {
 export function writeFrame(w: Writer, h: Header, body: Uint8Array): void {
   if (h.version === 0) return writeV0(w, h, body)
   const payload = body.length > 0 && h.compressor !== 0 ? compress(h.compressor, body) : body
-  // Use no compression if this compressor can only unpack. For heartbeats the byte has no meaning and is returned unchanged.
+  // Use no compression if this compressor can only unpack. For heartbeats the byte has no meaning and is returned
+  // unchanged.
   const compressor = body.length === 0 || canCompress(h.compressor) ? h.compressor : 0
   writePackedFrame(w, compressor === h.compressor ? h : { ...h, compressor }, payload)
 }

@@ -21,8 +21,9 @@ export const MAX_REASON = 120
 export const LOCK_TIMEOUTS: readonly unknown[] = ['55P03', 'ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_NOWAIT']
 
 /**
- * The `extraData` of a commit or status request may begin with this. The rest lists branch ids, with commas. If any other
- * branch would be committed, the commit becomes a rollback. Nodes before 0.8 ignore that, so ask for the status first.
+ * The `extraData` of a commit or status request may begin with this. The rest lists branch ids, with commas. If any
+ * other branch would be committed, the commit becomes a rollback. Nodes before 0.8 ignore that, so ask for the status
+ * first.
  */
 export const ONLY_BRANCHES = 'only-branches='
 /**

@@ -1,5 +1,5 @@
-// The resource ids that an RM connection serves. Clients send them separated by commas, although an id may contain commas itself, such as a JDBC URL
-// with several hosts.
+// The resource ids that an RM connection serves. Clients send them separated by commas, although an id may contain
+// commas itself, such as a JDBC URL with several hosts.
 
 /** Splits a client's list. An id that contains commas becomes several parts, which belong together in this order. */
 export function splitResourceIds(list: string): string[] {
@@ -16,7 +16,10 @@ export function bytesOfList(list: string): number {
   return bytes
 }
 
-/** Several parts that were registered together, with a comma on both sides of each. An id with commas is a substring of one of these lists. */
+/**
+ * Several parts that were registered together, with a comma on both sides of each. An id with commas is a substring of
+ * one of these lists.
+ */
 interface JoinedParts {
   text: string
 }

@@ -1,4 +1,5 @@
-// The names of resources as people may see them. Some contain the password of a database: seata-go uses `user:password@tcp(host:3306)/name`.
+// The names of resources as people may see them. Some contain the password of a database: seata-go uses
+// `user:password@tcp(host:3306)/name`.
 
 const HIDDEN = '***'
 /** A parameter of a URL or connection string. Its value may be in braces or quotes, and then contain separators. */
@@ -45,7 +46,10 @@ function withoutParameters(text: string): string {
   return text.replace(PARAMETER, `$1${HIDDEN}`)
 }
 
-/** Hides the passwords that would be torn apart when a list of names is split at its commas. Each name still needs {@link shownResource}. */
+/**
+ * Hides the passwords that would be torn apart when a list of names is split at its commas. Each name still needs
+ * {@link shownResource}.
+ */
 export function withoutListedLogins(resourceIds: string): string {
   return resourceIds.includes('@') ? resourceIds.replace(LOGIN_IN_LIST, `$1${HIDDEN}`) : resourceIds
 }

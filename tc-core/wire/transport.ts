@@ -1,4 +1,5 @@
-// The client's side of a connection to a Seata server: frames, pings, silence and closing. Its owner registers, and matches answers to requests.
+// The client's side of a connection to a Seata server: frames, pings, silence and closing. Its owner registers, and
+// matches answers to requests.
 import type { Dialect } from '../base/fields.ts'
 import { type ByteStream, every, type Runtime } from '../base/runtime.ts'
 import { WriteBuffer } from '../base/write-buffer.ts'

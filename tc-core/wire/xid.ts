@@ -1,6 +1,6 @@
-// XIDs: `host:port:transactionId`. The transaction id contains the fragment where Seata has the worker number, so an XID always leads to its
-// fragment.
-// The 63 bits, as in Seata's IdWorker: 10 bits worker (here: fragment), 41 bits ms since EPOCH, 12 bits sequence.
+// XIDs: `host:port:transactionId`. The transaction id contains the fragment where Seata has the worker number, so an
+// XID always leads to its fragment. The 63 bits, as in Seata's IdWorker: 10 bits worker (here: fragment), 41 bits ms
+// since EPOCH, 12 bits sequence.
 
 /** 2020-05-02T16:00:00Z, the epoch of Seata's ids (Unix ms). */
 export const EPOCH_MS = 1588435200000
@@ -10,7 +10,10 @@ export const MAX_FRAGMENT = 1023
 /** XA uses the XID as its gtrid, which is limited to 64 bytes. */
 export const MAX_XID_BYTES = 64
 
-/** The clock of the gateway that made an XID may differ from that of the leader, and the begin may have waited, by this much (ms). */
+/**
+ * The clock of the gateway that made an XID may differ from that of the leader, and the begin may have waited, by this
+ * much (ms).
+ */
 export const XID_SLACK_MS = 600_000
 
 const FRAGMENT_SHIFT = 2 ** 53
@@ -25,7 +28,10 @@ export function transactionId(fragment: number, ms: number, sequence: number): b
   return (BigInt(fragment) << 53n) | (BigInt(ms - EPOCH_MS) << 12n) | BigInt(sequence)
 }
 
-/** Parses the digits after the last colon into two numbers: the lower nine digits and the rest. Returns null if they are not a valid id. */
+/**
+ * Parses the digits after the last colon into two numbers: the lower nine digits and the rest. Returns null if they are
+ * not a valid id.
+ */
 export function splitTransactionId(xid: string): { high: number; low: number } | null {
   let high = 0
   let low = 0
@@ -47,8 +53,8 @@ export function splitTransactionId(xid: string): { high: number; low: number } |
 }
 
 /**
- * Whether the transaction is traced. The gateway that proposes an XID stores its decision in the lowest bit, so every process can read it from the
- * last digit.
+ * Whether the transaction is traced. The gateway that proposes an XID stores its decision in the lowest bit, so every
+ * process can read it from the last digit.
  */
 export function isTraced(xid: string): boolean {
   return (xid.charCodeAt(xid.length - 1) & 1) === 1
@@ -83,7 +89,8 @@ export function fragmentOf(xid: string): number {
 }
 
 function fragmentOfId(high: number, low: number): number {
-  // As a double, the id loses only its lowest bits. They do not affect the fragment unless the time is close to 2020 or 2089.
+  // As a double, the id loses only its lowest bits. They do not affect the fragment unless the time is close to 2020 or
+  // 2089.
   const fragment = Math.floor((high * 1e9 + low) / FRAGMENT_SHIFT)
   return fragment > MAX_FRAGMENT ? -1 : fragment
 }

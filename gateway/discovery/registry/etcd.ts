@@ -29,8 +29,9 @@ export function openEtcd(url: RegistryUrl, { transaction }: Entry): Registry {
         lease = String((await call('lease/grant', { TTL: LEASE_S })).ID)
         isWritten = false
       }
-      // An existing key is not written again, because clients are notified of every write. A key with another lease is replaced only at first, when
-      // it is left from an earlier process. Later it belongs to another gateway with the same address.
+      // An existing key is not written again, because clients are notified of every write. A key with another lease is
+      // replaced only at first, when it is left from an earlier process. Later it belongs to another gateway with the
+      // same address.
       const isOurs = { key, target: 'LEASE', lease }
       const exists = { key, target: 'CREATE', result: 'GREATER', createRevision: '0' }
       const put = { requestPut: { key, value, lease } }

@@ -3,7 +3,10 @@ import { accepted, HttpServers, jsonOf } from './http.ts'
 import type { Entry, Registry, RegistryUrl } from './registry.ts'
 
 const PERIOD_S = 10
-/** Eureka removes an instance that was silent for this long, at its next check, and in fact waits twice as long. Its standard is 90 s. */
+/**
+ * Eureka removes an instance that was silent for this long, at its next check, and in fact waits twice as long. Its
+ * standard is 90 s.
+ */
 const LEASE_S = 30
 
 interface Instance {
@@ -36,7 +39,8 @@ export function openEureka(url: RegistryUrl, { transaction }: Entry): Registry {
   return {
     period: PERIOD_S * 1_000,
     async keep() {
-      // A heartbeat would also keep alive what an earlier process at this address has left. Seata's server leaves an instance that is DOWN.
+      // A heartbeat would also keep alive what an earlier process at this address has left. Seata's server leaves an
+      // instance that is DOWN.
       const beat = isWritten ? await servers.send({ method: 'PUT', path }) : null
       if (beat && beat.status !== 404) accepted(beat)
       else accepted(await servers.send({ method: 'POST', path: application, json: { instance } }))

@@ -52,7 +52,10 @@ export class HttpServers {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Resolves with the answer, unless it is a failure of the server. Rejects if no server gives one, or if the login is refused. */
+  /**
+   * Resolves with the answer, unless it is a failure of the server. Rejects if no server gives one, or if the login is
+   * refused.
+   */
   async send(request: Request): Promise<Answer> {
     const reasons: string[] = []
     for (const base of [...this.#bases]) {
@@ -69,8 +72,8 @@ export class HttpServers {
   }
 
   /**
-   * Logs in before the first request, and again when the login has expired. A server that needs no login may refuse every login, so a refusal counts
-   * only if the request fails without it.
+   * Logs in before the first request, and again when the login has expired. A server that needs no login may refuse
+   * every login, so a refusal counts only if the request fails without it.
    */
   async #authorized(base: string, request: Request): Promise<Answer> {
     const session = this.#session ?? (await this.#logIn(base))

@@ -1,4 +1,5 @@
-// The kinds of registries: what their URLs may contain, with defaults. The defaults are what Seata's clients look for if nothing else is configured.
+// The kinds of registries: what their URLs may contain, with defaults. The defaults are what Seata's clients look for
+// if nothing else is configured.
 import type { ListServers, OpenRegistry } from './registry.ts'
 
 export interface Kind {
@@ -8,8 +9,8 @@ export interface Kind {
   /** What a login needs: a user and a password, or only a password. Default: there is no login. */
   readonly login?: 'user' | 'password'
   /**
-   * How several servers belong together. `one`: there can be only one. `separate`: they share nothing, so the gateway registers at each of them.
-   * Default: any of them will do.
+   * How several servers belong together. `one`: there can be only one. `separate`: they share nothing, so the gateway
+   * registers at each of them. Default: any of them will do.
    */
   readonly servers?: 'one' | 'separate'
   /** What is wrong with the path or an option. */

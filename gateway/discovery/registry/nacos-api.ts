@@ -23,7 +23,9 @@ export function placesOf(url: RegistryUrl): RegistryUrl[] {
   return fallbackPath ? [url, { ...url, path: fallbackPath.replace(/^\/+|\/+$/g, '') }] : [url]
 }
 
-/** The API v3 came with Nacos 3.0. The API v1 can be switched off since then (410), and is gone since 3.2 (404 or 501). */
+/**
+ * The API v3 came with Nacos 3.0. The API v1 can be switched off since then (410), and is gone since 3.2 (404 or 501).
+ */
 export function lacksApi({ status }: Answer): boolean {
   return status === 404 || status === 410 || status === 501
 }

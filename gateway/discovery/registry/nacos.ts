@@ -1,7 +1,9 @@
-// Nacos: an ephemeral instance over HTTP, kept alive by heartbeats. Nacos lists it as unhealthy after 15 s without one, and removes it after 30 s.
+// Nacos: an ephemeral instance over HTTP, kept alive by heartbeats. Nacos lists it as unhealthy after 15 s without one,
+// and removes it after 30 s.
 //
-// In a cluster one member is responsible for each address, and only that member tells the others. Requests of the API v1 are always forwarded to it,
-// so that API is preferred. Requests of the API v3 are not forwarded up to Nacos 3.2.1, so they are sent to every server.
+// In a cluster one member is responsible for each address, and only that member tells the others. Requests of the API
+// v1 are always forwarded to it, so that API is preferred. Requests of the API v3 are not forwarded up to Nacos 3.2.1,
+// so they are sent to every server.
 import { type Answer, accepted, type HttpServers, jsonOf, type Request } from './http.ts'
 import { lacksApi, nacosServers, placesOf } from './nacos-api.ts'
 import { type Entry, NotListed, type Registry, type RegistryUrl } from './registry.ts'

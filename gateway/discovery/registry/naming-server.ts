@@ -1,12 +1,15 @@
-// Seata's own NamingServer. It keeps nothing on disk and forgets a server after 90 s, so the entry is sent again and again. It knows which
-// transaction groups a server serves, and clients ask for theirs.
+// Seata's own NamingServer. It keeps nothing on disk and forgets a server after 90 s, so the entry is sent again and
+// again. It knows which transaction groups a server serves, and clients ask for theirs.
 import type { Address } from '../../../tc-core/base/address.ts'
 import { type Clock, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { type Answer, accepted, HttpServers, jsonOf } from './http.ts'
 import { type Entry, type Registry, type RegistryUrl, seataAddress } from './registry.ts'
 
 const PERIOD_MS = 5_000
-/** A conflict is reported for this many renewals, because it does not show in each: failed renewals are repeated faster than the other cluster renews. */
+/**
+ * A conflict is reported for this many renewals, because it does not show in each: failed renewals are repeated faster
+ * than the other cluster renews.
+ */
 const CONFLICT_RENEWALS = 5
 const LOOK_MS = 100
 
@@ -22,7 +25,8 @@ export function openNamingServer(url: RegistryUrl, { transaction, control }: Ent
     groups
   } = url.options as { namespace: string; cluster: string; groups: string }
   const servers = serversOf(url)
-  // Seata's server invents a name at each start. With the same name, a gateway that was killed and restarted replaces its old entry.
+  // Seata's server invents a name at each start. With the same name, a gateway that was killed and restarted replaces
+  // its old entry.
   const unit = seataAddress(transaction)
   const node = {
     control: { ...control, protocol: 'http' },
@@ -47,7 +51,9 @@ export function openNamingServer(url: RegistryUrl, { transaction, control }: Ent
   let isWritten = false
   let conflict = { text: '', renewals: 0 }
 
-  /** A group belongs to the cluster that named it last, so another cluster shows only between two of our registrations. */
+  /**
+   * A group belongs to the cluster that named it last, so another cluster shows only between two of our registrations.
+   */
   async function checkConflicts(): Promise<void> {
     for (const vGroup of groups.split(',')) {
       const answer = await servers.send({ method: 'GET', path: '/naming/v1/discovery', query: { vGroup, namespace } })

@@ -1,5 +1,5 @@
-// Redis: a key that expires after five seconds, a field in a hash for Java clients up to 1.4.2, and a message to the clients when the gateway comes
-// and goes.
+// Redis: a key that expires after five seconds, a field in a hash for Java clients up to 1.4.2, and a message to the
+// clients when the gateway comes and goes.
 import { Connection } from '../../../tc-core/storage/redis/connection.ts'
 import { type Entry, REQUEST_TIMEOUT_MS, type Registry, type RegistryUrl, seataAddress } from './registry.ts'
 
@@ -17,7 +17,10 @@ export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
   const keyOf = (address: string) => `${channel}_${address}`
   let connection: Connection | null = null
 
-  /** Clients cut the message at the dash, so a host name with one cannot be announced. They find its key within two seconds. */
+  /**
+   * Clients cut the message at the dash, so a host name with one cannot be announced. They find its key within two
+   * seconds.
+   */
   async function tell(change: 'register' | 'unregister', address = ownAddress): Promise<void> {
     if (!address.includes('-')) await connection?.send(['PUBLISH', channel, `${address}-${change}`])
   }

@@ -1,4 +1,5 @@
-// Registers the gateway in service registries, as a Seata server registers itself, so that clients find it without a change.
+// Registers the gateway in service registries, as a Seata server registers itself, so that clients find it without a
+// change.
 
 import { isIP } from 'node:net'
 import { type Address, LOOPBACK_HOST, parseAddress } from '../../../tc-core/base/address.ts'

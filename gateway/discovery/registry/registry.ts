@@ -38,7 +38,10 @@ export class NotListed extends Error {}
 export interface Registry {
   /** How often the entry has to be renewed (ms). */
   readonly period: number
-  /** Renews the entry, and writes it if it is not there. Rejects if the registry cannot be reached, or refuses, or if clients would not find the entry. */
+  /**
+   * Renews the entry, and writes it if it is not there. Rejects if the registry cannot be reached, or refuses, or if
+   * clients would not find the entry.
+   */
   keep(): Promise<void>
   /** Removes the entry and closes connections. */
   remove(): Promise<void>

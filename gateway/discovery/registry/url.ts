@@ -7,7 +7,10 @@ import type { RegistryUrl } from './registry.ts'
 /** Options that are not shown: one is a secret, and the other does not tell registrations apart. */
 const HIDDEN = ['token', 'fallbackPath']
 
-/** Returns the registries of a URL: usually one, or one for each server if they are separate. Throws an error that says what is wrong. */
+/**
+ * Returns the registries of a URL: usually one, or one for each server if they are separate. Throws an error that says
+ * what is wrong.
+ */
 export function parseRegistryUrl(text: string): RegistryUrl[] {
   const name = /^([a-z\d]+):/i.exec(text)?.[1]?.toLowerCase() ?? ''
   const kind = Object.hasOwn(KINDS, name) ? KINDS[name]! : undefined

@@ -1,5 +1,5 @@
-// A connection to a ZooKeeper server, with the few requests that an entry needs. The maintained npm package for ZooKeeper has to be compiled, and the
-// others are no longer maintained.
+// A connection to a ZooKeeper server, with the few requests that an entry needs. The maintained npm package for
+// ZooKeeper has to be compiled, and the others are no longer maintained.
 
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'

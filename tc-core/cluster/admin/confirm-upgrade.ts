@@ -1,5 +1,5 @@
-// Lets a cluster use the newest protocol, once all its processes support it. Until an operator confirms this, every process can go back to the version
-// before: see link/protocol.ts.
+// Lets a cluster use the newest protocol, once all its processes support it. Until an operator confirms this, every
+// process can go back to the version before: see link/protocol.ts.
 
 import { AUTOMATION_PROTOCOL, type Protocol } from '../../link/protocol.ts'
 import { type ClusterState, ProtocolConfirmed } from '../metadata/cluster-state.ts'
@@ -30,7 +30,8 @@ async function confirm(options: UpgradeOptions, expired: () => boolean): Promise
   let obstacles: string[] = []
   let newest = 0
   let changed = false
-  // Decided on the newest state, so a node that joins at the same moment either counts here, or reads the confirmation before it joins.
+  // Decided on the newest state, so a node that joins at the same moment either counts here, or reads the confirmation
+  // before it joins.
   await log.change((state) => {
     newest = newestFor(state, options)
     obstacles = state.protocol < newest ? obstaclesTo(newest, state, options) : []
@@ -56,7 +57,10 @@ function changesFor(protocol: number, state: ClusterState, { rules, clock, by }:
   return withEvent([confirmed, ...settings, ...placed], protocol, clock, { event: 'upgrade', by, subject: '', text })
 }
 
-/** The protocol to confirm. If this node has nothing to confirm, but another one has, this node is the one to be upgraded. */
+/**
+ * The protocol to confirm. If this node has nothing to confirm, but another one has, this node is the one to be
+ * upgraded.
+ */
 function newestFor({ protocol: inUse, members }: ClusterState, { protocol, peers }: UpgradeOptions): number {
   if (inUse < protocol.newest) return protocol.newest
   return Math.max(protocol.newest, ...[...members.keys()].map((member) => peers.get(member)?.supports ?? 0))

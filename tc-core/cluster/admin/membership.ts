@@ -62,7 +62,9 @@ export class Membership {
     return this.#become(name, 'member', { event: 'promote', by }, () => null)
   }
 
-  /** Removes a node for good: one that is dead, that was drained, or a learner. Also dismisses a lost peer or gateway. */
+  /**
+   * Removes a node for good: one that is dead, that was drained, or a learner. Also dismisses a lost peer or gateway.
+   */
   async leave(name: string, by = ''): Promise<MemberAnswer> {
     const { cluster, peers, rules, dismissGateway } = this.#options
     if (!cluster.isMember) return NOT_A_MEMBER
@@ -128,7 +130,10 @@ export class Membership {
     return refused
   }
 
-  /** The replicas that a node reports, or the fragments that it has just released and no other node leads yet, whichever is more. */
+  /**
+   * The replicas that a node reports, or the fragments that it has just released and no other node leads yet, whichever
+   * is more.
+   */
   #replicasOf(name: string): number {
     const { name: me, cluster, peers, holds } = this.#options
     const local = holds()
@@ -144,8 +149,8 @@ export class Membership {
   }
 
   /**
-   * Whether a member is alive, as far as this node can tell. A refused connection proves less here than in an election: it may come from a firewall
-   * between the two nodes, and then the other node still moves its counter in the store.
+   * Whether a member is alive, as far as this node can tell. A refused connection proves less here than in an election:
+   * it may come from a firewall between the two nodes, and then the other node still moves its counter in the store.
    */
   async #lives(name: string): Promise<boolean> {
     const { name: me, peers, heartbeats, clock } = this.#options

@@ -1,5 +1,5 @@
-// Changes the cluster without an operator: samples the load and the silence of all nodes, asks the rules, and writes what they propose to the cluster log.
-// Every node does this, so no node has a special role.
+// Changes the cluster without an operator: samples the load and the silence of all nodes, asks the rules, and writes
+// what they propose to the cluster log. Every node does this, so no node has a special role.
 
 import type { Logger } from '../../base/logger.ts'
 import type { Runtime } from '../../base/runtime.ts'

@@ -106,8 +106,8 @@ export class Growth implements AutomationRule {
   }
 
   /**
-   * A message of a removed fragment may have arrived late, and locked rows. Only the fragment's log can tell that they are not needed, so it comes back
-   * for a while.
+   * A message of a removed fragment may have arrived late, and locked rows. Only the fragment's log can tell that they
+   * are not needed, so it comes back for a while.
    */
   #recall(state: ClusterState, rules: PlacementRules): Proposal | null {
     const fragment = state.total

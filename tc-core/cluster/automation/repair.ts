@@ -1,4 +1,5 @@
-// Repair: moves the replicas of a node that is gone or keeps crashing to others, and takes the node in again when it is back.
+// Repair: moves the replicas of a node that is gone or keeps crashing to others, and takes the node in again when it is
+// back.
 
 import { settingsOf } from '../metadata/cluster-settings.ts'
 import {
@@ -20,7 +21,9 @@ import type { AutomationRule, Proposal, Sample } from './rule.ts'
  * replicas would move to a node that is replaced a moment later.
  */
 const TOGETHER = 0.8
-/** How long a fragment without a living replica waits for its nodes (ms). Those with lasting names may be restarting. */
+/**
+ * How long a fragment without a living replica waits for its nodes (ms). Those with lasting names may be restarting.
+ */
 const ORPHAN_MS = { transient: 600, named: 5_000 }
 /** A transient node that is gone for this long is removed (ms). */
 const FORGET_MS = 10_000

@@ -1,4 +1,5 @@
-// What a rule of the automation gets and returns. Every node applies the same rules, and the cluster log decides who was first.
+// What a rule of the automation gets and returns. Every node applies the same rules, and the cluster log decides who
+// was first.
 
 import type { FragmentLoad } from '../../link/link-frames.ts'
 import type { Crowding } from '../../telemetry/memory.ts'
@@ -40,8 +41,9 @@ export interface AutomationRule {
   /** Called once for each sample. */
   observe(sample: Sample, state: ClusterState): void
   /**
-   * What should be changed now; null: nothing. Called again with a newer state if another node has changed the cluster meanwhile. If that node has done
-   * the same, there is nothing left to do. So this depends only on the state and on what was observed, and changes nothing in the rule.
+   * What should be changed now; null: nothing. Called again with a newer state if another node has changed the cluster
+   * meanwhile. If that node has done the same, there is nothing left to do. So this depends only on the state and on
+   * what was observed, and changes nothing in the rule.
    */
   propose(state: ClusterState, rules: PlacementRules): Proposal | null
 }

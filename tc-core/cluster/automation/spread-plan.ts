@@ -1,5 +1,6 @@
-// Chooses the tables that leave busy nodes: a pure function of the loads. A whole table is better off than a spread one, because its transactions begin at its
-// home and send no lock messages. So a table is spread only if it is too much for any node, or no move helps.
+// Chooses the tables that leave busy nodes: a pure function of the loads. A whole table is better off than a spread
+// one, because its transactions begin at its home and send no lock messages. So a table is spread only if it is too
+// much for any node, or no move helps.
 import { type Homes, isSameTable, type PlacedTable, type TableName } from '../../link/lock-layout.ts'
 import { type NodeLoad, sum, type TableWork } from './node-loads.ts'
 
@@ -31,7 +32,9 @@ export interface PlanOptions {
   reason?(busy: NodeLoad): string
 }
 
-/** A spread table costs twice the CPU time, and all nodes also follow more logs. With fewer nodes, nothing is gained. */
+/**
+ * A spread table costs twice the CPU time, and all nodes also follow more logs. With fewer nodes, nothing is gained.
+ */
 export const MIN_NODES = 4
 /** A node with less work (see work.ts) is busy with something else. */
 const MIN_WORK = 500
@@ -44,7 +47,9 @@ const MIN_GAIN = 0.05
 /** The share of a node's work above which a table is spread, and above which a spread one gets more homes. */
 const ALONE = 0.5
 const STILL_HEAVY = 0.15
-/** A branch with more rows than this would ask most homes of a spread table, so that none of them would have less to do. */
+/**
+ * A branch with more rows than this would ask most homes of a spread table, so that none of them would have less to do.
+ */
 const MAX_ROWS = 8
 export const MAX_CHANGES = 16
 

@@ -1,11 +1,15 @@
-// Chooses the tables that leave busy stores. Transactions begin at the home of their table, so a new store gets no AT transactions until tables move there.
-// Work (see work.ts) stands for bytes: nearly every request and lock message is logged.
+// Chooses the tables that leave busy stores. Transactions begin at the home of their table, so a new store gets no AT
+// transactions until tables move there. Work (see work.ts) stands for bytes: nearly every request and lock message is
+// logged.
 import { isSameTable } from '../../link/lock-layout.ts'
 import { averageLoads, type NodeLoad, sum } from './node-loads.ts'
 import type { Sample } from './rule.ts'
 import { type Change, type Choose, type Placed, type PlanOptions, planMoves } from './spread-plan.ts'
 
-/** A store is relieved if it has this many times the average work. Below that, moves would cost more than they are worth. */
+/**
+ * A store is relieved if it has this many times the average work. Below that, moves would cost more than they are
+ * worth.
+ */
 const ABOVE_AVERAGE = 1.15
 /** The share of its work that the busiest store must lose by a change of homes. */
 const MIN_GAIN = 0.05
@@ -71,8 +75,8 @@ export function planStoreMoves(situation: StoresSituation, options: PlanOptions 
 }
 
 /**
- * Lets each node of a spread table guard its share with a fragment in another store, if that helps the busiest store. If nodes and stores cannot be
- * matched that way, and all nodes have a share already, all their fragments get one.
+ * Lets each node of a spread table guard its share with a fragment in another store, if that helps the busiest store.
+ * If nodes and stores cannot be matched that way, and all nodes have a share already, all their fragments get one.
  */
 function otherHomes(table: Placed, stores: readonly NodeLoad[], { nodes }: StoresSituation): Change | null {
   const shareIn = ({ tables }: NodeLoad) => tables.find((one) => isSameTable(one, table))?.work ?? 0

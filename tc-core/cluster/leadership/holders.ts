@@ -6,7 +6,10 @@ import { type PlacementRules, replicasIn } from '../metadata/placement.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { StoreHeartbeat } from '../peers/store-heartbeat.ts'
 
-/** A replica with at most this lag has caught up (records). Under load, thousands are written between two announcements of a position. */
+/**
+ * A replica with at most this lag has caught up (records). Under load, thousands are written between two announcements
+ * of a position.
+ */
 const MAX_LAG_RECORDS = 512
 
 export interface HoldersOptions {

@@ -43,7 +43,8 @@ export class ReplicaStatus {
 
   /**
    * Records whether this replica leads without being able to serve.
-   * @param storeSilence how long the store has not answered this node (ms). An idle leader would notice that only at the next request
+   * @param storeSilence how long the store has not answered this node (ms). An idle leader would notice that only at
+   * the next request
    */
   observeService(now: number, storeSilence: number): void {
     const { role, index, leading } = this.replica

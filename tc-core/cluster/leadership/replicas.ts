@@ -38,9 +38,15 @@ export interface ReplicasOptions extends Omit<HoldersOptions, 'own'> {
 const POLL_MS = 1_000
 /** Time for the store to confirm what is in flight when a lead is transferred (ms). */
 const TRANSFER_MS = 1_000
-/** The preferred leader must be connected and caught up for this long before it gets a fragment back (ms), so that a flapping node moves nothing. */
+/**
+ * The preferred leader must be connected and caught up for this long before it gets a fragment back (ms), so that a
+ * flapping node moves nothing.
+ */
 const SETTLED_MS = 500
-/** Time between two fragments that a node gets back (ms): a new process is slow at first, and this way only one fragment's clients wait for it. */
+/**
+ * Time between two fragments that a node gets back (ms): a new process is slow at first, and this way only one
+ * fragment's clients wait for it.
+ */
 const RETURN_GAP_MS = 150
 /** For how long another node must be known to write much more quickly before it gets the lead (ms). */
 const GIVE_WAY_MS = 2_000
@@ -58,7 +64,9 @@ export class Replicas {
     this.holders = new Holders({ ...options, own: (fragment) => this.get(fragment) })
   }
 
-  /** Follows the fragments that were newly placed on this node. `decide` removes those that are no longer placed here. */
+  /**
+   * Follows the fragments that were newly placed on this node. `decide` removes those that are no longer placed here.
+   */
   placementChanged(): void {
     const { cluster, name, clock, stores, create } = this.#options
     for (let fragment = 0; fragment < cluster.total && !this.#stopping; fragment++) {
@@ -122,8 +130,8 @@ export class Replicas {
   }
 
   /**
-   * The fragments that this node leads and serves. `withDraining` adds those that it is transferring: other nodes must not claim them, but requests
-   * have to wait for the next leader.
+   * The fragments that this node leads and serves. `withDraining` adds those that it is transferring: other nodes must
+   * not claim them, but requests have to wait for the next leader.
    */
   ledFragments(withDraining = false): f.FragmentMark[] {
     const now = this.#options.clock.steady()
@@ -146,7 +154,10 @@ export class Replicas {
     return all.filter((store) => troubled.includes(store) || stores.silence(store) >= TROUBLE_MS)
   }
 
-  /** Whether some store answers this node, and it has not stepped aside. A node that is stopping stays ready, so that others wait for its transfer. */
+  /**
+   * Whether some store answers this node, and it has not stepped aside. A node that is stopping stays ready, so that
+   * others wait for its transfer.
+   */
   get #ready(): boolean {
     const { stores, reachability } = this.#options
     return this.unready.length < stores.count && reachability.leads !== 'release'
@@ -186,7 +197,10 @@ export class Replicas {
     void this.#acceptLead(fragment, status, index)
   }
 
-  /** Checks every replica: should it lead, has it missed records, should its lead go back? To be called whenever something may have changed. */
+  /**
+   * Checks every replica: should it lead, has it missed records, should its lead go back? To be called whenever
+   * something may have changed.
+   */
   decide(): void {
     const { clock, cluster, name, peers, reachability, stores } = this.#options
     this.#watchQuietPeers()
@@ -215,7 +229,10 @@ export class Replicas {
     }
   }
 
-  /** When two nodes do not hear each other well, both use heartbeats in the stores, so that a dead node is noticed in time. */
+  /**
+   * When two nodes do not hear each other well, both use heartbeats in the stores, so that a dead node is noticed in
+   * time.
+   */
   #watchQuietPeers(): void {
     const { peers, stores } = this.#options
     for (const peer of peers.all) {
@@ -259,7 +276,10 @@ export class Replicas {
     return hasMet && reachability.leads === 'claim'
   }
 
-  /** A node that has just taken the lead from this one is alive, even if it refuses connections. Otherwise the two would keep deposing each other. */
+  /**
+   * A node that has just taken the lead from this one is alive, even if it refuses connections. Otherwise the two would
+   * keep deposing each other.
+   */
   #noticeSuccessor({ ledIn, replica }: ReplicaStatus): void {
     if (ledIn > 0 && replica.term > ledIn) this.#options.peers.get(replica.lastLeader)?.markAlive()
   }
@@ -326,7 +346,10 @@ export class Replicas {
     return ahead !== undefined
   }
 
-  /** Cancels a claim that is stuck in the store while another node leads: it would depose that node when the store comes back. */
+  /**
+   * Cancels a claim that is stuck in the store while another node leads: it would depose that node when the store comes
+   * back.
+   */
   #decideCandidate(fragment: number, status: ReplicaStatus): void {
     const { clock, peers } = this.#options
     if (clock.steady() - status.claimingSince < CLAIM_MS) return
@@ -371,7 +394,10 @@ export class Replicas {
     return true
   }
 
-  /** An idle leader appends nothing and would never meet another leader's records. So look for them. True: another node says that it leads. */
+  /**
+   * An idle leader appends nothing and would never meet another leader's records. So look for them. True: another node
+   * says that it leads.
+   */
   #isOutdated(fragment: number, status: ReplicaStatus): boolean {
     const { clock, cluster, name, peers } = this.#options
     const { replica } = status
@@ -388,7 +414,10 @@ export class Replicas {
     return false
   }
 
-  /** The fragment's position among those that `node` should lead. All current leaders get the same result, so they take turns without messages. */
+  /**
+   * The fragment's position among those that `node` should lead. All current leaders get the same result, so they take
+   * turns without messages.
+   */
   #turnOf(fragment: number, node: string): number {
     let turn = 0
     for (let other = 0; other < fragment; other++) if (this.#options.cluster.candidatesOf(other)[0] === node) turn++

@@ -1,5 +1,5 @@
-// Prepares a store for a coordinator on one machine. Reads or writes the initial layout: the number of fragments, and the number of parts of each table.
-// It is written once and never changes, because the homes of row locks depend on it.
+// Prepares a store for a coordinator on one machine. Reads or writes the initial layout: the number of fragments, and
+// the number of parts of each table. It is written once and never changes, because the homes of row locks depend on it.
 
 import { SeataError } from '../../base/errors.ts'
 import { systemRuntime } from '../../base/runtime.ts'
@@ -40,7 +40,8 @@ export function refuseStoreOfCluster(state: ClusterState, url: string, withWorke
 const STORE_TIMEOUT_MS = 5_000
 
 /**
- * Resolves with the layout of the store; `wanted` is written to a new one. Rejects with SEATA_STORE_OPEN_FAILED or SEATA_STORE_WRONG.
+ * Resolves with the layout of the store; `wanted` is written to a new one. Rejects with SEATA_STORE_OPEN_FAILED or
+ * SEATA_STORE_WRONG.
  * @param newest the newest protocol that this process supports
  * @param protocol learns which one may be used
  * @param workers the processes that will share the work; null: a single one does it

@@ -1,4 +1,5 @@
-// Connects a node to the cluster log: joins the cluster, makes the node act on every change, and reports when it is no longer a member.
+// Connects a node to the cluster log: joins the cluster, makes the node act on every change, and reports when it is no
+// longer a member.
 
 import type { Logger } from '../../base/logger.ts'
 import type { StoreFailure } from '../../base/store-failure.ts'
@@ -12,7 +13,10 @@ import { isTransient } from './transient.ts'
 
 export interface ClusterFollowerOptions extends Omit<ClusterLogOptions, 'onTrouble' | 'changed'> {
   readonly logger: Logger
-  /** Adapts the node to the current state of the cluster. If it throws, it is called again after the next look at the log. */
+  /**
+   * Adapts the node to the current state of the cluster. If it throws, it is called again after the next look at the
+   * log.
+   */
   apply(): void
   /** The node is no longer a member. Called once; `apply` is not called again. */
   expelled(): void
@@ -116,8 +120,9 @@ export class ClusterFollower {
   }
 
   /**
-   * The only place where the log acts on the node. The log is read for many reasons (a regular look, a requested change, even a refused one), and
-   * each reading may bring a change. So this compares versions and does not depend on the reader.
+   * The only place where the log acts on the node. The log is read for many reasons (a regular look, a requested
+   * change, even a refused one), and each reading may bring a change. So this compares versions and does not depend on
+   * the reader.
    */
   #apply(): void {
     const { version } = this.log
@@ -133,7 +138,10 @@ export class ClusterFollower {
     }
   }
 
-  /** Why this node lost its place; null when it has it. Two nodes of one name would depose each other forever, so the earlier one leaves. */
+  /**
+   * Why this node lost its place; null when it has it. Two nodes of one name would depose each other forever, so the
+   * earlier one leaves.
+   */
   #lostPlace(link: string): string | null {
     const { node } = this.#options
     const member = this.log.state.members.get(node)

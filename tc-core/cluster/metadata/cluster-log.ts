@@ -1,6 +1,7 @@
-// The cluster's own log: members, fragments, placement. Every node reads it, and any node may write the next record. A record is decided on the state
-// just before it and written only if its index is free, so the log needs no leader: a node that is too late reads on and decides again. There is one
-// record for each change of the cluster, and records are never trimmed. A start skips most of them: see checkpoint.ts.
+// The cluster's own log: members, fragments, placement. Every node reads it, and any node may write the next record. A
+// record is decided on the state just before it and written only if its index is free, so the log needs no leader: a
+// node that is too late reads on and decides again. There is one record for each change of the cluster, and records are
+// never trimmed. A start skips most of them: see checkpoint.ts.
 
 import { Writer } from '../../base/bytes.ts'
 import { SeataError } from '../../base/errors.ts'
@@ -62,7 +63,9 @@ export interface ClusterLogOptions extends Omit<LogAccess, 'keys' | 'position'> 
   readonly ignoresCheckpoint?: boolean
   /** Receives the protocol that the cluster uses. */
   readonly protocol?: Protocol
-  /** Called whenever records were read, whatever the reason for the reading and even if it fails later. Must not throw. */
+  /**
+   * Called whenever records were read, whatever the reason for the reading and even if it fails later. Must not throw.
+   */
   changed?(): void
 }
 
@@ -126,7 +129,10 @@ export class ClusterLog {
     return this.#fullId
   }
 
-  /** Reads every record that was written before this call, unless reads are stale. The current reading may have missed some of them, so another one follows it. */
+  /**
+   * Reads every record that was written before this call, unless reads are stale. The current reading may have missed
+   * some of them, so another one follows it.
+   */
   readOn(): Promise<void> {
     return this.#readings.run()
   }
@@ -193,7 +199,9 @@ export class ClusterLog {
     if (witness && !(await this.#findKey(this.#keys, [first]))) throw missingRecord(first, witness)
   }
 
-  /** The first of a log's keys that exists now. A stale read could show a used store as empty, or a key that is lost. */
+  /**
+   * The first of a log's keys that exists now. A stale read could show a used store as empty, or a key that is lost.
+   */
   async #findKey(keys: Keys, names: readonly string[]): Promise<string | undefined> {
     const { node, writer } = this.#options
     const probe = { key: keys.probe(node), bytes: Buffer.from(`${writer}:${++this.#probes}`) }
@@ -308,7 +316,8 @@ export class ClusterLog {
 
   /**
    * Writes the effects that `decide` returns for the newest state. Writes nothing if there are none.
-   * @param expired the change must not be written any more: rejects with Abandoned, and it is unknown whether an earlier attempt has written it
+   * @param expired the change must not be written any more: rejects with Abandoned, and it is unknown whether an
+   * earlier attempt has written it
    */
   async change(decide: (state: ClusterState) => readonly ClusterEffect[], expired = () => false): Promise<void> {
     for (;;) {

@@ -1,4 +1,5 @@
-// The settings that all processes of a cluster share. They are in the cluster log, and can be changed while the cluster runs.
+// The settings that all processes of a cluster share. They are in the cluster log, and can be changed while the cluster
+// runs.
 
 import { DEFAULT_LIMITS, type Limits, MAX_I32 } from '../../base/limits.ts'
 import { MAX_FRAGMENT } from '../../wire/xid.ts'

@@ -15,18 +15,21 @@ export const NodeJoined = schema(1, 'nodeJoined', { name: str16, link: str16, ht
 export const NodeLeft = schema(2, 'nodeLeft', { name: str16 })
 /** The fragments of a new cluster: 0 to count - 1. */
 export const FragmentsCreated = schema(3, 'fragmentsCreated', { count: u16 })
-/** The nodes with replicas of a fragment, separated by commas. The first is the preferred leader, the others take over in this order. */
+/**
+ * The nodes with replicas of a fragment, separated by commas. The first is the preferred leader, the others take over
+ * in this order.
+ */
 export const Placed = schema(4, 'placed', { fragment: u16, nodes: str16 })
 /** A member's new role, as its index in ROLES. */
 export const NodeRole = schema(5, 'nodeRole', { name: str16, role: u8 })
 /**
- * The number of parts into which the rows of a table are divided: see link/lock-homes.ts. Clusters that are older than this feature have no such
- * record.
+ * The number of parts into which the rows of a table are divided: see link/lock-homes.ts. Clusters that are older than
+ * this feature have no such record.
  */
 export const TablesParted = schema(6, 'tablesParted', { parts: u16 })
 /**
- * From here on, the processes of the cluster use this protocol: see link/protocol.ts. A process that does not support it stops reading here, so it
- * never meets a record that it does not know.
+ * From here on, the processes of the cluster use this protocol: see link/protocol.ts. A process that does not support
+ * it stops reading here, so it never meets a record that it does not know.
  */
 export const ProtocolConfirmed = schema(7, 'protocolConfirmed', { protocol: u8 })
 
@@ -35,8 +38,8 @@ export const ProtocolConfirmed = schema(7, 'protocolConfirmed', { protocol: u8 }
 /** See cluster-settings.ts. */
 export const SettingChanged = schema(8, 'settingChanged', { name: str16, value: u53 })
 /**
- * A fragment beyond those that the cluster was created with. It guards rows only when tables move there. Its number is the next one, and it may have
- * existed before: then it continues its log.
+ * A fragment beyond those that the cluster was created with. It guards rows only when tables move there. Its number is
+ * the next one, and it may have existed before: then it continues its log.
  */
 export const FragmentAdded = schema(9, 'fragmentAdded', { fragment: u16 })
 /** An added fragment takes no new transactions, or takes them again. */
@@ -50,9 +53,9 @@ export const FragmentRemoved = schema(11, 'fragmentRemoved', { fragment: u16 })
 export const EventNoted = schema(12, 'eventNoted', { at: u53, by: str16, event: str16, subject: str16, text: str16 })
 
 /**
- * `member`: holds replicas and leads. `learner`: follows every fragment and never leads. `draining`: its replicas move to other nodes, and it gets
- * no new ones. `replaced`: it was silent for too long, so its replicas have moved; it becomes a member when it is back. The log stores the index, so
- * the order must not change.
+ * `member`: holds replicas and leads. `learner`: follows every fragment and never leads. `draining`: its replicas move
+ * to other nodes, and it gets no new ones. `replaced`: it was silent for too long, so its replicas have moved; it
+ * becomes a member when it is back. The log stores the index, so the order must not change.
  */
 export const ROLES = ['member', 'learner', 'draining', 'replaced'] as const
 export type Role = (typeof ROLES)[number]
@@ -101,7 +104,10 @@ export class ClusterState {
   total = 0
   /** Added fragments that take no new transactions. */
   readonly closed = new Set<number>()
-  /** The number of the newest decision about each added fragment: that it is added, closed or opened. No number is used twice. */
+  /**
+   * The number of the newest decision about each added fragment: that it is added, closed or opened. No number is used
+   * twice.
+   */
   readonly decisions = new Map<number, number>()
   lastDecision = 0
   /** The settings that are in the log. */
@@ -214,7 +220,10 @@ function applySetting(
   else settings[name as SettingName] = value
 }
 
-/** The effects that create a cluster. A new one has nothing to go back to, so it uses the newest protocol from the start. */
+/**
+ * The effects that create a cluster. A new one has nothing to go back to, so it uses the newest protocol from the
+ * start.
+ */
 export function initialLayout({ fragments, lockParts }: InitialLayout, newest = NEWEST_PROTOCOL): ClusterEffect[] {
   const layout: ClusterEffect[] = [
     { type: FragmentsCreated.code, count: fragments },

@@ -1,4 +1,5 @@
-// Recognizes a node that crashes again and again. It gets no leads back, because each crash makes its clients wait for a failover.
+// Recognizes a node that crashes again and again. It gets no leads back, because each crash makes its clients wait for
+// a failover.
 import { type ClusterSettings, settingsOf } from './cluster-settings.ts'
 import type { ClusterState } from './cluster-state.ts'
 

@@ -21,8 +21,9 @@ const MAX_NAME = 64
 export const nameWithPort = (host: string, port: number) => `${host.slice(0, MAX_NAME - 6)}-${port}`
 
 /**
- * Throws NameTaken if `name`, which is only the default, is that of another node. The answer is the same after every restart, whichever of the nodes are
- * running. A node with another address keeps its name, because containers get new addresses.
+ * Throws NameTaken if `name`, which is only the default, is that of another node. The answer is the same after every
+ * restart, whichever of the nodes are running. A node with another address keeps its name, because containers get new
+ * addresses.
  */
 export function checkDefaultName(members: ReadonlyMap<string, Member>, { name, link }: Omit<Member, 'role'>): void {
   const { host, port } = parseAddress(link)!

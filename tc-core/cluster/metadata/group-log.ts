@@ -1,5 +1,5 @@
-// The durable record of which upstream each transaction group belongs to: a log whose every record has the whole state. It has no leader: a change is
-// decided on the newest record and written only if the next index is free.
+// The durable record of which upstream each transaction group belongs to: a log whose every record has the whole state.
+// It has no leader: a change is decided on the newest record and written only if the next index is free.
 import { changed, type GroupAnswer, type GroupChange, type GroupState, NO_MOVES } from '../../link/group-state.ts'
 import { type Anchor, confirmAnchor, recordAnchor, writeAnchored } from '../../replication/anchor.ts'
 import type { LogAccess } from '../../replication/context.ts'

@@ -1,5 +1,6 @@
-// Follows the cluster log for a single process. Workers or nodes that use the same store for a while may add fragments, and their transactions are this
-// process's when it leads again. The log also tells whether the store is still the same.
+// Follows the cluster log for a single process. Workers or nodes that use the same store for a while may add fragments,
+// and their transactions are this process's when it leads again. The log also tells whether the store is still the
+// same.
 
 import type { Logger } from '../../base/logger.ts'
 import { type Clock, every } from '../../base/runtime.ts'

@@ -31,7 +31,10 @@ export function othersIn({ members }: ClusterState): string[] {
   return [...members.keys()].filter((name) => !NAME.test(name))
 }
 
-/** The effects of going on with these workers, or without any. The options of a start count, as they do for a single process. */
+/**
+ * The effects of going on with these workers, or without any. The options of a start count, as they do for a single
+ * process.
+ */
 export function adaptToWorkers(state: ClusterState, workers: LocalWorkers | null): ClusterEffect[] {
   const gone = [...state.members.keys()].filter((name) => Number(NAME.exec(name)?.[1] ?? 0) > (workers?.count ?? 0))
   const wanted = workers ? { replicas: LOCAL_REPLICAS, maxTransactions: workers.maxTransactions } : {}

@@ -28,8 +28,8 @@ export interface PlacementRules extends InitialLayout {
 }
 
 /**
- * The number of replicas of each fragment. Clusters have no record of it while they use an earlier protocol. There, a node that wants fewer than the others
- * must not take replicas away from them.
+ * The number of replicas of each fragment. Clusters have no record of it while they use an earlier protocol. There, a
+ * node that wants fewer than the others must not take replicas away from them.
  */
 export function replicasIn(cluster: ClusterState, rules: PlacementRules): number {
   return cluster.settings.replicas ?? Math.max(rules.replicas, cluster.replicas)
@@ -50,7 +50,8 @@ export function recordSettings(cluster: ClusterState, rules: PlacementRules): Cl
 
 /**
  * The effects of a node's start; none when nothing changes.
- * @param learner makes a new node a learner, and leaves an existing node as it is. A learner that starts without this option is promoted.
+ * @param learner makes a new node a learner, and leaves an existing node as it is. A learner that starts without this
+ * option is promoted.
  * @param newest the newest protocol that the node supports
  */
 export function join(
@@ -118,8 +119,8 @@ export function placementChanges(
 const hostOf = (link: string) => parseAddress(link)?.host ?? link
 
 /**
- * Nodes whose links have the same host are on one machine. Version 0.1 does not look at machines, and two opinions would move replicas to and fro while a
- * cluster is upgraded.
+ * Nodes whose links have the same host are on one machine. Version 0.1 does not look at machines, and two opinions
+ * would move replicas to and fro while a cluster is upgraded.
  */
 function machinesIn({ members, protocol }: ClusterState, joining?: { name: string; link: string }): MachineOf {
   if (protocol < AUTOMATION_PROTOCOL) return (name) => name
@@ -127,9 +128,9 @@ function machinesIn({ members, protocol }: ClusterState, joining?: { name: strin
 }
 
 /**
- * Spreads replicas and leaders so that the counts of two nodes differ by at most one, and moves as little as possible: a node keeps its replicas and
- * its leads unless it has too many. If there are several nodes on some machines, the counts may differ more, because a fragment has its replicas on
- * different ones.
+ * Spreads replicas and leaders so that the counts of two nodes differ by at most one, and moves as little as possible:
+ * a node keeps its replicas and its leads unless it has too many. If there are several nodes on some machines, the
+ * counts may differ more, because a fragment has its replicas on different ones.
  */
 export function place(
   previous: readonly (readonly string[])[],
@@ -147,7 +148,10 @@ export function place(
   return balanceLeaders(sets, names, unevenness(previous, names))
 }
 
-/** How far the numbers of leads of two nodes differ, of those that already had replicas. More than 1: they were balanced by load. */
+/**
+ * How far the numbers of leads of two nodes differ, of those that already had replicas. More than 1: they were balanced
+ * by load.
+ */
 function unevenness(previous: readonly (readonly string[])[], names: readonly string[]): Unevenness {
   const known = names.filter((name) => previous.some((nodes) => nodes.includes(name)))
   const leads = known.map((name) => previous.filter(([first]) => first === name).length)
@@ -160,8 +164,9 @@ interface Unevenness {
 }
 
 /**
- * Puts the leader of each fragment first: the previous one if possible, but no node gets more than its share. A node with too many leads may share
- * no fragment with a node that has too few. Then leads move along a chain of nodes that share fragments.
+ * Puts the leader of each fragment first: the previous one if possible, but no node gets more than its share. A node
+ * with too many leads may share no fragment with a node that has too few. Then leads move along a chain of nodes that
+ * share fragments.
  */
 function balanceLeaders(sets: string[][], names: readonly string[], before: Unevenness): string[][] {
   for (;;) {
@@ -182,8 +187,8 @@ interface Move {
 }
 
 /**
- * The shortest chain of moves from a node to one that leads at least two fragments fewer. The fullest nodes are tried first. Between nodes whose numbers
- * differed more before, nothing moves unless they would differ still more.
+ * The shortest chain of moves from a node to one that leads at least two fragments fewer. The fullest nodes are tried
+ * first. Between nodes whose numbers differed more before, nothing moves unless they would differ still more.
  */
 function firstChain(
   sets: string[][],

@@ -1,4 +1,5 @@
-// Decides which nodes hold the replicas of each fragment: those of one fragment are on different machines, and the nodes hold equally many.
+// Decides which nodes hold the replicas of each fragment: those of one fragment are on different machines, and the
+// nodes hold equally many.
 
 /** Returns the machine of a node. Nodes on one machine may die together. */
 export type MachineOf = (name: string) => string
@@ -56,7 +57,10 @@ export function balanceReplicas(
   }
 }
 
-/** Moves one replica from the fullest to the emptiest node, or, if that would put two of a fragment on one machine, between the next ones. */
+/**
+ * Moves one replica from the fullest to the emptiest node, or, if that would put two of a fragment on one machine,
+ * between the next ones.
+ */
 function evenOut(
   sets: readonly string[][],
   names: readonly string[],

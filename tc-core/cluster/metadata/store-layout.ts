@@ -1,4 +1,5 @@
-// The stores of a cluster, and the store of each fragment's log, as part of the cluster log. Store 0 is the first one, which holds the cluster log.
+// The stores of a cluster, and the store of each fragment's log, as part of the cluster log. Store 0 is the first one,
+// which holds the cluster log.
 
 import { str16, u8, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, schema } from '../../base/schema.ts'
@@ -10,7 +11,10 @@ import { type MessageOf, schema } from '../../base/schema.ts'
  * login, and is only for operators and tools.
  */
 export const StoreAdded = schema(20, 'storeAdded', { id: str16, url: str16 })
-/** The log of a new fragment is in this store for good, also if the fragment is removed and added again. Without this effect it is in the first one. */
+/**
+ * The log of a new fragment is in this store for good, also if the fragment is removed and added again. Without this
+ * effect it is in the first one.
+ */
 export const FragmentStored = schema(21, 'fragmentStored', { fragment: u16, store: u8 })
 /** A restore has put the logs of all fragments into the first store. */
 export const StoresMerged = schema(22, 'storesMerged', {})
@@ -22,7 +26,10 @@ export const EtcdGroupChanged = schema(23, 'etcdGroupChanged', {
   clients: str16
 })
 
-/** See link/store-id.ts. Only a restore writes it, whatever the protocol: earlier versions cannot tell generations apart, and so must refuse the store. */
+/**
+ * See link/store-id.ts. Only a restore writes it, whatever the protocol: earlier versions cannot tell generations
+ * apart, and so must refuse the store.
+ */
 export const Restored = schema(24, 'restored', { generation: u53 })
 
 export const STORE_EFFECTS = [Restored, StoreAdded, FragmentStored, StoresMerged, EtcdGroupChanged] as const

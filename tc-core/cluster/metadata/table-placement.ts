@@ -1,4 +1,5 @@
-// The part of the cluster's state that says which tables have left their first homes: see link/lock-layout.ts. Its effects need MOVES_PROTOCOL.
+// The part of the cluster's state that says which tables have left their first homes: see link/lock-layout.ts. Its
+// effects need MOVES_PROTOCOL.
 import { list, text16, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, schema } from '../../base/schema.ts'
 import { isSameTable, type Layout, type PlacedTable } from '../../link/lock-layout.ts'

@@ -1,4 +1,5 @@
-// The nodes of peers are transient: each has a new name at every start. So it leaves the cluster when it stops, and is removed when it is gone.
+// The nodes of peers are transient: each has a new name at every start. So it leaves the cluster when it stops, and is
+// removed when it is gone.
 import type { ClusterState } from './cluster-state.ts'
 
 /** The colon avoids clashes, because names that operators choose for nodes have none. */
@@ -14,7 +15,9 @@ export const gatewayOf = (name: string) => name.slice(PREFIX.length)
 /** The one name of a peer, given that of its node or of its gateway. Other names stay. */
 export const processOf = (name: string): string => (isTransient(name) ? gatewayOf(name) : name)
 
-/** The most transient members without replicas that a new peer leaves in the cluster if it finds none of them running. */
+/**
+ * The most transient members without replicas that a new peer leaves in the cluster if it finds none of them running.
+ */
 export const MAX_LEFTOVERS = 16
 
 /**

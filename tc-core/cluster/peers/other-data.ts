@@ -1,5 +1,6 @@
-// Nodes that link to this one and have other data: another cluster, or another generation of this one. Both sides would grant the same rows, so one
-// steps aside for as long as they meet. If the cluster has gone on with another generation, this store is outdated, which is recorded in it.
+// Nodes that link to this one and have other data: another cluster, or another generation of this one. Both sides would
+// grant the same rows, so one steps aside for as long as they meet. If the cluster has gone on with another generation,
+// this store is outdated, which is recorded in it.
 import type { LinkFrame } from '../../link/link-frames.ts'
 import { generationOf, isSameOrigin } from '../../link/store-id.ts'
 import type { ClusterLog } from '../metadata/cluster-log.ts'
@@ -62,8 +63,9 @@ export class OtherData {
   }
 
   /**
-   * The evidence that the cluster works on another copy of this data; null if there is none. Pointing all nodes at this store would then lose that work.
-   * The others must outnumber all members that may still use this store, so a few stray nodes cannot stop it. Call this regularly.
+   * The evidence that the cluster works on another copy of this data; null if there is none. Pointing all nodes at this
+   * store would then lose that work. The others must outnumber all members that may still use this store, so a few
+   * stray nodes cannot stop it. Call this regularly.
    */
   checkOutdated(now: number): string | null {
     const { fullId, state } = this.#log
@@ -72,13 +74,16 @@ export class OtherData {
     const isOutvoted = other !== null && isSameOrigin(other.id, fullId) && other.names.length > remaining.length
     this.#outvotedSince = isOutvoted ? (this.#outvotedSince ?? now) : null
     if (!isOutvoted || now - this.#outvotedSince! < OUTVOTED_MS) return null
-    // Nodes that every gateway ignores have done nothing, and this store may have the only good data. A peer has its own gateway.
+    // Nodes that every gateway ignores have done nothing, and this store may have the only good data. A peer has its
+    // own gateway.
     const others = [...this.#nodes.values()].filter(({ id }) => id === other.id)
     if (others.every(({ name, isUnused }) => isUnused && !isTransient(name))) return null
     return `${other.names.join(', ')} went on with the copy ${other.id}, and this one (${fullId}) lacks what they did`
   }
 
-  /** The side to which this node yields. That is the larger one, so one node with a wrong URL never stops the others. */
+  /**
+   * The side to which this node yields. That is the larger one, so one node with a wrong URL never stops the others.
+   */
   get #winner(): { readonly id: string; readonly names: readonly string[] } | null {
     const { fullId: own, state, version } = this.#log
     if (version === 0) return null

@@ -224,7 +224,10 @@ export class Peer {
     return this.alive && this.#state.stores?.reached.includes(id) === true
   }
 
-  /** Silent for longer than a healthy node usually is. That includes a dead one: it may return at any time, and be unable to link. */
+  /**
+   * Silent for longer than a healthy node usually is. That includes a dead one: it may return at any time, and be
+   * unable to link.
+   */
   get quiet(): boolean {
     return !this.introduced || this.#link.silence > PEER_QUIET_MS
   }
@@ -256,7 +259,10 @@ export class Peers {
     return this.#peers.get(name)
   }
 
-  /** Sets the members of the cluster: connects to new or moved ones, and drops those that have left. This node is skipped. */
+  /**
+   * Sets the members of the cluster: connects to new or moved ones, and drops those that have left. This node is
+   * skipped.
+   */
   set(members: Iterable<Pick<Member, 'name' | 'link' | 'role'>>): void {
     const names = new Set<string>()
     for (const { name, link, role } of members) {
@@ -288,8 +294,8 @@ export class Peers {
   }
 
   /**
-   * Sends a frame to the nodes of a fragment, without urgency: to `names`, and to those that keep their replica for a while after it was placed
-   * elsewhere.
+   * Sends a frame to the nodes of a fragment, without urgency: to `names`, and to those that keep their replica for a
+   * while after it was placed elsewhere.
    */
   sendHolders(fragment: number, names: readonly string[], frame: f.LinkFrame, waitMs: number): void {
     for (const peer of this.#peers.values())

@@ -1,6 +1,7 @@
-// Whether other processes can link to this node. A node with a wrong key, certificate or address, or behind a firewall, still reaches the store, and so
-// could take fragments that nobody can use. Nodes that cannot link to each other compare their ranks through the store, and the lower one steps aside: it
-// leads nothing and stops its heartbeat, so the others treat it as dead. The node with the highest rank never does.
+// Whether other processes can link to this node. A node with a wrong key, certificate or address, or behind a firewall,
+// still reaches the store, and so could take fragments that nobody can use. Nodes that cannot link to each other
+// compare their ranks through the store, and the lower one steps aside: it leads nothing and stops its heartbeat, so
+// the others treat it as dead. The node with the highest rank never does.
 
 import type { Logger } from '../../base/logger.ts'
 import type { Clock } from '../../base/runtime.ts'
@@ -17,7 +18,10 @@ const POLL_MS = 10
 const UNREACHABLE =
   'other nodes are running, and this one cannot link to them: it leads nothing until it can. Check clusterKey, advertise, the certificates and firewalls'
 
-/** Compared in this order: linked gateways, linked nodes, and the start of the process (Unix ms, negated), so that the newer process yields. */
+/**
+ * Compared in this order: linked gateways, linked nodes, and the start of the process (Unix ms, negated), so that the
+ * newer process yields.
+ */
 type Rank = readonly number[]
 /**
  * Among peers, seniority counts before the gateways, and leading before the start time. Version 0.4 compares exactly
@@ -94,7 +98,10 @@ export class Reachability {
     return this.#refusal ?? this.#reason
   }
 
-  /** For a new node, before it joins: false if the running nodes refuse its key. Several nodes with the same wrong key would link to each other. */
+  /**
+   * For a new node, before it joins: false if the running nodes refuse its key. Several nodes with the same wrong key
+   * would link to each other.
+   */
   async isWelcome(): Promise<boolean> {
     const { peers, clock, logger } = this.#options
     const all = [...peers.all]

@@ -108,8 +108,9 @@ export class RmDirectory {
   }
 
   /**
-   * Handles the outcome of a call, encoded as in the frame `called`. A gateway that is stopping may report only now that the RM is not connected any
-   * more. The RM has not received the call then, so it goes to another gateway that reaches the RM.
+   * Handles the outcome of a call, encoded as in the frame `called`. A gateway that is stopping may report only now
+   * that the RM is not connected any more. The RM has not received the call then, so it goes to another gateway that
+   * reaches the RM.
    * @param text the RM's message
    */
   called(gateway: CallTarget, id: number, outcome: number, text = ''): void {

@@ -17,7 +17,9 @@ export interface StandingView {
 }
 
 export interface Standing {
-  /** Whether the node may claim leads, may only keep its own, or steps aside: it releases them and its heartbeat stops. */
+  /**
+   * Whether the node may claim leads, may only keep its own, or steps aside: it releases them and its heartbeat stops.
+   */
   readonly leads: 'claim' | 'keep' | 'release'
   /** Whether the node may join again, and may take the silence of other members for their end. */
   readonly changesMembers: boolean

@@ -1,6 +1,6 @@
-// Heartbeats through the store, for nodes whose links are silent. A node that does not hear another one increments a counter in the store, because
-// the other may not hear it either. Other nodes judge by their own clock whether the counter moves. This only influences which node tries to lead and
-// when: the log keeps two leaders safe.
+// Heartbeats through the store, for nodes whose links are silent. A node that does not hear another one increments a
+// counter in the store, because the other may not hear it either. Other nodes judge by their own clock whether the
+// counter moves. This only influences which node tries to lead and when: the log keeps two leaders safe.
 
 import type { Clock } from '../../base/runtime.ts'
 import { COUNTER_BEAT_MS, COUNTER_LOOK_MS, COUNTER_STILL_MS, SLOW_WRITE_MS } from '../../link/failover-times.ts'
@@ -138,7 +138,10 @@ export class StoreHeartbeat {
     return this.#key(name)
   }
 
-  /** Reads the node's counter if it is time to. Call this several times in {@link COUNTER_STILL_MS} for as long as the result matters. */
+  /**
+   * Reads the node's counter if it is time to. Call this several times in {@link COUNTER_STILL_MS} for as long as the
+   * result matters.
+   */
   watch(name: string): void {
     const now = this.#clock.steady()
     const counter = this.#watched.get(name)
@@ -164,9 +167,10 @@ export class StoreHeartbeat {
   }
 
   /**
-   * For how long a watched counter has certainly stood still (ms). Unlike `state`, this also grows while the store or this node is slow, but more slowly:
-   * much of the time between two answers proves nothing. It needs {@link beat}: a read counts only if it shows that this node's own counter has moved.
-   * Otherwise the read is stale, or the store takes no increments from anybody.
+   * For how long a watched counter has certainly stood still (ms). Unlike `state`, this also grows while the store or
+   * this node is slow, but more slowly: much of the time between two answers proves nothing. It needs {@link beat}: a
+   * read counts only if it shows that this node's own counter has moved. Otherwise the read is stale, or the store
+   * takes no increments from anybody.
    */
   stillFor(name: string): number {
     return this.#standing.get(name)?.ms ?? 0

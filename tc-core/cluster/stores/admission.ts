@@ -1,4 +1,5 @@
-// Decides which of the stores that a node was given become stores of the cluster: all of them when it is created, and later each one that all nodes reach.
+// Decides which of the stores that a node was given become stores of the cluster: all of them when it is created, and
+// later each one that all nodes reach.
 
 import { SeataError } from '../../base/errors.ts'
 import { MAX_STORES } from '../../base/limits.ts'
@@ -31,7 +32,10 @@ export interface AdmissionOptions {
   closed(): boolean
 }
 
-/** The effects that add the stores of a new cluster; none if it exists. Waits until all stores answer. Rejects with SEATA_STORE_REFUSED. */
+/**
+ * The effects that add the stores of a new cluster; none if it exists. Waits until all stores answer. Rejects with
+ * SEATA_STORE_REFUSED.
+ */
 export async function foundingStores(
   given: readonly GivenStore[],
   options: AdmissionOptions
@@ -75,8 +79,8 @@ function refuseIf({ storage }: GivenStore, refusal: string | null): void {
 
 /**
  * Takes the next step to add a store to a running cluster. Resolves with what it waits for, in words.
- * @param isComplete whether this node has all stores of the cluster. If not, this one may be what is left of the missing one, and must stay empty, so
- * that a backup can be restored into it
+ * @param isComplete whether this node has all stores of the cluster. If not, this one may be what is left of the
+ * missing one, and must stay empty, so that a backup can be restored into it
  */
 export async function admit(store: GivenStore, isComplete: () => boolean, options: AdmissionOptions): Promise<string> {
   const { node, follower, clock, logger } = options

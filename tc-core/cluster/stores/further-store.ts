@@ -1,4 +1,5 @@
-// A store that the cluster log names, as replicas use it. Its calls fail unless the node has found a store with its id, and that store still has the id.
+// A store that the cluster log names, as replicas use it. Its calls fail unless the node has found a store with its id,
+// and that store still has the id.
 
 import type { StoreFailure } from '../../base/store-failure.ts'
 import { Keys } from '../../replication/keys.ts'
@@ -56,7 +57,8 @@ export class FurtherStore extends StorageWrapper {
       if (refusal !== null) throw new StorageError(refusal.message, refusal)
       return (opened ??= this.given!.storage.lane(name))
     }
-    // The identity is read only once a second. Meanwhile a new replica could take an emptied store for an empty log, and begin to write it.
+    // The identity is read only once a second. Meanwhile a new replica could take an emptied store for an empty log,
+    // and begin to write it.
     const begin = (key: string, value: Uint8Array) =>
       lane()
         .setIfAbsent(key, value, this.#anchor)

@@ -1,4 +1,5 @@
-// A store that this node was given besides the first one, and what it last said about itself. Which store of the cluster it is, if any, follows from that.
+// A store that this node was given besides the first one, and what it last said about itself. Which store of the
+// cluster it is, if any, follows from that.
 
 import type { Clock } from '../../base/runtime.ts'
 import type { StoreFailure } from '../../base/store-failure.ts'
@@ -49,7 +50,10 @@ export class GivenStore {
     }
   }
 
-  /** Writes a key of the identity unless it exists. Another node may be faster, so only `identity` tells the outcome. Never rejects. */
+  /**
+   * Writes a key of the identity unless it exists. Another node may be faster, so only `identity` tells the outcome.
+   * Never rejects.
+   */
   async label(key: 'storeId' | 'storeOwner', value: string): Promise<void> {
     try {
       await this.#lane.setIfAbsent(new Keys(this.#cluster, 'meta')[key], Buffer.from(value))

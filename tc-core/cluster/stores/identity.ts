@@ -1,5 +1,6 @@
-// Tells the stores of a cluster apart by two keys, so that neither the order of their URLs nor their addresses matter. Without that, a wrong or emptied
-// store would look like one in which the logs are still empty. The id is written before the cluster log names the store, the owner before it is used.
+// Tells the stores of a cluster apart by two keys, so that neither the order of their URLs nor their addresses matter.
+// Without that, a wrong or emptied store would look like one in which the logs are still empty. The id is written
+// before the cluster log names the store, the owner before it is used.
 
 import { SeataError } from '../../base/errors.ts'
 import { generationOf, isSameOrigin, storeIdOf } from '../../link/store-id.ts'

@@ -1,4 +1,5 @@
-// The stores of a cluster as one node has them: finds each store of the cluster log among those that the node was given, and knows which of them answer.
+// The stores of a cluster as one node has them: finds each store of the cluster log among those that the node was
+// given, and knows which of them answer.
 
 import { SeataError } from '../../base/errors.ts'
 import { asTrouble, NO_ANSWER, type StoreFailure } from '../../base/store-failure.ts'
@@ -78,7 +79,9 @@ export class Stores {
     this.#given.push(new GivenStore(storage, this.#options.cluster, this.#options.clock))
   }
 
-  /** Before the node joins: the effects that add its stores if it creates the cluster. Rejects with SEATA_STORE_REFUSED. */
+  /**
+   * Before the node joins: the effects that add its stores if it creates the cluster. Rejects with SEATA_STORE_REFUSED.
+   */
   async prepare(): Promise<ClusterEffect[]> {
     this.#firstMembers.start()
     if (this.#given.length === 0) return []
@@ -214,7 +217,10 @@ export class Stores {
     return { storage, onLoss }
   }
 
-  /** The counters of all nodes in a store. Only those in the store of a fragment show whether its leader can still write. */
+  /**
+   * The counters of all nodes in a store. Only those in the store of a fragment show whether its leader can still
+   * write.
+   */
   heartbeats(store: number): StoreHeartbeat {
     return this.#at(store)?.heartbeats ?? this.#options.heartbeats
   }

@@ -1,5 +1,6 @@
-// Notices that one of several stores has gone back in time while no node was running. Each store keeps how far the logs in the others have got, and
-// further stores also keep a copy of the cluster log. Only confirmed records are named, so a note stays true however late it is written.
+// Notices that one of several stores has gone back in time while no node was running. Each store keeps how far the logs
+// in the others have got, and further stores also keep a copy of the cluster log. Only confirmed records are named, so
+// a note stays true however late it is written.
 
 import type { Clock } from '../../base/runtime.ts'
 import { ANY_VALUE, type Anchor, explainMissing, recordAnchor } from '../../replication/anchor.ts'

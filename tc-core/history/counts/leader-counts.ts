@@ -1,4 +1,5 @@
-// Counts every transaction that a leader ends. This is on the path of each transaction, so it usually allocates nothing.
+// Counts every transaction that a leader ends. This is on the path of each transaction, so it usually allocates
+// nothing.
 
 import type { Logger } from '../../base/logger.ts'
 import type { Clock } from '../../base/runtime.ts'

@@ -1,11 +1,14 @@
-// Bodies with Seata's "7z" compression: a complete archive of one file, packed with LZMA2 as commons-compress writes it, and padded with zeros.
+// Bodies with Seata's "7z" compression: a complete archive of one file, packed with LZMA2 as commons-compress writes
+// it, and padded with zeros.
 import { createRequire } from 'node:module'
 import { crc32, deflateRawSync, inflateRawSync } from 'node:zlib'
 import { ShortInput } from '../../base/bytes.ts'
 import { MAX_PACKED_PIECES } from '../../base/limits.ts'
 
 const SIGNATURE = Buffer.of(0x37, 0x7a, 0xbc, 0xaf, 0x27, 0x1c, 0, 2)
-/** Size of the start header: signature, checksum, and position of the archive's main header. The packed data follows it. */
+/**
+ * Size of the start header: signature, checksum, and position of the archive's main header. The packed data follows it.
+ */
 const START_BYTES = 32
 /** Ids of the parts of the main header. */
 const ID = {
@@ -23,7 +26,9 @@ const ID = {
   names: 17
 }
 const LZMA2 = 0x21
-/** Every 7z reader supports Deflate. Node packs it immediately, while LZMA2 takes milliseconds and tens of megabytes. */
+/**
+ * Every 7z reader supports Deflate. Node packs it immediately, while LZMA2 takes milliseconds and tens of megabytes.
+ */
 const DEFLATE = 0x040108
 /** Bits of the byte before a method id: the length of the id, and whether parameters follow. */
 const METHOD = { bytes: 0x0f, parameters: 0x20, more: 0xd0 }
@@ -110,7 +115,8 @@ function unpackLzma2(packed: Buffer, size: number): Buffer {
   for (let pos = 0; packed.readUInt8(pos) !== 0; ) {
     const control = packed.readUInt8(pos)
     const low = packed.readUInt16BE(pos + 1) + 1
-    // An uncompressed chunk, or a compressed one: then the size has five more bits, and a byte with parameters may follow.
+    // An uncompressed chunk, or a compressed one: then the size has five more bits, and a byte with parameters may
+    // follow.
     if (control < 0x80) pos += 3 + low
     else pos += (control < 0xc0 ? 5 : 6) + packed.readUInt16BE(pos + 3) + 1
     total += control < 0x80 ? low : low + ((control & 0x1f) << 16)
@@ -164,8 +170,8 @@ class Header {
   }
 
   /**
-   * The number of leading one bits in the first byte is the number of bytes that follow, in little-endian order. The remaining bits of the first byte
-   * are the highest.
+   * The number of leading one bits in the first byte is the number of bytes that follow, in little-endian order. The
+   * remaining bits of the first byte are the highest.
    */
   number(): number {
     const first = this.byte()

@@ -9,8 +9,8 @@ const EMPTY_BZIP2_BYTES = 12
 const BLOCK_SIZE = 3
 const DIGIT_0 = 0x30
 /**
- * Java always states the largest block size, and the decoder allocates memory for it, even for small bodies. So the block size is reduced to 100,000
- * bytes for every 1,000 packed bytes.
+ * Java always states the largest block size, and the decoder allocates memory for it, even for small bodies. So the
+ * block size is reduced to 100,000 bytes for every 1,000 packed bytes.
  */
 const BYTES_A_BLOCK_SIZE = 1000
 

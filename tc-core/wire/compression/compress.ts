@@ -12,7 +12,9 @@ const lz4 = lazy<typeof import('./lz4.ts')>(import.meta, './lz4.ts')
 export const Compressor = { None: 0, Gzip: 1, Zip: 2, SevenZ: 3, Bzip2: 4, Lz4: 5, Deflater: 6, Zstd: 7 } as const
 
 interface Algorithm {
-  /** If missing, answers are sent uncompressed. That is fine because clients check the compressor byte of each frame. */
+  /**
+   * If missing, answers are sent uncompressed. That is fine because clients check the compressor byte of each frame.
+   */
   compress?(body: Uint8Array): Buffer
   /** Throws if the data is invalid, or as soon as it unpacks to more than `max` bytes. */
   decompress(body: Buffer, max: number): Buffer

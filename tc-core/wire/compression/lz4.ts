@@ -1,6 +1,6 @@
-// Unpacks LZ4: the frame format that clients send since 2.6, and the block stream of lz4-java that older clients send. Both have the same compressor
-// byte.
-// Checksums are ignored: TCP has its own, and a damaged body is detected when it is decoded.
+// Unpacks LZ4: the frame format that clients send since 2.6, and the block stream of lz4-java that older clients send.
+// Both have the same compressor byte. Checksums are ignored: TCP has its own, and a damaged body is detected when it is
+// decoded.
 
 const FRAME_MAGIC = 0x184d2204
 const BLOCK_MAGIC = 'LZ4Block'

@@ -1,5 +1,5 @@
-// Bodies with Seata's "zip" compression: one deflated entry with its data descriptor. There is no central directory, because Java takes the bytes
-// before it closes the archive.
+// Bodies with Seata's "zip" compression: one deflated entry with its data descriptor. There is no central directory,
+// because Java takes the bytes before it closes the archive.
 import { crc32, deflateRawSync, inflateRawSync } from 'node:zlib'
 import { MAX_PACKED_PIECES } from '../../base/limits.ts'
 

@@ -1,5 +1,6 @@
 // Seata's numeric codes: message types, statuses, results and exceptions, and the client versions that know them.
-// Source: the enums of Apache Seata 0.6 to 2.7. The numbers of exception codes differ between releases (see exceptionOrdinal).
+// Source: the enums of Apache Seata 0.6 to 2.7. The numbers of exception codes differ between releases (see
+// exceptionOrdinal).
 import { EXCEPTIONS, type ExceptionName } from '../../base/errors.ts'
 import { V1_5_0, V2_0_0, V2_4_0 } from './version.ts'
 
@@ -27,7 +28,10 @@ export const GlobalStatus = {
   StopRollbackOrRollbackRetry: 20
 } as const
 
-/** The `extraData` of a status request that wants Committed instead of Finished. Java servers and nodes before 0.4 ignore it. */
+/**
+ * The `extraData` of a status request that wants Committed instead of Finished. Java servers and nodes before 0.4
+ * ignore it.
+ */
 export const TELL_COMMITTED = 'tell-committed'
 /** Like TELL_COMMITTED, for any remembered outcome. Java servers and nodes before 0.7 ignore it. */
 export const TELL_OUTCOME = 'tell-outcome'
@@ -69,8 +73,8 @@ export const SAGA_NAME_PREFIX = '$Saga_'
 export const ResultCode = { Failed: 0, Success: 1 } as const
 
 /**
- * The message type byte of a frame. Do not rely on Request or OneWay to decide whether an answer is expected: merged RM requests arrive as OneWay and
- * need one.
+ * The message type byte of a frame. Do not rely on Request or OneWay to decide whether an answer is expected: merged RM
+ * requests arrive as OneWay and need one.
  */
 export const MessageType = { Request: 0, Response: 1, OneWay: 2, Ping: 3, Pong: 4 } as const
 
@@ -97,9 +101,9 @@ export function serializerName(codec: number): string {
 const NOT_RAFT_LEADER = EXCEPTIONS.indexOf('NotRaftLeader')
 
 /**
- * The number of an exception code for a client version (see version.ts; 0 is unknown). 0 to 18 are the same in all versions. Seata 2.0 inserted
- * NotRaftLeader at 19, which moved LockKeyConflictFailFast from 19 to 20. Clients before 1.5 know neither, and a number outside their range makes the
- * whole answer unreadable for them.
+ * The number of an exception code for a client version (see version.ts; 0 is unknown). 0 to 18 are the same in all
+ * versions. Seata 2.0 inserted NotRaftLeader at 19, which moved LockKeyConflictFailFast from 19 to 20. Clients before
+ * 1.5 know neither, and a number outside their range makes the whole answer unreadable for them.
  */
 export function exceptionOrdinal(name: ExceptionName, version: number): number {
   const ordinal = EXCEPTIONS.indexOf(name)
@@ -114,7 +118,10 @@ export function exceptionName(ordinal: number, version: number): ExceptionName {
   return EXCEPTIONS[shifted] ?? 'Unknown'
 }
 
-/** A global status that a client of this version can decode. Statuses that it does not know become the nearest older one. */
+/**
+ * A global status that a client of this version can decode. Statuses that it does not know become the nearest older
+ * one.
+ */
 export function statusFor(status: number, version: number): number {
   if (status <= GlobalStatus.Finished || version >= knownSince(status)) return status
   switch (status) {
@@ -130,8 +137,8 @@ export function statusFor(status: number, version: number): number {
 }
 
 /**
- * The status that answers a commit. Java's TM takes every status of a rollback for a successful commit, except for those after a timeout; that of 1.6 only
- * knows two of them.
+ * The status that answers a commit. Java's TM takes every status of a rollback for a successful commit, except for
+ * those after a timeout; that of 1.6 only knows two of them.
  */
 export function answerToCommit(status: number): number {
   switch (status) {
@@ -186,5 +193,8 @@ export const statusName = namesOf(GlobalStatus)
 export const branchStatusName = namesOf(BranchStatus)
 export const modeName = namesOf(BranchType)
 
-/** The package names of protobuf messages, the newest first. That one is used for peers that have not sent a message yet. */
+/**
+ * The package names of protobuf messages, the newest first. That one is used for peers that have not sent a message
+ * yet.
+ */
 export const PACKAGES = ['org.apache.seata.protocol.protobuf.', 'io.seata.protocol.protobuf.'] as const

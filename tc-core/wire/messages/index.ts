@@ -1,4 +1,5 @@
-// All messages by type code, and complete bodies in Seata's own serializer (codec 1): a type code followed by the fields.
+// All messages by type code, and complete bodies in Seata's own serializer (codec 1): a type code followed by the
+// fields.
 // To add a message, add its schema to one of the files in this folder.
 import { type Reader, ShortInput, type Writer } from '../../base/bytes.ts'
 import { BadLength, type Dialect } from '../../base/fields.ts'

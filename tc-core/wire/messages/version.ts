@@ -11,7 +11,9 @@ export const V2_4_0 = 2_004_000
 export const V2_5_0 = 2_005_000
 export const V2_7_0 = 2_007_000
 
-/** Parses `a.b.c[-SUFFIX]` and ignores the suffix. An empty or invalid version is 0, older than all others (as in Java). */
+/**
+ * Parses `a.b.c[-SUFFIX]` and ignores the suffix. An empty or invalid version is 0, older than all others (as in Java).
+ */
 export function parseVersion(text: string): number {
   const m = /^(\d{1,3})(?:\.(\d{1,3}))?(?:\.(\d{1,3}))?/.exec(text)
   if (!m) return 0

@@ -25,11 +25,14 @@ import {
 } from './protobuf.ts'
 
 /**
- * In protobuf, exception codes have no BeginFailed, so all later codes are one lower. There are none above FailedStore (18 in Seata's own
- * serializer).
+ * In protobuf, exception codes have no BeginFailed, so all later codes are one lower. There are none above FailedStore
+ * (18 in Seata's own serializer).
  */
 const LAST_EXCEPTION = 18
-/** LockKeyConflictFailFast before 2.0 and since then, in the clients' own numbers. It is sent as LockKeyConflict, which means the same to an RM. */
+/**
+ * LockKeyConflictFailFast before 2.0 and since then, in the clients' own numbers. It is sent as LockKeyConflict, which
+ * means the same to an RM.
+ */
 const FAIL_FAST: readonly number[] = [19, 20]
 const LOCK_KEY_CONFLICT = 2
 

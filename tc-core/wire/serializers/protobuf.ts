@@ -1,5 +1,7 @@
-// Seata's serializer "protobuf" (codec 2). A body consists of the length and the full name of its message, then the message in protobuf.
-// This file encodes and decodes; the messages are defined in wire/serializers/protobuf-messages.ts. Nested fields in protobuf are flat in our messages.
+// Seata's serializer "protobuf" (codec 2). A body consists of the length and the full name of its message, then the
+// message in protobuf.
+// This file encodes and decodes; the messages are defined in wire/serializers/protobuf-messages.ts. Nested fields in
+// protobuf are flat in our messages.
 import protobuf from 'protobufjs/minimal.js'
 import { type AnyMessage, UnreadableMessage } from '../../base/schema.ts'
 
@@ -71,7 +73,9 @@ export const int64 = scalar({
 /** A number that has another value in protobuf. Both functions accept any number. */
 export const enumeration = (name: string, ofProtobuf: (n: number) => number, toProtobuf: (n: number) => number) =>
   scalar({ wire: 0, absent: 0, read: (r) => ofProtobuf(r.int32()), write: (w, v) => w.int32(toProtobuf(v)) })(name)
-/** The type code of a message. It is written, but ignored when it is read, because the name already defines the type. */
+/**
+ * The type code of a message. It is written, but ignored when it is read, because the name already defines the type.
+ */
 export const typeCode: Node = {
   wire: 0,
   read: (r) => void r.int32(),
