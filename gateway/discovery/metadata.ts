@@ -23,7 +23,7 @@ export class Metadata {
   #gateways: readonly GatewayAddress[] = []
   #reported: readonly GatewayAddress[] = []
   /** The last reported list that had more than one gateway. */
-  #lastCompany: readonly GatewayAddress[] = []
+  #lastWithOthers: readonly GatewayAddress[] = []
   #avoided: string | null = null
   #learners = 0
   /** Increases with every change. Based on Unix time (ms), so that it also increases across gateways and restarts. */
@@ -39,7 +39,7 @@ export class Metadata {
   /** Sets the gateways, in any order, and the number of learners. */
   set(gateways: readonly GatewayAddress[], learners = 0): void {
     this.#reported = [...gateways].sort((a, b) => (a.name < b.name ? -1 : 1))
-    if (gateways.length > 1) this.#lastCompany = this.#reported
+    if (gateways.length > 1) this.#lastWithOthers = this.#reported
     this.#learners = learners
     this.#changed()
   }
@@ -53,7 +53,7 @@ export class Metadata {
 
   #changed(): void {
     const isAlone = this.#avoided !== null && this.#reported.length <= 1
-    const others = (isAlone ? this.#lastCompany : this.#reported).filter(({ name }) => name !== this.#avoided)
+    const others = (isAlone ? this.#lastWithOthers : this.#reported).filter(({ name }) => name !== this.#avoided)
     this.#gateways = others.length > 0 ? others : this.#reported
     this.#term = Math.max(this.#term + 1, Date.now())
     for (const answer of [...this.#watches]) answer()

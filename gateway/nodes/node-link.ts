@@ -234,12 +234,12 @@ export class NodeLink {
   }
 
   #call(frame: Extract<f.LinkFrame, { type: typeof f.Call.code }>): void {
-    const ups = this.#connects
+    const connects = this.#connects
     // The closure must not hold the frame: a call may wait for minutes, and its application data may be large.
     const { id, xid } = frame
     this.#owner.call(this, frame, (outcome, text = '') => {
       // A restarted node numbers its calls from 1 again, so this outcome would belong to another call.
-      if (!this.isUp || ups !== this.#connects) return false
+      if (!this.isUp || connects !== this.#connects) return false
       const number = typeof outcome === 'number' ? outcome : -1 - CALL_FAILURES.indexOf(outcome)
       this.send({ type: f.Called.code, id, outcome: number, text })
       // A leader that transfers the lead still waits for the outcome for a moment. One that has stopped does not, and

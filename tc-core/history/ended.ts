@@ -91,7 +91,7 @@ export class EndedList {
   readonly #held: Held
   #list: (Ended | undefined)[] = []
   /** How many items at the front of the list are already removed. Shifting a long list each time would be slow. */
-  #gone = 0
+  #removed = 0
   #weight = 0
   /** How many were forgotten because too many waited. */
   dropped = 0
@@ -102,7 +102,7 @@ export class EndedList {
   }
 
   get size(): number {
-    return this.#list.length - this.#gone
+    return this.#list.length - this.#removed
   }
 
   get weight(): number {
@@ -110,7 +110,7 @@ export class EndedList {
   }
 
   get oldest(): Ended | undefined {
-    return this.#list[this.#gone]
+    return this.#list[this.#removed]
   }
 
   add(ended: Ended): void {
@@ -137,11 +137,11 @@ export class EndedList {
   }
 
   #forgetOldest(): void {
-    this.#count(-this.#list[this.#gone]!.weight)
-    this.#list[this.#gone++] = undefined
-    if (this.#gone < 1024 || this.#gone < this.size) return
-    this.#list = this.#list.slice(this.#gone)
-    this.#gone = 0
+    this.#count(-this.#list[this.#removed]!.weight)
+    this.#list[this.#removed++] = undefined
+    if (this.#removed < 1024 || this.#removed < this.size) return
+    this.#list = this.#list.slice(this.#removed)
+    this.#removed = 0
   }
 
   #count(bytes: number): void {
@@ -151,7 +151,7 @@ export class EndedList {
 
   /** Notes that all transactions that have ended so far are in the log up to this record. */
   seal(index: number): void {
-    for (let i = this.#list.length - 1; i >= this.#gone && this.#list[i]!.index === Number.POSITIVE_INFINITY; i--) {
+    for (let i = this.#list.length - 1; i >= this.#removed && this.#list[i]!.index === Number.POSITIVE_INFINITY; i--) {
       this.#list[i]!.index = index
     }
   }
@@ -163,7 +163,7 @@ export class EndedList {
   next(upTo: number, bytes: number): Ended[] {
     const found: Ended[] = []
     let weight = 0
-    for (let i = this.#gone; i < this.#list.length; i++) {
+    for (let i = this.#removed; i < this.#list.length; i++) {
       const ended = this.#list[i]!
       if (ended.index > upTo || (weight >= bytes && ended.index > found.at(-1)!.index)) break
       found.push(ended)
@@ -175,7 +175,7 @@ export class EndedList {
   /** Forgets what is in the history. */
   written(upTo: number): void {
     this.omissions.recorded(upTo)
-    while (this.size > 0 && this.#list[this.#gone]!.index <= upTo) this.#forgetOldest()
+    while (this.size > 0 && this.#list[this.#removed]!.index <= upTo) this.#forgetOldest()
   }
 
   /**
@@ -184,10 +184,10 @@ export class EndedList {
    */
   handOver(held: Held): EndedList {
     const next = new EndedList(held)
-    next.#list = this.#list.slice(this.#gone)
+    next.#list = this.#list.slice(this.#removed)
     next.#count(this.#weight)
     this.#list = []
-    this.#gone = 0
+    this.#removed = 0
     this.#count(-this.#weight)
     next.omissions = this.omissions
     this.omissions = new Omissions()
@@ -200,6 +200,6 @@ export class EndedList {
   }
 
   *[Symbol.iterator](): Generator<Ended> {
-    for (let i = this.#gone; i < this.#list.length; i++) yield this.#list[i]!
+    for (let i = this.#removed; i < this.#list.length; i++) yield this.#list[i]!
   }
 }

@@ -75,9 +75,9 @@ export class Recorder {
   /** The catalog has been read. */
   #isKnown = false
   #writing: Promise<void> | null = null
-  /** The delay of the next write (ms). `#turn` numbers the timers, because a sooner one replaces a later one. */
+  /** The delay of the next write (ms). `#timerNumber` numbers the timers, because a sooner one replaces a later one. */
   #wait = Number.POSITIVE_INFINITY
-  #turn = 0
+  #timerNumber = 0
   /**
    * The index of the last record that this leader has sent to the store. `#sentBefore` is its value when the last
    * segment was written.
@@ -118,10 +118,10 @@ export class Recorder {
     const ms = ended.weight >= COLLECT_BYTES ? SOON_MS : COLLECT_MS
     if (this.#writing || this.#wait <= ms) return
     this.#wait = ms
-    const turn = ++this.#turn
+    const number = ++this.#timerNumber
     // This sleep ends with the leader, so that no timer keeps a closed process alive.
     void log.sleep(ms).then(() => {
-      if (turn === this.#turn) void this.#write()
+      if (number === this.#timerNumber) void this.#write()
     })
   }
 
@@ -159,7 +159,7 @@ export class Recorder {
     this.#writing ??= this.#writeAll().finally(() => {
       this.#writing = null
       this.#wait = Number.POSITIVE_INFINITY
-      this.#turn++
+      this.#timerNumber++
       if (this.#hasNews && !this.#options.log.abandoned()) this.collected()
     })
     return this.#writing
@@ -276,7 +276,7 @@ export class Recorder {
     { textSearch, maxBytes = Number.POSITIVE_INFINITY }: { textSearch?: TextSearch | undefined; maxBytes?: number } = {}
   ): Promise<Found<T>> {
     const { clock } = this.#options
-    return this.#inTurn(async (deadline) => {
+    return this.#serially(async (deadline) => {
       const until = deadline - (textSearch ? TEXT_MARGIN_MS : 0)
       const { recent, rest } = await this.#recent(filter, textSearch, limit, after, until)
       const reached = rest ? { ...filter, from: rest.begun + 1 } : filter
@@ -318,7 +318,7 @@ export class Recorder {
   #sample(filter: TransactionFilter, limit: number, segments: number): Promise<Found<ReturnType<typeof timelineIn>>> {
     const { clock, ended, fragment } = this.#options
     const { from = 0, to = Number.POSITIVE_INFINITY } = filter
-    return this.#inTurn(async (until) => {
+    return this.#serially(async (until) => {
       const unwritten = [...ended]
         .filter(({ session: { beginTime } }) => beginTime >= from && beginTime < to)
         .map((one) => async () => this.#writer.describe(one))
@@ -330,7 +330,7 @@ export class Recorder {
   }
 
   /** Runs one search after the other, because each may need much memory. */
-  async #inTurn<T>(work: (until: number) => Promise<T>): Promise<T> {
+  async #serially<T>(work: (until: number) => Promise<T>): Promise<T> {
     const { clock, log } = this.#options
     const until = clock.steady() + SEARCH_MS
     if (this.#searches >= MAX_SEARCHES) throw new Error(BUSY)

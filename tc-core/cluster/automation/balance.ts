@@ -24,7 +24,7 @@ const LIMITS: BalanceLimits = { minRequests: 500, minGain: 0.05, samples: 12, wi
  * Gateways begin transactions in batches, each in another fragment, so the load of a fragment varies a lot. A gain
  * counts only as far as it exceeds this many standard errors.
  */
-const ERRORS = 4
+const STANDARD_ERRORS = 4
 
 /** Requests per second of each fragment at one moment, with the lock messages of other fragments. */
 interface Row {
@@ -115,7 +115,7 @@ export class Balance implements AutomationRule {
       for (const to of state.candidatesOf(fragment)) {
         const quiet = loads.get(to)
         if (to === busiest || !quiet) continue
-        const gain = certain(busy.map((load, i) => load - Math.max(load - moving[i]!, quiet[i]! + moving[i]!)))
+        const gain = lowerBoundOfMean(busy.map((load, i) => load - Math.max(load - moving[i]!, quiet[i]! + moving[i]!)))
         if (best === null || gain > best.gain) best = { fragment, to, gain }
       }
     }
@@ -128,8 +128,8 @@ function mean(list: readonly number[]): number {
 }
 
 /** The part of the mean that is not due to chance. */
-function certain(list: readonly number[]): number {
+function lowerBoundOfMean(list: readonly number[]): number {
   const middle = mean(list)
   const variance = list.reduce((sum, value) => sum + (value - middle) ** 2, 0) / (list.length - 1)
-  return middle - ERRORS * Math.sqrt(variance / list.length)
+  return middle - STANDARD_ERRORS * Math.sqrt(variance / list.length)
 }

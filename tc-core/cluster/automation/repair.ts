@@ -124,8 +124,8 @@ function replace(gone: readonly string[], why: string, state: ClusterState, rule
   // At least one member has to remain to hold the fragments.
   if (left.length === 0) return null
   const changes = placementChanges(state, left, rules)
-  const heirs = newHolders(state, changes)
-  const text = heirs.length > 0 ? `${why}: replicas move to ${heirs.join(', ')}` : `${why}; no node is free`
+  const receivers = newHolders(state, changes)
+  const text = receivers.length > 0 ? `${why}: replicas move to ${receivers.join(', ')}` : `${why}; no node is free`
   return {
     effects: [...gone.map((name) => roleOf(name, 'replaced')), ...changes],
     event: { event: 'replace', subject: gone.join(', '), text }
@@ -147,10 +147,10 @@ function roleOf(name: string, role: (typeof ROLES)[number]): ClusterEffect {
 
 /** The nodes that get a replica which they do not have. */
 function newHolders(state: ClusterState, changes: readonly ClusterEffect[]): string[] {
-  const heirs = changes.flatMap((effect) => {
+  const receivers = changes.flatMap((effect) => {
     if (effect.type !== Placed.code) return []
     const before = state.candidatesOf(effect.fragment)
     return effect.nodes.split(',').filter((name) => !before.includes(name))
   })
-  return [...new Set(heirs)].sort()
+  return [...new Set(receivers)].sort()
 }

@@ -98,7 +98,7 @@ export class Replicas {
       if (target !== undefined) await this.#transferLead(fragment, status, target)
       return
     }
-    if (!isRemoved && !this.#isFree(fragment, status)) {
+    if (!isRemoved && !this.#isNoLongerNeeded(fragment, status)) {
       if (role === 'follower') this.#decideFollower(fragment, status)
       return
     }
@@ -107,7 +107,7 @@ export class Replicas {
   }
 
   /** Whether the nodes of a fragment have caught up for a while, except those that have died. */
-  #isFree(fragment: number, status: ReplicaStatus): boolean {
+  #isNoLongerNeeded(fragment: number, status: ReplicaStatus): boolean {
     const now = this.#options.clock.steady()
     if (!this.holders.isHeldElsewhere(fragment)) status.freeSince = 0
     else status.freeSince ||= now

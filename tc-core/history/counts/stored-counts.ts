@@ -93,7 +93,7 @@ export class StoredCounts {
    */
   get haveExpired(): boolean {
     if (!this.#isFound) {
-      this.#finding ??= this.#inTurn(async () => {}).catch((error) => this.#failed(error))
+      this.#finding ??= this.#serially(async () => {}).catch((error) => this.#failed(error))
       return this.#hasFailed
     }
     const since = Retention.of(this.#options.clock).since(KEPT_MS)
@@ -115,7 +115,7 @@ export class StoredCounts {
       this.#open = null
       while (!log.abandoned() && due.some(({ index }) => index > log.position.index)) await log.sleep(PAUSE_MS)
       if (log.abandoned()) return
-      await this.#inTurn(async () => {
+      await this.#serially(async () => {
         // See Segments.sweep.
         if (!log.abandoned() && log.position.index > this.#sentBefore) await this.#segments.sweep()
         await this.#write(due)
@@ -133,7 +133,7 @@ export class StoredCounts {
     if (due.length === 0 || log.abandoned()) return
     this.#open = null
     this.#lastUntil = clock.steady() + LAST_WRITE_MS
-    await this.#inTurn(() => this.#write(due)).catch((error) => this.#failed(error))
+    await this.#serially(() => this.#write(due)).catch((error) => this.#failed(error))
   }
 
   /** To be called when the process closes its store: gives up writing the last counts. */
@@ -160,7 +160,7 @@ export class StoredCounts {
   }
 
   /** Reads and writes take turns, so that a query sees each batch once: in memory, or in the store. */
-  #inTurn<T>(job: () => Promise<T>): Promise<T> {
+  #serially<T>(job: () => Promise<T>): Promise<T> {
     const result = this.#work.then(async () => {
       if (this.#slot.abandoned()) throw new Abandoned('its leader has changed: try again')
       if (!this.#isFound) await this.#segments.find()
@@ -175,7 +175,7 @@ export class StoredCounts {
     if (this.#queries >= MAX_QUERIES) throw new Error('too many questions at the same time: try again')
     this.#queries++
     try {
-      const lines = await this.#inTurn(() => this.#linesOf(query))
+      const lines = await this.#serially(() => this.#linesOf(query))
       const { since, minutesSince } = this.#pages.reach
       const first = since ?? this.#waiting[0]?.batch.at ?? null
       return { ...(await reportOf(lines, query, this.#options.clock)), since: first, minutesSince, inMemory: false }

@@ -12,7 +12,7 @@ const DIGIT_0 = 0x30
  * Java always states the largest block size, and the decoder allocates memory for it, even for small bodies. So the
  * block size is reduced to 100,000 bytes for every 1,000 packed bytes.
  */
-const BYTES_A_BLOCK_SIZE = 1000
+const PACKED_BYTES_PER_UNIT = 1000
 
 export function unpackBzip2(body: Buffer, max: number): Buffer {
   if (body.length < EMPTY_BZIP2_BYTES) throw new RangeError('the bzip2 data is incomplete')
@@ -23,8 +23,8 @@ export function unpackBzip2(body: Buffer, max: number): Buffer {
     }
   }
   const whole = Buffer.concat([BZ, body])
-  const room = DIGIT_0 + Math.ceil(body.length / BYTES_A_BLOCK_SIZE)
-  whole[BLOCK_SIZE] = Math.min(whole[BLOCK_SIZE]!, room)
+  const maxDigit = DIGIT_0 + Math.ceil(body.length / PACKED_BYTES_PER_UNIT)
+  whole[BLOCK_SIZE] = Math.min(whole[BLOCK_SIZE]!, maxDigit)
   Bunzip.decode(whole, stream)
   return Buffer.from(out)
 }

@@ -11,7 +11,7 @@ const VERSION_1 = 0x40
 const STORED = 0x8000_0000
 /** The high half of a block's token in the stream of lz4-java. */
 const METHOD = { raw: 0x10, lz4: 0x20 }
-const FIRST_ROOM = 4096
+const INITIAL_BYTES = 4096
 
 /** Throws RangeError if the data is incomplete, and Error if it is invalid or unpacks to more than `max` bytes. */
 export function unpackLz4(body: Buffer, max: number): Buffer {
@@ -58,26 +58,26 @@ function unpackBlocks(body: Buffer, out: Unpacked): void {
 /** The data unpacked so far. Blocks may refer to earlier data. */
 class Unpacked {
   readonly #max: number
-  #room: Buffer
+  #buffer: Buffer
   #length = 0
 
   constructor(max: number) {
     this.#max = max
-    this.#room = Buffer.alloc(Math.min(FIRST_ROOM, max))
+    this.#buffer = Buffer.alloc(Math.min(INITIAL_BYTES, max))
   }
 
   get bytes(): Buffer {
-    return this.#room.subarray(0, this.#length)
+    return this.#buffer.subarray(0, this.#length)
   }
 
   #grow(more: number): number {
     const at = this.#length
     const length = at + more
     if (length > this.#max) throw new Error(`it unpacks to more than ${this.#max} bytes`)
-    if (length > this.#room.length) {
-      const bigger = Buffer.alloc(Math.min(Math.max(length, this.#room.length * 2), this.#max))
-      this.#room.copy(bigger, 0, 0, at)
-      this.#room = bigger
+    if (length > this.#buffer.length) {
+      const bigger = Buffer.alloc(Math.min(Math.max(length, this.#buffer.length * 2), this.#max))
+      this.#buffer.copy(bigger, 0, 0, at)
+      this.#buffer = bigger
     }
     this.#length = length
     return at
@@ -85,14 +85,14 @@ class Unpacked {
 
   copy(from: Buffer, start: number, end: number): void {
     const at = this.#grow(end - start)
-    from.copy(this.#room, at, start, end)
+    from.copy(this.#buffer, at, start, end)
   }
 
   /** Copies `n` bytes from `distance` bytes back. Copies one byte at a time, because source and target may overlap. */
   #repeat(distance: number, n: number): void {
     const at = this.#grow(n)
     if (distance === 0 || distance > at) throw new Error('an LZ4 match begins before the data')
-    const bytes = this.#room
+    const bytes = this.#buffer
     for (let i = at; i < at + n; i++) bytes[i] = bytes[i - distance]!
   }
 
