@@ -82,8 +82,9 @@ class Side {
     this.bytes = Buffer.from(shared.bytes)
   }
 
+  /** This count is never negative. It begins again at 0 after 2^32 flushes. */
   get flushes(): number {
-    return Atomics.load(this.counts, FLUSHES)
+    return Atomics.load(this.counts, FLUSHES) >>> 0
   }
 
   protected slot(count: number): number {
