@@ -40,6 +40,14 @@ export interface NodeLinkOwner {
 }
 
 const MAX_ID = 0x7fff_ffff
+
+/** Frames have 32 bits for an id, so ids begin again at 1, and skip those that are still in use. */
+export function idAfter(last: number, used: { has(id: number): boolean }): number {
+  let id = last
+  do id = id === MAX_ID ? 1 : id + 1
+  while (used.has(id))
+  return id
+}
 /** Requests in flight to one node; more are parked. */
 const MAX_REQUESTS = 100_000
 /**
@@ -66,6 +74,7 @@ export class NodeLink {
   #requests = new SlotMap<number, LinkRequest>()
   #lastId = 0
   readonly #clients = new Map<Client, number>()
+  readonly #clientNumbers = new Set<number>()
   #lastClient = 0
   /** How often the link came up. */
   #connects = 0
@@ -194,8 +203,7 @@ export class NodeLink {
     if (2 * (request.end - request.start) > MAX_WAITING_BYTES - this.#link.unsent) return false
     request.keep()
     request.hop?.(this.node)
-    do this.#lastId = this.#lastId === MAX_ID ? 1 : this.#lastId + 1
-    while (this.#requests.has(this.#lastId))
+    this.#lastId = idAfter(this.#lastId, this.#requests)
     this.#requests.set(this.#lastId, request)
     const { fragment, isRetry, waited, codec, idempotencyKey, proposed, dialect, trace = '', origin = '' } = request
     this.send({
@@ -220,7 +228,8 @@ export class NodeLink {
   #clientNumber(client: Client): number {
     let number = this.#clients.get(client)
     if (number !== undefined) return number
-    number = ++this.#lastClient
+    number = this.#lastClient = idAfter(this.#lastClient, this.#clientNumbers)
+    this.#clientNumbers.add(number)
     this.#clients.set(client, number)
     this.send({ type: f.ClientKnown.code, client: number, ...client })
     return number
@@ -230,6 +239,7 @@ export class NodeLink {
     const number = this.#clients.get(client)
     if (number === undefined) return
     this.#clients.delete(client)
+    this.#clientNumbers.delete(number)
     this.send({ type: f.ClientGone.code, client: number })
   }
 
@@ -267,6 +277,7 @@ export class NodeLink {
     this.terms = this.loads = new Map()
     this.gateways = []
     this.#clients.clear()
+    this.#clientNumbers.clear()
     const lost = [...this.#requests.values()]
     this.#requests = new SlotMap()
     this.#owner.down(this, reason)

@@ -55,7 +55,6 @@ export class LinkConnection {
   readonly #turn: TurnLimit
   #closed = false
   #onRelease: ((rest: Buffer) => void) | null = null
-  #pingSequence = 0
   #heartbeats = 0
   #clockDifferences: number[] = []
   #helloReceived = false
@@ -132,7 +131,7 @@ export class LinkConnection {
   }
 
   #ping(at = 0): void {
-    this.send({ type: Ping.code, sequence: ++this.#pingSequence, newest: this.#protocol.newest, at })
+    this.send({ type: Ping.code, sequence: 0, newest: this.#protocol.newest, at })
   }
 
   /** @param waitMs the frame is not urgent, and may wait this long for others to leave in the same write */

@@ -115,7 +115,7 @@ export const Hello = schema(1, 'hello', {
 
 /**
  * A heartbeat, sent before the hello and when no other frame was sent for a while. `newest`: the newest protocol that
- * the sender supports. `at`: its clock, about once a second.
+ * the sender supports. `at`: its clock, about once a second. No release reads `sequence`.
  */
 export const Ping = schema(2, 'ping', { sequence: i32, newest: protocolOrOldest, at: lastTime })
 

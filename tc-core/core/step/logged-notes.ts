@@ -1,6 +1,7 @@
 // Notes for people that are in the log: who acted on a transaction and why, why an unusual decision was made, and why phase two was given up. So each
 // later leader knows it, and the history too. Ordinary transactions have none, and cost nothing.
 
+import { MAX_I32 } from '../../base/limits.ts'
 import { cut } from '../../base/texts.ts'
 import type { ActionName, Actor, Cause } from '../../link/operator.ts'
 import { ATTEMPTS_PROTOCOL, NOTES_PROTOCOL } from '../../link/protocol.ts'
@@ -143,9 +144,9 @@ function add(f: Context, { xid, notes }: Session, kind: Kind, details: Details):
   if (!logsNotes(f.settings)) return
   const { at = f.now, times = 1, branchId = 0n, status = 0, who = '', text = '', reason = '' } = details
   const texts = { who: cut(who, MAX_WHO), text: cut(text, MAX_TEXT), reason: cut(reason, MAX_TEXT) }
-  const attempts = notes?.attempts ?? 0
+  const counts = { attempts: Math.min(notes?.attempts ?? 0, MAX_I32), times: Math.min(times, MAX_I32) }
   const code = KINDS.indexOf(kind) + 1
-  f.emit({ type: SessionNoted.code, xid, kind: code, at, attempts, times, branchId, status, ...texts })
+  f.emit({ type: SessionNoted.code, xid, kind: code, at, ...counts, branchId, status, ...texts })
 }
 
 /** Makes what the log says known to a new leader, or to the history of a follower. */

@@ -1,6 +1,7 @@
 // What nodes are told about clients and RMs over the links, what RMs answer, and which nodes are refused.
 
 import test from 'ava'
+import { idAfter } from '../../../gateway/nodes/node-link.ts'
 import * as f from '../../../tc-core/link/link-frames.ts'
 import { BranchStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { transactionId } from '../../../tc-core/wire/xid.ts'
@@ -92,6 +93,11 @@ test('a client is announced once per link, under a number, and so is its end', a
   t.is(n1.all(f.ClientKnown.code).length, 1, 'the new link knows nothing yet')
   tm.destroy()
   await eventually(() => n1.all(f.ClientGone.code).length === 1)
+})
+
+test('the numbers of clients and requests never outgrow their 32 bits, and skip those in use', (t) => {
+  const used = new Set([1, 2, 2 ** 31 - 1])
+  t.deepEqual([idAfter(7, used), idAfter(2 ** 31 - 2, used)], [8, 3])
 })
 
 const call = { type: f.Call.code, kind: 0, xid: 'x', branchId: 5n, branchType: 1, resourceId: 'db1' } as const

@@ -238,6 +238,15 @@ test('heartbeats are not passed to the handler and need no answer', async (t) =>
   t.deepEqual(frames, [])
 })
 
+test('heartbeats carry no counter, which would outgrow its 32 bits', (t) => {
+  const { wire, link } = end(t)
+  const sequences: number[] = []
+  wire._write = (chunk) => void sequences.push(chunk.readInt32BE(5))
+  link.sendHello({ protocol: 1, role: 0, cluster: 'c', name: 'g', writer: 1n, challenge: Buffer.alloc(0) })
+  link.flush()
+  t.deepEqual(sequences, [0])
+})
+
 test('a silent link is closed after three seconds, and a heartbeat keeps it open', async (t) => {
   const silent = end(t)
   const living = end(t)

@@ -1,6 +1,6 @@
 // What people want to know of a transaction is the same after a change of leader: who acted and why, why it was decided, and why it was given up.
 import test from 'ava'
-import { DEFAULT_LIMITS } from '../../../../tc-core/base/limits.ts'
+import { DEFAULT_LIMITS, MAX_I32 } from '../../../../tc-core/base/limits.ts'
 import { summaryOf } from '../../../../tc-core/core/inspect/summary.ts'
 import { canSplitBetween, SessionNoted } from '../../../../tc-core/core/model/effects.ts'
 import { MAX_LOGGED } from '../../../../tc-core/core/model/notes.ts'
@@ -384,6 +384,17 @@ test('the next leader counts the attempts on, once the cluster uses protocol 6',
     t.like(w.detail(xid), { attempts, cause: { kind: 'requested' } })
     t.is(w.state.sessions.get(xid)!.logged.length, inUse - 5)
   }
+})
+
+test('a count of attempts that exceeds 32 bits is logged as the largest that fits', (t) => {
+  const w = new World()
+  const xid = open(w)
+  w.rollback(xid)
+  failFor(w, 1)
+  w.state.sessions.get(xid)!.notes!.attempts = MAX_I32
+  failFor(w, 2)
+  w.restart()
+  t.like(w.detail(xid), { attempts: MAX_I32 })
 })
 
 test('only so many attempts a second are logged; beyond that, counts that have doubled', (t) => {
