@@ -4,12 +4,6 @@
 // class's full name into META-INF/services/org.apache.seata.core.model.TransactionManager.
 package fastifyseata;
 
-import java.io.IOException;
-import java.net.ConnectException;
-import java.net.InetSocketAddress;
-import java.net.Proxy;
-import java.net.Socket;
-import java.net.UnknownHostException;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
@@ -23,7 +17,6 @@ import org.apache.seata.core.protocol.ResultCode;
 import org.apache.seata.core.protocol.transaction.GlobalReportRequest;
 import org.apache.seata.core.protocol.transaction.GlobalReportResponse;
 import org.apache.seata.core.rpc.netty.TmNettyRemotingClient;
-import org.apache.seata.discovery.registry.RegistryFactory;
 import org.apache.seata.tm.DefaultTransactionManager;
 
 @LoadLevel(name = "RepeatingTransactionManager", order = 1)
@@ -66,7 +59,7 @@ public class RepeatingTransactionManager extends DefaultTransactionManager {
         // The client counts the timeout from the first attempt, and the server must arrive at the same deadline.
         Attempt<String> attempt = elapsed -> super.begin(application, group, name, timeout - (int) elapsed);
         try (Place place = new Place()) {
-            return repeat(BEGIN_MS, timeout, () -> place.take() && mayFailOver(), attempt);
+            return repeat(BEGIN_MS, timeout, place::take, attempt);
         }
     }
 
@@ -120,28 +113,6 @@ public class RepeatingTransactionManager extends DefaultTransactionManager {
         // Only the text tells a refused client from a failed connection.
         boolean isRefused = text.contains("the registration is refused") && !text.contains("takes no clients now");
         return !isRefused && !(e.getCause() instanceof InterruptedException);
-    }
-
-    /** False if every address refuses connections. Seata's error names only one, and not always its cause. */
-    private static boolean mayFailOver() {
-        try {
-            String group = TmNettyRemotingClient.getInstance().getTransactionServiceGroup();
-            for (Object address : RegistryFactory.getInstance().lookup(group))
-                if (!refuses((InetSocketAddress) address)) return true;
-            return false;
-        } catch (Exception e) {
-            // An address is only silent, or the registry does not answer. Both can be a part of a failover.
-            return true;
-        }
-    }
-
-    private static boolean refuses(InetSocketAddress address) throws IOException {
-        try (Socket socket = new Socket(Proxy.NO_PROXY)) {
-            socket.connect(address, PAUSE_MS);
-            return false;
-        } catch (ConnectException | UnknownHostException e) {
-            return true;
-        }
     }
 
     private static boolean pause() {

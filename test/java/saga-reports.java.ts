@@ -1,6 +1,6 @@
 // The transaction manager of the examples in Seata's real saga engine, behind a proxy that loses or refuses requests.
 import { once } from 'node:events'
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { connect, createServer, type Socket } from 'node:net'
 import test, { type ExecutionContext } from 'ava'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import type { AnswerCode } from '../../tc-core/base/errors.ts'
@@ -57,14 +57,19 @@ async function startProxy(t: ExecutionContext, port: number) {
     const coordinator = connect(port, '127.0.0.1')
     relay(client, coordinator)
     relay(coordinator, client)
-  }).listen(0, '127.0.0.1')
+  })
+  // The port is kept over a restart.
+  const ownPort = await freePort()
+  const listen = () => server.listen(ownPort, '127.0.0.1')
   t.teardown(() => void server.close())
-  await once(server, 'listening')
-  function stop(): void {
+  await once(listen(), 'listening')
+  /** Returns a function that starts the proxy again. */
+  function stop(): () => void {
     server.close()
     for (const client of clients) client.destroy()
+    return listen
   }
-  return { faults, stop, address: `127.0.0.1:${(server.address() as AddressInfo).port}` }
+  return { faults, stop, address: `127.0.0.1:${ownPort}` }
 }
 
 async function startShop(t: ExecutionContext, repeats: boolean, ...flags: string[]) {
@@ -134,7 +139,7 @@ test.serial('a successful saga stays so if a request or an answer is lost, and r
 
 for (const version of [VERSION, '1.8.0', '1.6.1'])
   longUnless(version === VERSION)(
-    `limit: with Java ${version}, few begins wait, and none if all addresses refuse`,
+    `limit: with Java ${version}, few begins wait, also while all addresses refuse`,
     async (t) => {
       const program = await buildProgram(t, version, 'Begins')
       const { port } = await startApp(t)
@@ -158,9 +163,11 @@ for (const version of [VERSION, '1.8.0', '1.6.1'])
         faults.length = 0
         t.deepEqual(await nextEnds(2), Array(2).fill('ended success'))
       }
-      stop()
-      await java.ask('2')
-      t.deepEqual(await nextEnds(2), Array(2).fill('ended error'))
+      const resume = stop()
+      await java.ask('5')
+      t.deepEqual(await nextEnds(3), Array(3).fill('ended error'))
+      resume()
+      t.deepEqual(await nextEnds(2), Array(2).fill('ended success'))
     }
   )
 
