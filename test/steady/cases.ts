@@ -35,6 +35,7 @@ const ROWS: Record<string, Row> = {
   'very many retries fail': [failing.manyRetries(100_000), 1, 'peers', 'six fragments', '64 fragments'],
   'very many retries find no service': [failing.manyRetries(100_000, { isAway: true }), 1, 'one peer', 'cluster'],
   'retries with much data fail': [failing.manyRetries(2_500, { dataBytes: 30_000 }), 1, 'one peer'],
+  'a rollback fails beside a backlog': [failing.backlogBeside, 1, 'one peer'],
   'a service is repaired': [troubles.repairedService('AT'), 1, 'cluster', 'peers'],
   'a service is repaired while its callers wait': [troubles.repairedService('TCC'), 1, 'peers'],
   'the old calls of a service hang': [troubles.oldCallsHang, 1, 'peers'],

@@ -2,6 +2,7 @@
 import { FAILING_RETRIES_PER_SECOND } from '../../tc-core/base/limits.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
+import { GlobalRollback } from '../../tc-core/wire/messages/index.ts'
 import type { Application } from './application.ts'
 import { Site } from './site.ts'
 import type { Trouble } from './troubles.ts'
@@ -97,3 +98,32 @@ export const manyRetries =
       verdict.atLeast('a repaired service catches up at full speed', backlog / passed, 3 * budget)
       verdict.none("a service's trouble stays with its callers", [...bystander.errors])
     })
+
+/** The commits of a service keep failing at one resource, and its other resource is away for a few seconds. */
+export const backlogBeside: Trouble = (setup, verdict) =>
+  Site.run({ ...setup, withoutAutomation: true }, async (site) => {
+    const service = site.addApplication('mixed', 2)
+    await site.pass(1)
+    service.mode = 'TCC'
+    breakDown(service, 5_000)
+    await site.pass(4)
+    service.rate = 0
+    await site.pass(3)
+    // The first row belongs to the second resource.
+    service.mode = 'AT'
+    const beginning = service.begin()
+    await site.pass(0.5)
+    const own = await beginning
+    const database = { isBack: false, isRolledBack: false }
+    service.serve = (answer, xid) => {
+      if (xid !== own) return answer(FAILED)
+      database.isRolledBack = database.isBack
+      answer(database.isBack ? undefined : BranchStatus.PhaseTwo_RollbackFailed_Retryable)
+    }
+    void service.end(own!, GlobalRollback.code)
+    await site.pass(4)
+    database.isBack = true
+    let passed = 0
+    for (; passed < 30 && !database.isRolledBack; passed += 0.5) await site.pass(0.5)
+    verdict.atMost("a resource's backlog does not delay the retries of another", passed, 2)
+  })

@@ -74,11 +74,26 @@ function countByResource(): void {
   admitAs((_, resource, ...rest) => [resource, resource, ...rest])()
 }
 
+function shareLine(): void {
+  const { add } = Retried.prototype
+  mock.method(
+    Retried.prototype,
+    'add',
+    function (this: Retried, ...[session, called, service]: Parameters<typeof add>) {
+      add.call(this, session, called, service, '')
+    }
+  )
+}
+
 function ignoreData(): void {
   const { admits } = RetryBudget.prototype
-  mock.method(RetryBudget.prototype, 'admits', function (this: RetryBudget, ...[session]: Parameters<typeof admits>) {
-    return admits.call(this, session, 1)
-  })
+  mock.method(
+    RetryBudget.prototype,
+    'admits',
+    function (this: RetryBudget, ...[session, resource]: Parameters<typeof admits>) {
+      return admits.call(this, session, resource, 1)
+    }
+  )
 }
 
 function forgetLeads(): void {
@@ -162,6 +177,11 @@ const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: s
     () => mock.method(RetryBudget.prototype, 'due', () => {}),
     'one peer: many retries fail',
     'each failing branch has its turn'
+  ],
+  'the resources of a service share one line': [
+    shareLine,
+    'one peer: a rollback fails beside a backlog',
+    "a resource's backlog does not delay the retries of another"
   ],
   'retries that succeed use the budget': [
     () => mock.method(RetryBudget.prototype, 'refund', () => {}),

@@ -121,7 +121,7 @@ export class Retried {
     if (!failing || ++failing.retries <= FREE_RETRIES) return true
     let tokens = 0
     for (const called of [session, ...session.branches]) if (this.has(called)) tokens += tokensOf(called)
-    return failing.service.budget.admits(session, tokens)
+    return failing.service.budget.admits(session, failing.resourceId, tokens)
   }
 
   /** The services with so many failing branches that operators must know. */
@@ -149,7 +149,7 @@ export class Retried {
 
   succeeded(session: Session, called: Branch | Session): void {
     const failing = this.has(called) && this.#transactions.get(session)!
-    if (failing && failing.retries > FREE_RETRIES) failing.service.budget.refund(tokensOf(called))
+    if (failing && failing.retries > FREE_RETRIES) failing.service.budget.refund(failing.resourceId, tokensOf(called))
   }
 
   delete(called: Branch | Session): void {
@@ -182,7 +182,7 @@ export class Retried {
   #leave(session: Session, failing: Failing): void {
     const { service } = failing
     this.#count(failing, -1)
-    service.budget.forget(session)
+    service.budget.forget(session, failing.resourceId)
     if (service.transactions === 0) this.#services.delete(service.name)
   }
 

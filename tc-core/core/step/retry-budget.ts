@@ -1,12 +1,13 @@
 // Limits the failing retries of one service, so that a large backlog does not keep the coordinator busy. It is a token
 // bucket: a retry takes tokens for its failing branches, and a branch that succeeds gives its own back. Without
-// tokens, transactions wait in line. The node's fragments in which the service fails get equal shares of the tokens.
+// tokens, transactions wait in the line of their resource. The lines take turns, so that a long one does not hold up
+// the others. The node's fragments in which the service fails get equal shares of the tokens.
 import { FAILING_RETRIES_PER_SECOND } from '../../base/limits.ts'
 import type { Branch, Session } from '../model/global-session.ts'
 import type { Due, Timers } from '../model/timers.ts'
 import type { Settings } from './settings.ts'
 
-/** While all retries fail, the line moves by so many tokens at once, because each move costs calls to the store. */
+/** While all retries fail, the lines move by so many tokens at once, because each move costs calls to the store. */
 const BATCH = 100
 /** The bucket is filled at most this often, because that counts the node's fragments (ms). */
 const FILL_MS = 10
@@ -24,6 +25,15 @@ export interface Retrier {
   readonly timers: Pick<Timers<Session | Due>, 'set'>
 }
 
+/** A line is the transactions that wait for one resource. */
+class Line {
+  /** The map is in the order of their turns, and has the tokens that each needs. */
+  readonly waiting = new Map<Session, number>()
+  /** A new iterator would pass all deleted entries again. This one never ends: an empty line is not asked. */
+  readonly front = this.waiting.entries()
+  neededTokens = 0
+}
+
 export class RetryBudget implements Due {
   at = 0
   heapIndex = -1
@@ -33,11 +43,10 @@ export class RetryBudget implements Due {
   #tokens = FAILING_RETRIES_PER_SECOND
   #perSecond = FAILING_RETRIES_PER_SECOND
   #filledAt: number | null = null
-  /** The waiting transactions in the order of their turns, with the tokens that they need. */
-  readonly #line = new Map<Session, number>()
+  /** The map has the lines by resource, in the order of their turns. None is empty. */
+  readonly #lines = new Map<string, Line>()
+  readonly #front = this.#lines.entries()
   #neededTokens = 0
-  /** A new iterator would pass all deleted entries again. This one never ends: an empty line is not asked. */
-  readonly #front = this.#line.entries()
   /** These have left the line, and their timers are due. */
   readonly #released = new Set<Session>()
 
@@ -47,47 +56,66 @@ export class RetryBudget implements Due {
   }
 
   /** Whether the transaction, whose timer has fired, may be retried now. If not, its timer fires again at its turn. */
-  admits(session: Session, tokens: number): boolean {
+  admits(session: Session, resourceId: string, tokens: number): boolean {
     if (this.#released.delete(session)) return true
     this.#fill()
-    if (this.#line.size === 0 && this.#tokens > 0) {
+    if (this.#lines.size === 0 && this.#tokens > 0) {
       this.#tokens -= tokens
       return true
     }
     const { now, timers } = this.#f
-    this.#neededTokens += tokens - (this.#line.get(session) ?? 0)
-    this.#line.set(session, tokens)
+    const line = this.#lines.get(resourceId) ?? new Line()
+    this.#lines.set(resourceId, line)
+    this.#need(line, tokens - (line.waiting.get(session) ?? 0))
+    line.waiting.set(session, tokens)
     // Operators see this estimate as the next attempt. It also keeps the transaction going if it leaves the line.
-    timers.set(session, now + this.#msFor(this.#neededTokens + BATCH))
+    const ahead = Math.min(this.#neededTokens, line.neededTokens * this.#lines.size)
+    timers.set(session, now + this.#msFor(ahead + BATCH))
     if (this.heapIndex < 0) timers.set(this, now + this.#msFor(BATCH))
     return false
   }
 
-  /** A retried branch has succeeded. */
-  refund(tokens: number): void {
+  /** A retried branch has succeeded. Its own resource gets the tokens first, and so catches up beside a broken one. */
+  refund(resourceId: string, tokens: number): void {
     this.#tokens += tokens
-    if (this.#line.size > 0) this.#f.timers.set(this, this.#f.now)
+    while (this.#tokens > 0 && this.#lines.has(resourceId)) this.#releaseFirst(resourceId)
+    if (this.#lines.size > 0) this.#f.timers.set(this, this.#f.now)
   }
 
   due(): void {
     const { now, timers } = this.#f
     this.#fill()
-    while (this.#line.size > 0 && this.#tokens > 0) {
-      const [session, tokens] = this.#front.next().value!
-      this.forget(session)
-      // An operator or a late answer has begun a pass meanwhile.
-      if (session.heapIndex < 0) continue
-      this.#tokens -= tokens
-      this.#released.add(session)
-      timers.set(session, now)
+    while (this.#lines.size > 0 && this.#tokens > 0) {
+      const [resourceId, line] = this.#front.next().value!
+      this.#releaseFirst(resourceId)
+      // A line that is left goes to the end.
+      if (this.#lines.delete(resourceId)) this.#lines.set(resourceId, line)
     }
-    if (this.#line.size > 0) timers.set(this, now + this.#msFor(BATCH))
+    if (this.#lines.size > 0) timers.set(this, now + this.#msFor(BATCH))
   }
 
-  forget(session: Session): void {
-    this.#neededTokens -= this.#line.get(session) ?? 0
-    this.#line.delete(session)
+  #releaseFirst(resourceId: string): void {
+    const [session, tokens] = this.#lines.get(resourceId)!.front.next().value!
+    this.forget(session, resourceId)
+    // An operator or a late answer has begun a pass meanwhile.
+    if (session.heapIndex < 0) return
+    this.#tokens -= tokens
+    this.#released.add(session)
+    this.#f.timers.set(session, this.#f.now)
+  }
+
+  forget(session: Session, resourceId: string): void {
     this.#released.delete(session)
+    const line = this.#lines.get(resourceId)
+    if (!line) return
+    this.#need(line, -(line.waiting.get(session) ?? 0))
+    line.waiting.delete(session)
+    if (line.waiting.size === 0) this.#lines.delete(resourceId)
+  }
+
+  #need(line: Line, tokens: number): void {
+    line.neededTokens += tokens
+    this.#neededTokens += tokens
   }
 
   #msFor(tokens: number): number {

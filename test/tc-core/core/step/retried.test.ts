@@ -182,6 +182,42 @@ test('limit: above the budget, failing branches take turns, and other services d
   t.deepEqual(own.slice(500).sort(), own.slice(0, 500).sort())
 })
 
+test('a rollback does not keep its row behind the backlog of another resource', (t) => {
+  const shop = new Shop(TENTH)
+  for (let n = 0; n < 1_000; n++) shop.owe('app', 'mail')
+  shop.age()
+  const xid = shop.begin()
+  shop.at(xid, 'stock:1', 'db')
+  shop.rollback(xid)
+  shop.serve(4_000, (called) => (called === xid ? BranchStatus.PhaseTwo_RollbackFailed_Retryable : FAILED))
+  t.true(shop.state.live(xid)!.at - shop.now <= 1_020, 'operators see that its turn is near')
+  shop.serve(2_000, (called) => (called === xid ? BranchStatus.PhaseTwo_Rollbacked : FAILED))
+  t.true(shop.lockable('', 'stock:1', 'db'))
+})
+
+test('a repaired resource catches up at full speed beside a broken one, which stays within the budget', (t) => {
+  const shop = new Shop(TENTH)
+  for (let n = 0; n < 500; n++) shop.owe('app', 'mail')
+  const repaired = new Set(Array.from({ length: 500 }, () => shop.owe('app', 'pay')))
+  shop.age()
+  shop.serve(2_000, () => FAILED)
+  const called = shop.serve(2_000, (xid) => (repaired.has(xid) ? DONE : FAILED))
+  const own = called.filter((xid) => repaired.has(xid)).length
+  t.is(own, 500)
+  t.true(called.length - own <= 300, `${called.length - own}`)
+})
+
+test('limit: many resources with a few failures share one budget, and do not starve a long line', (t) => {
+  const shop = new Shop(TENTH)
+  const long = new Set(Array.from({ length: 100 }, () => shop.owe('app', 'long')))
+  for (let n = 0; n < 300; n++) shop.owe('app', `r${n % 200}`)
+  shop.age()
+  shop.serve(2_000, () => FAILED)
+  const called = shop.serve(10_000, () => FAILED)
+  t.deepEqual([called.length, new Set(called.filter((xid) => !long.has(xid))).size], [1_000, 300])
+  t.true(called.filter((xid) => long.has(xid)).length >= 4)
+})
+
 test('the first two retries of a transaction need no turn, and their successes add no tokens', (t) => {
   const shop = new Shop(TENTH)
   for (let n = 0; n < 2_000; n++) shop.owe()
@@ -251,6 +287,32 @@ test('an operator need not wait for the turn of a transaction, and a paused one 
   t.is(call!.xid, retried!)
   const later = shop.serve(6_000, () => FAILED)
   t.deepEqual([later.includes(paused!), later.includes(retried!)], [false, false])
+})
+
+/** Leaves 300 failing transactions, and returns the 200 that wait for their turn. */
+function waitingIn(shop: Shop): string[] {
+  const xids = Array.from({ length: 300 }, () => shop.owe()!)
+  shop.age()
+  const early = new Set(shop.serve(1_000, () => FAILED))
+  return xids.filter((xid) => !early.has(xid))
+}
+
+test('a transaction whose call is under way at its turn takes no token, and is not called twice', (t) => {
+  const shop = new Shop(TENTH)
+  const waiting = waitingIn(shop)
+  for (const xid of waiting) shop.act('retry', xid)
+  t.is(shop.calls.splice(0).length, 200)
+  const called = shop.serve(1_500, () => FAILED)
+  t.deepEqual([called.length, called.filter((xid) => waiting.includes(xid))], [100, []])
+})
+
+test('transactions that leave the line do not delay the next attempt that operators see', (t) => {
+  const shop = new Shop(TENTH)
+  const [last, ...others] = waitingIn(shop)
+  for (const xid of others) shop.act('pause', xid)
+  const session = shop.state.live(last!)!
+  t.false(shop.fragment.calls.retried.hasTurn(session))
+  t.is(session.at - shop.now, 1_010, 'it needs one token, and the line moves by 100')
 })
 
 slowTest('operators hear of a service from 10,000 failing branches on, and it is still served', (t) => {
