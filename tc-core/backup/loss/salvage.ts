@@ -104,6 +104,8 @@ export class Salvage {
       const session = this.state.sessions.get(xid)
       // A process remembers more records than the store has lost.
       if (!session && facts.hadEnded && facts.decisions.size < 2) return []
+      // The engine of a saga that is rolling back may have reported a success in a lost record.
+      if (session && isSaga(session) && !isEnd(facts.status)) facts.decisions.delete('rollback')
       const verdict = verdictOf(xid, facts, session !== undefined || isEnd(facts.status))
       if (session) this.#continue(session, facts)
       else if (keepsOutcomes && facts.decisions.size === 1) this.#remember(xid, facts.status)

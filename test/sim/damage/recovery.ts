@@ -126,7 +126,9 @@ export class Recovery {
       if (!hasTrace && !hasDecision && !needsPerson(loss)) throw new Breach(`${xid} is lost, and no person is called`)
       if (hasTrace && !hasDecision && !isWhole && verdict?.needs !== 'outcome')
         throw new Breach(`${xid} is not listed as unknown`)
-      if (hasDecision && verdict?.needs === 'outcome') throw new Breach(`the decision of ${xid} is overlooked`)
+      // The engine of a saga may turn a rollback into a commit.
+      const isFinal = hasDecision && !(order.isSaga && order.decision === 'rollback')
+      if (isFinal && verdict?.needs === 'outcome') throw new Breach(`the decision of ${xid} is overlooked`)
       order.isExcused = !hasDecision
       const branches = new Set(own.flatMap((effect: any) => (effect.type === BRANCH_ADDED ? effect.branchId : [])))
       const hasBegin = own.some(({ type }) => type === BEGUN)

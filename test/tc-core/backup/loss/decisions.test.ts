@@ -256,6 +256,22 @@ test('a saga goes the way that its engine took last, and keeps its rows meanwhil
   t.deepEqual([open(A), holder('1')?.xid], [[S.CommitRetrying, 1, 2], A])
 })
 
+test('a saga needs a person until its rollback has ended, because its engine may have succeeded', async (t) => {
+  const store = new WrittenStore().write([[A, B, C].map((xid) => begin(xid, SAGA_NAME_PREFIX))])
+  store.write([[step(A, 1), status(A, S.TimeoutRollbackRetrying), status(B, S.RollbackRetrying)], null])
+  store.write([ended(C, S.Rollbacked)])
+  t.deepEqual(await store.verdicts(), ['unknown outcome', 'unknown outcome', 'rollback nothing'])
+  t.deepEqual((await store.read()).open(A), [S.TimeoutRollbackRetrying, 1])
+})
+
+test('a decision from a report may follow branches that the store has lost with its end', (t) => {
+  const store = new WrittenStore().write([[begin(A), branch(A, 1)]])
+  const salvage = new Salvage(new State(0, DEFAULT_LIMITS), 0)
+  salvage.replay(store.records(1))
+  salvage.learn([[A, 3, S.Committing]])
+  t.like(salvage.settle({ keepsOutcomes: true }), [{ xid: A, outcome: 'commit', needs: 'branches' }])
+})
+
 test('a report about other data decides kept transactions, but its other outcomes stop no cluster', async (t) => {
   const store = new WrittenStore().write([[begin(A), branch(A, 1)]])
   await store.report(5, [[B, 5, S.Committed]], { id: 'other' })
