@@ -10,7 +10,7 @@ import { lossProofOf, mayGoBack } from './loss-proof.ts'
 import { encodeHeader, type Header } from './record.ts'
 import { keeps } from './rules.ts'
 import { Abandoned, RETRY_MIN_MS, retry, type SlotOutcome, writeSlot } from './slot.ts'
-import { chunksOf, manifestPrefix, newestManifest } from './snapshots.ts'
+import { chunksOf, manifestPrefix, newestAcrossGaps, newestManifest } from './snapshots.ts'
 
 const CHUNK_PREFIX_BYTES = 16
 /** After this many reads that may have been stale, a probe is written to find out whether they are. */
@@ -132,7 +132,10 @@ export async function explainMissing(
       const values = await lane.getMany(probe ? [probe.key, ...names] : names)
       const [written, found, manifest] = values.slice(-names.length)
       if (isExpected(anchor, found)) return null
-      const newest = manifest && (await newestManifest(log, keys, k - 1, manifest))
+      // A reader without a position begins at the first manifest, although nothing needs the old ones any more.
+      const newest = manifest
+        ? await newestManifest(log, keys, k - 1, manifest)
+        : !log.position && (await newestAcrossGaps(log, keys, k - 1))
       if (newest) {
         cover = newest
         chunks = chunksOf(newest)

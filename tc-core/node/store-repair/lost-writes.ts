@@ -4,8 +4,8 @@
 import { DataLost, lastChunkAnchor, manifestAnchor } from '../../replication/anchor.ts'
 import { backFrom, type Entry, HEAD_BYTES, type Journal, keyOf } from '../../replication/journal.ts'
 import { isDamagedManifest } from '../../replication/known-snapshot.ts'
-import type { SlotOptions } from '../../replication/slot.ts'
-import { chunksOf, type Manifest, manifestAt, newestManifest } from '../../replication/snapshots.ts'
+import type { SearchOptions } from '../../replication/last-key.ts'
+import { chunksOf, type Manifest, manifestAt, newestAcrossGaps, newestManifest } from '../../replication/snapshots.ts'
 import type { Expected, Primary } from '../../storage/common/port.ts'
 
 /** Limits of one statement. */
@@ -26,10 +26,10 @@ const hasHead = ({ bytes }: Entry, head: Buffer | null | undefined): boolean =>
 export class LostWrites {
   readonly #journal: Journal
   readonly #primary: Primary
-  readonly #access: SlotOptions
+  readonly #access: SearchOptions
 
   /** @param access reads from the primary */
-  constructor(journal: Journal, primary: Primary, access: SlotOptions) {
+  constructor(journal: Journal, primary: Primary, access: SearchOptions) {
     this.#journal = journal
     this.#primary = primary
     this.#access = access
@@ -54,7 +54,7 @@ export class LostWrites {
     for (const end of ends.filter((end) => end.kind === 'chunk' || suspects.includes(end))) {
       const { keys } = end
       if (damaged.has(keys.prefix)) continue
-      if (!covers.has(keys.prefix)) covers.set(keys.prefix, await newestManifest(this.#access, keys, 0))
+      if (!covers.has(keys.prefix)) covers.set(keys.prefix, await newestAcrossGaps(this.#access, keys, 0))
       tails.push(await this.#tailOf(end, covers.get(keys.prefix)!))
     }
     return tails.filter(({ entries }) => entries.length > 0)
@@ -93,7 +93,8 @@ export class LostWrites {
       for (const [i, head] of (await this.#heads(some)).entries())
         if (!hasHead(some[i]!, head)) wrong.set(some[i]!, head)
     }
-    // The manifest is read last, because it is written before anything is trimmed.
+    // The manifest is read last, because it is written before anything is trimmed. Unlike the search across gaps, this
+    // read is never stale.
     const newer = wrong.size > 0 && (await newestManifest(this.#access, end.keys, cover?.k ?? 0))
     if (newer) return this.#tailOf(end, newer)
     return { entries: this.repairable(wrong), cover }

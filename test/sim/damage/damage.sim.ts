@@ -44,6 +44,10 @@ for (const kind of ['record', 'chunk', 'clusterRecord', 'groupRecord'])
     t.is(verdict, 'refused')
   })
 
+test.serial('a peer that finds the oldest manifest missing does not take trimmed chunks for lost writes', async (t) => {
+  t.is(await judge({ seed: 7170, kind: 'manifest', harm: 'deleteRun', restart: 'rolling' }), 'served')
+})
+
 test('every kind of key is covered', (t) => {
   const isCovered = (key: string) => Object.values(KINDS).some(({ pattern }) => pattern.test(key))
   for (const name of Object.getOwnPropertyNames(Keys.prototype).slice(1)) {
