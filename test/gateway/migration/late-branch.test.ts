@@ -42,3 +42,16 @@ test('nothing is asked without a move, or for a branch that locks no rows', asyn
   t.deepEqual(await register([], GlobalStatus.Rollbacking), [1, 0])
   t.deepEqual(await register([BEGAN], GlobalStatus.Rollbacking, BranchType.SAGA), [1, 0])
 })
+
+test('the provider of a remote action gets its call, although the registration was checked', async (t) => {
+  const world = new World()
+  const server = world.java()
+  const record = { change: async () => ({ state: NO_MOVES }), openTransactions: async () => [] }
+  const gateway = await world.gateway(`java:db://${server.address}`, undefined, { record })
+  await gateway.upstreams.assignments.join({ id: 'g', name: 'g', url: 'http://g', localUrl: '', network: '' })
+  const provider = await world.client({ gateway, app: 'stock', resources: ['tcc'], version: '1.6.1' })
+  const caller = await world.client({ gateway, resources: ['db'], version: '1.6.1' })
+  await caller.branch(await caller.begin())
+  await world.settle(server.end({ ...server.branches[0]!, applicationId: 'stock' }))
+  t.deepEqual([provider.calls.length, caller.calls.length], [1, 0])
+})

@@ -83,6 +83,12 @@ test('an RM is found by a resource id with commas, and by an application name wi
   t.deepEqual([...search.resources()], [])
 })
 
+test('an application with several instances offers an action once, or it would be its own rival', (t) => {
+  const search = new RmSearch<Fake>()
+  for (const id of ['stock:10.0.0.1:1', 'stock:10.0.0.2:1', 'tickets:10.0.0.3:1']) search.add(new Fake(id), ['reserve'])
+  t.deepEqual(search.applicationsOffering('reserve').sort(), ['stock', 'tickets'])
+})
+
 test('the search examines few RMs, even if a resource or an application has many', (t) => {
   const search = new RmSearch<Fake>()
   const rms = Array.from({ length: 3000 }, (_, i) => new Fake(`${i % 2 ? 'shop' : 'bank'}:10.0.0.${i}:1`))
