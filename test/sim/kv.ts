@@ -123,6 +123,8 @@ export class Kv {
   #era = 0
   calls = 0
   errors = 0
+  /** So many writes were refused, because the value before them was missing. */
+  missingAnchors = 0
 
   constructor(network: Network, random: Random, linearizable: boolean, first: (key: string, value: Buffer) => void) {
     this.#time = network.time
@@ -352,6 +354,7 @@ export class Kv {
     } catch (error) {
       if (!(error instanceof StorageError)) throw error
       if (!(error instanceof ValueMissing)) return this.#fail(call, error.message)
+      this.missingAnchors++
       call.over = true
       return this.#answer(call, () => call.reject(error))
     }

@@ -29,7 +29,9 @@ test.serial(
 )
 
 test.serial('without faults every transaction ends, and there is no breach', async (t) => {
-  for (const { seed, breach, counts } of await outcomes(1, runs(1, 4), { faults: false })) {
+  // In seed 5, a leader's clock is behind that of the one before. In seed 10, a leader keeps repeating its writes.
+  const all = await Promise.all([5, 10].map((first) => outcomes(first, runs(1, 5), { faults: false })))
+  for (const { seed, breach, counts } of all.flat()) {
     t.is(breach, null, `seed ${seed}`)
     t.true(counts.committed! > 10)
   }

@@ -1,4 +1,6 @@
 // Judges how long registrations wait for rows. Only runs without faults say something about that.
+import { RETRY_MIN_MS } from '../../tc-core/replication/slot.ts'
+import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import { LATE_MS } from './network.ts'
 
@@ -12,6 +14,7 @@ interface Waiting {
   readonly rows: readonly string[]
   readonly since: number
   readonly lateBefore: number
+  readonly refusalsBefore: number
   transfers: number
 }
 
@@ -19,6 +22,10 @@ export class Waits {
   /** The option `lockWait`; null: nothing is judged. */
   lockWait: number | null = null
   network: { readonly lateMs: number } = { lateMs: 0 }
+  /** A leader pauses before it repeats a write whose predecessor is missing, and its answers wait for its log. */
+  store: { readonly missingAnchors: number } = { missingAnchors: 0 }
+  /** The clock of each fragment's leader is so far from the true time, and that of the furthest ahead so far (ms). */
+  readonly #clocks = new Map<number, { readonly offset: number; readonly most: number }>()
   readonly #now: () => number
   /** Of the last transaction that got each row: when it did, and when its RM was told to roll back (ms). */
   readonly #holders = new Map<string, { readonly xid: string; readonly since: number; rollsBackAt?: number }>()
@@ -30,7 +37,8 @@ export class Waits {
 
   /** A registration is sent. The returned function is to be called with its answer. */
   registers(xid: string, rows: readonly string[]): () => void {
-    const waiting = { xid, rows, since: this.#now(), lateBefore: this.network.lateMs, transfers: 0 }
+    const before = { lateBefore: this.network.lateMs, refusalsBefore: this.store.missingAnchors }
+    const waiting = { xid, rows, since: this.#now(), ...before, transfers: 0 }
     if (rows.length === 1) this.#waiting.add(waiting)
     return () => {
       this.#check(waiting)
@@ -41,6 +49,12 @@ export class Waits {
   /** Leaders pass their lead on also in a run without faults. */
   transferred(): void {
     for (const waiting of this.#waiting) waiting.transfers++
+  }
+
+  /** @param clock the time of the new leader (Unix ms) */
+  leads(fragment: number, clock: number): void {
+    const offset = clock - this.#now()
+    this.#clocks.set(fragment, { offset, most: Math.max(offset, this.#clocks.get(fragment)?.most ?? offset) })
   }
 
   locked(xid: string, rows: readonly string[]): void {
@@ -61,10 +75,14 @@ export class Waits {
     const { xid, rows, since } = waiting
     const holder = this.#holders.get(rows[0]!)
     if (this.lockWait === null || !this.#waiting.has(waiting) || !holder || holder.xid === xid) return
-    const furtherDelay = Math.max(0, this.network.lateMs - waiting.lateBefore - LATE_MS) + waiting.transfers * RETRY_MS
+    const pauses = waiting.transfers * RETRY_MS + (this.store.missingAnchors - waiting.refusalsBefore) * RETRY_MIN_MS
+    const furtherDelay = Math.max(0, this.network.lateMs - waiting.lateBefore - LATE_MS) + pauses
     const isLate = (from = Number.POSITIVE_INFINITY) => this.#now() > Math.max(since, from) + PROMPT_MS + furtherDelay
     if (isLate(holder.rollsBackAt)) throw new Breach(`${xid} waits for ${holder.xid}, which rolls back`)
-    if (isLate(holder.since + this.lockWait))
+    // A holder looks younger to a leader whose clock is behind that of an earlier one, but never younger than the wait.
+    const { offset = 0, most = 0 } = this.#clocks.get(fragmentOf(holder.xid)) ?? {}
+    const seemsSince = Math.max(holder.since, Math.min(holder.since + most - offset, since))
+    if (isLate(seemsSince + this.lockWait))
       throw new Breach(`${xid} waits for ${holder.xid}, which has had the row for long`)
   }
 }

@@ -260,6 +260,8 @@ class World implements Stage {
       if (text.includes('is damaged') && !this.#hasLost && !this.#options.without)
         this.#fail(new Breach(`${machine.name} says: ${text}`))
       if (text === 'transfers the leadership of the fragment') this.judges.waits.transferred()
+      if (text === 'leads the fragment')
+        this.judges.waits.leads((fields as { fragment: number }).fragment, machine.now())
       if (text === CHANGED) {
         const { event } = fields as { event: string }
         this.#changes.set(event, (this.#changes.get(event) ?? 0) + 1)
@@ -372,6 +374,7 @@ class World implements Stage {
     judges.isCalm = (faults === false || kinds?.length === 0) && !this.#situation.unstable
     if (judges.isCalm && !this.#situation.growing && !this.#situation.operated) judges.waits.lockWait = LOCK_WAIT_MS
     judges.waits.network = this.network
+    judges.waits.store = this.kv
     if (judges.isCalm || kinds?.every((kind) => QUICK.includes(kind))) judges.patience = QUICK_MS
     if (faults === false || kinds?.length === 0) return
     this.#faults = schedule(this, WORK_FROM_MS, end, kinds)
