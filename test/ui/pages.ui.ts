@@ -127,3 +127,27 @@ test('the latency chart shows a single slow sample', async (t) => {
   }
   await t.notThrowsAsync(eventually(() => canvas.evaluate(hasAmber), 'a point in the chart'))
 })
+
+test('a chart labels its time axis for every length of its data', async (t) => {
+  const { url } = await startFake(t)
+  const { page } = await open(t, `${url}#/locks`)
+  // The axis is drawn on a canvas, so this notes each time that is written within the plot.
+  await page.evaluate(`{
+    const { fillText } = CanvasRenderingContext2D.prototype
+    CanvasRenderingContext2D.prototype.fillText = function (text, x, y) {
+      if (/\\d[:-]\\d/.test(text) && x <= this.canvas.width - 20) this.canvas.dataset.time = text
+      fillText.call(this, text, x, y)
+    }
+  }`)
+  // The data begins just after a round time, so a step that is longer than the data has no tick in it.
+  const start = new Date(2024, 5, 1, 0, 0, 5).getTime()
+  const idle = { begun: 1, committed: 1, rolledBack: 0, failures: 0, noAnswer: 0, p50: 1, p99: 1 }
+  for (const seconds of [10, 50, 140, 280, 800, 3_400, 20_000, 80_000, 600_000]) {
+    const items = () => [0, seconds].map((after) => ({ ...idle, age: Date.now() - start - after * 1_000 }))
+    await page.route('**/api/v1/rates*', (route) => route.fulfill({ json: { items: items() } }))
+    await page.getByRole('link', { name: 'Overview' }).click()
+    await t.notThrowsAsync(page.locator('.chart canvas[data-time]').nth(2).waitFor(), `${seconds} s`)
+    await page.getByRole('link', { name: 'Locks', exact: true }).click()
+    await page.getByRole('heading', { name: 'Locks' }).waitFor()
+  }
+})

@@ -17,6 +17,16 @@ import { html } from './html.js'
 
 const HEIGHT = 150
 
+/**
+ * The possible distances between two labels of the time axis, in seconds. uPlot's own go from one minute to five, and so
+ * leave four minutes of data without any label.
+ */
+const TIME_STEPS = [
+  ...[1, 2, 5, 10, 15, 30].flatMap((count) => [count, count * 60]),
+  ...[1, 2, 3, 6, 12].map((hours) => hours * 3_600),
+  ...[1, 2, 5, 10, 15, 30, 60, 180, 365].map((days) => days * 86_400)
+].sort((a, b) => a - b)
+
 /** Gateways count all longer times as this one. */
 const LAST_BUCKET_MS = 10_000
 
@@ -100,7 +110,14 @@ export function Chart({ title, points, series, figures, height = HEIGHT }) {
           }))
         ],
         axes: [
-          { ...line, grid: { show: false }, size: 26, values: (_, times) => labelsOf(times), space: 70 },
+          {
+            ...line,
+            grid: { show: false },
+            size: 26,
+            values: (_, times) => labelsOf(times),
+            space: 70,
+            incrs: TIME_STEPS
+          },
           {
             ...line,
             size: 44,
