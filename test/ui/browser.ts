@@ -93,9 +93,22 @@ export async function violations(page: Page): Promise<string[]> {
     nodes.map(({ html, failureSummary }) => id + ': ' + html.slice(0, 200) + ' ' + failureSummary)))`)
 }
 
+/** Throws if the browser has no Chinese font. It then draws the same empty box for every Chinese character. */
+export async function requireChineseFont(page: Page): Promise<void> {
+  const [one, other] = await page.evaluate<string[]>(`['事', '务'].map((character) => {
+    const canvas = document.createElement('canvas')
+    const context = canvas.getContext('2d')
+    context.font = '20px ' + getComputedStyle(document.body).fontFamily
+    context.fillText(character, 0, 20)
+    return canvas.toDataURL()
+  })`)
+  if (one === other) throw new Error('the browser has no Chinese font: install the package fonts-noto-cjk')
+}
+
 /** With SCREENSHOTS=1, saves the page as a picture of the manual. */
 export async function picture(page: Page, name: string, maxHeight = 1_500): Promise<void> {
   if (process.env.SCREENSHOTS !== '1') return
+  if (/\p{Script=Han}/u.test(await page.locator('main').innerText())) await requireChineseFont(page)
   await page.evaluate('document.activeElement.blur()')
   const height = await page.evaluate<number>(
     'Math.ceil(document.querySelector("main").lastElementChild.getBoundingClientRect().bottom) + 20'

@@ -5,7 +5,7 @@ import test from 'ava'
 import { commandsOf, ROOT } from '../docs/markdown.ts'
 import { eventually } from '../support/eventually.ts'
 import { tracesAt } from '../tracing/shop.ts'
-import { closeBrowser, open, picture } from './browser.ts'
+import { closeBrowser, open, picture, requireChineseFont } from './browser.ts'
 
 test.after.always(closeBrowser)
 
@@ -50,6 +50,8 @@ test('the demo prints the address of its traces, which show its problems', async
   await page.keyboard.type(`/${/search for (\d+)/.exec(output)![1]}\n`)
   await page.getByRole('row', { name: /order=4711.*CARD_|CARD_.*order=4711/ }).waitFor()
   t.deepEqual(problems, [])
+  // Fail before the long wait, and before any picture is replaced.
+  if (process.env.SCREENSHOTS === '1') await requireChineseFont(page)
   await page.close()
 
   if (process.env.SCREENSHOTS === '1') {
