@@ -1,31 +1,11 @@
 // Every link leads to a file and a heading that exist: those of the manual, and those in code, charts and alert rules.
-import { existsSync, globSync, statSync } from 'node:fs'
+import { globSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import test from 'ava'
-import { FENCED, PAGES, ROOT, read } from './markdown.ts'
+import { exists, PAGES, proseOf, ROOT, read } from './markdown.ts'
 
 /** Messages of released versions name these pages, which now only point to their new places. */
 const MOVED = ['http-api', 'kubernetes', 'on-call', 'reference/versions', 'upgrading'].map((name) => `docs/${name}.md`)
-
-const proseOf = (page: string) => read(page).replace(FENCED, '')
-
-/** As GitHub makes them of the headings. */
-const anchors = new Map(
-  PAGES.map((page) => [
-    page,
-    [...proseOf(page).matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
-      heading!
-        .toLowerCase()
-        .replace(/[^\p{L}\p{N} _-]/gu, '')
-        .replaceAll(' ', '-')
-    )
-  ])
-)
-
-function exists(target: string): boolean {
-  const [path, anchor] = target.split('#')
-  return anchor === undefined ? existsSync(join(ROOT, path!)) : (anchors.get(path!)?.includes(anchor) ?? false)
-}
 
 /** The targets in the repository, from its root. */
 function linksOf(page: string): string[] {

@@ -1,5 +1,5 @@
 // Reads the pages of the manual, and their code blocks.
-import { globSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 export const ROOT = join(import.meta.dirname, '../..')
@@ -20,4 +20,25 @@ export function blocksOf(page: string, language: string): string[] {
 /** The lines of all shell blocks, in their order. */
 export function commandsOf(page: string): string[] {
   return blocksOf(page, 'sh').flatMap((code) => code.trimEnd().split('\n'))
+}
+
+export const proseOf = (page: string) => read(page).replace(FENCED, '')
+
+/** As GitHub makes them of the headings. */
+const anchors = new Map(
+  PAGES.map((page) => [
+    page,
+    [...proseOf(page).matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
+      heading!
+        .toLowerCase()
+        .replace(/[^\p{L}\p{N} _-]/gu, '')
+        .replaceAll(' ', '-')
+    )
+  ])
+)
+
+/** Whether a file exists, and has the heading if the target names one. */
+export function exists(target: string): boolean {
+  const [path, anchor] = target.split('#')
+  return anchor === undefined ? existsSync(join(ROOT, path!)) : (anchors.get(path!)?.includes(anchor) ?? false)
 }

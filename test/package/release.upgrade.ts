@@ -16,8 +16,9 @@ const CLIENT_PAGE = 'plugin/client/README.md'
 const repository = fileURLToPath((await gitUrl()).replace('git+', ''))
 const release = (...args: string[]) => run(repository, 'npm', 'run', 'release', '--', ...args)
 
-test('the changelog dates each release by its commit', async (t) => {
+test('the changelog dates each release from 1.0 on by its commit', async (t) => {
   for (const [released, commit] of Object.entries(RELEASES)) {
+    if (released.startsWith('0.')) continue
     const date = new Date((await run(ROOT, 'git', 'log', '-1', '--format=%cI', commit)).stdout.trim())
     t.true(read('docs/CHANGELOG.md').includes(`\n## ${released} (${date.toISOString().slice(0, 10)})\n`), commit)
   }

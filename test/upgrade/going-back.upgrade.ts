@@ -1,4 +1,5 @@
-// The remedies of docs/CHANGELOG.md for one process that goes back from 0.2 to 0.1, each after an attempt without it.
+// The remedies of docs/guides/operate/upgrading-from-0x.md for one process that goes back from 0.2 to 0.1,
+// each after an attempt without it.
 import type { ExecutionContext } from 'ava'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { ANY_PORTS, LONG_MS, OpenWork, until } from '../kv/procedures/open-work.ts'

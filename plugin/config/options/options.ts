@@ -679,7 +679,7 @@ const TABLE = [
   limit(
     'maxWaiting',
     [...FRONT, 'node'],
-    "Number of unanswered requests, over all connections, at which the server starts to refuse new transactions. This leaves capacity for finishing the open transactions. Keep this value below `maxInFlight`. Otherwise, a single busy connection reaches `maxInFlight` first, and the server pauses all of that connection's requests, including commits. In a cluster, give the nodes the same value, because it also limits [the backlog of a service](concepts/guarantees.md#a-service-that-falls-behind)."
+    "Number of unanswered requests, over all connections, at which the server starts to refuse new transactions. This leaves capacity for finishing the open transactions. Keep this value below `maxInFlight`. Otherwise, a single busy connection reaches `maxInFlight` first, and the server pauses all of that connection's requests, including commits. In a cluster, give the nodes the same value, because it also limits [the backlog of a service](reference/backlog.md#refusals)."
   ),
   integer(
     'beginRate',

@@ -8,7 +8,8 @@
 // without saying so.
 //
 // If a case is refused, the judge also runs it with the clients in ../released.ts, which it takes from the git history.
-// If one of them gets it right in every round, the test fails, unless docs/reference/support.md lists the exception.
+// If one of them gets it right in every round, the test fails, unless
+// docs/guides/operate/upgrading-from-0x.md lists the exception.
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import test from 'ava'

@@ -1,4 +1,5 @@
-// An exchange that an earlier release got right must not be refused now, unless docs/CHANGELOG.md lists it.
+// An exchange that an earlier release got right must not be refused now, unless
+// docs/guides/operate/upgrading-from-0x.md lists it.
 import { type AddClient, clientOf, isBroken, RELEASE_PATIENCE_MS, VERSIONS, type Version } from '../released.ts'
 import { type Exchange, isOwnRead } from './exchange.ts'
 import type { Gateway } from './gateway.ts'

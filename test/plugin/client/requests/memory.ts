@@ -1,4 +1,5 @@
-// A program that an earlier release got right must not be refused now, unless docs/CHANGELOG.md lists its case.
+// A program that an earlier release got right must not be refused now, unless
+// docs/guides/operate/upgrading-from-0x.md lists its case.
 import type { TestContext } from '../../../support/context.ts'
 import type { DatabaseServer } from '../../../support/databases.ts'
 import { clientOf, isBroken, VERSIONS, type Version } from '../released.ts'

@@ -6,7 +6,8 @@
 // succeed. Afterwards, every connection must be back and clean.
 //
 // If a case is refused, the judge also runs it with the clients in ../released.ts, which it takes from the git history.
-// If one of them gets it right in every round, the test fails, unless docs/reference/support.md lists the exception.
+// If one of them gets it right in every round, the test fails, unless
+// docs/guides/operate/upgrading-from-0x.md lists the exception.
 import test from 'ava'
 import { startMySql, startPostgres } from '../../../support/databases.ts'
 import { runs } from '../../../support/runs.ts'

@@ -1,6 +1,6 @@
 // The table of what careless copies can put into a folder. The database and its write-ahead log are each current,
 // older, newer, empty or missing, after a clean stop, a kill or a power cut. Each mixture opens with all commits, or is
-// refused with its files untouched. The only exceptions are the losses that docs/concepts/guarantees.md names.
+// refused with its files untouched. The only exceptions are the losses that docs/reference/stores.md names.
 import { hash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -134,7 +134,7 @@ for (const end of Object.keys(ENDS) as (keyof typeof ENDS)[]) {
   })
 }
 
-test('the guarantees name each loss that is excused', (t) => {
-  const page = readFileSync(join(import.meta.dirname, '../../../../docs/concepts/guarantees.md'), 'utf8')
+test('the manual names each loss that is excused', (t) => {
+  const page = readFileSync(join(import.meta.dirname, '../../../../docs/reference/stores.md'), 'utf8')
   for (const excuse of Object.keys(EXCUSES)) t.true(page.includes(excuse), excuse)
 })
