@@ -32,7 +32,7 @@ export interface Claiming extends Base {
   readonly buffer: RecordBuffer
 }
 
-/** `draining`: accepts no more requests, because it is transferring the lead. */
+/** In the phase `draining`, the leader accepts no more requests, because it is transferring the lead. */
 export interface Leading extends Base {
   readonly name: 'leader' | 'draining'
   readonly leader: Leader

@@ -45,7 +45,7 @@ import {
 const RESTART_MS = 1000
 /** How long a stop waits for the history, which the next leader can complete (ms). */
 const SAVE_MS = 1_000
-/** How long a leader that is about to hand over goes on serving while it writes its history (ms). */
+/** How long a leader that is about to transfer the lead goes on serving while it writes its history (ms). */
 const EARLY_SAVE_MS = 500
 /** A decision to claim the lead is outdated when reading the log takes longer than this (ms). The limit doubles after each such reading. */
 const MAX_DECISION_AGE_MS = 500
@@ -53,14 +53,14 @@ const MAX_DECISION_AGE_MS = 500
 export class Replica {
   readonly #options: ReplicaOptions
   readonly #history: FragmentHistory | null
-  /** Of the current or last lead. */
+  /** The counts of this replica's current or last leadership. */
   #counts: LeaderCounts | undefined
   #phase: Phase
   /** The store's current error. */
   #trouble: StorageError | null = null
   #maxDecisionAge = MAX_DECISION_AGE_MS
   #closure: Input | null = null
-  /** How far an earlier view of the log has got. */
+  /** The furthest record that an earlier view of the log has seen. */
   #reached = NO_RECORDS
   /** The last reading of the log has met damaged or missing data. */
   isDamaged = false
@@ -88,7 +88,7 @@ export class Replica {
   get reached(): LogEnd {
     const { position } = this.#phase.view
     const before = furthest(this.#reached, position.dropped)
-    // Other nodes learn of a fork from the end of the lost history.
+    // After a fork, report the end of the lost branch of the log, from which other nodes learn of the fork.
     return isForked(position, before) ? before : furthest(before, endOf(position))
   }
 
@@ -113,7 +113,7 @@ export class Replica {
     return this.serving ? { state, term: position.term } : null
   }
 
-  /** For reports: it may lag behind the log, or be incomplete. */
+  /** The state for reports. It may lag behind the log, or be incomplete. */
   get roughState(): Pick<State, 'sessions' | 'fence'> {
     return this.#phase.view.state
   }
@@ -171,7 +171,7 @@ export class Replica {
     try {
       await catchUp(view.log)
       const isShort = () => lacks(view.position, this.#reached) && lossProofOf(view.log) === 'read'
-      // One stale read must not stop the whole cluster.
+      // Read again before a loss is reported, because one stale read must not stop the whole cluster.
       if (isShort()) await catchUp(view.log)
       if (isShort() || isForked(view.position, this.#reached)) throw this.#reportLoss(this.#reached, 'this node')
       if (this.#phase === phase) this.#enter({ name: 'follower', view, reading: null })
@@ -192,7 +192,7 @@ export class Replica {
 
   /**
    * Reads the records that other nodes wrote.
-   * @param confirmed the index of one that they have announced
+   * @param confirmed the index of a record that another node has announced as confirmed
    */
   readOn(confirmed = 0): Promise<void> {
     const phase = this.#phase
@@ -239,7 +239,10 @@ export class Replica {
     }
   }
 
-  /** Takes the lead that another process transferred to this one with the record at `index`. False: the lead cannot be had that way. */
+  /**
+   * Takes the lead that was transferred to this process by the record at `index`. Returns false if that record is not
+   * the last one, or names another process.
+   */
   async acceptLead(index: number): Promise<boolean> {
     await (this.index < index ? this.readOn() : this.#readingEnded())
     const phase = this.#phase
@@ -266,9 +269,10 @@ export class Replica {
     const until = this.#options.clock.steady() + this.#maxDecisionAge
     try {
       await catchUp(view.log)
-      // After a slow reading or a new term, decide again: another node may just have taken the lead, or lead on after an outage of the store.
+      // After a slow reading or a new term, decide again: another node may just have taken the lead, or the old leader
+      // may continue after an outage of the store.
       const inTime = this.#options.clock.steady() <= until
-      // But a store that is always this slow needs a leader too.
+      // The limit grows, because a store that is always this slow needs a leader too.
       this.#maxDecisionAge = inTime ? MAX_DECISION_AGE_MS : 2 * this.#maxDecisionAge
       const isCurrent = this.term === term && !lacks(this, this.reached)
       const won = inTime && isCurrent && this.#phase === phase && (await claim(view.log))
@@ -307,7 +311,7 @@ export class Replica {
       onFailure: (error) => this.#fail(view, error)
     })
     const { storage, clock } = this.#options
-    // A separate lane, so that appends do not wait for it.
+    // Probes get a lane of their own, so that appends do not wait for them.
     const lane = storage.lane(String(this.#options.fragment))
     const stopAnswering = answerProbes(lane, view.log.keys.alive, clock)
     this.#enter({ name: 'leader', view, leader, stopAnswering })
@@ -339,7 +343,8 @@ export class Replica {
    * target. Resolves with the index of that record. 0: there is none, and any node may claim the lead.
    */
   async transferLead(ms: number, target: TransferTarget | null, thenFollow = true): Promise<number> {
-    // The next leader would record the examples of the counts without the times of their branches.
+    // Save the history first, or the next leader would record the counts' example transactions without the times of
+    // their branches.
     if (this.#counts && target && this.leading) await this.#history?.save(this.index, EARLY_SAVE_MS)
     const previous = this.#phase
     if (previous.name !== 'leader') return 0
@@ -380,7 +385,7 @@ export class Replica {
   #followAfterTransfer(previous: LogView): void {
     previous.state.forget()
     previous.state.onEnded = null
-    // The store has just answered, and it may be a while until it is called again.
+    // Clear the error now: the store has just answered, and it may be a while until it is called again.
     this.#onTrouble(null)
     this.#enter({ name: 'follower', view: this.#view(previous), reading: null })
   }
@@ -405,7 +410,7 @@ export class Replica {
     return this.#phase.name === 'leader' && this.leading && !this.#phase.leader.full
   }
 
-  /** Begins should go to other fragments, if these have more room. */
+  /** Begins should go to other fragments, if those are less full. */
   get nearlyFull(): boolean {
     return isNearlyFull(this.#phase.view.state.sessions.size, this.#options.settings.limits.maxTransactions)
   }
@@ -420,12 +425,15 @@ export class Replica {
     leaderOf(this.#phase)?.proof.verify()
   }
 
-  /** Another node leads in a later term. The log is not asked: it may have lost that node's claim. */
+  /**
+   * Steps down because another node leads in a later term. The log is not consulted, since it may have lost that node's
+   * claim.
+   */
   stepDown(): void {
     if (leaderOf(this.#phase)) this.#deposed(this.#phase.view)
   }
 
-  /** Another replica cannot read the log. Ignored unless this one leads. */
+  /** Asks for a repair snapshot, because another replica cannot read the log. Ignored unless this replica leads. */
   repair(): void {
     leaderOf(this.#phase)?.snapshots.repair()
   }
@@ -471,7 +479,9 @@ export class Replica {
     leaderOf(this.#phase)?.input({ kind: 'layout' })
   }
 
-  /** This replica leads, everything is in the log, and nobody can find an ended transaction or its count any more. */
+  /**
+   * This replica leads, everything is in the log, and its history and counts hold nothing that can still be looked up.
+   */
   get settled(): boolean {
     if (!this.leading || !leaderOf(this.#phase)!.idle) return false
     return (this.#history?.isEmpty ?? true) && (this.#counts?.haveExpired ?? true)

@@ -26,7 +26,7 @@ export class Alarm {
     })
   }
 
-  /** Stops it for good. */
+  /** Stops the alarm for good: later calls of `set` do nothing. */
   stop(): void {
     this.#stop?.()
     this.#at = Number.NEGATIVE_INFINITY

@@ -1,20 +1,24 @@
-// Under which resource ids databases were used lately. Rows are locked by resource id, so a database with two of them is not protected.
+// Remembers under which resource ids each database was used lately. Rows are locked by resource id, so the locks do not
+// protect a database that is used under two ids.
 import { shownResource } from '../../wire/shown-resource.ts'
 
 export interface DatabaseUse {
   /** The id that the client for Node.js keeps in the database. */
   readonly database: string
-  /** Without its password. */
+  /** The resource id, without its password. */
   readonly resource: string
   readonly application: string
 }
 
-/** A use is forgotten after this time, so that a repair ends the problem (ms). */
+/** A use is forgotten after this time, so that the problem is no longer reported once it has been repaired (ms). */
 export const REMEMBERED_MS = 15 * 60_000
-/** Nodes send all to each other. With more resources, they take turns. */
+/**
+ * Nodes send each other all their uses, so the list is limited. A full list is renewed bit by bit, which lets further
+ * resources appear in turn.
+ */
 export const MAX_USES = 256
 const MAX_NAME = 300
-/** Longer application data and resource ids are not those of that client. */
+/** Longer application data or resource ids cannot come from the client for Node.js. */
 const MAX_TEXT = 1_000
 /** In PostgreSQL, the name of the undo log follows the id, because Java has a resource for each schema. */
 const DATABASE = /^(?=.*"undoLog":"node-).*?"database":"((?:[^"\\]|\\.){1,300})"/
@@ -37,7 +41,10 @@ export class DatabaseUses {
     this.#uses.set(resourceId, { use, data: applicationData, at: this.#now })
   }
 
-  /** To be called regularly. @param now steady clock (ms) */
+  /**
+   * Forgets old uses, and returns the others. Call it regularly, because `see` takes its time from here.
+   * @param now steady clock (ms)
+   */
   recent(now: number): DatabaseUse[] {
     this.#now = now
     for (const [resourceId, known] of this.#uses) {

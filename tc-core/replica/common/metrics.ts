@@ -97,7 +97,7 @@ const TIMED_OUT: ReadonlySet<number> = new Set([
   GlobalStatus.RollbackRetryTimeout
 ])
 
-/** Names may contain any separator. */
+/** The key begins with a length, because the names may contain any separator. */
 function keyOf({ applicationId, transactionServiceGroup }: Names): string {
   return `${applicationId.length} ${applicationId}${transactionServiceGroup}`
 }
@@ -107,7 +107,7 @@ class StoreCalls {
   readonly durations = new Histograms('operation', SECONDS)
   readonly errors = new Counters()
   readonly answers = new StoreAnswers()
-  /** A slow disk delays only the appends. */
+  /** Appends are measured separately, because a slow disk delays only them. */
   readonly latency = { appends: new StoreLatency(), others: new StoreLatency() }
 
   async time<T>(operation: string, call: () => Promise<T>): Promise<T> {
@@ -122,7 +122,7 @@ class StoreCalls {
       this.latency[isAppend ? 'appends' : 'others'].add(now, now - start)
       return result
     } catch (error) {
-      // Usually the earlier record was trimmed: that is an answer, and no error.
+      // Usually the preceding record was trimmed. The store has answered, so this does not count as an error.
       if (error instanceof ValueMissing) {
         this.answers.answered(performance.now())
         throw error
@@ -240,7 +240,7 @@ export class NodeMetrics {
     return new MeasuredStorage(storage, (operation, call) => calls.time(operation, call))
   }
 
-  /** What the calls of this process have shown of a store. */
+  /** The state of a store, as far as the calls of this process show it. */
   seenOf(store: number): { failure: StoreFailure | null; wrongReply?: string; latencyMs?: number } {
     const now = performance.now()
     const calls = this.#stores.get(store)
@@ -254,7 +254,7 @@ export class NodeMetrics {
     type Value = (f: FragmentHealth) => number
     const perFragment = (which: typeof fragments, family: typeof gauge) => (name: string, help: string, value: Value) =>
       family(name, help, () => which().map((f) => ({ labels: { node, fragment: f.fragment }, value: value(f) })))
-    // The label `store` is new, and only clusters with several stores need it.
+    // Only clusters with several stores need the label `store`.
     const stores = () =>
       [...this.#stores].map(([store, calls]) => ({ calls, labels: { node, ...(this.#stores.size > 1 && { store }) } }))
     const leaders = () => fragments().filter((f) => f.role === 'leader')

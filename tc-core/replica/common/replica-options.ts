@@ -21,13 +21,17 @@ export interface SnapshotPolicy {
   readonly bytes: number
   readonly ms: number
   /**
-   * What another replica is assumed to read (bytes per ms); missing if there are none. One that starts has to begin again if the next snapshot is saved
-   * before it has finished. A full snapshot takes longer to write than to read, but a delta does not, so it waits until its base can have been read.
+   * How fast another replica is assumed to read a snapshot (bytes per ms); missing if there are no other replicas. A
+   * starting replica has to begin again if the next snapshot is saved before it has finished. A full snapshot takes
+   * longer to write than to read, but a delta does not, so a delta waits until its base can have been read.
    */
   readonly readRate?: number | undefined
-  /** The bytes that the store has for this log now. A full store could no longer take the snapshot that frees it. */
+  /**
+   * The space that the store now has for this log (bytes). A snapshot is due before that is used up, because a full
+   * store could no longer take the snapshot that frees it.
+   */
   readonly room?: (() => number) | undefined
-  /** The nodes that take snapshots in the same store. Default: only this one. */
+  /** The number of nodes that take snapshots in the same store. Default: 1. */
   readonly nodes?: (() => number) | undefined
 }
 
@@ -42,14 +46,14 @@ export interface ReplicaOptions {
   readonly window: number
   readonly inflight: number
   readonly storage: Storage
-  /** The store has lost data that it had confirmed. */
+  /** Called when the store has lost data that it had confirmed. */
   readonly onLoss?: ((error: StorageError) => void) | undefined
   readonly journal?: Journal | undefined
   readonly settings: Settings
   readonly snapshots: SnapshotPolicy
   readonly clock: Clock
   readonly logger: Logger
-  /** Is told of requests that an application may not make. */
+  /** Records the requests that were refused because their application may not make them. */
   readonly audit?: Audit | undefined
   readonly tracing?: Tracing | undefined
   readonly metrics?: NodeMetrics | undefined
@@ -59,7 +63,7 @@ export interface ReplicaOptions {
   readonly sendHomeMessage: SendHomeMessage
   /** The names under load control. Default: none. */
   readonly listed?: () => ListedNames
-  /** The memory of the fullest follower; null if all have room. */
+  /** The memory use of the fullest follower; null if all followers have enough memory. */
   readonly fullFollower?: () => MemoryUse | null
   /** Called when the replica begins or ceases to serve, to lead or to follow. */
   readonly changed: () => void
@@ -74,6 +78,6 @@ export interface ReplicaOptions {
 /** The process that shall lead next. */
 export interface TransferTarget {
   readonly node: string
-  /** Random for every start of the process. */
+  /** Identifies the process. It is chosen at random at every start. */
   readonly writer: bigint
 }

@@ -1,24 +1,28 @@
-// For how long the store has not answered this process, judged by all its calls. Even an idle process calls the store every second or two.
+// Tracks for how long the store has not answered this process, judged by all calls to it. Even an idle process calls
+// the store every second or two.
 import { NO_ANSWER, NO_WRITES, type StoreFailure } from '../../base/store-failure.ts'
 import { OUTAGE_MS } from '../../link/failover-times.ts'
 
-/** Appends that have failed for this long are an outage, and one that is not retried for as long was given up (ms). */
+/**
+ * Appends that have failed for this long are an outage. A failed append that is not retried for this long counts as
+ * given up (ms).
+ */
 const NO_WRITES_MS = 2_000
-/** So many replies that do not fit their requests are no accident. They count until there was none for this long (ms). */
+/** This many replies that do not match their requests are no accident. The count is reset after `ms` without one. */
 const WRONG_REPLIES = { count: 3, ms: 30_000 }
 
 export class StoreAnswers {
-  /** `since`: none has succeeded from then on. `at`: the last one has ended. */
+  /** No append has succeeded after `since`. `at` is when the last append ended, and `failure` is its error, if any. */
   readonly #appends = { pending: 0, since: 0, at: 0, failure: null as StoreFailure | null }
   #answeredAt = 0
   #pending = 0
   /** When the first call was made after the last answer (ms); 0: all calls have been answered. */
   #silentSince = 0
-  /** The last failure since then. */
+  /** The last failure since the last answer. */
   #failure: StoreFailure | null = null
   #wrongReplies = { count: 0, at: 0, message: '' }
 
-  /** All times are those of one steady clock (ms). */
+  /** A call to the store begins. All times in this class come from one steady clock (ms). */
   called(now: number, isAppend = false): void {
     const appends = this.#appends
     if (isAppend && !this.#isAppending(now)) appends.since = now
@@ -45,12 +49,12 @@ export class StoreAnswers {
     return now - this.#wrongReplies.at < WRONG_REPLIES.ms ? this.#wrongReplies.count : 0
   }
 
-  /** The last one, while they keep coming. */
+  /** The message of the last mismatched reply, as long as such replies keep coming; otherwise null. */
   wrongReply(now: number): string | null {
     return this.#wrongRepliesAt(now) >= WRONG_REPLIES.count ? this.#wrongReplies.message : null
   }
 
-  /** @param failure null if it has succeeded */
+  /** @param failure null if the append has succeeded */
   appendEnded(now: number, failure: StoreFailure | null): void {
     const appends = this.#appends
     appends.pending--
@@ -64,7 +68,7 @@ export class StoreAnswers {
     return pending > 0 || (failure !== null && now - at < NO_WRITES_MS)
   }
 
-  /** Set while the store answers other calls, but confirms no append. */
+  /** The failure to report if the store answers other calls, but confirms no append; otherwise null. */
   writeTrouble(now: number): StoreFailure | null {
     const { since, failure } = this.#appends
     if (!this.#isAppending(now) || now - since < NO_WRITES_MS || this.#answeredAt - since < NO_WRITES_MS / 2)

@@ -1,6 +1,9 @@
 // How long one kind of call to a store has taken in the last seconds. A hiccup, or the end of an outage, does not count.
 
-/** Seconds with calls that are looked at, and how many of them must have been at least as slow as the result. */
+/**
+ * The result is based on the last SECONDS seconds that had calls. At least SLOW_SECONDS of them were that slow on
+ * average.
+ */
 const SECONDS = 5
 const SLOW_SECONDS = 4
 const FORGOTTEN_MS = 20_000
@@ -16,7 +19,7 @@ export class StoreLatency {
     } else if (this.#seconds.push({ since: now, calls: 1, ms }) > SECONDS) this.#seconds.shift()
   }
 
-  /** Undefined if there were too few calls. */
+  /** The latency; undefined if there were too few calls. */
   ms(now: number): number | undefined {
     const means = this.#seconds.flatMap(({ since, calls, ms }) => (now - since < FORGOTTEN_MS ? ms / calls : []))
     return means.sort((a, b) => b - a)[SLOW_SECONDS - 1]

@@ -28,20 +28,23 @@ import { type Heading, type Lead, WaitingRecords } from './waiting-records.ts'
 const NO_LEAD = { node: '', index: 0, writer: 0n }
 /** When no more records arrive, the last ones are applied this much later than they are due (ms). */
 const IDLE_MS = 100
-/** Chunks of a snapshot in one read. With one, loading would wait for the thread of the store a third of the time. */
+/**
+ * Chunks of a snapshot that are fetched in one read. With only one, loading would spend a third of its time waiting for
+ * the store's thread.
+ */
 const EMBEDDED_READ_AHEAD = 4
 
 export interface ViewEvents {
   /** Receives every error of the store, and `null` when it works again. */
   trouble(error: StorageError | null): void
-  /** A record that had waited could not be applied. */
+  /** A record whose application was delayed could not be applied. */
   failed(error: unknown): void
 }
 
 export class LogView {
   readonly log: LogContext
   readonly position: Position
-  /** On a follower, the newest records are missing in it: see {@link complete}. */
+  /** On a follower, this state lacks the newest records: see {@link complete}. */
   state: State
   /** The newest lead record that was read; empty when there was none, or a snapshot covers it. */
   lastLead: Lead = NO_LEAD
@@ -51,7 +54,7 @@ export class LogView {
   readonly #account = memory.account()
   readonly #clock: Clock
   readonly #history: FragmentHistory | null
-  /** Wakes the operations that are sleeping when the view ends. */
+  /** Functions that wake the sleeping operations. They are called when the view ends. */
   readonly #asleep = new Set<() => void>()
   #over = false
   readonly #waiting: WaitingRecords
@@ -98,7 +101,7 @@ export class LogView {
       readAhead: storage.profile.embedded ? EMBEDDED_READ_AHEAD : 1,
       sleep: (ms) => this.#sleep(ms),
       progress: (part, done, of) => this.replay.report(this.log, part, done, of),
-      // An operation of an ended view may fail last: nothing would ever report that this error is over.
+      // Errors of an ended view are dropped, because nothing would ever report that they are over.
       onTrouble: (error) => {
         if (!this.#over) events.trouble(error)
       },
@@ -180,7 +183,7 @@ export class LogView {
     const record = decodeRecord(copy, this.position.index + 1, 'of a link')
     this.log.journal?.keep('record', this.log.keys, record.index, copy)
     if (!passRecord(this.log, record)) return
-    // Elections depend on who leads.
+    // A lead record is applied at once, because elections depend on who leads.
     if (record.kind === RecordKind.Lead) return this.#applyAll([record])
     this.#waiting.add(record)
     this.#applyDue()
@@ -188,7 +191,7 @@ export class LogView {
 
   #applyDue(): void {
     this.#waiting.applyDue()
-    // While records keep arriving, each of them applies those that are due.
+    // The alarm is only a fallback. While records keep arriving, each arrival applies the records that are due.
     this.#alarm.set(this.#waiting.dueAt + IDLE_MS)
   }
 
@@ -215,7 +218,7 @@ export class LogView {
     this.changedState()
   }
 
-  /** Call this after each record or step, when nobody is changing the state. */
+  /** Packs idle transactions and updates the memory account. Call this after each record or step, never during one. */
   changedState(): void {
     this.#packer.turn(this.state)
     this.#account.update(this.state.footprint)

@@ -28,7 +28,7 @@ export class Replay {
     this.#reportedAt = this.#yieldedAt = clock.steady()
   }
 
-  /** The log has been read. Reading later records is not reported. */
+  /** Ends the reports, because the log has been read to its end. */
   end(): void {
     this.#reportedAt = Number.POSITIVE_INFINITY
     this.progress = null

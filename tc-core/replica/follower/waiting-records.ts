@@ -14,7 +14,10 @@ const NO_EFFECTS = Buffer.alloc(0)
 
 export type Lead = Pick<Record, 'node' | 'index' | 'writer'>
 
-/** What is kept of a record besides its effects. It may wait for long enough to be copied by the garbage collector, so it is kept small. */
+/**
+ * What is kept of a record besides its effects. It is small, because it may live long enough for the garbage collector
+ * to copy it.
+ */
 export interface Heading {
   readonly index: number
   /** Null unless it is a lead record. */
@@ -27,7 +30,7 @@ interface Waiting extends Heading {
   readonly since: number
 }
 
-/** Is given a record, for how long it has waited (ms), and a function that applies its effects. */
+/** Receives a record, the time for which it has waited (ms), and a function that applies its effects. */
 export type Apply = (record: Heading, waited: number, effects: (state: State) => void) => void
 
 export class WaitingRecords {

@@ -22,7 +22,7 @@ export interface AdminQueriesOptions {
   readonly history?: History | undefined
   readonly counts?: Pick<LeaderCounts, 'report'> | undefined
   readonly limits?: () => readonly BeginLimit[]
-  /** This leader has ended. */
+  /** Whether this leader has stopped. */
   readonly isOver: () => boolean
 }
 
@@ -30,7 +30,7 @@ export class AdminQueries {
   readonly #options: AdminQueriesOptions
   readonly #view: LeaderView
 
-  /** Create it when the leader begins. */
+  /** Create this object when the leadership begins, because it notes that time. */
   constructor(options: AdminQueriesOptions) {
     this.#options = options
     const { fragment, clock } = options
@@ -38,7 +38,10 @@ export class AdminQueries {
     this.#view = { state, settings, conflicts, since: clock.now(), inherited: state.lastSequence }
   }
 
-  /** Calls `answer` with JSON, once, unless the leader ends before. Returns false if it is no question but an action. */
+  /**
+   * Calls `answer` once with JSON, unless the leader stops before. Returns false, and does not answer, if the request
+   * is an action or its plan.
+   */
   ask(json: string, answer: (json: string) => void): boolean {
     const tell = (value: object) => answer(JSON.stringify(value))
     const fail = (error: unknown) => tell({ error: error instanceof Error ? error.message : String(error) })
@@ -78,7 +81,7 @@ export class AdminQueries {
             .transaction(xid)
             .then((transaction) => tell({ transaction }))
             .catch(fail)
-        // It may end while the question waits for its turn.
+        // The transaction may end while the question waits for its turn.
         const found = (value: object) => ('transaction' in value && value.transaction ? tell(value) : fromHistory())
         if (this.#view.state.sessions.has(xid)) this.#fromState(question, found, fail)
         else fromHistory()

@@ -1,4 +1,4 @@
-// Decides whether a fragment may take more: it has to fit into the memory of the leader and of every follower.
+// Decides whether a fragment may grow: it has to fit into the memory of the leader and of every follower.
 import type { MemoryBudget } from '../../core/model/memory-budget.ts'
 import { type Memory, MemoryLevel, type MemoryUse } from '../../telemetry/memory.ts'
 
@@ -6,7 +6,7 @@ export class Admission implements MemoryBudget {
   readonly #memory: Memory
   readonly #followers: () => MemoryUse | null
 
-  /** @param followers returns the fullest follower of the fragment; null if all have room */
+  /** @param followers returns the memory use of the fullest follower; null if all have enough memory */
   constructor(memory: Memory, followers: () => MemoryUse | null = () => null) {
     this.#memory = memory
     this.#followers = followers

@@ -4,12 +4,16 @@ import type { Storage } from '../../storage/common/port.ts'
 import { Alarm } from '../common/alarm.ts'
 import { BatchDelay } from './batch-delay.ts'
 
-/** After this time (ms) the others no longer wait for a round: an append may have failed, and is repeated until it succeeds. */
+/**
+ * After this time (ms), the next round no longer waits for an unconfirmed one, whose append may be failing again and
+ * again.
+ */
 const MAX_ROUND_MS = 50
 
 /**
- * A leader's part of a round: appends what it has if `isOpen`. Must not throw.
- * @returns whether it has records that wait for the next round
+ * A leader's part of a round. If `isOpen`, the round takes records now, and the leader appends those that it has. Must
+ * not throw.
+ * @returns whether the leader has records that wait for the next round
  */
 export type Flush = (isOpen: boolean) => boolean
 
@@ -46,7 +50,7 @@ export class AppendRounds {
     this.#alarm = new Alarm(clock, () => this.#run())
   }
 
-  /** The one of all leaders that use this storage, or a new one if it is remote. */
+  /** Returns the instance that all leaders of an embedded store share, or a new instance if the store is remote. */
   static of(storage: Pick<Storage, 'profile'>, clock: Clock): AppendRounds {
     if (!storage.profile.embedded) return new AppendRounds(clock, false)
     let common = AppendRounds.#common.get(storage)
@@ -77,7 +81,7 @@ export class AppendRounds {
     const isOpen = !isDelayed && now >= busyUntil
     if (isOpen) this.#round = null
     const due = this.#due
-    // Clearing it would leave a table in the old generation each time: see base/collections.ts.
+    // Clearing the set instead would leave a hash table in the old generation each time: see base/collections.ts.
     this.#due = new Set()
     for (const flush of due) if (flush(isOpen)) this.#due.add(flush)
     if (this.#due.size > 0) this.#alarm.set(isDelayed ? this.#delay.until : busyUntil)
@@ -91,9 +95,9 @@ export class AppendRounds {
   }
 
   /**
-   * A record of the round is confirmed, or was given up. Resolves when the next records are sent: the store is idle until then, so release replies
-   * after that.
-   * @param callers that will be answered
+   * A record of the round is confirmed, or was given up. Resolves when the next records have been sent. The store is
+   * idle until then, so release the replies only afterwards.
+   * @param callers how many replies and calls have waited for the record
    */
   end(round: Round, callers: number, flush: Flush): Promise<void> {
     const now = this.#clock.steady()

@@ -12,7 +12,7 @@ const CHEAP_APPEND_MS = 1.5
 const MIN_SAVING_MS = 2
 /** The usual duration of an append is a moving average over about this many records. */
 const AVERAGED_RECORDS = 16
-/** This share of the answered clients is enough: the others do not wait for the last ones. */
+/** The delay ends when this share of the answered clients is back, so that they do not wait for the slowest ones. */
 const ENOUGH_SHARE = 0.75
 /** Maximum number of records that skip the delay after one was delayed in vain. */
 const MAX_SKIPS = 31

@@ -22,8 +22,9 @@ export class LeadershipProof {
   }
 
   /**
-   * For reads that are waiting. The store's reads must be linearizable.
-   * @param done is given false if an own append began meanwhile: it may have taken the index, so the reads have to go on waiting
+   * Proves the leadership for reads that are waiting. The store's reads must be linearizable.
+   * @param done receives false if this leader began an append meanwhile. That append may have taken the index, so the
+   * reads have to go on waiting.
    */
   async prove(steps: readonly StepTrace[], done: (isProven: boolean) => void): Promise<void> {
     const { log, appender, tracing, deposed, failed } = this.#options

@@ -4,7 +4,7 @@ import type { Fragment } from '../../core/fragment.ts'
 import type { Host } from '../../load-control/host.ts'
 import { isCommitDecided } from '../../wire/messages/codes.ts'
 
-/** Only so many of the newest are looked at, because there may be a million. */
+/** Only this many of the newest transactions are examined, because there may be a million. */
 const MAX_RECENT = 4_096
 
 export function liveTransactions({ state }: Fragment, clock: Clock): NonNullable<Host['transactions']> {

@@ -15,7 +15,7 @@ export class OpenRequest implements Request {
   readonly message: AnyMessage
   /** Arrival (ms). */
   readonly since: number
-  /** How long it waits for a stalled log (ms). */
+  /** How long the request waits for a stalled log (ms). */
   readonly timeout: number
   place = 0
 
@@ -56,7 +56,7 @@ export class OpenRequests {
   /** No request times out before this time (ms). */
   nextTimeoutAt = Number.POSITIVE_INFINITY
 
-  /** @param patience how long it may wait at the gateway and here together (ms) */
+  /** @param patience how long the request may wait in total, at the gateway and here (ms) */
   add(link: LinkRequest, message: AnyMessage, since: number, patience = PARK_MS): OpenRequest {
     const request = new OpenRequest(link, message, since, patience)
     this.#all.add(request)

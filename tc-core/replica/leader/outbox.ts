@@ -1,4 +1,28 @@
-// Collects effects into records (group commit), and holds back replies and calls until their record is confirmed.
+// The leader's outbox: collects the effects of many steps into one record (group commit), and holds back their replies,
+// RM calls and messages until it is safe to send them.
+//
+// A step changes the state in memory at once, but its record may never reach the log: the store may fail, or another
+// node may have taken the lead. So output must not leave before the log has what it reports. Even a step that changed
+// nothing has to wait, because a deposed leader would answer from an outdated state.
+//
+// A record is *open* while it takes effects, *closed* when it is full or about to be appended, *sent* when `next` has
+// handed it to the leader, and at last *confirmed*. Records are confirmed in order, and the leader then releases the
+// output that is attached to them. The core gives each output a release (core/model/release.ts), which decides where it
+// waits:
+//
+//   release      is attached to                                           if there is no such record
+//   now          nothing                                                  leaves at once
+//   logged       the newest record that is awaited, closed or sent        leaves at once
+//   confirmed    the newest record that is not sent yet                   waits with the reads
+//   eventually   the same, but does not make the open record awaited      waits with the reads
+//
+// `confirmed` output never joins a record that was already sent: only an append that begins after the step proves that
+// this node still led at the step. The *reads* join the next record that opens. If the log is idle, the leader proves
+// its lead for them separately (leadership-proof.ts).
+//
+// An awaited record is appended as soon as possible, any other one a little later (`MAX_IDLE_MS` in leader.ts). A large
+// step may span several records, and its output waits for the last. If the leader stops, all held output is dropped,
+// and its requests are refused as `lost`.
 
 import { Writer } from '../../base/bytes.ts'
 import { invariant } from '../../base/invariant.ts'
@@ -41,18 +65,26 @@ function parcel(since: number): Parcel {
 }
 
 export class Outbox {
-  /** Full records that wait to be appended. */
+  /** Closed records that wait to be appended, oldest first. They always count as awaited. */
   readonly #closed: Batch[] = []
   readonly #log: Pick<LogContext, 'without'>
   readonly #recordBytes: number
+  /** The encoded effects of the open record. */
   #effects = new Writer(64 * 1024)
+  /** The output that waits for the open record. Invariant: between steps, null exactly if `#effects` is empty. */
   #open: Parcel | null = null
-  /** Somebody waits for the open record. */
+  /** A client waits for `#open`, so it should be appended at once. Invariant: false while `#open` is null. */
   #isOpenAwaited = false
+  /** Invariant: the sum of the payloads in `#closed`. */
   #closedBytes = 0
-  /** The newest record that was sent to the store, until it is confirmed. */
+  /**
+   * The newest record that was sent to the store; null once it is confirmed. Only `logged` output may still join it.
+   */
   #sent: Batch | null = null
-  /** Reads: they wait for no record, only for proof that this node still leads. */
+  /**
+   * The output of steps that changed nothing. It needs no record, only proof that this node still leads. Invariant:
+   * null while any effects wait to be appended.
+   */
   #reads: Parcel | null = null
 
   constructor(log: Pick<LogContext, 'without'>, recordBytes = MAX_RECORD_BYTES) {
@@ -69,12 +101,12 @@ export class Outbox {
     return this.bytes > 0
   }
 
-  /** Whether somebody waits for effects that are not appended yet. */
+  /** Whether a record should be appended at once, because a client waits for it or because it is closed. */
   get isAwaited(): boolean {
     return this.#isOpenAwaited || this.#closed.length > 0
   }
 
-  /** Arrival of the oldest effects (ms) if nobody waits for them; otherwise Infinity. */
+  /** Arrival of the open record's oldest effects (ms) if that record is not awaited; otherwise Infinity. */
   get idleSince(): number {
     return this.#open && !this.#isOpenAwaited ? this.#open.since : Number.POSITIVE_INFINITY
   }
@@ -119,7 +151,10 @@ export class Outbox {
     else waiting.steps.push(...steps)
   }
 
-  /** Closes the record before the effect that would make it too large. The output of the step waits for the last of its records. */
+  /**
+   * Adds effects to the open record. It is closed before an effect that would make it too large, at the last place
+   * where it may be split.
+   */
   #write(effects: readonly Effect[], now: number): void {
     const w = this.#effects
     let previous: Effect | null = null
@@ -144,7 +179,7 @@ export class Outbox {
     return !isOpen && this.#closed.length === 0 && !keeps(this.#log, 'prove-reads')
   }
 
-  /** The newest record that somebody waits for. */
+  /** The record that `logged` output waits for: the open one if it is awaited, otherwise the newest unconfirmed one. */
   get #newestAwaited(): Parcel | null {
     return this.#isOpenAwaited ? this.#open : (this.#closed.at(-1) ?? this.#sent)
   }
@@ -179,7 +214,7 @@ export class Outbox {
     this.#isOpenAwaited = false
   }
 
-  /** Waits for the log like a read, without any output. */
+  /** Waits for the log like a read, but without any output. This makes the leader append a record or prove its lead. */
   awaitLog(now: number): void {
     this.#obtainParcel('confirmed', this.#open !== null, now)
   }

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/runtime.ts'
 
 /** Pause after a slice (ms), which takes about half a millisecond: so this work gets at most a quarter of the time. */
 const PAUSE_MS = 2
-/** Work that is waiting or in progress. More is refused. */
+/** Limit for the jobs that are waiting or in progress. Further jobs are refused. */
 export const MAX_WORK = 256
 
 /** Does a slice of work. Returns true if that was the last one. */
@@ -22,7 +22,7 @@ export class SliceScheduler {
     this.#clock = clock
   }
 
-  /** The one of this process: it has one clock. */
+  /** Returns the scheduler of this process, which is identified by its clock. */
   static of(clock: Clock): SliceScheduler {
     let scheduler = SliceScheduler.#all.get(clock)
     if (!scheduler) SliceScheduler.#all.set(clock, (scheduler = new SliceScheduler(clock)))

@@ -1,9 +1,11 @@
-// The full snapshot that a leader's next snapshots may refer to, and whether that still pays. Only its own leader uses a base: others do not know
-// where their packed items are in it.
+// The base: the full snapshot to which a leader's next snapshots may refer as deltas. Only the leader that wrote a base
+// can use it, because other replicas do not know where their packed items are in it.
 import type { Records } from '../../core/packed/records.ts'
 import type { Chunks } from '../../replication/snapshots.ts'
 
-/** Less than this is written faster than it is worth having two snapshots for (bytes). */
+/**
+ * A delta must reuse at least this many bytes. Fewer are written so quickly that keeping two snapshots does not pay.
+ */
 const MIN_REUSED_BYTES = 4 * 1024 * 1024
 
 export class SnapshotBase {

@@ -1,7 +1,10 @@
 // Divides the time between requests and snapshots. A snapshot is written in slices, and all fragments of a process share the time for them.
 import type { Clock } from '../../base/runtime.ts'
 
-/** What is written without a break, unless the snapshot is behind the log (bytes): it takes a quarter of a millisecond at most. */
+/**
+ * Bytes that are written without a break, unless the snapshot has fallen behind the log. They take a quarter of a
+ * millisecond at most.
+ */
 export const SLICE_BYTES = 8 * 1024
 /** From the beginning of one slice to that of the next (ms). So such slices take about a tenth of the time. */
 const PERIOD_MS = 2
@@ -19,9 +22,9 @@ export class SnapshotPace {
   }
 
   /**
-   * Resolves when a slice may be written. Requests always get a turn before.
-   * @param growth length of the log since the snapshot was begun, as a share of the length at which the next one is due. The pauses become shorter with
-   * it. From 1 on there are none.
+   * Resolves when a slice may be written. The event loop always gets a turn first, so that requests are served.
+   * @param growth length of the log since the snapshot was begun, as a share of the length at which the next one is
+   * due. The pauses shrink as it grows, and from 1 on there are none.
    */
   async turn(growth: number): Promise<void> {
     const clock = this.#clock

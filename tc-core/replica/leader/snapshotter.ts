@@ -26,20 +26,23 @@ import { StoreBudget } from './store-budget.ts'
 const TIDY_MS = 2_000
 /** A delta is little work, so its slices follow each other more closely. */
 const DELTA_HASTE = 8
-/** Each change of leader adds records, and restarts the timer of snapshots. So one is due after so many changes. */
+/**
+ * A snapshot is also due after this many changes of leader, because each change adds records and restarts the timer of
+ * snapshots.
+ */
 const MAX_TERMS = 20
 /**
  * When each job begins and ends at the latest, in shares of the way from one snapshot to the next. A job that falls
  * behind this exceeds the store's budget, but only by as much as it needs to keep up with the log.
  */
 const SCHEDULE = { chunks: [0.1, 0.4], leads: [0.1, 0.45], trim: [0.5, 0.9] } as const
-/** Pauses let the log grow, so a small store gets only this share of the time. */
+/** Pauses let the log grow, so the schedule is shortened by this factor if the store has little space. */
 const SMALL_STORE = 0.4
 const AFTER_INTERRUPTION = 0.1
 /** The shortest pause after a repair. Reports of damage that arrive in it may be older than the repair (ms). */
 const REPAIR_PAUSE_MS = 5_000
 const POLL_MS = 5
-/** What a record takes in a store beside its effects: its header, its key and the store's index. */
+/** Bytes that a record takes in a store besides its effects: its header, its key and the store's index. */
 const RECORD_BYTES = 200
 const MIN_ROOM_BYTES = 16 * 1024
 const AMPLE_ROOM_BYTES = 16 * 1024 * 1024
@@ -51,7 +54,7 @@ export interface SnapshotterOptions {
   readonly policy: SnapshotPolicy
   readonly protocol: Pick<Protocol, 'inUse'>
   readonly recorder?: Pick<Recorder, 'saved'> | undefined
-  /** Has a record appended soon, an empty one if nothing else is. Returns its index. */
+  /** Makes the leader append a record soon, if necessary an empty one. Returns its index. */
   requestRecord(): number
   onFailure(error: unknown): void
 }
@@ -62,7 +65,7 @@ export class Snapshotter {
   readonly #budget: StoreBudget
   #busy = false
   #tidied = false
-  /** The progress at which this leader took over the trim of another. Its schedule has only the rest of the way. */
+  /** The `#progress` at which this leader took over a predecessor's trim. The schedule is squeezed into the rest. */
   #inheritedAt = 0
   /** An earlier leader did not finish its snapshot, so the log is longer than its growth says. */
   #wasInterrupted = false
@@ -71,7 +74,7 @@ export class Snapshotter {
   #base: SnapshotBase | null = null
   /** No snapshot is taken before this time (ms). */
   #notBefore = 0
-  /** Of the last snapshot. To replace a log that is smaller gains no space. */
+  /** Size of the last snapshot. Replacing a smaller log by a snapshot would gain no space. */
   #bytes = 0
   #repair: { readonly phase: 'none' | 'running' } | { readonly phase: 'saved'; readonly at: number } = { phase: 'none' }
   /** After a repair is saved, reports of damage are ignored for so long (ms). */
@@ -101,7 +104,7 @@ export class Snapshotter {
     this.#requestRepair()
   }
 
-  /** A repair that is under way counts too. */
+  /** Whether a repair was saved within the last `ms`, or is under way. */
   #hasRepairedWithin(ms: number): boolean {
     const repair = this.#repair
     return repair.phase === 'saved' ? this.#options.clock.steady() < repair.at + ms : repair.phase === 'running'
@@ -123,13 +126,13 @@ export class Snapshotter {
     logger.warn({ fragment, advice }, 'the stored log is damaged: a snapshot replaces it')
   }
 
-  /** How much of the way to the next snapshot is over. */
+  /** Progress from the last snapshot to the next, which is due at 1. */
   get #progress(): number {
     const { clock, policy } = this.#options
     return this.#hasManyTerms || this.isRepairing ? 1 : Math.max(this.#growth, (clock.steady() - this.#at) / policy.ms)
   }
 
-  /** The snapshots that were begun after the last complete one. A new leader knows that only once it has tidied. */
+  /** The number of snapshots that were begun after the last complete one. A new leader knows it only after `tidy`. */
   get #unsaved(): number {
     const { barriers, snapshot } = this.#options.log.position
     return barriers.filter((index) => index > snapshot).length
@@ -148,7 +151,10 @@ export class Snapshotter {
     return Math.max(records / policy.records, bytes / policy.bytes, (bytes + records * RECORD_BYTES) / room)
   }
 
-  /** @param scale shortens the schedule; at 0, there are no pauses */
+  /**
+   * Paces the store calls of a job, by the store's budget and by SCHEDULE.
+   * @param scale shortens the schedule; at 0, there are no pauses
+   */
   #paceOf(job: keyof typeof SCHEDULE, scale = 1): Pace {
     const { log, policy } = this.#options
     const [from, to] = SCHEDULE[job]
@@ -168,7 +174,7 @@ export class Snapshotter {
     return (step) => pace(step, snapshot.done)
   }
 
-  /** To be called when the state is exactly that after record `index`. */
+  /** Writes a snapshot, and trims the log. Call it when the state is exactly that after record `index`. */
   async take(state: State, index: number, confirmed: Promise<void>): Promise<void> {
     const { log, clock, logger, recorder, policy, protocol, onFailure } = this.#options
     const isRepair = this.isRepairing
@@ -189,7 +195,8 @@ export class Snapshotter {
       if (isRepair) await retry(log, () => mendManifest(log))
       // If the chain has lost a manifest, its number must not pass for the next one.
       if (!this.#tidied) await learnManifests(log)
-      // Whoever starts from the snapshot does not see what ended before it.
+      // Save the history first, because a replica that starts from the snapshot does not see the transactions that
+      // ended before it.
       if (recorder && !(await recorder.saved(index)) && log.abandoned()) return
       const source = {
         ...this.#sliced(snapshot, delta ? DELTA_HASTE : 1),
@@ -218,9 +225,9 @@ export class Snapshotter {
   }
 
   /**
-   * Requests get their turn between the slices of a chunk. The snapshot keeps pace with the log, so that it ends about when the next one is due: a
-   * restart has to read all that was logged meanwhile.
-   * @param haste how many times faster it is
+   * Writes the chunks in slices, between which requests are served. The snapshot keeps pace with the log, so that it
+   * ends at about the time when the next one is due, because a restart has to read all that was logged meanwhile.
+   * @param haste speeds the snapshot up by this factor
    */
   #sliced(snapshot: Snapshot, haste: number): SnapshotSource {
     const { log } = this.#options
@@ -236,15 +243,17 @@ export class Snapshotter {
   }
 
   /**
-   * A deletion may arrive just after the store has lost the manifest, and leave a gap in the log. With a record between the two, that record is lost
-   * as well, which every node notices. An embedded store loses nothing while this process runs.
+   * Puts a record between the manifest and the trim. Otherwise a deletion could arrive just after the store has lost
+   * the manifest, and leave a gap in the log. Now such a loss takes that record too, which every node notices. An
+   * embedded store needs none, because it loses nothing while this process runs.
    */
   async #waitForNextRecord(): Promise<void> {
     const { log, requestRecord } = this.#options
     if (!mayGoBack(log)) return
     for (const index = requestRecord(); log.position.index < index; await log.sleep(POLL_MS))
       if (log.abandoned()) throw new Abandoned()
-    // Followers get records in batches, and only one that has this record can miss it.
+    // Followers get records in batches, and a follower can notice the loss of this record only after it has received
+    // it.
     await log.sleep(recordDelay(log.storage.profile) + BATCH_DELAY_MS)
   }
 
@@ -274,7 +283,7 @@ export class Snapshotter {
     }
   }
 
-  /** The first time, also looks for what earlier leaders left behind. */
+  /** Deletes what the last snapshot replaces. The first time, it also looks for what earlier leaders left behind. */
   async #trim(): Promise<void> {
     const { log } = this.#options
     if (!this.#tidied) await findLeads(log, this.#paceOf('leads'))

@@ -3,14 +3,14 @@
 // the lead.
 import { LONG_STALL_MS, STALL_MS } from '../../link/failover-times.ts'
 
-/** The store is quick again when no wait was long for this time (ms). */
+/** The store counts as quick again after this time without a long wait (ms). */
 const CALM_MS = 5_000
 
 export class StallLimit {
   ms = STALL_MS
   #slowAt = 0
 
-  /** The store has confirmed what had waited from `since` on. */
+  /** The store has confirmed output that had been waiting from `since` on. */
   confirmed(since: number, now: number): void {
     const waited = now - since
     if (waited >= STALL_MS / 2 && waited < LONG_STALL_MS) {

@@ -23,7 +23,7 @@ export class StoreBudget {
   }
 
   /**
-   * The one of all leaders in this process that use the store.
+   * Returns the budget that all leaders of this process share for the store.
    * @param nodes how many nodes share the store
    */
   static of(storage: object, clock: Clock, nodes?: () => number): StoreBudget {

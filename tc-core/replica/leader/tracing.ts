@@ -27,7 +27,7 @@ import { isTraced, timeOf } from '../../wire/xid.ts'
 
 /** Maximum number of links between one span and others. Further requests of a batch are only counted. */
 const MAX_LINKS = 128
-/** If only the console wants spans: transactions of a fragment in phase two that are followed. */
+/** Limit for a fragment's transactions whose phase two is traced at the same time, if only the console wants spans. */
 const MAX_FOLLOWED = 256
 const NO_STEPS: readonly StepTrace[] = []
 
@@ -41,13 +41,13 @@ export interface StepTrace {
   readonly parent: Parent
   readonly xid: string
   readonly since: number
-  /** Open while the record, or the read that proves the leadership, is with the store. */
+  /** This span is open while the store works on the record, or on the read that proves the leadership. */
   span: Span | null
   /** The transactions that ended in this step. */
   readonly ended: Pick<Ended, 'session' | 'status'>[]
 }
 
-/** An append or a read that is with the store. */
+/** An append or a read that the store has not answered yet. */
 export interface StoreCall {
   readonly steps: readonly StepTrace[]
   readonly store: Span
@@ -104,7 +104,7 @@ export class LeaderTracing {
     this.exports = options.tracing.exports
   }
 
-  /** A trace that the metric of an append can name. */
+  /** The trace id that the metric of an append can name as its exemplar. */
   exemplarOf(storeCall: StoreCall | null | undefined): string | undefined {
     return this.exports ? storeCall?.store.context.traceId : undefined
   }
@@ -133,7 +133,7 @@ export class LeaderTracing {
   /** The traceparent for a message to another fragment; empty when its transaction is not traced. */
   traceOf(message: HomeMessage): string {
     if (!('xid' in message) || !(isTraced(message.xid) || this.#notes.has(message.xid))) return ''
-    // A home keeps asking for as long as a transaction is stuck.
+    // These answers are not traced, because a home keeps asking for as long as a transaction is stuck.
     if (message.type === BranchNeededResult.code) return ''
     const session = this.#o.state.sessions.get(message.xid)
     const context = session && this.#o.tracing.contextOf(session.xid, session.origin, true)
@@ -248,7 +248,7 @@ export class LeaderTracing {
     span.end(since)
     if (input.kind === 'request') {
       const { link, message } = input.request as typeof input.request & { link: LinkRequest }
-      // Neither added nor refused: it waits for a row.
+      // The branch was neither added nor refused, so it waits for a locked row.
       if (message.type === BranchRegister.code && effects === 0 && out.replies.length === 0)
         this.#homes.set(link, tracing.startSpan(xid, SpanName.Queue, SpanKind.INTERNAL, parent, since))
       else this.#startHomes(link, xid, parent, out, since)
@@ -328,7 +328,7 @@ export class LeaderTracing {
     return storeCall
   }
 
-  /** The store has confirmed it. Outer spans end first, so that no span is exported before its parent. */
+  /** The store call has ended. Outer spans end first, so that no span is exported before its parent. */
   endStoreCall(storeCall: StoreCall, failure?: string): void {
     if (!this.#storeCalls.delete(storeCall)) return
     const now = traceTime()
@@ -343,7 +343,8 @@ export class LeaderTracing {
   /** Writes the spans of the transactions that ended in these steps. Their end is in the log now. */
   endTransactions(steps: readonly StepTrace[]): void {
     const now = traceTime()
-    // An old table of `#storeCalls` may keep a step alive, and a session keeps later ones: see `copyOf` in history/ended.ts.
+    // Remove the sessions from the step. An old hash table of `#storeCalls` may keep the step alive, and a session
+    // would keep later sessions alive: see `copyOf` in history/ended.ts.
     for (const step of steps)
       for (const { session, status } of step.ended.splice(0)) this.#root(step, session, status, now)
   }
@@ -382,7 +383,7 @@ export class LeaderTracing {
     const session = state.sessions.get(call.xid)
     const context = session && this.#contextOf(session, session.status, now)
     if (!context) return ''
-    // Any number of transactions may wait for an RM that is gone.
+    // Later attempts are rate-limited, because any number of transactions may wait for an RM that is gone.
     if (!tracing.exports && (session.notes?.attempts ?? 0) >= FIRST_ATTEMPTS && !tracing.admitKept(now)) return ''
     const { calls } = this.#note(session, '', {})
     const attempt = (calls.get(call.branchId) ?? 0) + 1
@@ -437,7 +438,7 @@ function changesTraced(effects: readonly Effect[]): boolean {
   return false
 }
 
-/** Why a transaction was rolled back. */
+/** Adds to the span why the transaction was rolled back. */
 function addCause(span: Span, session: Session, status: number): void {
   const { kind = 'unknown', row, holder, reason } = causeOf(session, status, true) ?? {}
   span.setAttribute(Attribute.Cause, kind)
