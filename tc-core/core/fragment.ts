@@ -1,4 +1,22 @@
-// A fragment as its leader runs it: state, time and input in, outputs out. It has no clock, socket, random number or await.
+// A fragment as its leader runs it. A *step* takes the time and one input (model/inputs.ts), and produces effects,
+// replies, RM calls and messages to other fragments (step/outputs.ts). It has no clock, socket, random number or await.
+//
+// A step runs in this order:
+// 1. The handler for the input runs to its end. Work that has to wait, for an RM, a home or a row, leaves a pass, a
+//    round or a waiter behind. A later input continues it: an answer, or a `tick` when its timer is due.
+// 2. The handler changes the replicated state only with `emit`, which applies the effect at once. So the state is ahead
+//    of the log, and each output has a release (model/release.ts) that says how long it must be held back.
+// 3. Rows that the step has freed go to the registrations that wait for them (step/row-queues.ts).
+//
+// What can fail:
+// - The leader may be lost at any time. The next one finds a prefix of the effects, which may end within a step
+//   (`canSplitBetween` in model/effects.ts).
+// - Everything but the state is a *leader's note*, and is lost with the leader: timers, passes, calls, rounds and
+//   queues. `lead` restarts the unfinished work from the state alone.
+// - Requests, answers and messages may be late or repeated, so every handler must tolerate a repetition.
+// - A step that throws may have applied only some of its effects. The caller must then discard the state.
+//
+// transactions/phase-two.ts explains phase two, and locking/remote-locks.ts the locks in other fragments.
 
 import type { AuditRecord } from '../base/audit.ts'
 import { MAX_I32, MAX_RECORD_BYTES } from '../base/limits.ts'
@@ -45,7 +63,10 @@ import { begin, commit, globalReport, rollback, status, timedOut } from './trans
 
 /** Maximum timers that one tick handles. All other inputs wait for it. */
 const TICK_SLICE = 256
-/** A tick stops after this many effects. Those of phase two have an XID and few numbers, so that this many fill a log record. */
+/**
+ * A tick stops after this many effects. Effects of phase two have an XID and a few numbers, so this many fill a log
+ * record.
+ */
 const TICK_EFFECTS = Math.floor(MAX_RECORD_BYTES / (MAX_XID_BYTES + 16))
 /** A tick also stops after this many new calls to RMs, sent or queued. They take a few ms. */
 const TICK_CALLS = 4096
@@ -86,12 +107,12 @@ export class Fragment implements Context {
   readonly #heard = new Map<number, number>()
   readonly #ownership = new Ownership()
 
-  /** @param state has been read to the end of the log, and this replica leads */
+  /** @param state must have been read to the end of the log, and this replica must lead */
   constructor(state: State, settings: Settings, memory = UNLIMITED, rms = NO_RMS) {
     this.state = state
     this.memory = memory
     this.rms = rms
-    // Gateways receive it as a 32-bit number.
+    // The timeout is capped, because gateways receive it as a 32-bit number.
     const rpcTcRequestTimeout = Math.min(settings.rpcTcRequestTimeout, MAX_I32)
     this.settings = { ...settings, rpcTcRequestTimeout }
     this.#lastBranch = state.lastBranch
@@ -176,7 +197,10 @@ export class Fragment implements Context {
     }
   }
 
-  /** Only what is in the log binds the next leaders, which may not know the decision yet. A fragment that was never closed is open without a record. */
+  /**
+   * Logs that the fragment is closed or opened, because the next leaders may not know the cluster's decision yet. A
+   * fragment that was never closed is open without a record.
+   */
   #decideClosure({ decision, closed }: Extract<Input, { kind: 'closure' }>): void {
     const { closure } = this.state
     if (decision <= closure.decision || (!closed && !closure.closed)) return

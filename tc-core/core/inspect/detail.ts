@@ -22,10 +22,10 @@ export const MAX_BRANCHES = 300
 /** Rows of a branch, and of all branches together. */
 export const MAX_BRANCH_ROWS = 100
 export const MAX_ROWS = 1_000
-/** Resources without an RM that are named. */
+/** Limit for the resources that an answer names as having no RM. */
 export const MAX_MISSING = 20
 
-/** @param end null while it is live */
+/** @param end null while the transaction is live */
 export function* detailOf(view: LeaderView, session: Session, end: End | null): Sliced<TransactionDetail> {
   const budget = new WorkBudget()
   const branches = shown(session)
@@ -88,7 +88,10 @@ function branchDetail(
   }
 }
 
-/** The number of calls to the RM, from the notes. It is too low if the branch failed in many ways. */
+/**
+ * The number of calls to the RM, counted from the notes. It is too low if the branch failed in so many ways that notes
+ * were dropped.
+ */
 function callsOf({ notes }: Session, { branchId, call, until }: Branch): number {
   const own = notes?.list.filter((note) => note.branchId === branchId && isFailure(note) && wasCalled(note)) ?? []
   const failed = own.reduce((sum, { times }) => sum + times, 0)

@@ -12,7 +12,7 @@ import type { End } from './summary.ts'
 
 type Seen = Pick<LeaderView, 'since' | 'inherited'>
 
-/** @param branches the ones to tell of */
+/** @param branches the branches whose events are wanted */
 export function eventsOf(
   view: Seen,
   session: Session,
@@ -60,7 +60,7 @@ function eventOf({ at, kind, branchId, status, text, took }: Note): TransactionE
   }
 }
 
-/** Only of a call on its way. Afterwards its answer says how long it took. */
+/** The event for a call that is in flight. A finished call needs none, because its answer says how long it took. */
 function callEvent(call: Call, branch?: string): TransactionEvent[] {
   if (call.heapIndex < 0) return []
   return [{ at: call.sentAt, kind: 'call', ...(branch === undefined ? {} : { branch }) }]
@@ -69,7 +69,7 @@ function callEvent(call: Call, branch?: string): TransactionEvent[] {
 /** Unix ms; 0 if it is not known. */
 function decisionTime({ notes, status, previousStatus }: Session, end: End | null): number {
   if (notes && notes.decidedAt !== 0) return notes.decidedAt
-  // It was decided and ended in one step.
+  // Without a note, the time is known only if the transaction was decided and ended in one step.
   return end && (previousStatus || status) === GlobalStatus.Begin ? end.at : 0
 }
 
@@ -78,7 +78,7 @@ function decisionStatus({ status, notes }: Session, end: End | null): number {
   if (DECISIONS.has(status)) return status
   if (outcomeOf(end?.status ?? status) === 'commit') return GlobalStatus.Committing
   const kind = notes?.cause?.kind ?? ''
-  // No TM asked for these.
+  // No TM asked for these rollbacks.
   const isUnasked = ['timeout', 'refused-commit', 'operator'].includes(kind)
   return isUnasked ? GlobalStatus.TimeoutRollbacking : GlobalStatus.Rollbacking
 }

@@ -27,8 +27,8 @@ export const TRANSACTION_FIELDS: Kinds<TransactionFilter> = {
 export const LOCK_FIELDS: Kinds<LockFilter> = { xid: 'text', resource: 'text', table: 'text', key: 'text' }
 
 /**
- * Why this is not a filter; null if it is one. A field of a later version is an error too: without it, the list would have transactions that nobody asked
- * for, and somebody may be about to act on all of them.
+ * Returns why the value is not a valid filter, or null. A field of a later version is an error too: if it were ignored,
+ * the list would have transactions that were not asked for, and an operator may be about to act on all of them.
  */
 export function filterError(fields: Kinds<object>, filter: unknown): string | null {
   if (typeof filter !== 'object' || filter === null || Array.isArray(filter)) return 'the filter is not an object'
@@ -43,7 +43,7 @@ export function filterError(fields: Kinds<object>, filter: unknown): string | nu
 }
 
 export interface Matcher {
-  /** Tests what is known of every session. */
+  /** Tests the fields that are known without unpacking the session. */
   fits(session: Pick<Session, 'beginTime' | 'status'>): boolean
   /** Tests everything else except `row`, which can take long: see `hasRow`. */
   fitsInDetail(session: Session): boolean
@@ -84,7 +84,7 @@ export function rowFinderOf({ resource, table, key }: LockFilter): (holding: Hol
   return ({ resourceId, rows }) => {
     if (resource !== undefined && !shownResource(resourceId).includes(resource)) return NO_ROWS
     if (isAny) return rows
-    // Most have none that fits.
+    // Most branches have no matching row, and then need no new array.
     return rows.some(fits) ? rows.filter(fits) : NO_ROWS
   }
 }

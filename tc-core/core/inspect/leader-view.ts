@@ -8,14 +8,17 @@ export interface LeaderView {
   readonly state: State
   readonly settings: Pick<Settings, 'rpcTcRequestTimeout' | 'protocol'>
   readonly conflicts: Conflicts
-  /** Since when this node leads (Unix ms), and the number of transactions that had begun by then. It knows no earlier times. */
+  /**
+   * Since when this node leads (Unix ms), and the number of transactions that had begun by then. The times of earlier
+   * events are unknown to this leader.
+   */
   readonly since: number
   readonly inherited: number
-  /** The time for this question is over. */
+  /** Whether the time limit for this question has passed. */
   readonly isLate?: () => boolean
 }
 
-/** Yields after each slice of work, so that others get their turn, and returns the answer. */
+/** A generator that yields after each slice of work, so that requests can be served, and at last returns the answer. */
 export type Sliced<T> = Generator<undefined, T>
 
 /** Units of work in a slice: it takes about half a millisecond. To look at one transaction, branch or row is a unit. */

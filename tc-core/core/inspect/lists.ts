@@ -43,9 +43,11 @@ class First {
   /** 1: the oldest first; -1: the newest first. */
   readonly #order: 1 | -1
   #items: (Session | SeenSession)[] = []
-  /** Transactions of later places are not among the first. */
+  /** Cut-off: transactions that sort after this begin time (multiplied by `#order`) cannot be among the first. */
   #last = Number.POSITIVE_INFINITY
-  /** The begin of the last item. Nearly always, each one began after those before it. */
+  /**
+   * The begin time of the item that was added last. Items nearly always arrive in this order, and then need no sorting.
+   */
   #begun = 0
   #isSorted = true
 
@@ -70,7 +72,7 @@ class First {
     const last = order * this.#items.at(order === 1 ? this.#max - 1 : -this.#max)!.beginTime
     this.#last = last
     this.#items = this.#items.filter(({ beginTime }) => order * beginTime <= last)
-    // There may be thousands of the same millisecond.
+    // Trimming by time is not enough if thousands of transactions began in the same millisecond.
     if (this.#items.length >= this.#max + SPARE / 2) {
       this.#items = this.all
       this.#isSorted = false
@@ -79,7 +81,7 @@ class First {
 
   get all(): Session[] {
     const order = this.#order
-    // One that has ended keeps its place, because those after it may have been dropped.
+    // A transaction that has ended meanwhile keeps its place, because the ones after it may have been dropped.
     const sessions = this.#items.map((item) => (item instanceof SeenSession ? (item.session ?? item.asSeen()) : item))
     return sessions.sort((a, b) => order * compareNewest(placeOf(b), placeOf(a))).slice(0, this.#max)
   }
@@ -99,7 +101,7 @@ export function* overview(view: LeaderView, now: number): Sliced<FragmentAnswers
   let retryingCount = 0
   for (const session of state.sessions.seen()) {
     if (budget.spend(1)) yield
-    // Some stay in the state until other fragments have freed their rows.
+    // An ended transaction stays in the state until other fragments have freed its rows.
     if (session instanceof Session && session.isOver) continue
     const stage = stageOf(session.status)
     stages[stage] = (stages[stage] ?? 0) + 1
@@ -122,7 +124,7 @@ export function* overview(view: LeaderView, now: number): Sliced<FragmentAnswers
   }
 }
 
-/** An earlier leader may have decided, at a time that is not known. */
+/** Whether phase two takes long. If an earlier leader decided, at an unknown time, the time counts from the begin. */
 function isLong({ notes, beginTime }: Session, now: number): boolean {
   return now - (notes?.decidedAt || beginTime) >= LONG_MS
 }
@@ -151,7 +153,7 @@ export function* transactions(
     if (view.isLate?.()) return { items: yield* summaries(view, first.all, budget), matches, isPartial: true }
     if (budget.spend(1)) yield
     if (!seen || !fits(seen)) continue
-    // Reading a packed one takes longer.
+    // Unpacking a session is slow, so it is done only if the filter or the cursor needs it.
     const isRead = seen instanceof SeenSession && (isDetailed || after?.begun === seen.beginTime)
     if (isRead && budget.spend(READING)) yield
     const session = isRead ? seen.session : seen

@@ -1,14 +1,15 @@
-// Finds the transactions of some transaction groups that hold rows or may still lock some. Before a group moves elsewhere there must be none.
+// Finds the transactions of given groups that hold rows or may still lock some. A transaction group can move to other
+// servers only when it has none.
 import { GlobalStatus } from '../../wire/messages/codes.ts'
 import type { Session } from '../model/global-session.ts'
 import { SeenSession } from '../packed/packed-sessions.ts'
 import type { State } from '../state/state.ts'
 
-/** Sessions that are looked at in one step: about a millisecond of work. To read a packed one takes as long as this many others. */
+/** Sessions that are examined in one slice: about a millisecond of work. Unpacking one counts as READING sessions. */
 const STEP = 5_000
 const READING = 10
 
-/** Yields nothing now and then, so that others get their turn, and otherwise each open transaction. */
+/** Yields each open transaction, and `undefined` after each slice of work, so that the caller can pause. */
 export function* openTransactions(state: State, groups: ReadonlySet<string>): Generator<Session | undefined> {
   let work = 0
   for (const seen of state.sessions.seen()) {

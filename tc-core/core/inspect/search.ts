@@ -50,7 +50,8 @@ export function* searchLive(
     if (budget.spend(SEARCHING * (1 + (session?.branches.length ?? 0)))) yield
     if (!session || !fitsInDetail(session) || !namesXid(filter.xid ?? session.xid, session.xid)) continue
     if (filter.row !== undefined && !(yield* locksRow(session, filter.row, budget))) continue
-    // One that only waits for other fragments to free its rows has ended, but is not in the history yet.
+    // A transaction that only waits for other fragments to free its rows has ended. It is searched here, because it is
+    // not in the history yet.
     const hit = search.find(yield* detailOf(view, session, endOf(session)))
     if (hit && (!after || compareNewest(after, hit) < 0)) found.push(summaryIn(hit))
   }

@@ -25,7 +25,7 @@ export function endOf(session: Session): End | null {
   return { status, at: Math.max(beginTime + last, notes?.decidedAt ?? 0) }
 }
 
-/** @param end null while it is live */
+/** @param end null while the transaction is live */
 export function summaryOf(
   { settings }: Pick<LeaderView, 'settings'>,
   session: Session,

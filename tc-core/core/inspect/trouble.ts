@@ -1,4 +1,4 @@
-// Says in one short sentence what keeps a transaction from its end.
+// Says in one short sentence why a transaction cannot end.
 
 import { firstLine, inline } from '../../base/texts.ts'
 import { stageOf } from '../../link/operator.ts'
@@ -33,7 +33,7 @@ function openTrouble({ branches, notes, beginTime }: Session): string {
   const failed = branches.find(({ status }) => status === BranchStatus.PhaseOne_Failed)
   if (failed) return `The RM of ${nameOf(failed.resourceId)} reported that its work failed.`
   const refused = notes?.list.findLast(({ kind }) => kind === 'refused')
-  // With a later branch, the row was free in the end.
+  // If a branch was registered after the refusal, the row has become free.
   if (!refused || beginTime + (branches.at(-1)?.since ?? 0) > refused.at) return ''
   return `It waits for row ${inline(refused.row, NAME)}, which ${inline(refused.text, NAME)} has locked.`
 }
@@ -96,7 +96,7 @@ const FAILURES: Readonly<Record<number, string | undefined>> = {
     'could not roll back, because its database does not know the XA branch'
 }
 
-/** For a transaction that an earlier leader gave up. */
+/** The text for a transaction whose phase two was given up, if there is no note of the RM's last answer. */
 function gaveUp({ status }: Session): string {
   switch (status) {
     case GlobalStatus.CommitRetryTimeout:

@@ -1,7 +1,25 @@
-// The part of the old home when a table moves. No lock is copied, and nobody waits:
-// 1. The cluster log begins the move. Whoever knows that asks both homes of a row.
-// 2. The old home logs a fence. From then on it refuses whoever does not know of the move, and they try again when they do.
-// 3. When the locks from before the fence are gone, the new home knows every holder. The old one reports that, and the cluster log ends the move.
+// Moves the locks of a table to another home. This file is the part of the old home. No lock is copied, and no
+// transaction waits for the move.
+//
+// Nodes learn of a new layout at different times, so three kinds of requests can exist (by-home.ts):
+//
+//   the asker's layout is from    it locks the row at
+//   before the move               the old home
+//   during the move               both homes
+//   after the move                the new home
+//
+// Two transactions that want the same row must meet at one home. Only the first and the last kind could miss each
+// other, so the move ends only when the first kind has no locks and can get none:
+// 1. The cluster log begins the move.
+// 2. The old home logs a *fence*. From then on it refuses requests with an older layout, also those of its own
+//    transactions. Gateways send these requests again.
+// 3. The old home *drains*: it waits until every transaction that had locks here before the fence has freed its rows of
+//    the table. Then the new home knows every holder.
+// 4. When the fence and these releases are in its log, the old home reports that it has drained. The cluster log ends
+//    the move when all old homes have done so (cluster/automation/move-ends.ts).
+//
+// The fence is replicated state, but the progress of a drain is not: a new leader begins step 3 again. A transaction
+// that keeps its rows, such as a failed rollback, holds the move up for as long.
 
 import type { PlacedTable, TableName } from '../../link/lock-layout.ts'
 import { LayoutFenced } from '../model/effects.ts'
@@ -12,7 +30,7 @@ import { type Line, Packed } from '../packed/packed-map.ts'
 import type { Context } from '../step/context.ts'
 import { keeps } from '../step/rules.ts'
 
-/** The fence waits this long (ms), so that all healthy nodes know of the move before anybody is refused. */
+/** The fence waits this long (ms), so that all healthy nodes know of the move before any request is refused. */
 export const FENCE_DELAY_MS = 200
 /** Time between two looks at an owner that still has rows (ms). */
 const PERIOD_MS = 50
@@ -49,7 +67,10 @@ export class Drains {
   }
 }
 
-/** A lock does not say by which layout it was taken. So all owners count as older that were there when this leader first saw the fence. */
+/**
+ * The drain of one table. A lock does not say by which layout it was taken, so every owner counts as *older* that
+ * existed when this leader first saw the fence.
+ */
 class Drain implements Due {
   at = 0
   heapIndex = -1
@@ -59,7 +80,10 @@ class Drain implements Due {
   /** The sequences of the last older owner, and of the last one that was looked at. */
   #last: number | null = null
   #seen = 0
-  /** Kept only from one slice to the next: an iterator that stands still takes more memory with each transaction. */
+  /**
+   * The iterator over the owners. It is kept only from one slice to the next, because an idle iterator takes more
+   * memory with each transaction.
+   */
   #line: Line<Owner> | null = null
   /** The XIDs of older owners that had rows of the table. */
   readonly #holders: string[] = []
@@ -108,12 +132,12 @@ class Drain implements Due {
   }
 }
 
-/** Whether the fence keeps out another fragment that has chosen homes by this version of the layout. */
+/** Whether the fence refuses another fragment's request, whose homes were chosen by this version of the layout. */
 export function isFenced(f: Context, version: number): boolean {
   return version < f.state.fence && keeps(f, 'fence')
 }
 
-/** The same for this leader: its predecessor may have known a newer layout. */
+/** Whether this leader's own layout is older than the fence, which a predecessor with a newer layout has logged. */
 export function isBehindOwnFence(f: Context): boolean {
   return f.settings.layout.version < f.state.fence && keeps(f, 'fence-own')
 }

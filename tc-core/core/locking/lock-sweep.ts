@@ -1,5 +1,6 @@
-// Finds locks that nobody needs any more. A home asks the owner about locks that block a request, and slowly about all others.
-// A lock can be left behind when its request arrives late: after the branch was removed, or after the leader that sent it was deposed.
+// Finds locks that are no longer needed. A home asks the owner about each lock that blocks a request, and slowly about
+// all others. A lock can be left behind when its request arrives late: after the branch was removed, or after the
+// leader that sent it was deposed.
 
 import type { MessageOf } from '../../base/schema.ts'
 import type { Row } from '../model/lock-key.ts'
@@ -12,7 +13,7 @@ import { keeps } from '../step/rules.ts'
 
 /** Minimum time between two questions about a lock that blocks a request (ms). */
 const BLOCKING_AGE_MS = 1000
-/** The same for a lock that blocks nobody (ms). */
+/** Minimum time between two questions about a lock that blocks no request (ms). */
 const QUIET_AGE_MS = 10_000
 /** Every PERIOD_MS the sweep checks SLICE branches, and the rest of the last one's transaction. */
 const PERIOD_MS = 1000
@@ -76,8 +77,8 @@ export class Sweep implements Due {
 }
 
 /**
- * Answers a home by the newest state, when the log has it. A branch that is still being registered is part of the state and counts as needed. Only
- * when the log has its removal is the home told that it is not needed.
+ * Tells a home whether a branch still needs its rows. A branch that is still being registered counts as needed. The
+ * answer waits for the log, so a home frees rows only when the reason is durable.
  */
 export function branchNeeded(f: Context, home: number, { xid, branchId }: MessageOf<typeof BranchNeeded>): void {
   const session = f.state.sessions.get(xid)

@@ -1,5 +1,28 @@
-// Locks rows whose homes are other fragments. This is the side of the owner, the transaction's fragment. An RM is told that its branch is registered
-// when the branch is in the owner's log and every home has confirmed its rows.
+// Locks rows whose homes are other fragments. This is the side of the *owner*, the transaction's fragment. row-home.ts
+// is the side of the homes.
+//
+// Messages may be lost, late or repeated, and either side may get a new leader at any time. What must stay true:
+// - An RM hears that its branch is registered only when the owner's log has the branch, and every home's log its rows.
+// - A branch that may have been acknowledged keeps its rows until phase two is done with them, unless they are freed
+//   on purpose: by an operator, or by `rollbackFailedUnlockEnable`.
+// - Every other lock is freed in the end.
+//
+// The owner adds the branch and asks the homes at the same time, without waiting for its log. Each home locks all of
+// its rows or none. A *round* (round.ts) repeats the questions until one of these happens:
+//
+//   outcome                        a new branch   the branch of a retry   the client gets
+//   all homes agree                stays          stays                   the branch id
+//   a home refuses                 is removed     is removed              a lock conflict
+//   a home has a newer layout      is removed     is removed              nothing: the gateway sends the request again
+//   a home stays silent            is removed     stays                   an error
+//   the transaction is decided     is removed     stays                   an error
+//
+// The branch of a retry may have been acknowledged by an earlier attempt. A refusal proves that it was not, because a
+// home confirms again whatever it has granted. Silence proves nothing.
+//
+// When a branch no longer needs its rows, each of its homes becomes a debt in the owner's log, and is told to free them
+// until it confirms (unlock.ts). A late request can still lock rows after that, or for a branch that never reached the
+// log. The home finds such locks by asking the owner (lock-sweep.ts). step/rules.ts names the single rules.
 
 import { MAX_WAITING_FOR_HOMES } from '../../base/limits.ts'
 import type { MessageOf } from '../../base/schema.ts'
@@ -24,7 +47,10 @@ interface Questions {
   readonly mayWait: boolean
 }
 
-/** For a branch that was just added. It waits only if that blocks no rows at its other homes. */
+/**
+ * The questions for a branch that was just added. It may wait for a locked row only if all its rows have one home,
+ * because otherwise it would block its other rows meanwhile.
+ */
 export function firstQuestions(f: Context, { lockKey }: Branch, division: Division, mayWait: boolean): Questions {
   const asked = toAsk(division)
   const isWhole = division.here.length === 0 && asked.size === 1
@@ -33,8 +59,10 @@ export function firstQuestions(f: Context, { lockKey }: Branch, division: Divisi
 }
 
 /**
- * For a branch in the log. That does not say by which layout its homes were chosen, nor which rows had two of them. A home that cannot go by the first
- * layout only confirms what it has granted before. If that is nothing, nobody was told of the branch, and it is registered anew.
+ * The questions for a retry, whose branch is in the log. The log does not say by which layout the homes were chosen,
+ * nor which rows had two homes. So the questions name the first layout, and no rows if a move was involved. A home that
+ * cannot lock by such a question only confirms what it has granted before. If that is nothing, the branch was never
+ * acknowledged, and is registered anew.
  */
 function repeatedQuestions(f: Context, { homes, lockKey }: Branch): Questions {
   const layout = keeps(f, 'old-choice') ? 0 : f.settings.layout.version
@@ -143,7 +171,10 @@ export function registerAgain(
   else new LockRound(f, request, session, branch)
 }
 
-/** The first of these homes that is not worth asking. A client that waited for it would hold its database's locks and a thread meanwhile. */
+/**
+ * The first of these homes whose store is down. It is not asked, because a client that waited for it would hold its
+ * database's locks and a thread meanwhile.
+ */
 export function downHome(
   { settings: { isStoreDown } }: Context,
   homes: ReadonlyMap<number, unknown>

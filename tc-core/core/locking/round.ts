@@ -16,7 +16,7 @@ const TIMEOUT_MS = 5000
 export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due {
   at = 0
   heapIndex = -1
-  /** More than one when the client sent the request again; see `join`. */
+  /** There is more than one request if the client has sent it again; see `join`. */
   readonly requests: Request[]
   protected readonly f: Context
   readonly #id: number
@@ -101,7 +101,7 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
     }
   }
 
-  /** Gateways send the requests again. By then this node has probably read the newer layout. */
+  /** Makes the gateways send the requests again. By then this node has probably read the newer layout. */
   protected outdated(): void {
     for (const request of this.requests) this.f.reply(request, NOT_NOW, 'confirmed')
   }

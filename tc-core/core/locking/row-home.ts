@@ -25,7 +25,8 @@ type Ask = MessageOf<typeof LockRows>
 
 export function lockRows(f: Context, sweep: Sweep, owner: number, message: Ask): void {
   if (f.queues.size > 0) {
-    // The owner repeats its question while the branch waits. A later leader does not let it wait.
+    // The owner repeats its question while the branch waits, which changes nothing. If a later leader of the owner
+    // asks, the wait ends.
     if (message.mayWait && f.queues.find(message.branchId)) return
     f.queues.cancel(message.branchId)
   }
@@ -34,7 +35,7 @@ export function lockRows(f: Context, sweep: Sweep, owner: number, message: Ask):
 
 /**
  * Locks all rows or none. If a branch has any rows here, it has all that it asked for.
- * @param until it may wait for them until then (Unix ms)
+ * @param until the branch may wait for the rows until then (Unix ms)
  */
 function tryRows(f: Context, sweep: Sweep, owner: number, message: Ask, until: number): void {
   const { term, round, xid, branchId, resourceId, lockKey, layout } = message
@@ -52,7 +53,8 @@ function tryRows(f: Context, sweep: Sweep, owner: number, message: Ask, until: n
       const named = { row: rowName(conflict.row), holder, holderBranchId: conflict.branchId, rollbacking }
       return f.send(owner, { ...granted, ...named, locked: false }, 'confirmed')
     }
-    // There is no refusal for this. Without an answer, the owner asks again and gives up in the end, as if the message were lost.
+    // The protocol has no refusal for a lack of memory. Without an answer, the owner asks again and gives up in the
+    // end, as if the message were lost.
     if (!f.memory.hasRoomFor(holdingBytes({ resourceId, rows }))) return
     f.emit({ type: RowsLocked.code, xid, branchId, fragment: owner, resourceId, lockKey })
     sweep.locked(xid)
@@ -76,7 +78,10 @@ export function unlock(f: Context, xid: string, branchId: bigint): void {
   f.emit({ type: RowsUnlocked.code, xid, branchId: keeps(f, 'unlock-owner') ? branchId : 0n })
 }
 
-/** Only the leader notes this. The next leader learns it from the sweep. */
+/**
+ * Notes that a transaction of another fragment rolls back. This is not logged: the next leader learns it from the
+ * sweep.
+ */
 export function rollbacking(f: Context, fragment: number, { xid }: MessageOf<typeof Rollbacking>): void {
   const owner = f.state.locks.owners.get(xid)
   if (owner?.fragment !== fragment) return

@@ -52,7 +52,8 @@ export class Unlock implements Due {
   }
 
   confirmed(home: number): void {
-    // Otherwise it answers an earlier leader.
+    // If this leader has sent nothing yet, the confirmation answers an earlier leader, and says nothing about the
+    // home's speed.
     if (this.#toldAt + this.#repeatedAt > 0)
       this.#f.unlocking.answered(home, this.#toldAt, this.#f.now, this.#repeatedAt)
   }

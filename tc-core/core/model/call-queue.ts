@@ -31,7 +31,10 @@ const INTERVAL_MS = 1_000
  * cover that, a healthy service would get a backlog of the calls for which no caller waits.
  */
 const OVERLOAD = { seconds: 4, calls: 4_096 }
-/** After an overload has begun, the window needs one more interval to follow the answers. */
+/**
+ * A queue is stuck when its first call has waited this long. The extra interval is the time that the window needs to
+ * follow the answers after an overload has begun.
+ */
 const STANDING_MS = OVERLOAD.seconds * 1_000 + INTERVAL_MS
 
 export function newCallQueue<Call>(key: string, kind: QueueKind, now: number): CallQueue<Call> {
@@ -61,7 +64,7 @@ export function callsInLine(queue: CallQueue<unknown> | undefined): number {
   return waitingCalls(queue) - (queue.stopped?.size ?? 0) + (queue.kind === 'stalled' ? queue.inFlight : 0)
 }
 
-/** The same for the callers who wait for these calls. */
+/** Like `callsInLine`, but counts the callers who wait for these calls. */
 export function callersInLine(queue: CallQueue<unknown> | undefined): number {
   if (!queue?.callers) return 0
   return queue.callers.size + (queue.kind === 'stalled' ? Math.min(queue.inFlight, MAX_CALLS_PER_RESOURCE) : 0)
@@ -98,7 +101,10 @@ export function dequeue<Call>(queue: CallQueue<Call>): Call {
   return next
 }
 
-/** Only for successes: an RM that has too much to do refuses calls at once. */
+/**
+ * Counts a successful call, and adjusts the window. Failures do not count, because an overloaded RM refuses calls at
+ * once.
+ */
 export function recordAnswer(queue: CallQueue<unknown>, now: number, took: number, isAsync: boolean): void {
   queue.answers++
   queue.fastest = Math.min(queue.fastest, took)

@@ -86,8 +86,8 @@ export const SessionTraced = schema(10, 'sessionTraced', { xid: text16, origin: 
 export const RowReleased = schema(11, 'rowReleased', { xid: text16, resourceId: text16, table: text16, pk: str32 })
 
 /**
- * Something that people want to know of the transaction later, whoever leads by then: logged-notes.ts says what the fields contain. Earlier versions do
- * not know this effect, see NOTES_PROTOCOL.
+ * A note that operators should see later, whichever node leads by then. logged-notes.ts says what the fields contain.
+ * Earlier versions do not know this effect, see NOTES_PROTOCOL.
  */
 export const SessionNoted = schema(12, 'sessionNoted', {
   xid: text16,
@@ -109,7 +109,10 @@ export const SessionNoted = schema(12, 'sessionNoted', {
  */
 export const BeginsClosed = schema(13, 'beginsClosed', { xid: text16, decision: u53, closed: bool8 })
 
-/** From now on, the fragment locks no rows for whoever knows only an earlier layout. There is no `xid`. See drain.ts and MOVES_PROTOCOL. */
+/**
+ * From now on, the fragment locks no rows for requests with an earlier layout. There is no `xid`. See drain.ts and
+ * MOVES_PROTOCOL.
+ */
 export const LayoutFenced = schema(14, 'layoutFenced', { xid: text16, version: u53 })
 
 export type LoggedNote = MessageOf<typeof SessionNoted>
@@ -162,7 +165,7 @@ function pair(first: number, second: number): number {
  */
 export function canSplitBetween(first: Effect, second: Effect): boolean {
   if (first.xid !== second.xid) return true
-  // The note tells of an action or a decision: neither of them is in the log without the other.
+  // A note describes the action or decision that follows it, so neither may be in the log without the other.
   return first.type !== SessionNoted.code && !TOGETHER.has(pair(first.type, second.type))
 }
 

@@ -27,7 +27,7 @@ export function textBytes(text: string): number {
   return WIDE.test(text) ? 2 * text.length : text.length
 }
 
-/** The same for a text in UTF-8. */
+/** Like `textBytes`, for a text that is still encoded as UTF-8. */
 export function storedTextBytes(bytes: Buffer, start: number, end: number): number {
   let ascii = start
   while (ascii < end && bytes[ascii]! < 0x80) ascii++

@@ -16,11 +16,14 @@ export type Direction = BranchCall['kind']
 /** One pass of phase two. A transaction has at most one; between two passes it waits in the timers. */
 export interface Pass {
   readonly kind: Direction
-  /** Not the first pass: after a failure it is repeated, and no client is told. */
+  /**
+   * False for a first pass, whose failure changes the status and is reported to the TM. True for later passes, and for
+   * those that run in the background from the start.
+   */
   readonly retrying: boolean
   /** The commit or rollback that waits for the end of the pass, with its retries: any of their connections may be gone. */
   readonly waiting: Request[]
-  /** All branches were called at once. */
+  /** All branches are called at once. */
   parallel: boolean
   /** The pass is in its first round, which calls only the XA branches. */
   xaOnly: boolean
@@ -47,14 +50,14 @@ export class Call implements Timed {
   /** The queue in which it waits or counts as in flight. */
   queue: CallQueue<Call> | null = null
   isWaiting = false
-  /** The memory that counts for its service while it waits for its first attempt: see retried.ts. */
+  /** The memory that is charged to the service while the call waits for its first attempt: see retried.ts. */
   queued: { readonly service: string; readonly bytes: number } | null = null
-  /** How often it was sent, and how many of these may still be answered. */
+  /** How often the call was sent, and how many of these attempts may still be answered. */
   sent = 0
   open = 0
-  /** While an answer is possible, it is not sent again before this time (Unix ms). */
+  /** While an answer is still possible, the call is not sent again before this time (Unix ms). */
   restsUntil = 0
-  /** When it last left for the RM, or before that, when it was queued (Unix ms). */
+  /** When the call last left for the RM; before its first attempt, when it was queued (Unix ms). */
   sentAt = 0
   at = 0
   heapIndex = -1
@@ -190,14 +193,16 @@ export class Session implements Timed {
   origin = ''
   /** In the order of registration, which is the order of their ids. */
   branches: Branch[] = NONE
-  /** In the order in which they arose. */
+  /** The releases that homes have not confirmed yet, oldest first. */
   debts: Debt[] = NONE
-  /** What the log says of it for people. Most have nothing. Never changed, only replaced. */
+  /**
+   * The notes for operators that are in the log. Most sessions have none. The array is never changed, only replaced.
+   */
   logged: readonly LoggedNote[] = NONE
 
   /** Position in the order of begins, for the snapshot. */
   readonly sequence: number
-  /** Nobody has asked for it lately; see packed/packed-map.ts. */
+  /** The session has not been used since the last round of packing; see packed/packed-map.ts. */
   isIdle = false
 
   // From here on: the leader's notes, not state.
@@ -206,15 +211,18 @@ export class Session implements Timed {
   heapIndex = -1
   /** The current pass of phase two. */
   pass: Pass | null = null
-  /** An RM was called for phase two, by this leader and since a person last asked for it. */
+  /** This leader has called an RM for phase two. It is reset when an operator lets phase two go on. */
   isTried = false
   /** The phase-two call of a saga, which is called as a whole. */
   call: Call | null = null
   /** Resources for which the last pass found no RM. */
   blockedBy: Set<string> | null = null
-  /** The status before the final one, while the session is kept only for the homes of its rows; 0 if it is not, or if an earlier leader ended it. */
+  /**
+   * The status before the final one, while the session is kept only for its debts; otherwise 0, as it is if an earlier
+   * leader ended the transaction.
+   */
   previousStatus = 0
-  /** What people want to know of it; null if nothing was noted. */
+  /** The notes for operators; null if nothing was noted. */
   notes: Notes<Branch> | null = null
   /** Tells the homes to free rows until there are no debts. */
   unlock: (Due & { begin(): void; confirmed(home: number): void }) | null = null
@@ -247,7 +255,10 @@ export class Session implements Timed {
     return ROLLBACKS.has(this.status)
   }
 
-  /** Most sessions have one branch, and pushing to an empty array reserves room for 16. */
+  /**
+   * The first branch gets an array of its own size: most sessions have only one, and a push to an empty array reserves
+   * space for 16.
+   */
   add(branch: Branch): void {
     if (this.branches.length === 0) this.branches = [branch]
     else this.branches.push(branch)
@@ -272,13 +283,17 @@ export class Session implements Timed {
     return this.branches[this.#place(branchId)]
   }
 
-  /** @param isRecorded somebody wants to know at the end which branches there were, also where no leader has noted anything */
+  /**
+   * @param isRecorded keeps a finished branch in `notes.done` even if the session has no notes yet, because the history
+   * or the counts need it at the end
+   */
   remove(branchId: bigint, isRecorded = false): Branch | undefined {
     const place = this.#place(branchId)
     if (place < 0) return undefined
     const [branch] = this.branches.splice(place, 1)
     this.#byRequest?.delete(branch!.idempotencyKey)
-    // Before the decision, only registrations that failed are removed, and a client may try for hours.
+    // A branch that is removed before the decision is not kept: it is a failed registration, and a client may try for
+    // hours.
     if (this.status === GlobalStatus.Begin || !(this.notes || isRecorded)) return branch
     this.notes ??= new Notes()
     if (this.notes.done) this.notes.done.push(branch!)

@@ -25,7 +25,7 @@ export function rowName({ table, pk }: Row): string {
   return `${table}:${shownKey(pk)}`
 }
 
-/** A logged primary key as people know it. */
+/** Converts a logged primary key to the form that users know. */
 export function shownKey(pk: string): string {
   return pk.replaceAll(SEMICOLON, ';')
 }
@@ -49,7 +49,7 @@ export function readLockKey(xid: string, lockKey: string, max: number): LockKey 
   let pk = ''
   /** Whether every version reads the same rows from the original text. */
   let isPlain = true
-  /** Tables and keys read so far. Those that name no row count too, because they take time as well. */
+  /** Tables and keys read so far. Those that name no row count too, because they also take time. */
   let looks = 0
   const most = 2 * max
   for (let at = 0; at < lockKey.length && rows.length <= max && looks++ <= most; ) {
@@ -130,7 +130,7 @@ export function parseLockKey(lockKey: string): Row[] {
   return rows
 }
 
-/** Most lock keys name one row, and V8 takes long to find that there is nothing to split. */
+/** Like `String.split`, but faster if there is nothing to split, as in most lock keys. */
 function split(text: string, separator: string): string[] {
   return text.includes(separator) ? text.split(separator) : [text]
 }
@@ -142,7 +142,7 @@ export function rowsHere(lockKey: string, homes: readonly { readonly rows: numbe
   return rows
 }
 
-/** The rest of those rows, with their homes. */
+/** The rows of a branch's lock key that other fragments guard, by home. */
 export function rowsAtHomes(
   lockKey: string,
   homes: readonly { readonly home: number; readonly rows: number }[]

@@ -94,8 +94,8 @@ export const LockQuery = schema(8, 'lockQuery', {
 export const LockQueryResult = schema(9, 'lockQueryResult', { ...question, lockable: bool8 })
 
 /**
- * Home to owner: which status does the transaction have? An operator wants to release one of its rows. The owner notes the action, who wants it and why,
- * before it answers; for a plan they are empty.
+ * Home to owner: which status does the transaction have? An operator wants to release one of its rows. Before the owner
+ * answers, it notes `action`, `by` and `reason`, which are empty if only a plan is wanted.
  */
 export const StatusQuery = schema(10, 'statusQuery', {
   ...question,
@@ -111,7 +111,7 @@ export const StatusQueryResult = schema(11, 'statusQueryResult', { ...question, 
 /** Home to owner, instead of an answer: the homes have to be chosen again, by a newer layout. The branch has no rows here. */
 export const LayoutOutdated = schema(12, 'layoutOutdated', question)
 
-/** A home to itself, when its log has everything up to this message: it has no lock from before this move any more. */
+/** A home to itself: it has no lock from before this move any more. The message is held back until the log has that. */
 export const Drained = schema(13, 'drained', { version: u53 })
 
 export const homeMessages = new Registry([

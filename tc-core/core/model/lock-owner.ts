@@ -7,7 +7,10 @@ export interface Holding {
   readonly branchId: bigint
   readonly resourceId: string
   rows: readonly Row[]
-  /** Leader's note: when it locked the rows (Unix ms). Negative: when it last asked whether the branch needs them. */
+  /**
+   * Leader's note: when the branch locked the rows (Unix ms). Once the home has asked whether they are still needed, it
+   * is the negated time of the last question.
+   */
   checkedAt: number
   /** The branch has released its rows. */
   isOver: boolean
@@ -27,6 +30,6 @@ export interface Owner {
   rollbacking: boolean
   /** Position in the order of first locks, for the snapshot. */
   readonly sequence: number
-  /** Nobody has asked for it lately; see packed/packed-map.ts. */
+  /** The owner has not been used since the last round of packing; see packed/packed-map.ts. */
   isIdle: boolean
 }

@@ -1,7 +1,7 @@
 // What the core knows about the memory of its process.
 
 export interface MemoryBudget {
-  /** The heap itself is nearly full. Work that needs more memory has to wait, and notes for people are left out. */
+  /** The heap itself is nearly full. Work that needs more memory has to wait, and notes for operators are left out. */
   readonly isShort: boolean
   /** The transactions of all fragments take half of the memory that they may take. */
   readonly isHalfFull: boolean

@@ -18,7 +18,7 @@ export function needsNoCommit(branch: Branch): boolean {
   return branch.branchType === BranchType.XA && branch.status === BranchStatus.PhaseOne_RDONLY
 }
 
-/** Its changes stay locked and invisible until its phase two. */
+/** An XA branch's changes stay locked and invisible until its phase two. */
 export function isXa({ branchType }: Branch): boolean {
   return branchType === BranchType.XA
 }

@@ -1,5 +1,5 @@
-// What the leader remembers of a transaction for people: why it was decided, and what went wrong. It is not part of the replicated state: the next leader
-// only knows what logged-notes.ts has put into the log.
+// What the leader remembers of a transaction for operators: why it was decided, and what went wrong. These notes are
+// not part of the replicated state: the next leader only knows what logged-notes.ts has put into the log.
 import type { Cause, TransactionEvent } from '../../link/operator.ts'
 import type { LoggedNote } from './effects.ts'
 import type { MemoryBudget } from './memory-budget.ts'
@@ -12,7 +12,7 @@ export interface Note {
   readonly times: number
   /** 0n if it is about the whole transaction. */
   readonly branchId: bigint
-  /** Of the branch for `report` and `answer`, otherwise of the transaction; 0 if there is none. */
+  /** The status of the branch for `report` and `answer`, otherwise that of the transaction; 0 if there is none. */
   readonly status: number
   /** The RM's message, or for `refused` the transaction that holds the row. */
   readonly text: string
@@ -27,10 +27,13 @@ export const COMMITTED_WITHOUT = 'The transaction was committed without this bra
 
 type Happened = Omit<Note, 'at' | 'times'>
 
-/** Later notes replace those in the middle: the first and the newest ones tell most. */
+/**
+ * Limit for the notes of a transaction. Further notes replace those in the middle, because the first and the newest
+ * tell most.
+ */
 const MAX_NOTES = 64
 const FIRST_NOTES = 16
-/** The same for the notes that are in the log: they take room in every snapshot. */
+/** The same limits for the notes in the log, which take space in every snapshot. */
 export const MAX_LOGGED = 40
 const FIRST_LOGGED = 8
 /** Characters of a row's name that are kept. */
@@ -38,7 +41,7 @@ const MAX_ROW = 500
 
 /** @typeParam B a branch */
 export class Notes<B> {
-  /** When it was decided (Unix ms); 0 if nobody has, or an earlier leader did. */
+  /** When the transaction was decided (Unix ms); 0 if it is undecided, or an earlier leader decided it. */
   decidedAt = 0
   cause: Cause | null = null
   /** The report that came with the decision: see wire/work-report.ts. */
@@ -47,7 +50,7 @@ export class Notes<B> {
   labels = ''
   /** How often phase two was tried without success. */
   attempts = 0
-  /** Only what is unusual. The times of other events are at the branches. */
+  /** Only unusual events. The times of the others are kept in the branches. */
   list: Note[] = NOTHING
   /** The branches that phase two has finished. */
   done: B[] | null = null
@@ -71,7 +74,8 @@ export function note<B>(
   if (memory?.isShort && kind !== 'action') return
   const { list } = notes
   const happened = { kind, branchId, status, text, row: copyOf(row), took }
-  // While an RM is away, the branches fail in turn, for days. Actions are kept apart: each of them counts.
+  // A repetition replaces its earlier note, because the branches may fail in turn for days while an RM is away. An
+  // action is merged only with the note just before it.
   const first = kind === 'action' ? list.length - 1 : 0
   const place = list.findLastIndex((known, i) => i >= first && isSame(known, happened))
   const [known] = place < 0 ? [] : list.splice(place, 1)
@@ -81,7 +85,10 @@ export function note<B>(
   if (list.length > MAX_NOTES) list.splice(FIRST_NOTES, 1)
 }
 
-/** The notes in the log, with another one. If an RM fails in the same way again, the last time counts; each action of a person does. */
+/**
+ * Returns the logged notes with one more. A repeated failure of an RM replaces its earlier note, whereas every action
+ * of an operator is kept.
+ */
 export function withNote(logged: readonly LoggedNote[], added: LoggedNote): readonly LoggedNote[] {
   const { kind, branchId, status, who, text } = added
   const isRepeated = (known: LoggedNote) =>
@@ -94,7 +101,7 @@ function isSame(a: Happened, b: Happened): boolean {
   return a.kind === b.kind && a.branchId === b.branchId && a.status === b.status && a.text === b.text && a.row === b.row
 }
 
-/** A row's name is part of a lock key, which would stay in memory with it. */
+/** Copies a row's name, because it is a slice of a lock key, which would otherwise stay in memory with it. */
 function copyOf(row: string): string {
   return row === '' ? row : Buffer.from(row.slice(0, MAX_ROW)).toString()
 }

@@ -2,10 +2,11 @@
 
 /**
  * When an output may leave.
- * `confirmed`: when the log has everything up to this step, and this replica certainly led after the step.
- * `eventually`: the same, but nobody waits for it, so it does not cause a log record of its own.
- * `logged`: when every record that an earlier reply depends on is in the log. Proof that we still lead is not needed: a reply delayed by the network
- * could be as old.
- * `now`: at once, because the log has what it says already, or because it does no harm if the log never gets it.
+ * - `confirmed`: when the log has everything up to this step, and this replica certainly led after the step.
+ * - `eventually`: the same, but no client waits for it, so it does not hasten a log record.
+ * - `logged`: when every record that an earlier reply depends on is in the log. No proof of the leadership is needed,
+ *   because a reply that the network has delayed could be just as old.
+ * - `now`: at once, because the log already has what the output says, or because it does no harm if the log never gets
+ *   it.
  */
 export type Release = 'confirmed' | 'eventually' | 'logged' | 'now'

@@ -7,7 +7,7 @@ export interface Timed {
   heapIndex: number
 }
 
-/** Something that handles its own timer. */
+/** An item that handles its own timer. */
 export interface Due extends Timed {
   due(): void
 }

@@ -16,7 +16,7 @@ import type { Refusal } from './possible.ts'
 
 type Decide = (f: Context, session: Session, action: Action) => Change | Refusal
 
-/** The transaction has a status in which the action is possible. */
+/** The decision for each action. The caller has checked that the transaction's status allows the action. */
 export const DECIDE: Readonly<Record<Exclude<ActionName, 'release'>, Decide>> = {
   rollback: rollBack,
   pause,
@@ -49,7 +49,7 @@ function passedOver(session: Pick<Session, 'branches' | 'transactionName'>, kind
   return branches.slice(branches.findLastIndex((branch) => !needsNoRollback(branch)) + 1)
 }
 
-/** RMs that were called may still answer, and what they have done counts. */
+/** Pauses phase two. RMs that were called may still answer, and what they have done counts. */
 function pause(f: Context, session: Session): Change {
   const after = PAUSED[directionOf(session)!]
   return {
@@ -68,12 +68,16 @@ function pause(f: Context, session: Session): Change {
   }
 }
 
-/** Calls the RMs now. @param done a branch that needs no RM any more */
+/**
+ * Continues phase two at once.
+ * @param done a branch that an operator has marked as done
+ */
 function goOn(f: Context, session: Session, done: Branch | null): Change {
   const kind = decisionOf(session)!
   const { transactionName } = session
   const branches = session.branches.filter((branch) => branch !== done)
-  // Not of the branches that are left: without any, a transaction may count as a saga by its name.
+  // This is judged by all branches, not by the remaining ones: without any, a transaction may count as a saga by its
+  // name.
   const ofSaga = isSaga(session)
   if (!ofSaga && branches.every(kind === 'commit' ? needsNoCommit : needsNoRollback)) return ending(f, session)
   const status = nextStatus(session, branches, ofSaga)
@@ -105,7 +109,10 @@ function retry(f: Context, session: Session): Change | Refusal {
   return ['busy', text]
 }
 
-/** Until when a pass would call nobody, because the RMs that come next may be at work (Unix ms); 0 if it would call one now, or need none. */
+/**
+ * Until when a pass would make no call, because the RMs that come next may still be at work (Unix ms); 0 if it would
+ * make one now, or need none.
+ */
 function restsUntil(f: Context, session: Session): number {
   const kind = decisionOf(session)!
   if (isSaga(session)) return f.calls.restsUntil(session, kind, f.now)
@@ -131,7 +138,7 @@ function mark(f: Context, session: Session, { branch: id, outcome }: Action): Ch
   }
   const until = busyUntil(f, session, [branch])
   if (until > 0) return busy(f, session, until)
-  // As the first branch, a saga's step would make the transaction a saga.
+  // Without this branch, a saga's step would become the first one, and the transaction would count as a saga.
   if (kind === 'rollback' && branch === session.branches[0] && session.branches[1]?.branchType === BranchType.SAGA) {
     return ['saga-step', 'The branches after it come first. Mark them, or the whole transaction.']
   }
@@ -152,10 +159,14 @@ function endAll(f: Context, session: Session): Change | Refusal {
   return until > 0 ? busy(f, session, until) : ending(f, session)
 }
 
-/** Until when one of these may answer a call in time (Unix ms); 0 if none was called lately. */
+/**
+ * Until when an RM may still answer a call for one of these branches or sagas in time (Unix ms); 0 if none was called
+ * lately.
+ */
 function busyUntil(f: Context, session: Session, called: readonly (Branch | Session)[]): number {
   const until = called.reduce((latest, one) => Math.max(latest, f.calls.busyUntil(one)), 0)
-  // The previous leader may have called them just before it was lost, also those that come later: what RMs had answered may not be in the log.
+  // The previous leader may have made calls just before it was lost. That includes later branches, because the answers
+  // for earlier ones may not have reached the log.
   const mayBeCalled = !session.isTried || session.branches.some(({ branchId }) => f.inherits(branchId))
   const inherited = mayBeCalled ? f.ledSince + f.settings.rpcTcRequestTimeout : 0
   return inherited > f.now ? Math.max(until, inherited) : until

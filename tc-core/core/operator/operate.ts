@@ -32,7 +32,7 @@ function planOrAct(f: Context, action: Action, actor: Actor | null): ActionPlan 
     return refusedPlan(xid, session.status, notNow(session, action))
   const change = DECIDE[action.action as keyof typeof DECIDE](f, session, action)
   if (Array.isArray(change)) return refusedPlan(xid, session.status, change)
-  // Before it is carried out, because it describes the branches and rows of now.
+  // The plan is made before the action is carried out, because it describes the current branches and rows.
   const plan = planOf(f, session, change)
   if (!actor) return plan
   const { branch } = action

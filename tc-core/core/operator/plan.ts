@@ -13,13 +13,13 @@ import { isSaga } from '../transactions/saga.ts'
 import type { Refusal } from './possible.ts'
 import { rowsOf } from './rows.ts'
 
-/** What an action does to a transaction, and `carryOut` does it. */
+/** What an action would do to a transaction. `carryOut` does it. */
 export interface Change {
-  /** The status right after it. */
+  /** The status right after the action. */
   readonly after: number
-  /** The branches that are removed with it, and so lose their rows. */
+  /** The branches that the action removes, and that so lose their rows. */
   readonly removed: readonly Branch[]
-  /** Whether phase two goes on with the others. */
+  /** Whether phase two goes on with the other branches. */
   readonly goesOn: boolean
   carryOut(actor: Actor): void
 }
@@ -27,7 +27,10 @@ export interface Change {
 /** Branches and rows that a plan names, so that it fits into one message. */
 const MAX_BRANCHES = 300
 const MAX_ROWS = 100
-/** Rows that are compared with each other. All requests wait for a plan, and a transaction may have half a million rows. */
+/**
+ * A plan compares at most this many rows with each other. All requests wait while it is made, and a transaction may
+ * have half a million rows.
+ */
 export const MAX_COMPARED = 5_000
 
 export function refusedPlan(xid: string, status: number, [code, text]: Refusal): ActionPlan {
@@ -78,7 +81,7 @@ export function planOf(f: Context, session: Session, change: Change): ActionPlan
   }
 }
 
-/** The branches that fit into the plan: those that no RM is asked about again come first. */
+/** The branches that fit into the plan. Those that are forgotten without a further call come first. */
 function first(branches: ActionPlan['branches']): ActionPlan['branches'] {
   if (branches.length <= MAX_BRANCHES) return branches
   const isForgotten = ({ fate }: (typeof branches)[number]) => fate === 'forgotten'
@@ -89,9 +92,9 @@ function needsNothing(branch: Branch, kind: Direction): boolean {
   return kind === 'commit' ? needsNoCommit(branch) : needsNoRollback(branch)
 }
 
-/** What stays at the RM of a branch if nobody has repaired it. */
+/** What a forgotten branch leaves behind at its RM, unless that was repaired by hand. */
 function remainsOf(branch: Branch, kind: Direction): Remains {
-  // A branch that is still being registered: its RM does nothing before that.
+  // A branch that is still being registered leaves nothing, because its RM waits for the registration.
   if (needsNothing(branch, kind) || (branch.round && !branch.round.again)) return 'nothing'
   switch (branch.branchType) {
     case BranchType.AT:
@@ -119,8 +122,8 @@ function heldRows(f: Context, { xid }: Session, { branchId, homes, lockKey }: Br
 }
 
 /**
- * Whether rows of the branch were freed before it was rolled back. In a large transaction only their number is compared, so a row that a lock key names
- * twice seems to be one of them.
+ * Whether rows of the branch were freed before it was rolled back. In a large transaction only the number of rows is
+ * compared, so a row that a lock key names twice is mistaken for a freed one.
  */
 function hasLostRows(f: Context, session: Session, branch: Branch, isLarge: boolean): boolean {
   if (!locksRows(branch.branchType) || needsNoRollback(branch)) return false
@@ -154,7 +157,10 @@ function freedRows(
   return { rows, rowCount }
 }
 
-/** The same for a large transaction, without comparing rows: those that other branches hold as well are among them, once for each branch. */
+/**
+ * Like `freedRows` for a large transaction, without comparing rows. So it also counts rows that other branches hold,
+ * once for each removed branch.
+ */
 function rowsOfAll(f: Context, session: Session, removed: ReadonlySet<Branch>): ReturnType<typeof freedRows> {
   const rows: RowName[] = []
   let rowCount = 0

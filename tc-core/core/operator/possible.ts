@@ -25,14 +25,16 @@ export type RefusalCode =
   /** The coordinator does not know the transaction. */
   | 'unknown-transaction'
   | 'ended'
-  /** Not in this status. */
+  /** The transaction's status does not allow the action. */
   | 'wrong-status'
   /** The other outcome was decided. */
   | 'decided-otherwise'
   | 'unknown-branch'
   /** A saga's engine knows its steps only together. */
   | 'saga-step'
-  /** An RM is at work on a call. Later it is possible. */
+  /**
+   * A call to an RM is in flight, or too many requests wait for other fragments. The action can be tried again later.
+   */
   | 'busy'
   /** The transaction does not hold the row. */
   | 'row-not-held'

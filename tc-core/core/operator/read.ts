@@ -1,4 +1,4 @@
-// Reads what an operator asks for. People and programs write it, so every field is checked.
+// Parses an operator's request. It may have been written by hand, so every field is checked.
 import { ACTIONS, type Action, type ActionName, type Actor, type RowName } from '../../link/operator.ts'
 import type { Refusal } from './possible.ts'
 

@@ -42,7 +42,10 @@ export function release(f: Context, request: Request, asked: Release): void {
   answerPlan(f, request, releaseNow(f, order, statusOf(f, xid)))
 }
 
-/** People see the names of resources without passwords, and name them like that. */
+/**
+ * Finds the real resource id of the row. Operators see resource ids without their passwords, and name them in that
+ * form.
+ */
 function resourceIdOf(f: Context, { xid, row }: Release): string {
   const { resource, table, key } = row
   const isNamed = ({ resourceId, rows }: Holding) =>
@@ -77,7 +80,7 @@ function notHeld(f: Context, { xid, row }: Release): Refusal | null {
   ]
 }
 
-/** @param status of the transaction */
+/** @param status the status of the transaction */
 function releaseNow(f: Context, order: Release, status: number): ActionPlan {
   const { xid, row, actor } = order
   const refusal = notHeld(f, order) ?? notStopped(status)
@@ -97,7 +100,7 @@ function releaseNow(f: Context, order: Release, status: number): ActionPlan {
     rowCount: 1
   }
   if (!actor) return plan
-  // Another fragment has noted it already, see answerStatusQuery.
+  // A transaction of another fragment has got its note there already, see answerStatusQuery.
   const session = f.state.live(xid)
   if (session) noteAction(f, session, textOf(row), actor)
   f.emit({ type: RowReleased.code, xid, resourceId: resource, table, pk: loggedKey(row.key) })
@@ -150,7 +153,7 @@ export function answerStatusQuery(f: Context, home: number, message: MessageOf<t
   const { term, round, xid, action, ...actor } = message
   const session = f.state.live(xid)
   const status = statusOf(f, xid)
-  // The question may be repeated, and a row is released once.
+  // The question may be repeated, but the action is noted only once.
   const isNoted = session?.notes?.list.some(({ text }) => text === describeAction(action, actor))
   if (session && action !== '' && !isNoted && !notStopped(status)) noteAction(f, session, action, actor)
   f.send(home, { type: StatusQueryResult.code, term, round, status }, 'confirmed')

@@ -1,4 +1,5 @@
-// The rows of a branch, read from its lock key. That may name 50,000, so only the rows that are shown become objects.
+// The rows of a branch, read from its lock key. A lock key may name 50,000 rows, so only those that are shown become
+// objects.
 import type { Branch } from '../model/global-session.ts'
 import { loggedKey, type Row } from '../model/lock-key.ts'
 import { locksRows } from '../model/modes.ts'
@@ -42,10 +43,13 @@ export function rowsOf({ branchType, lockKey }: Branch, max: number): { rows: Ro
   return { rows, count }
 }
 
-/** Whether the branch has this row. @param wanted a primary key, or `table:key` */
+/**
+ * Whether the branch has this row.
+ * @param wanted a primary key, or `table:key`
+ */
 export function hasRow({ branchType, lockKey }: Branch, wanted: string): boolean {
   const text = loggedKey(wanted)
-  // Most branches are ruled out by this part of the primary key, which no lock key divides.
+  // The text after the last colon is certainly part of the primary key. A plain search for it rules most branches out.
   const part = text.slice(text.lastIndexOf(':') + 1)
   if (!locksRows(branchType) || !lockKey.includes(part)) return false
   let isFound = false

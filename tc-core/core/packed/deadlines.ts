@@ -1,4 +1,5 @@
-// When packed sessions began, and when the leader looks at them. There may be a million, so they are not in its timers one by one.
+// When packed sessions began, and when they are due. There may be a million, so they do not each get a timer of the
+// leader.
 
 const PAGE = 4096
 
@@ -8,9 +9,9 @@ interface Page {
   readonly due: Float64Array
   /** In ms after the begin. */
   readonly timeouts: Float64Array
-  /** No session is due earlier. */
+  /** No session of this page is due earlier. */
   earliest: number
-  /** The sessions before this one are not due. */
+  /** The slot at which `findDue` continues. It has found no due session before it. */
   from: number
 }
 
@@ -68,7 +69,10 @@ export class Deadlines {
     return -1
   }
 
-  /** The clock by which some have begun may have been ahead. None waits longer than its whole timeout from now on. */
+  /**
+   * Brings deadlines forward, so that no session waits longer than its whole timeout from now on. The clock of an
+   * earlier leader may have been ahead.
+   */
   limit(now: number): void {
     if (this.#latest <= now) return
     for (const page of this.#pages) {

@@ -6,16 +6,19 @@ const SLOTS = 2048
 const MASK = SLOTS - 1
 /** Entries of a page before it is split. */
 const FULL = 1280
-/** An entry is not added this far from its place, and there are not more entries of one hash: the hashes were chosen to be alike. */
+/**
+ * Limits for an entry's distance from its home slot, and for entries with the same hash. They are only reached by keys
+ * that were chosen to collide.
+ */
 const MAX_DISTANCE = 256
 const MAX_EQUAL = 32
-/** Most entries of a page on average when many are added at once: then hardly any page has to be split for them. */
+/** Highest average load of a page when many entries are added at once, so that hardly any page has to be split. */
 const NEARLY_FULL = 1150
-/** Entries of a page on average. When there are fewer, splitting pages does not help, because too many hashes are alike. */
+/** If pages have fewer entries than this on average, splitting does not help, because too many hashes are alike. */
 const SPARSE = 64
 
 const NOTHING = new Int32Array(0)
-/** Room for entries that are added later, at first. */
+/** Initial length of the buffer for entries that are added later. */
 const LATER = 1024
 
 class Page {
@@ -29,7 +32,7 @@ class Page {
     this.depth = depth
   }
 
-  /** Returns false if there is no room near its place. */
+  /** Returns false if there is no free slot near the home slot, or if too many entries have this hash. */
   add(hash: number, number: number): boolean {
     const { slots } = this
     let equal = 0
@@ -43,7 +46,7 @@ class Page {
     return false
   }
 
-  /** Adds an entry of a page that is split. There is always room, but it may be farther away. */
+  /** Adds an entry of a page that is being split. This never fails, but the entry may exceed MAX_DISTANCE. */
   move(hash: number, number: number): void {
     let slot = hash & MASK
     while (this.slots[2 * slot + 1] !== 0) slot = (slot + 1) & MASK
@@ -56,7 +59,7 @@ class Page {
     this.count++
   }
 
-  /** Moves later entries into the gap, so that each one is still found from its place. */
+  /** Moves later entries into the gap, so that each one is still found from its home slot. */
   remove(slot: number): void {
     const { slots } = this
     let gap = slot
@@ -73,11 +76,14 @@ class Page {
 }
 
 export class HashIndex {
-  /** By the highest bits of the hash. Neighbours may be the same page. Their number is a power of two. */
+  /**
+   * The directory, indexed by the highest bits of the hash. Its length is a power of two, and neighbours may be the
+   * same page.
+   */
   #pages: Page[] = []
   #bits = 0
   size = 0
-  /** Hashes and numbers for {@link settle}, in turn, and how many. */
+  /** Flattened (hash, number) pairs that {@link settle} will insert, and the used length of that array. */
   #later = NOTHING
   #laterSize = 0
 
@@ -96,10 +102,10 @@ export class HashIndex {
     return this.#laterSize === 0
   }
 
-  /** Adds what was to be added later. Returns the numbers that could not be. */
+  /** Inserts the entries of `addLater`. Returns the numbers that could not be inserted. */
   settle(): number[] {
     const entries = this.#later.subarray(0, this.#laterSize)
-    // A few entries may follow thousands of times, between objects of a snapshot.
+    // A small buffer is kept, because reading a snapshot may settle a few entries thousands of times.
     if (this.#later.length > LATER) this.#later = NOTHING
     this.#laterSize = 0
     if (this.size === 0) this.#clear(Math.ceil(Math.log2(Math.max(1, entries.length / 2 / NEARLY_FULL))))
@@ -127,7 +133,7 @@ export class HashIndex {
     return ordered
   }
 
-  /** Returns false if too many hashes are alike: then the caller has to do without this entry. */
+  /** Returns false, and adds nothing, if too many hashes are alike. */
   add(hash: number, number: number): boolean {
     if (this.#pages.length === 0) this.#clear(0)
     let page = this.#page(hash)
@@ -161,7 +167,7 @@ export class HashIndex {
       slot = (slot + 1) & MASK
     }
     page.remove(slot)
-    // Frees the memory of a peak.
+    // An empty index frees its pages, which a peak of load may have left behind.
     if (--this.size === 0) this.#pages = []
   }
 

@@ -1,4 +1,5 @@
-// Numbers in the order of their sequences, without objects. Any one can be added or removed at any time, and none of this takes long.
+// A sorted map from the sequences of items to the numbers of their records, in typed arrays. Any entry can be added or
+// removed at any time, and no operation takes long.
 
 const PAGE = 4096
 
@@ -14,7 +15,7 @@ export interface Entry {
 }
 
 export class Order {
-  /** None is empty. */
+  /** Invariant: no page is empty. */
   readonly #pages: Page[] = []
   readonly #entry: Entry = { sequence: 0, number: 0 }
   /** Where {@link after} found its entry. Snapshots ask for one after the other, a million times. */
@@ -46,7 +47,7 @@ export class Order {
         place -= half
       }
     }
-    // Also without anything to copy, these calls take longer than all the rest.
+    // Skip these calls if there is nothing to copy, because even then they take longer than all the rest.
     if (place < page.count) {
       page.sequences.copyWithin(place + 1, place, page.count)
       page.numbers.copyWithin(place + 1, place, page.count)
@@ -70,7 +71,8 @@ export class Order {
     if (page.count === 0) this.#pages.splice(at, 1)
     else if (page.count < PAGE / 4) {
       this.#merge(at)
-      // Mostly the oldest are removed: then the next page is still full, and a few have stayed in the previous one.
+      // Try the previous page too. Mostly the oldest entries are removed, so the next page is still full, while a few
+      // have stayed in the previous one.
       if (at > 0) this.#merge(at - 1)
     }
   }
@@ -95,7 +97,7 @@ export class Order {
     return this.#entry
   }
 
-  /** Most are added at the end. */
+  /** A shortcut for the usual case, in which an entry is added at the end. */
   #isLast(sequence: number): boolean {
     const last = this.#pages.at(-1)
     return last !== undefined && last.sequences[last.count - 1]! < sequence

@@ -12,7 +12,7 @@ export interface Packable {
   readonly xid: string
   /** Grows from one item to the next. */
   readonly sequence: number
-  /** Nobody has asked for it since the last round of packing. */
+  /** The item has not been used since the last round of packing. */
   isIdle: boolean
 }
 
@@ -24,37 +24,39 @@ export class Packed {
 
 /** Visits all items in the order of their sequences, each one once, while the map changes. */
 export interface Line<T> {
-  /** The first item after this sequence. A packed one is valid until the next call. */
+  /** The first item after this sequence. A returned `Packed` is valid only until the next call. */
   after(sequence: number): T | Packed | null
 }
 
 /** Larger items are not packed (bytes). They are rare, and reading one takes long. */
 export const MAX_PACKED_BYTES = 8 * 1024
-/** Where the XID is in the bytes of an item: behind the part of the snapshot. */
+/** Offset of the XID in the bytes of an item. It follows the byte that tells the kind of the snapshot's part. */
 const XID = 1
-/** Packing an item takes as long as looking at this many others, and at one more for each {@link COST_BYTES}. Trying in vain takes as long. */
+/** Packing an item, or failing to, takes as long as examining COST items, plus one for each {@link COST_BYTES}. */
 const COST = 50
 const COST_BYTES = 16
-/** In the order, instead of the number of a packed item: the item was packed once, and is an object again. */
+/** Stands in `#order` in place of a record's number if the item was packed, and is an object again. */
 const WOKEN = 2 ** 32 - 1
 
 const scratch = new Writer(2 * MAX_PACKED_BYTES)
 const reader = new Reader(Buffer.alloc(0))
 
 export abstract class PackedMap<T extends Packable> {
-  /** The entries that are objects. Those that were never packed are in order. */
+  /** The items that are *awake*, which means that they are objects. Those that were never packed are in order. */
   readonly #awake = new SlotMap<string, T>()
   /** Objects that were packed before, by sequence. */
   readonly #woken = new Map<number, T>()
   /** Sequence of the newest item. */
   #newest = 0
   readonly records = new Records()
-  /** What the items that are objects take on the heap (bytes). Whoever changes the size of an item adds the difference. */
+  /**
+   * What the items that are objects take on the heap (bytes). Code that changes an item's size must add the difference.
+   */
   objectBytes = 0
   /** What the packed items would take on the heap (bytes). */
   unpackedBytes = 0
   readonly #byXid = new HashIndex()
-  /** All items that were packed once. */
+  /** All items that are packed, or were packed before. */
   readonly #order = new Order()
   #round: Iterator<T> | null = null
   #sought = ''
@@ -145,13 +147,16 @@ export abstract class PackedMap<T extends Packable> {
     return entry.number === WOKEN ? this.#woken.get(sequence) : this.copy(entry.number)
   }
 
-  /** An object with what is packed. */
+  /** Decodes a packed item into a new object. The item stays packed. */
   copy(number: number): T {
     const notes = this.records.open(number, reader)
     return this.read(reader, this.records.sequenceOf(number), notes)
   }
 
-  /** Returns a function that makes such a copy later, also when the item is gone: the bytes of a record are never overwritten. */
+  /**
+   * Returns a function that calls {@link copy} later. It works even when the item is gone, because the bytes of a
+   * record are never overwritten.
+   */
   protected copyLater({ number, sequence }: Packed): () => T {
     const notes = this.records.open(number, reader)
     const { bytes, pos, end } = reader
@@ -171,7 +176,7 @@ export abstract class PackedMap<T extends Packable> {
           ahead = awake.next().value
         }
         newest = this.#newest
-        // It may have been removed or packed while others were visited.
+        // The item that was read ahead may have been removed or packed while others were visited.
         if (ahead && ahead.sequence > sequence && this.#awake.get(ahead.xid) !== ahead) ahead = awake.next().value
         while (ahead && ahead.sequence <= sequence) ahead = awake.next().value
         const entry = this.#order.size === 0 ? null : this.#order.after(sequence)
@@ -185,8 +190,9 @@ export abstract class PackedMap<T extends Packable> {
   }
 
   /**
-   * Looks at some items, and packs those that nobody has asked for since the last round. Returns true at the end of a round.
-   * @param work maximum items that are looked at; packing one counts as {@link COST}
+   * Examines some items, and packs those that have not been used since the last round. Returns true at the end of a
+   * round.
+   * @param work maximum items that are examined; packing one counts as {@link COST}
    */
   packIdle(work: number): boolean {
     this.reclaim()
@@ -208,7 +214,10 @@ export abstract class PackedMap<T extends Packable> {
     return false
   }
 
-  /** Gives up the current round. An iterator that stands still keeps every table that V8 builds for the Map from then on. */
+  /**
+   * Gives up the current round, because an idle iterator keeps every hash table alive that V8 builds for the Map from
+   * then on.
+   */
   stopPacking(): void {
     this.#round = null
   }
@@ -252,8 +261,8 @@ export abstract class PackedMap<T extends Packable> {
   }
 
   /**
-   * Makes an item known whose record was just added. Returns false, and removes the record, if it cannot be packed.
-   * @param hash of the XID
+   * Indexes an item whose record was just added. Returns false, and removes the record, if the index refuses it.
+   * @param hash the hash of the XID
    */
   protected enter(number: number, hash: number, weight: number): boolean {
     if (!this.#byXid.add(hash, number)) return this.records.remove(number)
@@ -263,8 +272,9 @@ export abstract class PackedMap<T extends Packable> {
   }
 
   /**
-   * The same for many records of a snapshot: they are found after the next {@link settle}. Those that cannot be packed become objects then.
-   * @param hash of the XID
+   * Like `enter`, for the many records of a snapshot. They are indexed by the next {@link settle}, and those that the
+   * index refuses become objects then.
+   * @param hash the hash of the XID
    */
   protected enterLater(number: number, hash: number, weight: number): void {
     this.#byXid.addLater(hash, number)
@@ -272,7 +282,7 @@ export abstract class PackedMap<T extends Packable> {
     this.unpackedBytes += weight
   }
 
-  /** Call this after items were adopted. */
+  /** Completes the indexes. Call this after items were adopted. */
   settle(): void {
     for (const number of new Set(this.settleIndexes())) this.wake(number)
   }

@@ -42,7 +42,7 @@ export class PackedOwners extends PackedMap<Owner> {
     }
   }
 
-  /** Keeps an owner of a snapshot as it is there. */
+  /** Takes over an owner from a snapshot in its packed form. */
   adopt({ xid, heapBytes, hashes }: OwnerScan, segment: number, start: number, end: number, sequence: number): void {
     const number = this.records.adopt(sequence, segment, start, end)
     this.enterLater(number, xid, heapBytes)
@@ -104,7 +104,7 @@ export class PackedOwners extends PackedMap<Owner> {
   }
 }
 
-/** Writing megabytes in vain would take long. */
+/** Rules out an owner with long texts early, because encoding megabytes in vain would take long. */
 function hasShortTexts({ holdings }: Owner): boolean {
   let length = 0
   for (const { resourceId, rows } of holdings) {

@@ -1,4 +1,4 @@
-// The sessions of a fragment. Those that have neither decided nor changed anything for a while are packed.
+// The sessions of a fragment. Those that are undecided and have not been used for a while are packed.
 import type { Reader, Writer } from '../../base/bytes.ts'
 import { GlobalStatus } from '../../wire/messages/codes.ts'
 import { branchBytes, sessionBytes } from '../model/footprint.ts'
@@ -35,7 +35,7 @@ export class SeenSession {
     this.asSeen = asSeen
   }
 
-  /** Undefined if it has ended. */
+  /** The session as it is now; undefined if it has ended. */
   get session(): Session | undefined {
     return this.#sessions.at(this.#sequence)
   }
@@ -85,7 +85,7 @@ export class PackedSessions extends PackedMap<Session> {
     return true
   }
 
-  /** Keeps a session of a snapshot as it is there. */
+  /** Takes over a session from a snapshot in its packed form. */
   adopt(session: SessionScan, segment: number, start: number, end: number, sequence: number): void {
     const number = this.records.adopt(sequence, segment, start, end)
     this.enterLater(number, session.xid, session.heapBytes)
@@ -115,7 +115,8 @@ export class PackedSessions extends PackedMap<Session> {
     if (sessionSize(session, MAX_PACKED_BYTES) > MAX_PACKED_BYTES) return false
     let names = 0
     for (const { round, call, since, until, resourceId, clientId } of branches) {
-      // If the clock was set back, a branch was registered before its transaction began.
+      // `since` is negative if the clock was set back between the begin and the registration, and then cannot be
+      // encoded.
       if (round || call || since < 0 || until !== 0) return false
       names += resourceId.length + clientId.length
     }

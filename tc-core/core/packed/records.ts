@@ -2,7 +2,7 @@
 import type { Reader, Writer } from '../../base/bytes.ts'
 
 const SEGMENT_BYTES = 1024 * 1024
-/** Records of a table. */
+/** Records in each table. */
 const TABLE = 4096
 const COLUMNS = 4
 /** Records that one step of reclaiming looks at. */
@@ -17,10 +17,13 @@ interface Segment {
 }
 
 interface Table {
-  /** For each record: its segment, where it begins there, its length, and the length of the notes after it. A free one has the next free number. */
+  /**
+   * For each record: its segment, its offset there, its length, and the length of the notes after it. A free record has
+   * the link of the free list in place of the segment.
+   */
   readonly places: Uint32Array
   readonly sequences: Float64Array
-  /** Where it begins in the base of the next snapshots, see snapshot/reuse.ts; 0 if it is not there. */
+  /** Where each record begins in the base snapshot (see snapshot/reuse.ts); 0 if it is not there. */
   readonly starts: Float64Array
 }
 
@@ -39,7 +42,7 @@ export class Records {
   #current = -1
   #end = 0
   #tables: Table[] = []
-  /** The first free number plus one, or 0. */
+  /** Head of the free list: the first free number plus one, or 0. */
   #free = 0
   /** Numbers that were ever used. */
   #used = 0
@@ -60,19 +63,25 @@ export class Records {
     return this.#live
   }
 
-  /** Bytes of those that are in the base. */
+  /** Bytes of the records that are in the base snapshot. */
   get inBase(): number {
     return this.#inBase
   }
 
-  /** @param end of the record; notes follow until the writer's position */
+  /**
+   * Copies a record from the writer, and returns its number.
+   * @param end where the record ends; its notes follow, up to the writer's position
+   */
   add(sequence: number, w: Writer, end: number): number {
     const at = this.#room(w.pos)
     w.bytes.copy(this.#segments[this.#current]!.bytes, at, 0, w.pos)
     return this.#enter(sequence, this.#current, at, end, w.pos - end)
   }
 
-  /** Keeps a buffer in which records lie already, for {@link adopt}, until {@link release} and while any of its records is left. Returns its number. */
+  /**
+   * Makes a segment of a buffer that already contains records, for {@link adopt}. Returns the segment's number. The
+   * buffer is kept until {@link release} is called and all its records are gone.
+   */
   keep(bytes: Buffer): number {
     this.#held += bytes.length
     this.#live++
@@ -96,7 +105,7 @@ export class Records {
     return this.#tables[Math.floor(number / TABLE)]!.sequences[number % TABLE]!
   }
 
-  /** Without its notes. */
+  /** The length of the record without its notes. */
   lengthOf(number: number): number {
     return this.#tables[Math.floor(number / TABLE)]!.places[(number % TABLE) * COLUMNS + 2]!
   }
@@ -129,7 +138,7 @@ export class Records {
     if (length !== text.length) return length > text.length && bytes.toString('utf8', at, at + length) === text
     // From the end, because XIDs begin with the same characters.
     for (let i = length - 1; i >= 0; i--) {
-      // As many characters as bytes: only ASCII can be equal.
+      // The text has as many characters as the record has bytes, so the two can be equal only in ASCII.
       const code = text.charCodeAt(i)
       if (bytes[at + i] !== code || code > 0x7f) return false
     }
@@ -154,7 +163,7 @@ export class Records {
     w.raw(this.#segments[places[column]!]!.bytes, start, start + places[column + 2]!)
   }
 
-  /** Returns false, for callers that could not use it. */
+  /** Always returns false, so that a caller that has failed to pack an item can return the result. */
   remove(number: number): false {
     const { places, starts } = this.#tables[Math.floor(number / TABLE)]!
     const column = (number % TABLE) * COLUMNS
@@ -192,7 +201,7 @@ export class Records {
     return true
   }
 
-  /** Makes room in the current segment, and returns where. */
+  /** Allocates bytes in the current segment, or in a new one, and returns their offset. */
   #room(length: number): number {
     if (this.#current < 0 || this.#end + length > SEGMENT_BYTES) {
       const full = this.#current
@@ -234,7 +243,7 @@ export class Records {
     this.#freeSegments.push(segment)
   }
 
-  /** Frees the memory of a peak. */
+  /** Frees the tables, which a peak of load may have left behind. */
   #clear(): void {
     this.#tables = []
     this.#free = 0

@@ -1,5 +1,5 @@
-// Reads of a session or lock owner in a snapshot only what has to be known while it is packed. A restart reads a million of each, so this creates no
-// objects, and follows snapshot-format.ts by hand.
+// Scans a session or lock owner in a snapshot, and reads only what has to be known while it stays packed. A restart
+// reads a million of each, so this code creates no objects, and follows snapshot-format.ts by hand.
 import type { Reader } from '../../base/bytes.ts'
 import { clearList } from '../../base/collections.ts'
 import {
@@ -42,7 +42,7 @@ export class SessionScan {
   debts = 0
   /** As `sessionBytes` would say of the object. */
   heapBytes = 0
-  /** The bytes of the application and the group, with their lengths. They are mostly the same as before. */
+  /** The encoded application and group of the previous session. The next session mostly has the same. */
   #names = Buffer.alloc(0)
   #namesHeapBytes = 0
 
@@ -103,7 +103,7 @@ export class OwnerScan {
   holdings = 0
   /** As `ownerBytes` would say of the object. */
   heapBytes = 0
-  /** Of its rows; changed by the next one. */
+  /** The hashes of the owner's rows. The next scan overwrites them. */
   readonly hashes: number[] = []
 
   /** Begins after the part's number. Stops early, and returns false, if the owner is too large to be packed. */

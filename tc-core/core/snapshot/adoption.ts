@@ -27,7 +27,10 @@ export class Adoption {
     this.#state.locks.owners.settle()
   }
 
-  /** The reader has these bytes now. Nobody else may change or use them; null: it has none. */
+  /**
+   * Sets the buffer that is being read, or null if there is none. Packed items may stay in it, so no other code may
+   * change or reuse it.
+   */
   take(bytes: Buffer | null): void {
     const { sessions, locks } = this.#state
     if (this.#sessions >= 0) sessions.release(this.#sessions)
@@ -37,7 +40,10 @@ export class Adoption {
     this.#owners = -1
   }
 
-  /** Keeps the session whose first byte has been read. Returns false, and has read nothing, if it has to become an object. */
+  /**
+   * Adopts the session whose first byte has been read. Returns false, and consumes nothing, if it has to become an
+   * object.
+   */
   session(r: Reader): boolean {
     const start = r.pos - 1
     const session = this.#session
@@ -52,7 +58,7 @@ export class Adoption {
   }
 
   /**
-   * The same for an owner.
+   * Like `session`, for an owner.
    * @param hasMore whether more holdings follow than were counted
    */
   owner(r: Reader, hasMore: (fragment: number) => boolean): boolean {
@@ -71,7 +77,7 @@ export class Adoption {
 
   #isOrdinary({ fragment, rollbacking, holdings, hashes }: OwnerScan): boolean {
     if (rollbacking > 0 || fragment !== this.#state.fragment || hashes.length === 0) return false
-    // Two branches may have the same row, which counts once.
+    // If two branches have the same row, it must count only once, so such an owner becomes an object.
     return holdings === 1 || new Set(hashes).size === hashes.length
   }
 }

@@ -18,7 +18,9 @@ import {
 } from '../model/effects.ts'
 import type { State } from '../state/state.ts'
 
-/** Effects of which nothing is left when the transaction has ended. One with any other effect is applied as usual. */
+/**
+ * Effects that leave nothing behind when the transaction has ended. A transaction with any other effect is not skipped.
+ */
 const FLEETING: ReadonlySet<number> = new Set(
   [BranchAdded, BranchChanged, BranchRemoved, StatusChanged, RowsUnlocked, HomeFreed, SessionTraced].map((t) => t.code)
 )
@@ -53,7 +55,7 @@ export class Backlog {
   /** The transactions that may still be skipped, by a hash of the XID. */
   readonly #open = new SlotMap<number, Transaction>()
 
-  /** @param bytes the effects of the next record. Throws on an unknown one. */
+  /** Scans the effects of the next record. Throws on an unknown effect. */
   scan(bytes: Buffer): Scanned {
     const starts: number[] = []
     const transactions: (Transaction | null)[] = []
@@ -71,7 +73,7 @@ export class Backlog {
     const hash = hashOf(bytes, start)
     if (code === SessionBegun.code) {
       const begun = { bytes, start, end, hash, isSkipped: false, skipped: null }
-      // If another one has the same hash, that one is no longer followed.
+      // An earlier transaction with the same hash is displaced, and so will not be skipped.
       this.#open.set(hash, begun)
       return begun
     }
@@ -89,7 +91,7 @@ export class Backlog {
       const transaction = transactions[i]
       if (transaction?.isSkipped) this.#skip(transaction, { bytes, start }, state)
       else {
-        // Its end comes too late.
+        // The transaction's end was not scanned in time, so it can no longer be skipped.
         if (transaction && this.#open.get(transaction.hash) === transaction) this.#open.delete(transaction.hash)
         state.apply(this.#read({ bytes, start }))
       }
@@ -111,11 +113,12 @@ export class Backlog {
     const rest = endOfXid(bytes, start)
     const status = bytes[rest]!
     const { skipped } = transaction
-    // The transaction may be in the old generation by now, and would keep the list alive.
+    // Drop the list, because the transaction may be in the old generation by now, and would keep it alive.
     transaction.skipped = null
     if (!state.wantsEnded?.(this.#beginTimeOf(transaction), status))
       return state.outcomes.add(bytes.toString('utf8', start + XID, rest), status)
-    // It is applied late, for the history. Others may have its rows by now.
+    // The history wants this transaction, so its effects are applied after all. It locks no rows, because others may
+    // have them by now.
     for (const encoded of [transaction, ...(skipped ?? []), ended]) {
       const effect = this.#read(encoded)
       state.apply(effect.type === BranchAdded.code ? { ...effect, rowsLocked: false } : effect)
@@ -126,7 +129,7 @@ export class Backlog {
     return readEffect(this.#r.reset(bytes, start, bytes.length))
   }
 
-  /** Only the idempotency key follows it. */
+  /** Reads the time from the end of the effect, where only the idempotency key follows it. */
   #beginTimeOf({ bytes, end }: Transaction): number {
     return this.#r.reset(bytes, end - 15, end).u53()
   }

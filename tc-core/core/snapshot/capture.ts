@@ -49,11 +49,14 @@ export class Capture<T extends Numbered, P extends Numbered = never> {
     this.#kept.set({ item: this.#copy(item), at: 0, heapIndex: -1 }, sequence)
   }
 
-  /** Returns the next item, or null at the end. `keep` ignores it from then on: whoever uses it after this turn has to copy it. */
+  /**
+   * Returns the next item, or null at the end. `keep` ignores the item from then on, so a caller that uses it later has
+   * to copy it.
+   */
   next(): T | P | null {
     const live = this.#live.after(this.#done)
     const ahead = live && live.sequence <= this.#last ? live : null
-    // An item that has changed is still live: then its copy counts.
+    // An item that has changed is also still in the live collection. Its copy takes precedence.
     const kept = this.#kept.takeDue(ahead?.sequence ?? this.#last)
     if (kept) {
       this.#isKept.delete(kept.at)

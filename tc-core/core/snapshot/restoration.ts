@@ -23,7 +23,10 @@ import type { State } from '../state/state.ts'
 import { Adoption } from './adoption.ts'
 
 const NOTHING = Buffer.alloc(0)
-/** The beginning of a chunk that is copied, to complete the item with which the previous one ends. The rest is read in place. */
+/**
+ * This many bytes at the start of a chunk are copied, to complete the item with which the previous chunk ends. The rest
+ * is read in place.
+ */
 const JOINT_BYTES = 4096
 
 /** A step reads one small item. If bytes are missing, it throws ShortInput and has changed nothing. */
@@ -36,14 +39,17 @@ export class Restoration {
   readonly #adoption: Adoption
   #isDone = false
 
-  /** @param state empty */
+  /** @param state must be empty */
   constructor(state: State) {
     this.#state = state
     this.#adoption = new Adoption(state)
     state.isIncomplete = true
   }
 
-  /** Packed transactions may stay in the chunk, so nobody may change it. Throws if a newer version wrote the snapshot. */
+  /**
+   * Reads the next chunk. Packed transactions may stay in it, so the caller must not change it. Throws if a newer
+   * version wrote the snapshot.
+   */
   take(chunk: Buffer): void {
     // A chunk within a larger buffer is copied, because it would keep all of that in memory.
     if (chunk.length < chunk.buffer.byteLength) return this.#readJoined(chunk)
@@ -142,7 +148,7 @@ export class Restoration {
     const { xid: read, fragment, rollbacking, holdings } = readFields(OwnerFields, this.#r, OWN_DIALECT)
     const { locks, sessions } = this.#state
     this.#adoption.continues = holdings === MAX_HOLDINGS
-    // The session's own string, which is in memory anyway.
+    // Share the session's string, which is in memory anyway.
     const xid = sessions.get(read)?.xid ?? read
     const holding = () => this.#holding(xid, fragment)
     const end = () => {
@@ -175,7 +181,7 @@ export class Restoration {
     this.#times(count, row, () => {
       const { locks, sessions, texts } = this.#state
       const branch = sessions.get(xid)?.branch(branchId)
-      // The branch's own bigint, which is in memory anyway.
+      // Share the branch's bigint, which is in memory anyway.
       locks.lock(xid, branch?.branchId ?? branchId, texts.intern(resourceId), whole(rows, branch), fragment)
       this.#next = after
     })
@@ -215,8 +221,9 @@ export class Restoration {
 }
 
 /**
- * Earlier versions cut long table names in this part, but not in the branch's lock key, from which they are restored. If rows are missing, they were
- * released, by a version that cuts no names. Another fragment's transaction has no branch here.
+ * Restores long table names, which earlier versions cut in the owner's part, from the branch's lock key. If the owner
+ * has fewer rows than the lock key, some were released, by a version that cuts no names. A transaction of another
+ * fragment has no branch here, so its rows stay as they are.
  */
 function whole(rows: Row[], branch: Branch | undefined): Row[] {
   if (!branch || !rows.some(({ table }) => table.length * 3 > MAX_TEXT_BYTES - 3)) return rows

@@ -1,5 +1,5 @@
-// Lets a snapshot leave out the packed items that an earlier one contains. A packed item never changes: whoever needs it gets an object instead. So
-// while it is packed, its bytes are still those in the earlier snapshot, the base.
+// Lets a snapshot leave out the packed items that an earlier one contains. A packed item never changes, because any use
+// unpacks it. So while it is packed, its bytes are still those in the earlier snapshot, the *base*.
 import type { Records } from '../packed/records.ts'
 
 /** Bytes of the base that belong in a snapshot, after `at` of its own bytes. */

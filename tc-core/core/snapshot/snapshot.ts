@@ -25,7 +25,10 @@ import type { Reuse } from './reuse.ts'
 
 /** Bytes of outcomes that are written at a time. */
 const OUTCOMES_PIECE = 64 * 1024
-/** The most that is written in one go to reach a share. A chunk is no limit, because a delta may leave out a million items within one. */
+/**
+ * Limit for the extra bytes that `prepare` writes in one go to reach its share. The size of a chunk would be no limit,
+ * because a delta may leave out a million items within one.
+ */
 const MAX_CATCH_UP_BYTES = CHUNK_BYTES / 2
 /** Leaving out an item takes about as long as writing this many bytes. */
 const LEFT_OUT_BYTES = 4
@@ -41,7 +44,7 @@ export class Snapshot implements SnapshotWatch {
   readonly #sessions: Capture<SessionImage, Session | Packed>
   readonly #owners: Capture<OwnerImage, Owner | Packed>
   readonly #outcomes: FrozenOutcomes
-  /** Sessions and lock owners: all, and those that have had their turn. */
+  /** The number of sessions and lock owners, and how many of them are done. */
   readonly #items: number
   #itemsDone = 0
   #leftOut = 0
@@ -115,7 +118,7 @@ export class Snapshot implements SnapshotWatch {
     return this.#out.pos + this.#leftOut * LEFT_OUT_BYTES
   }
 
-  /** Roughly the share that is written. */
+  /** Roughly the share of the snapshot that is written. */
   get done(): number {
     const outcomes = this.#outcomes.reduce((sum, { length }) => sum + length, 0)
     return (this.#itemsDone * ITEM_BYTES + this.#outcomesDone + 1) / (this.#items * ITEM_BYTES + outcomes + 1)
@@ -185,7 +188,7 @@ export class Snapshot implements SnapshotWatch {
     else records.copy(number, this.#out)
   }
 
-  /** What is written in several pieces may change meanwhile. */
+  /** Copies an item that is written in several pieces, because it may change in between. */
   #lasting<T>(item: T, sizeOf: (item: T, enough: number) => number, copy: (item: T) => T): T {
     return sizeOf(item, this.#chunkBytes) > this.#chunkBytes ? copy(item) : item
   }

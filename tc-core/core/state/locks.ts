@@ -59,7 +59,7 @@ export class Locks {
   /** Number of locked rows. */
   count = 0
   lastSequence = 0
-  /** How many owners there are of each other fragment. */
+  /** The number of owners from each other fragment. */
   readonly #guests = new Map<number, number>()
   readonly #fragment: number
   /** The rows whose owners are not packed. */
@@ -202,14 +202,14 @@ export class Locks {
     if (tables!.size === 0) this.#rows.delete(resourceId)
   }
 
-  /** The owner is an object again. Its rows were counted all the time. */
+  /** Enters the rows of an owner that was unpacked. `count` stays, because it includes the rows of packed owners. */
   #enter({ holdings }: Owner): void {
     const { count } = this
     for (const holding of holdings) for (const row of holding.rows) this.#take(holding, row)
     this.count = count
   }
 
-  /** The owner is packed. */
+  /** Removes the rows of an owner that was packed. `count` stays. */
   #leave({ holdings }: Owner): void {
     const { count } = this
     for (const holding of holdings) this.#free(holding, true)
@@ -235,7 +235,7 @@ export class Locks {
     for (const { table, pk } of holding.rows) {
       const keys = tables?.get(table)
       const held = keys?.get(pk)
-      // Another branch held it as well, and it has been freed already.
+      // Another branch held this row as well, and it has been freed already.
       if (!held) continue
       if (held instanceof Shared && !isAll) {
         held.leave()

@@ -12,7 +12,7 @@ type Named = Pick<Session, 'applicationId' | 'transactionName'>
 export class Misplaced {
   /** `count`: by how many the misplaced transactions outnumber the others. */
   readonly #kinds = new Map<number, { home: number; count: number }>()
-  /** The last kind that was calculated. The next transaction is often of the same. */
+  /** Caches the last kind that was calculated, because the next transaction is often of the same kind. */
   #last = { applicationId: '', transactionName: '', kind: kindOf('', Buffer.alloc(0)) }
 
   /** A transaction has locked its first rows here. A few exceptions must not move its kind away. */
@@ -30,7 +30,10 @@ export class Misplaced {
     } else if (this.#kinds.size < MAX_COUNTED) this.#kinds.set(kind, { home, count: 1 })
   }
 
-  /** The kinds since the last call. Names that occur once, such as those with the number of an order, would push out useful ones. */
+  /**
+   * Returns the kinds since the last call. Those that occurred once, such as names with the number of an order, are
+   * left out, because they would push out useful ones.
+   */
   take(): KindHome[] {
     const repeated = [...this.#kinds].filter(([, { count }]) => count > 1)
     this.#kinds.clear()

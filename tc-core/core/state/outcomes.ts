@@ -57,7 +57,10 @@ export class Outcomes {
     return [this.#old, this.#young].filter((g): g is Generation => g !== null).map((g) => g.entries)
   }
 
-  /** Makes room for what `freeze` returned, given the number of transactions in each generation. {@link load} fills it. */
+  /**
+   * Allocates the generations for what `freeze` returned, given the number of transactions in each. {@link load} fills
+   * them.
+   */
   expect(sizes: readonly number[]): void {
     const generations = sizes.map((size) => new Generation(this.#half, size))
     this.#young = generations.at(-1) ?? new Generation(this.#half)
@@ -104,9 +107,12 @@ class Generation {
   /** How many of the first `#grownAt` entries have moved. All later ones are in the index. */
   #moved = 0
   #grownAt = 0
-  /** Whether it has entries without an address. */
+  /** Whether any entry has no hash of an address. */
   hasUnnamed = false
-  /** The highest id in it, with any address. Most ids that are looked up are new, and this check is enough for them. */
+  /**
+   * The upper and lower part of the largest stored id, without its address. Most ids that are looked up are new, and so
+   * larger.
+   */
   #highestHigh = -1
   #highestLow = -1
 
@@ -118,7 +124,7 @@ class Generation {
     this.#index = new Uint32Array(powerOfTwo(length * 2))
   }
 
-  /** Adds entries. The caller has made room for them. */
+  /** Adds entries. The capacity must be sufficient for them. */
   load(entries: Buffer): void {
     this.#bytes.set(entries, this.size * OUTCOME_BYTES)
     for (const end = this.size + entries.length / OUTCOME_BYTES; this.size < end; this.size++) {
@@ -153,7 +159,8 @@ class Generation {
     this.#bytes[at + 2] = top
     this.#view.setUint32(at + 3, high)
     this.#view.setUint32(at + LOW, low)
-    // A transaction ends once. Another status is that of a second transaction with the same id and address hash: nobody can tell which ended how.
+    // A transaction ends once. A different status belongs to a second transaction with the same id and address hash.
+    // The two cannot be told apart, so the outcome is stored as unknown.
     this.#bytes[at + STATUS] = known === 0 ? status : GlobalStatus.Finished
     this.#enter(this.size++)
     this.#note(high, low)
@@ -161,7 +168,7 @@ class Generation {
     if (this.#moved === this.#grownAt) this.#before = NO_INDEX
   }
 
-  /** Whether an id may be in it. `high` has no address. */
+  /** Whether the id may be stored here. `high` has no address. */
   mayContain(high: number, low: number): boolean {
     return high < this.#highestHigh || (high === this.#highestHigh && low <= this.#highestLow)
   }
@@ -185,7 +192,7 @@ class Generation {
     return this.#view.getUint32(place * OUTCOME_BYTES + LOW)
   }
 
-  /** Its position in the table plus one; 0 if it is not there. */
+  /** The position of an id in the table plus one; 0 if it is not there. */
   #place(high: number, low: number): number {
     return this.#index[this.#slot(this.#index, high, low)]! || this.#placeBefore(high, low)
   }
@@ -234,8 +241,9 @@ function withAddress(xid: string, high: number): number {
 }
 
 /**
- * Ids of one moment differ by two (the lowest bit tells whether it is traced) and end at about the same time, so a few of them share a cache line
- * here. When they were spread one by one, each needed a memory access of its own, and that was most of the cost of recording an end.
+ * Ids of one moment differ by two (the lowest bit marks a traced one) and end at about the same time, so this hash puts
+ * a few of them into one cache line. Otherwise each would need a memory access of its own, which would be most of the
+ * cost of recording an end.
  */
 function hash(high: number, low: number): number {
   const mixed = Math.imul((low >>> (LINE_BITS + 1)) ^ Math.imul(high | 0, 0x9e3779b1), 0x85ebca6b)

@@ -53,7 +53,7 @@ export class State {
   lastBranch = 0
   /** Whether the fragment takes no new transactions, and the decision that says so. */
   closure = { decision: 0, closed: false }
-  /** No rows are locked for whoever knows only a layout before this version. */
+  /** Requests with a layout before this version get no locks. See drain.ts. */
   fence = 0
   /** Number of sessions that have begun here. */
   lastSequence = 0
@@ -102,7 +102,7 @@ export class State {
         if (effect.rowsLocked) {
           this.watch?.ownerChanges(effect.xid)
           const rows = rowsHere(effect.lockKey, effect.homes)
-          // The session's own string, which is in memory anyway.
+          // Share the session's string, which is in memory anyway.
           this.locks.lock(session.xid, effect.branchId, branch.resourceId, rows, this.fragment)
         }
         return
@@ -217,13 +217,13 @@ export class State {
   }
 
   /**
-   * Packs some sessions and lock owners that nobody has asked for since the last round. This changes neither the replicated state nor its hash.
-   * Returns true at the end of a round.
+   * Packs some sessions and lock owners that have not been used since the last round. This changes neither the
+   * replicated state nor its hash. Returns true at the end of a round.
    * @param work see {@link PackedSessions.packIdle}
    */
   packIdle(work: number): boolean {
     if (this.isIncomplete) return true
-    // Owners first: they are looked at twice as often if there are no more sessions.
+    // Owners and sessions share one round: the map that finishes first waits for the other.
     const areOwnersDone = this.#ownersDone || this.locks.owners.packIdle(work)
     const areSessionsDone = this.#sessionsDone || this.sessions.packIdle(work)
     const isRoundOver = areOwnersDone && areSessionsDone

@@ -15,7 +15,7 @@ export class TableLoads {
   begins = 0
   lockMessages = 0
 
-  /** @param kind see TableLoad. Only the first table can be `first` */
+  /** @param kind see TableLoad. It applies to the first table, and any further ones count as `others`. */
   locked(resourceId: string, rows: readonly Row[], kind: 'first' | 'others'): void {
     let counted: Counted | undefined
     let previous: string | undefined

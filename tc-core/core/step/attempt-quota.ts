@@ -1,6 +1,6 @@
 // Limits how many failed attempts of phase two are logged: when an RM is away, a million transactions may be retried every second.
 
-/** In each second and fragment. */
+/** Limit for each second and fragment. */
 export const MAX_LOGGED_ATTEMPTS = 100
 /** Beyond the quota, a count is logged whenever it has doubled, beginning with this one. */
 const FIRST_DOUBLED = 64

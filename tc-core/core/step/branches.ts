@@ -26,7 +26,10 @@ export function isDone(session: Session, branch: Branch): boolean {
   return branch.until !== 0 || session.branch(branch.branchId) !== branch
 }
 
-/** Phase two changes no status when it succeeds, because the branch is removed then. */
+/**
+ * The status of a branch as it is shown. A success in phase two is not stored as a status, because the branch is
+ * removed then.
+ */
 export function statusOf(branch: Branch, decision: Direction | undefined): number {
   return branch.until !== 0 && decision ? DONE[decision] : branch.status
 }
@@ -36,7 +39,7 @@ export function lastFailure({ notes }: Session, branchId: bigint): Note | undefi
   return notes?.list.findLast((note) => isFailure(note) && note.branchId === branchId)
 }
 
-/** The last unsuccessful call for what is not done yet. */
+/** The last unsuccessful call for a branch or saga that is not done yet. */
 export function failureOf(session: Session): Note | undefined {
   const isOpen = ({ branchId }: Note) => branchId === 0n || session.branch(branchId) !== undefined
   return session.notes?.list.findLast((note) => isFailure(note) && isOpen(note))

@@ -1,5 +1,16 @@
-// Phase-two calls to RMs: how many are in flight, how long each may take, and which transactions wait for an RM to register.
-// phase-two.ts decides what is called, call-results.ts what an answer leads to.
+// Phase-two calls to RMs: how many are in flight, how long each may take, and which transactions wait for an RM to
+// register. transactions/phase-two.ts explains phase two and decides what is called, and call-results.ts what an answer
+// leads to.
+//
+// A branch, or a saga as a whole, has at most one `Call`, which its retries reuse. The call is in one of these states:
+//
+//   state       `queue`   `isWaiting`   meaning
+//   queued      set       true          its queue's window is full
+//   in flight   set       false         it counts towards the window, and its timer is set
+//   idle        null      false         it has timed out, lost its connection, or left the queue after its pass
+//
+// An idle call is kept, so that a late answer still finds it. A call is removed when an RM answers it, when it finds no
+// connected RM, or when its branch is done.
 import { SlotMap } from '../../base/collections.ts'
 import { MAX_CALLS_IN_LINE, MAX_CALLS_PER_RESOURCE, maxCallersInLine } from '../../base/limits.ts'
 import type { BranchCall, CallFailure } from '../../link/contract.ts'
@@ -29,7 +40,7 @@ import type { Settings } from './settings.ts'
 const RETRY_FACTOR = 4
 /** That delay doubles with each retry, at most this many times. */
 const MAX_DOUBLINGS = 3
-/** These tell a new leader that phase two has failed before. */
+/** These statuses tell a new leader that phase two has failed before. */
 const RETRYING: readonly number[] = [
   GlobalStatus.CommitRetrying,
   GlobalStatus.RollbackRetrying,
@@ -80,7 +91,7 @@ export class Calls {
     const stalled = this.#queues.stalled.get(key)
     const room = { transactions: settings.limits.maxTransactions, bytes: memory.roomBytes }
     const inLine = callsInLine(queue) + callsInLine(stalled)
-    // A healthy service has queued calls in a burst, so these count only when the memory is needed.
+    // Queued calls count only when memory is getting scarce, because a healthy service also has some during a burst.
     if (!this.retried.admits(applicationId, resourceId, inLine > 0 && memory.isHalfFull, room)) return false
     if (inLine >= MAX_CALLS_IN_LINE) return false
     const isCrowded = callersInLine(queue) + callersInLine(stalled) >= maxCallersInLine(settings.limits)
@@ -93,7 +104,7 @@ export class Calls {
       this.retried.add(session, branch ?? session, parseClientId(request.clientId).applicationId, request.resourceId)
   }
 
-  /** Only an operator can end the transaction, so it is no work that its services could catch up on. */
+  /** Stops counting the transaction as backlog. It now waits for an operator, so its services cannot catch up on it. */
   stopRetries(session: Session): void {
     for (const called of [session, ...session.branches]) {
       this.retried.delete(called)
@@ -141,7 +152,7 @@ export class Calls {
       call.pass = pass
       call.request = request
       call.release = release
-      // It is queued or in flight already: the pass that started it ended early.
+      // The call is still queued or in flight, because the pass that started it ended early.
       if (call.queue) return void call.queue.stopped?.delete(call)
     } else {
       call = called.call = new Call(session, pass, branch, request, release)
@@ -163,7 +174,7 @@ export class Calls {
     const isRetry = this.retried.has(call.branch ?? call.session) || RETRYING.includes(call.session.status)
     const queue = this.#queueOf(key, isRetry ? 'retries' : 'new')
     call.queue = queue
-    // With the first call of a pass, a new leader counts what has failed before its time.
+    // A new leader has not seen the earlier failures, so it counts the transaction at the first call of a pass.
     if (isRetry && !call.pass!.called && !this.retried.counts(call.session)) {
       this.willRetry(call)
       this.retried.noteOld(call.session)
@@ -179,7 +190,7 @@ export class Calls {
     queue.callers.add(call.session)
   }
 
-  /** The waiting call is no backlog any more. */
+  /** Stops counting a queued call as backlog. */
   #uncount(call: Call, queue: CallQueue<Call>): void {
     queue.callers?.delete(call.session)
     this.retried.deleteQueued(call)
@@ -220,7 +231,8 @@ export class Calls {
     const isAwaited = this.#leave(call, false)
     if (reason === 'not-connected') {
       this.#remove(call)
-      // Without this, the session is not retried at once when its RM registers, but at its usual time.
+      // Remember the session, so that it is retried as soon as its RM registers. While memory is short, it waits for
+      // its usual time instead.
       if (!this.#f.memory.isShort) this.#block(call)
     }
     return isAwaited
@@ -232,7 +244,10 @@ export class Calls {
     return this.#leave(call, false)
   }
 
-  /** If the waiting calls hang too, each window of them takes a whole timeout, and new calls would wait for minutes. */
+  /**
+   * Moves a long, stuck queue aside, so that new calls can pass it. If its calls hang too, each window of them takes a
+   * whole timeout, and new calls would wait for minutes.
+   */
   #setAsideIfStalled(queue: CallQueue<Call>): void {
     const { now, settings } = this.#f
     const oldest = queue.waiting[queue.head]
@@ -248,7 +263,9 @@ export class Calls {
     if (called.call === call) called.call = null
   }
 
-  /** Makes room for the next call of the queue. Returns whether a pass waits for this one. */
+  /**
+   * Frees the call's place in the window, and sends the next queued call. Returns whether a pass waits for this one.
+   */
   #leave(call: Call, isDone: boolean): boolean {
     const { queue, pass } = call
     call.pass = null

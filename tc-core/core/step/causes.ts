@@ -8,7 +8,7 @@ const REQUESTED: Cause = { kind: 'requested' }
 const TIMEOUT: Cause = { kind: 'timeout' }
 const UNKNOWN: Cause = { kind: 'unknown' }
 
-/** These do not tell whether the transaction had timed out before. */
+/** These statuses do not tell whether the transaction had timed out before. */
 const UNCLEAR: ReadonlySet<number> = new Set([
   GlobalStatus.StopRollbackOrRollbackRetry,
   GlobalStatus.RollbackRetryTimeout
@@ -31,7 +31,7 @@ export function causeOf(
   if (last === GlobalStatus.Committed || decisionOf({ status: last }) === 'commit') return REQUESTED
   const before = previousStatus || status
   const hasTimedOut = last === GlobalStatus.TimeoutRollbacked || isTimeout(last)
-  // It ended in the step that decided it.
+  // The transaction ended in the step that decided it.
   if (before === GlobalStatus.Begin && !hasTimedOut) return REQUESTED
   if (!isLogged || (logged.length === 0 && UNCLEAR.has(before))) return UNKNOWN
   return hasTimedOut ? TIMEOUT : REQUESTED

@@ -1,4 +1,5 @@
-// Remembers which transactions were refused a row lately, so that people see who waits for it. A note of the leader, not state.
+// Remembers which transactions were recently refused a row, so that operators can see who waits for it. This is a
+// leader's note, not state.
 import { RecentMap } from '../../base/collections.ts'
 import { MAX_WAITING } from '../../link/operator-lists.ts'
 import type { Row } from '../model/lock-key.ts'
@@ -12,7 +13,10 @@ export interface Waiter {
   count: number
 }
 
-/** Nobody learns when a local transaction ends, so it only counts as waiting for the holder that has refused it. */
+/**
+ * The coordinator never learns when a local transaction ends, so such a waiter only counts while the row has the same
+ * holder.
+ */
 export const isGlobal = ({ xid }: Waiter): boolean => xid !== ''
 
 /** Rows that are remembered. */
@@ -20,10 +24,10 @@ const ROWS = 1_000
 /** Characters of a row's whole name. Rows with longer ones are not remembered. */
 const MAX_KEY = 2_000
 
-/** Who was refused a row. */
+/** The refusals for one row. */
 export interface Refused {
   readonly holder: string
-  /** Since this holder has the row. */
+  /** The number of refusals since this holder has had the row. */
   refusals: number
   /** The last few, in the order of their first refusals. */
   readonly waiters: Waiter[]
@@ -39,7 +43,7 @@ export class Conflicts {
     const key = keyOf(resourceId, row)
     this.ranking.add(key, holder, now)
     let refused = this.#rows.get(key)
-    // Those who waited for the previous holder mostly still do.
+    // The transactions that waited for the previous holder mostly still wait.
     if (refused?.holder !== holder) refused = { holder, refusals: 0, waiters: refused?.waiters.filter(isGlobal) ?? [] }
     this.#rows.set(key, refused)
     refused.refusals++

@@ -31,7 +31,7 @@ export interface Context {
   readonly timers: Timers<Session | Call | Due>
   readonly calls: Calls
   readonly rounds: Rounds
-  /** How far the homes are with freeing rows. */
+  /** Tracks how quickly the homes confirm that rows are free. */
   readonly unlocking: Progress
   readonly conflicts: Conflicts
   readonly attemptQuota: AttemptQuota
@@ -40,7 +40,7 @@ export interface Context {
   readonly ownRollbacks: OwnRollbacks
   /** The term in which this replica leads. */
   readonly term: number
-  /** When it began to lead (Unix ms). */
+  /** When this replica began to lead (Unix ms). */
   readonly ledSince: number
   /** The time of the current step (Unix ms). */
   readonly now: number

@@ -15,7 +15,7 @@ const DIRECTION: Readonly<Record<number, Direction | undefined>> = {
   [GlobalStatus.TimeoutRollbackRetrying]: 'rollback'
 }
 
-/** The statuses in which only a person lets phase two go on, and its direction. */
+/** The statuses in which phase two waits for an operator, and its direction. */
 const STOPPED: Readonly<Record<number, Direction | undefined>> = {
   [GlobalStatus.StopCommitOrCommitRetry]: 'commit',
   [GlobalStatus.StopRollbackOrRollbackRetry]: 'rollback',
@@ -61,12 +61,12 @@ export function decisionOf({ status }: Pick<Session, 'status'>): Direction | und
   return DIRECTION[status] ?? STOPPED[status]
 }
 
-/** Whether a person has paused phase two. */
+/** Whether an operator has paused phase two. */
 export function isPaused({ status }: Pick<Session, 'status'>): boolean {
   return status === PAUSED.commit || status === PAUSED.rollback
 }
 
-/** Whether phase two goes on only when a person wants it. */
+/** Whether phase two waits for an operator, because it is paused or was given up. */
 export function isStopped({ status }: Pick<Session, 'status'>): boolean {
   return STOPPED[status] !== undefined
 }
@@ -84,8 +84,9 @@ export function isTimeout(status: number): boolean {
 }
 
 /**
- * Until when phase two is retried (Unix ms). Deleting AT's undo logs after a commit is never given up, and nothing is before an RM was called: the
- * time may have passed while there was no leader, or before a person asked for a retry.
+ * Until when phase two is retried (Unix ms). Deleting AT's undo logs after a commit is never given up. Nor is any
+ * transaction before an RM was called, because the time may have passed while there was no leader, or before an
+ * operator asked for a retry.
  */
 export function retryDeadline(f: Context, session: Session): number {
   const { maxCommitRetryTimeout, maxRollbackRetryTimeout } = f.settings

@@ -14,10 +14,10 @@ export function isNearTimeout({ beginTime, deadline }: Session, now: number): bo
 }
 
 export class LateRollbacks {
-  /** By XID (Unix ms). */
+  /** By XID: from when on a rollback counts as late (Unix ms). */
   readonly #lateFrom = new RecentMap<string, number>(KEPT_XIDS)
 
-  /** The transaction gets the status of a timeout. */
+  /** Called when the transaction gets the status of a timeout. */
   add({ xid, deadline }: Session, { kind }: Cause): void {
     this.#lateFrom.set(xid, kind === 'operator' ? deadline - GO_MARGIN_MS : 0)
   }

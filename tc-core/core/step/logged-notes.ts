@@ -1,5 +1,6 @@
-// Notes for people that are in the log: who acted on a transaction and why, why an unusual decision was made, and why phase two was given up. So each
-// later leader knows it, and the history too. Ordinary transactions have none, and cost nothing.
+// The notes for operators that are in the log: who acted on a transaction and why, why an unusual decision was made,
+// and why phase two was given up. Later leaders and the history get them from there. Ordinary transactions have none,
+// and cost nothing.
 
 import { MAX_I32 } from '../../base/limits.ts'
 import { cut } from '../../base/texts.ts'
@@ -57,8 +58,8 @@ export function logsNotes({ protocol }: Pick<Settings, 'protocol'>): boolean {
 }
 
 /**
- * Waits until the cluster has confirmed its upgrade, and then logs the unusual causes from before: later leaders take each cause for the usual one if the
- * log does not say otherwise.
+ * Waits until the cluster has confirmed its upgrade, and then logs the unusual causes of earlier decisions. Later
+ * leaders assume the usual cause unless the log says otherwise.
  */
 export function awaitUpgrade(f: Context, now: number): void {
   if (logsNotes(f.settings)) return
@@ -94,7 +95,7 @@ export function logFailure(f: Context, session: Session, status: number): void {
   log(f, session, 'failed', { status })
 }
 
-/** Logs the number of attempts, so that the next leader counts on. */
+/** Logs the number of attempts, so that the next leader continues the count. */
 export function logAttempts(f: Context, session: Session): void {
   if (f.settings.protocol.inUse < ATTEMPTS_PROTOCOL || f.memory.isShort) return
   if (f.attemptQuota.admits(session.notes!.attempts, f.now)) log(f, session, 'attempts', {})
@@ -106,7 +107,10 @@ export function logLastAnswer(f: Context, session: Session): void {
   if (last) log(f, session, last.kind as 'answer' | 'no-answer', last)
 }
 
-/** Logs why the transaction was decided, unless its status tells: a timeout that was paused and resumed looks like a usual rollback. */
+/**
+ * Logs why the transaction was decided, unless its status tells that. For example, a timeout that was paused and
+ * resumed looks like a usual rollback.
+ */
 export function logCause(f: Context, session: Session, cause = causeOf(session, 0, logsNotes(f.settings))): void {
   const told = causeOf({ status: session.status, previousStatus: 0, notes: null, logged: [] }, 0, true)
   if (cause?.reason || cause?.kind !== told?.kind) addCause(f, session, cause)
@@ -122,7 +126,7 @@ export function logLabels(f: Context, session: Session, labels: string): void {
 
 const isOfLabels = ({ kind, text }: LoggedNote): boolean => KINDS[kind - 1] === 'attempts' && text === LABELS
 
-/** Only labels precede the note of the cause. */
+/** Logs the cause, unless that was done: it is always the first note, apart from labels. */
 function addCause(f: Context, session: Session, cause: Cause | null): void {
   if (cause === null || !session.logged.every(isOfLabels)) return
   const { kind, branch, row = '', holder = '', by = '', reason = '' } = cause
@@ -135,7 +139,7 @@ function addCause(f: Context, session: Session, cause: Cause | null): void {
 }
 
 function log(f: Context, session: Session, kind: Kind, details: Details): void {
-  // What follows may change the status, which has told the cause so far.
+  // Log the cause first, because the status that has told it so far may be about to change.
   addCause(f, session, causeOf(session, 0, logsNotes(f.settings)))
   add(f, session, kind, details)
 }
@@ -149,7 +153,7 @@ function add(f: Context, { xid, notes }: Session, kind: Kind, details: Details):
   f.emit({ type: SessionNoted.code, xid, kind: code, at, ...counts, branchId, status, ...texts })
 }
 
-/** Makes what the log says known to a new leader, or to the history of a follower. */
+/** Rebuilds a session's notes from the logged ones, for a new leader or for the history of a follower. */
 export function recall(session: Session): void {
   if (session.logged.length === 0) return
   const notes = (session.notes ??= new Notes())

@@ -22,7 +22,7 @@ export class OwnRollbacks {
   }
 }
 
-/** A process has another port for each gateway. */
+/** The port is ignored, because a client process uses a different one for each gateway. */
 function withoutPort({ clientId }: Client): string {
   return clientId.slice(0, clientId.lastIndexOf(':'))
 }

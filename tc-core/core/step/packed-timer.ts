@@ -45,10 +45,11 @@ export class PackedTimer implements Due, SessionTimers {
   due(): void {
     const { memory, now } = this.#f
     if (memory.isShort && this.#sessions.awakeSize >= SHORT_OBJECTS) return this.#expect(now + SHORT_PAUSE_MS)
-    // Their own timers are due too, so the same tick goes on with them.
+    // The timers of the unpacked sessions are due too, so the same tick handles them.
     let left = SLICE
     while (left > 0 && this.#sessions.wakeDue(this.at)) left--
-    // Thousands may be due in the same millisecond. These come first, so that the others stay packed until then.
+    // Thousands may be due in the same millisecond. This timer is set after those of the unpacked sessions, so that the
+    // others stay packed until these are handled.
     this.#expect(Math.max(this.#sessions.deadlines.next, left > 0 ? 0 : this.at + 1))
   }
 

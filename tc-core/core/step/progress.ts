@@ -1,14 +1,14 @@
-// Tells whether a home has not answered only because it is behind. Asking it again would then add to its work when it has too much already, and make it
-// later still. Homes answer in order, so a question is not lost while answers to earlier ones keep arriving.
+// Tells whether a home is silent only because it has a backlog. Asking it again would then add to its work, and delay
+// it further. Homes answer in order, so a question is not lost while answers to earlier ones keep arriving.
 
 /** Older questions are repeated in any case (ms). */
 const MAX_LAG_MS = 2_000
 
 interface Home {
-  /** When the newest question that it has answered was asked, and when its last answer came (Unix ms). */
+  /** When the newest question that the home has answered was asked, and when its last answer came (Unix ms). */
   askedAt: number
   answeredAt: number
-  /** How long that answer took, or a later one at least (ms). */
+  /** How long that answer took (ms). An answer to a repeated question can only raise this value. */
   took: number
 }
 
@@ -27,8 +27,9 @@ export class Progress {
   }
 
   /**
-   * Whether the home has answered nothing that was asked after `askedAt`, but answers, or is known to take this long.
-   * @param waited since the question was last due (ms). Only the second half counts as lately
+   * Whether the home seems to be behind: it has answered no question from after `askedAt`, but has answered lately, or
+   * is known to take this long.
+   * @param waited time since the question was last due (ms). Only its second half counts as lately.
    */
   isBehind(home: number, askedAt: number, waited: number, now: number): boolean {
     const known = this.#homes.get(home)

@@ -1,18 +1,22 @@
-// The transactions whose phase two has failed and is retried: how much room they take, and whose turn it is. Between
-// their attempts, they are in no queue of calls. Each is counted for the service whose call has failed last. The memory
-// of queued first calls is counted here too, because calls that hang take long to fail.
+// The transactions whose phase two has failed and is retried. This class limits their share of the fragment's capacity
+// (its *room*), and their rate of retries (a *turn* is the permission for one retry, see retry-budget.ts). Between
+// their attempts, these transactions are in no queue of calls. Each is counted for the service whose call has failed
+// last. The memory of queued first calls is counted here too, because calls that hang take long to fail.
 import { ALERTED_BACKLOG } from '../../base/limits.ts'
 import { HTTP_APPLICATION } from '../../wire/client-id.ts'
 import { heldBytes } from '../model/footprint.ts'
 import type { Branch, Call, Session } from '../model/global-session.ts'
 import { type Retrier, RetryBudget, tokensOf } from './retry-budget.ts'
 
-/** So many retries of a transaction need no turn. Most failures pass quickly, and a rollback may hold rows meanwhile. */
+/**
+ * This many retries of a transaction need no tokens. Most failures pass quickly, and a rollback may hold rows
+ * meanwhile.
+ */
 const FREE_RETRIES = 2
-/** At least this share of the room counts as left, so that a few old failures never stop a service. */
+/** At least this share of the capacity counts as left, so that a few old failures never stop a service. */
 const LEAST_LEFT = 1 / 32
 
-/** An amount of both kinds of room. */
+/** An amount of a fragment's capacity, in transactions and in memory. */
 export interface Room {
   transactions: number
   bytes: number
@@ -21,7 +25,7 @@ export interface Room {
 interface Service extends Room {
   readonly name: string
   branches: number
-  /** Its transactions by the resource that has failed. */
+  /** The number of the service's failing transactions, by the resource that has failed. */
   readonly resources: Map<string, number>
   readonly budget: RetryBudget
 }
@@ -30,16 +34,19 @@ interface Failing {
   readonly service: Service
   readonly resourceId: string
   readonly bytes: number
-  /** A saga counts as one. */
+  /** The number of failing branches. A saga counts as one. */
   branches: number
   retries: number
 }
 
-/** All participants over plain HTTP have the same application id. */
+/** Participants over plain HTTP share one application id, so their service is identified by the resource. */
 const serviceOf = (applicationId: string, resourceId: string): string =>
   applicationId === HTTP_APPLICATION ? resourceId : applicationId
 
-/** @param all includes `own` */
+/**
+ * Whether `own` is less than half of the capacity that the others leave.
+ * @param all includes `own`
+ */
 function isBelowHalf(own: number, all: number, room: number): boolean {
   return own < Math.max(room - (all - own), room * LEAST_LEFT) / 2
 }
@@ -70,9 +77,9 @@ export class Retried {
   }
 
   /**
-   * Whether the service may get new work for this resource. Its failing transactions may take half of the room that
+   * Whether the service may get new work for this resource. Its failing transactions may take half of the capacity that
    * those of other services leave, so that several broken services do not fill the fragment either.
-   * @param countsQueue first calls wait for the resource, and the memory of all queued calls is needed
+   * @param countsQueue the memory of queued first calls counts too
    */
   admits(applicationId: string, resourceId: string, countsQueue: boolean, room: Room): boolean {
     const name = serviceOf(applicationId, resourceId)
@@ -109,7 +116,7 @@ export class Retried {
     this.#allQueuedBytes += bytes
   }
 
-  /** The transaction has failed before this leader's time, so its free retries are used up. */
+  /** The transaction has already failed under an earlier leader, so its free retries are used up. */
   noteOld(session: Session): void {
     const failing = this.#transactions.get(session)
     if (failing) failing.retries = FREE_RETRIES

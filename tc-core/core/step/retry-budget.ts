@@ -7,9 +7,11 @@ import type { Branch, Session } from '../model/global-session.ts'
 import type { Due, Timers } from '../model/timers.ts'
 import type { Settings } from './settings.ts'
 
-/** While all retries fail, the lines move by so many tokens at once, because each move costs calls to the store. */
+/**
+ * While all retries fail, tokens are handed out in batches of this size, because each batch costs calls to the store.
+ */
 const BATCH = 100
-/** The bucket is filled at most this often, because that counts the node's fragments (ms). */
+/** The bucket is refilled at most this often, because each refill counts the node's fragments (ms). */
 const FILL_MS = 10
 /** Sending so many characters of application data costs about as much as a call without any. */
 const DATA_PER_TOKEN = 4_096
@@ -25,11 +27,14 @@ export interface Retrier {
   readonly timers: Pick<Timers<Session | Due>, 'set'>
 }
 
-/** A line is the transactions that wait for one resource. */
+/** The transactions that wait for tokens to retry one resource. */
 class Line {
-  /** The map is in the order of their turns, and has the tokens that each needs. */
+  /** The transactions in the order of their turns, each with the tokens that it needs. */
   readonly waiting = new Map<Session, number>()
-  /** A new iterator would pass all deleted entries again. This one never ends: an empty line is not asked. */
+  /**
+   * One lasting iterator, because a new one would pass all deleted entries again. It never ends, since it is not used
+   * while the line is empty.
+   */
   readonly front = this.waiting.entries()
   neededTokens = 0
 }
@@ -39,15 +44,15 @@ export class RetryBudget implements Due {
   heapIndex = -1
   readonly #f: Retrier
   readonly #service: string
-  /** A transaction with many branches can leave a debt here. */
+  /** This can be negative after a transaction with many branches. */
   #tokens = FAILING_RETRIES_PER_SECOND
   #perSecond = FAILING_RETRIES_PER_SECOND
   #filledAt: number | null = null
-  /** The map has the lines by resource, in the order of their turns. None is empty. */
+  /** The lines by resource, in the order of their turns. Invariant: none is empty. */
   readonly #lines = new Map<string, Line>()
   readonly #front = this.#lines.entries()
   #neededTokens = 0
-  /** These have left the line, and their timers are due. */
+  /** Transactions that have got their tokens and left their line. Their timers are due. */
   readonly #released = new Set<Session>()
 
   constructor(f: Retrier, service: string) {
@@ -88,7 +93,7 @@ export class RetryBudget implements Due {
     while (this.#lines.size > 0 && this.#tokens > 0) {
       const [resourceId, line] = this.#front.next().value!
       this.#releaseFirst(resourceId)
-      // A line that is left goes to the end.
+      // A line that is not empty yet moves to the end.
       if (this.#lines.delete(resourceId)) this.#lines.set(resourceId, line)
     }
     if (this.#lines.size > 0) timers.set(this, now + this.#msFor(BATCH))

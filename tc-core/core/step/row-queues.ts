@@ -1,5 +1,6 @@
-// Registrations that wait for a row, first come first served. Clients would otherwise poll, and some of them never get their turn. The queues are notes of
-// the leader, not state: a waiter has been promised nothing, and simply runs again when the row is free or its time is up.
+// Registrations that wait for a row, first come first served. Clients would otherwise poll, and some would never get
+// the row. The queues are a leader's note, not state: a waiter has been promised nothing, and simply runs again when
+// the row is free or its time is up.
 //
 // A request does not wait if it exceeds 4,096 characters, needs locks from several fragments, or comes from seata-go or
 // a Java client before 2.3.
@@ -22,9 +23,12 @@ export interface Waiter {
   /** A transaction of this fragment waits with its request, one of another fragment with its branch. */
   readonly request?: Request
   readonly branchId?: bigint
-  /** Unix ms. */
+  /** The end of the wait (Unix ms). */
   readonly until: number
-  /** Handles the registration again. @param until 0: it must not wait any longer */
+  /**
+   * Handles the registration again.
+   * @param until 0 if it must not wait any longer
+   */
   retry(until: number): void
 }
 
@@ -51,7 +55,7 @@ export class RowQueues {
   readonly #byRow = new Map<string, Queue>()
   readonly #byHolder = new Map<string, Set<Queue>>()
   readonly #byBranch = new Map<bigint, Queue>()
-  /** Those whose holder has changed in this step. */
+  /** The queues whose holder or waiters have changed in this step. */
   readonly #touched = new Set<Queue>()
 
   constructor(f: Host) {
@@ -96,7 +100,9 @@ export class RowQueues {
     if (this.#byHolder.size > 0) for (const queue of this.#byHolder.get(xid) ?? []) this.#touched.add(queue)
   }
 
-  /** To be called at the end of each step, so that a free row goes to the first waiter before anybody else can ask. */
+  /**
+   * Call this at the end of each step, so that a freed row goes to its first waiter before a new request can take it.
+   */
   serve(): void {
     if (this.#touched.size === 0) return
     for (const queue of this.#touched) {
@@ -125,14 +131,15 @@ export class RowQueues {
     }
     this.#setHolder(queue, '')
     this.#byRow.delete(queue.key)
-    // Otherwise it would be served again, and remove a new queue of the same row.
+    // Otherwise this queue would be served again, and would remove a new queue of the same row.
     this.#touched.delete(queue)
     timers.remove(queue)
   }
 
   /**
-   * Until when anybody waits for this holder (Unix ms). A waiter has its row locked in its database, and the holder needs that for a rollback. A holder that
-   * takes long may be stuck, or wait in a cycle, also through other fragments or a database: the limit ends all of these.
+   * Until when requests may wait for this holder (Unix ms). They never wait for a rollback, because a waiter has locked
+   * the row in its database, where the rollback needs it. A holder that takes long may be stuck or in a deadlock,
+   * possibly through other fragments or a database. The time limit ends all such waits.
    */
   #patienceWith({ owner, branchId }: Conflict): number {
     const f = this.#f

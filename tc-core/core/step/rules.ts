@@ -25,7 +25,7 @@ export const MOVE_RULES = {
   'drain-logged': 'it reports only when the fence and the end of those locks are in its log'
 } as const
 
-/** Rules by which waiting for a row harms nobody: see row-queues.ts. */
+/** Rules that keep waiting for a row harmless: see row-queues.ts. */
 export const QUEUE_RULES = {
   'yield-to-rollback':
     'nobody waits for a holder that rolls back, because it needs the row that a waiter has locked in its database',

@@ -7,7 +7,7 @@ import { LockLayout } from '../../link/lock-layout.ts'
 import { NEWEST_PROTOCOL } from '../../link/protocol.ts'
 import type { Rule } from './rules.ts'
 
-/** Settings of the operator, by Seata's names. */
+/** The settings that an operator can change, mostly under Seata's names. */
 export interface OperatorSettings {
   /** Delay between two passes of phase two if not all RMs agreed (ms). */
   readonly retryPeriod: number
@@ -24,7 +24,7 @@ export interface OperatorSettings {
   readonly xaerNotaRetryTimeout: number
   /** A registration waits for a row that its holder has had for less than this (ms). 0: it never waits. */
   readonly lockWait: number
-  /** The list of transaction names whose begins may have to wait while they fight for one row. */
+  /** The list of transaction names whose begins may be delayed while they compete for one row. */
   readonly loadControl: string
   /** How long an RM may take to answer a phase-two call (ms). */
   readonly rpcTcRequestTimeout: number
@@ -34,7 +34,7 @@ export interface Settings extends OperatorSettings {
   readonly limits: Limits
   /** Tells which fragment guards a row in the first layout. It must be the same for ever and on every node. */
   readonly homes: LockHomes
-  /** The exceptions to that. The input `layout` follows each change. */
+  /** The tables that have other homes than in the first layout. The input `layout` follows each change. */
   readonly layout: LockLayout
   /** The protocol that the cluster uses now; see link/protocol.ts. */
   readonly protocol: { readonly inUse: number }

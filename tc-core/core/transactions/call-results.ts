@@ -21,7 +21,7 @@ export function callReported(f: Context, { call }: Branch, kind: Direction, bran
   return true
 }
 
-/** A small integer, which needs no memory of its own. */
+/** The duration of the call (ms), as a small integer, which V8 stores without an allocation. */
 const tookOf = (f: Context, { sentAt }: Call) => Math.max(0, (f.now - sentAt) | 0)
 
 function finish(f: Context, call: Call, branchStatus: number, text: string): void {
@@ -46,7 +46,7 @@ export function callFailed(f: Context, id: number, reason: CallFailure): void {
   const { session, branch, request } = call
   noteFailure(f, call, 'no-answer', 0, reason)
   if (f.calls.fail(call, reason)) failed(f, session, branch, request, reason)
-  // No RM is at work on it any more.
+  // No pass waits for the call, and no RM is at work on it any more.
   else if (call.open === 0) retrySoon(f, session)
 }
 
@@ -61,7 +61,7 @@ function noteFailure(f: Context, call: Call, kind: 'answer' | 'no-answer', statu
   const { session, branch } = call
   f.calls.willRetry(call)
   note(f, session, kind, { branchId: branch?.branchId ?? 0n, status, text, took: tookOf(f, call) })
-  // Most rollbacks end with the first attempt, before anybody asks for the reason.
+  // The cause is logged only at the first failure, because most rollbacks end with their first attempt.
   if (session.notes!.attempts++ === 0) logCause(f, session)
   else logAttempts(f, session)
 }

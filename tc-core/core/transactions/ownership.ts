@@ -28,7 +28,7 @@ export class Ownership {
     if (owner === undefined || owners.includes(client.applicationId)) return false
     const { type, xid, branchId } = message as MessageOf<typeof BranchReport>
     f.reply(request, failure(message, client, 'SEATA_OTHER_APPLICATION', [xid]), 'confirmed')
-    // Each one, because the audit log counts repeated refusals itself.
+    // Every refusal is passed on, because the audit log itself counts repetitions.
     f.audit({
       result: 'refused',
       action: ACTIONS[type]!,
@@ -43,7 +43,9 @@ export class Ownership {
   }
 }
 
-/** The applications to which what the message changes belongs; none if it changes nothing that exists. */
+/**
+ * The applications that own the transaction or branch that the message would change; none if there is no such thing.
+ */
 function ownersOf(f: Context, { type, xid, branchId }: MessageOf<typeof BranchReport>): string[] {
   const session = ENDS.includes(type) || type === BranchReport.code ? f.state.live(xid) : undefined
   if (!session) return []

@@ -49,7 +49,8 @@ export function retryLater(f: Context, session: Session): void {
   if (pass) {
     replyToWaiting(f, pass, session.status, 'confirmed')
     session.pass = null
-    // The pass called nobody: RMs may still be at work on all remaining branches. Wait until the first of them may be called.
+    // The pass made no call, because RMs may still be at work on all remaining branches. Wait until the first of them
+    // may be called.
     if (!pass.called && pass.restsUntil < Number.POSITIVE_INFINITY) {
       at = Math.max(at, Math.min(pass.restsUntil, retryDeadline(f, session) + 1))
     }
@@ -66,7 +67,7 @@ export function giveUp(f: Context, session: Session, status: number): void {
   session.pass = null
   f.timers.remove(session)
   f.calls.stopRetries(session)
-  // The engine of a saga may report it again and again.
+  // Log the failure only once, because the engine of a saga may report it again and again.
   if (session.status !== status) logFailure(f, session, status)
   changeStatus(f, session, status)
   note(f, session, 'failed', { status })
@@ -81,7 +82,10 @@ export function replyToWaiting(f: Context, pass: Pass, status: number, release: 
   pass.waiting.length = 0
 }
 
-/** Only a person ends a pause: if phase two would go on, the transaction stays paused, in the new direction. */
+/**
+ * Changes the status, but does not end a pause, which only an operator may do. If phase two would go on, the
+ * transaction stays paused, in the new direction.
+ */
 export function changeStatus(f: Context, session: Session, status: number): void {
   const direction = isPaused(session) ? directionOf({ status }) : undefined
   const next = direction ? PAUSED[direction] : status

@@ -16,7 +16,7 @@ export function clientIdOfBranch(
 ): { readonly clientId: string } | { readonly rivals: readonly string[] } {
   if (!isRemoteAction || !keeps(f, 'remote-action')) return client
   const offering = candidates(f, resourceId)
-  // The gateway has seen only one connection of the application.
+  // The application offers the action itself, on a connection that the gateway has not seen.
   if (offering.includes(client.applicationId)) return client
   if (offering.length > 1 && keeps(f, 'one-provider')) return { rivals: offering.sort() }
   return { clientId: withProvider(client.clientId, offering[0] ?? null) }
@@ -35,7 +35,10 @@ export function calleeOf(f: Context, branch: Pick<Branch, 'branchType' | 'client
   return provider === null ? clientId : anyClientOf(provider)
 }
 
-/** Participants over plain HTTP have their own access rules, which a Seata client must not get around. */
+/**
+ * The applications that offer the action. Participants over plain HTTP are left out, because a Seata client must not
+ * get around their access rules.
+ */
 function candidates(f: Context, resourceId: string): string[] {
   return f.rms.applicationsOffering(resourceId).filter((application) => application !== HTTP_APPLICATION)
 }

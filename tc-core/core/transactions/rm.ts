@@ -47,7 +47,7 @@ const MAX_NAMED_RIVALS = 5
 
 /**
  * Registers a branch and locks its rows, or does neither.
- * @param until it may wait for a row until then (Unix ms)
+ * @param until the request may wait for a row until then (Unix ms)
  */
 export function register(
   f: Context,
@@ -67,7 +67,7 @@ export function register(
   if (backlog) return refuse(f, request, backlog)
   const plan = planBranch(f, message, f.newBranchId(), clientId)
   if (Array.isArray(plan)) return refuse(f, request, plan)
-  // Before it waits for a row, because the gateway has to send it again anyway.
+  // Check the fence before the request waits for a row, because the gateway has to send it again anyway.
   if (plan.here.length > 0 && isBehindOwnFence(f)) return f.reply(request, NOT_NOW, 'now')
   const conflict = checkConflict(f, message.xid, message.resourceId, plan.here)
   if (conflict) {
@@ -111,8 +111,9 @@ function refusalFor(
 }
 
 /**
- * A saga registers its compensations after the decision, and cannot end without them. If they had to fit beside all reservations, no saga would ever
- * free its memory. So a decided transaction is refused only while the heap is really full.
+ * Whether memory allows the transaction to grow. A saga registers its compensations after the decision, and cannot end
+ * without them. If they had to fit beside all reserved memory, no saga could ever free its own. So a decided
+ * transaction is refused only while the heap is really full.
  */
 function mayGrow({ memory }: Context, session: Session, bytes: number): boolean {
   return memory.hasRoomFor(bytes) || (session.status !== GlobalStatus.Begin && !memory.isShort)
@@ -154,7 +155,10 @@ function ambiguityError({ xid, resourceId }: Register, rivals: readonly string[]
   return ['SEATA_ACTION_AMBIGUOUS', xid, shownResource(resourceId), rivals.slice(0, MAX_NAMED_RIVALS).join(', ')]
 }
 
-/** Only a saga's first step adds work for its engine. The further ones, and its compensations, help it to end. */
+/**
+ * Refuses a branch whose service has too large a backlog. A saga is checked only at its first step, because its further
+ * steps and its compensations help it to end.
+ */
 function backlogError(f: Context, service: string, message: Register, session: Session): Refusal | null {
   if (isSaga(session)) return null
   const beginsSaga = message.branchType === BranchType.SAGA && session.branches.length === 0
@@ -203,7 +207,7 @@ function add(f: Context, request: Request, message: Register, session: Session, 
   else f.reply(request, success(message, { branchId }), 'confirmed')
 }
 
-/** Notes where rows are locked. The first ones of a transaction say where it should begin, because it can begin in one fragment only. */
+/** Counts where rows are locked. A transaction's first rows tell in which fragment its kind should begin. */
 function notePlace({ state, settings }: Context, session: Session, resourceId: string, { here, away }: Plan): void {
   if (here.length + away.size === 0) return
   const isFirst = session.branches.every(({ lockKey }) => lockKey === '')
