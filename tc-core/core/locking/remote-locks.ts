@@ -53,9 +53,9 @@ interface Questions {
  */
 export function firstQuestions(f: Context, { lockKey }: Branch, division: Division, mayWait: boolean): Questions {
   const asked = toAsk(division)
-  const isWhole = division.here.length === 0 && asked.size === 1
-  const lockKeys = [...asked].map(([home, rows]) => [home, isWhole ? lockKey : writeLockKey(rows)] as const)
-  return { lockKeys, layout: f.settings.layout.version, mayWait: mayWait && isWhole }
+  const hasOneHome = division.here.length === 0 && asked.size === 1
+  const lockKeys = [...asked].map(([home, rows]) => [home, hasOneHome ? lockKey : writeLockKey(rows)] as const)
+  return { lockKeys, layout: f.settings.layout.version, mayWait: mayWait && hasOneHome }
 }
 
 /**

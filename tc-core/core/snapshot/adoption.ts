@@ -47,7 +47,7 @@ export class Adoption {
   session(r: Reader): boolean {
     const start = r.pos - 1
     const session = this.#session
-    if (isWhole(session, r) && session.status === GlobalStatus.Begin && session.debts === 0) {
+    if (scanIfSmall(session, r) && session.status === GlobalStatus.Begin && session.debts === 0) {
       const { sessions } = this.#state
       if (this.#sessions < 0) this.#sessions = sessions.keep(this.#bytes!)
       sessions.adopt(session, this.#sessions, start, r.pos, ++this.#state.lastSequence)
@@ -64,7 +64,7 @@ export class Adoption {
   owner(r: Reader, hasMore: (fragment: number) => boolean): boolean {
     const start = r.pos - 1
     const owner = this.#owner
-    if (!this.continues && isWhole(owner, r) && this.#isOrdinary(owner) && !hasMore(owner.fragment)) {
+    if (!this.continues && scanIfSmall(owner, r) && this.#isOrdinary(owner) && !hasMore(owner.fragment)) {
       const { locks } = this.#state
       if (this.#owners < 0) this.#owners = locks.owners.keep(this.#bytes!)
       locks.owners.adopt(owner, this.#owners, start, r.pos, ++locks.lastSequence)
@@ -83,7 +83,7 @@ export class Adoption {
 }
 
 /** Whether the item is small enough to be packed. Throws ShortInput if that cannot be known yet. */
-function isWhole(item: SessionScan | OwnerScan, r: Reader): boolean {
+function scanIfSmall(item: SessionScan | OwnerScan, r: Reader): boolean {
   const start = r.pos
   try {
     return item.read(r)

@@ -144,7 +144,7 @@ export class Restoration {
   }
 
   #owner(): void {
-    if (this.#adoption.owner(this.#r, (fragment) => this.#isBranch(fragment))) return
+    if (this.#adoption.owner(this.#r, (fragment) => this.#isHoldingNext(fragment))) return
     const { xid: read, fragment, rollbacking, holdings } = readFields(OwnerFields, this.#r, OWN_DIALECT)
     const { locks, sessions } = this.#state
     this.#adoption.continues = holdings === MAX_HOLDINGS
@@ -152,7 +152,7 @@ export class Restoration {
     const xid = sessions.get(read)?.xid ?? read
     const holding = () => this.#holding(xid, fragment)
     const end = () => {
-      if (this.#isBranch(fragment)) return this.#times(MAX_HOLDINGS + 1, holding, end)
+      if (this.#isHoldingNext(fragment)) return this.#times(MAX_HOLDINGS + 1, holding, end)
       locks.owners.get(xid)!.rollbacking = rollbacking === 1
       this.#next = this.#part
     }
@@ -164,7 +164,7 @@ export class Restoration {
    * there are 65,536 more, or a multiple of that. A branch id begins with three bytes of its fragment, and none of the parts that may follow begins
    * like that.
    */
-  #isBranch(fragment: number): boolean {
+  #isHoldingNext(fragment: number): boolean {
     const at = this.#r.skip(3)
     this.#r.pos = at
     return this.#r.bytes.readUIntBE(at, 3) === fragment << 13
@@ -182,7 +182,7 @@ export class Restoration {
       const { locks, sessions, texts } = this.#state
       const branch = sessions.get(xid)?.branch(branchId)
       // Share the branch's bigint, which is in memory anyway.
-      locks.lock(xid, branch?.branchId ?? branchId, texts.intern(resourceId), whole(rows, branch), fragment)
+      locks.lock(xid, branch?.branchId ?? branchId, texts.intern(resourceId), withFullNames(rows, branch), fragment)
       this.#next = after
     })
   }
@@ -225,7 +225,7 @@ export class Restoration {
  * has fewer rows than the lock key, some were released, by a version that cuts no names. A transaction of another
  * fragment has no branch here, so its rows stay as they are.
  */
-function whole(rows: Row[], branch: Branch | undefined): Row[] {
+function withFullNames(rows: Row[], branch: Branch | undefined): Row[] {
   if (!branch || !rows.some(({ table }) => table.length * 3 > MAX_TEXT_BYTES - 3)) return rows
   const all = new Map(rowsHere(branch.lockKey, branch.homes).map((row) => [rowName(row), row]))
   return all.size === rows.length ? [...all.values()] : rows

@@ -158,7 +158,7 @@ export class Snapshot implements SnapshotWatch {
         const session = this.#sessions.next()
         if (session) this.#itemsDone++
         if (session instanceof Packed) this.#writePacked(this.#state.sessions.records, session)
-        else if (session) this.#write(writeSession(out, this.#lasting(session, sessionSize, copySession), most))
+        else if (session) this.#write(writeSession(out, this.#copyIfLarge(session, sessionSize, copySession), most))
         else this.#part++
         return
       }
@@ -168,7 +168,7 @@ export class Snapshot implements SnapshotWatch {
         if (owner) this.#itemsDone++
         if (owner instanceof Packed) return this.#writePacked(locks.owners.records, owner)
         if (owner) {
-          const image = this.#lasting(owner, ownerSize, copyOwner)
+          const image = this.#copyIfLarge(owner, ownerSize, copyOwner)
           return this.#write(writeOwner(out, image, owner.fragment === fragment, most))
         }
         this.#part++
@@ -189,7 +189,7 @@ export class Snapshot implements SnapshotWatch {
   }
 
   /** Copies an item that is written in several pieces, because it may change in between. */
-  #lasting<T>(item: T, sizeOf: (item: T, enough: number) => number, copy: (item: T) => T): T {
+  #copyIfLarge<T>(item: T, sizeOf: (item: T, enough: number) => number, copy: (item: T) => T): T {
     return sizeOf(item, this.#chunkBytes) > this.#chunkBytes ? copy(item) : item
   }
 

@@ -113,8 +113,8 @@ class Generation {
    * The upper and lower part of the largest stored id, without its address. Most ids that are looked up are new, and so
    * larger.
    */
-  #highestHigh = -1
-  #highestLow = -1
+  #maxIdHigh = -1
+  #maxIdLow = -1
 
   /** @param length initial size in entries; it grows up to `limit` */
   constructor(limit: number, length = Math.min(limit, INITIAL)) {
@@ -170,15 +170,15 @@ class Generation {
 
   /** Whether the id may be stored here. `high` has no address. */
   mayContain(high: number, low: number): boolean {
-    return high < this.#highestHigh || (high === this.#highestHigh && low <= this.#highestLow)
+    return high < this.#maxIdHigh || (high === this.#maxIdHigh && low <= this.#maxIdLow)
   }
 
   #note(named: number, low: number): void {
     const high = named % ADDRESS
     if (high === named) this.hasUnnamed = true
     if (this.mayContain(high, low)) return
-    this.#highestHigh = high
-    this.#highestLow = low
+    this.#maxIdHigh = high
+    this.#maxIdLow = low
   }
 
   #high(place: number): number {

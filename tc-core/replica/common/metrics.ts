@@ -159,8 +159,8 @@ export class NodeMetrics {
     if (last?.names.applicationId === applicationId && last.names.transactionServiceGroup === transactionServiceGroup)
       return last.application
     const own = { applicationId, transactionServiceGroup }
-    const isOne = this.#applications.has(keyOf(own)) || this.#applications.size < MAX_APPLICATIONS
-    const counted = isOne ? own : { applicationId: OTHER, transactionServiceGroup: OTHER }
+    const hasOwnCounters = this.#applications.has(keyOf(own)) || this.#applications.size < MAX_APPLICATIONS
+    const counted = hasOwnCounters ? own : { applicationId: OTHER, transactionServiceGroup: OTHER }
     const key = keyOf(counted)
     let application = this.#applications.get(key)
     if (!application) this.#applications.set(key, (application = new Application(counted)))

@@ -96,11 +96,11 @@ export class AdminQueries {
     const { clock } = this.#options
     const until = clock.steady() + (('within' in question && question.within) || Number.POSITIVE_INFINITY)
     const slices = answerQuestion({ ...this.#view, isLate: () => clock.steady() >= until }, question, clock.now())
-    if (!SliceScheduler.of(clock).add(() => this.#go(slices, tell, fail)))
+    if (!SliceScheduler.of(clock).add(() => this.#runSlice(slices, tell, fail)))
       fail('too many questions at the same time: try again')
   }
 
-  #go(slices: Sliced<object>, tell: (value: object) => void, fail: (error: unknown) => void): boolean {
+  #runSlice(slices: Sliced<object>, tell: (value: object) => void, fail: (error: unknown) => void): boolean {
     if (this.#options.isOver()) return true
     try {
       const { done, value } = slices.next()

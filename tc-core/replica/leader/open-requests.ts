@@ -79,11 +79,11 @@ export class OpenRequests {
    */
   collectTimedOut(now: number, waitingSince: number): OpenRequest[] {
     // When nothing waits now, the log may stall from now on.
-    const still = Math.min(waitingSince, now)
+    const stalledSince = Math.min(waitingSince, now)
     const timedOut: OpenRequest[] = []
     this.nextTimeoutAt = Number.POSITIVE_INFINITY
     for (const request of this.#all.all()) {
-      const until = Math.max(still, request.since) + request.timeout
+      const until = Math.max(stalledSince, request.since) + request.timeout
       if (until <= now) timedOut.push(request)
       else this.nextTimeoutAt = Math.min(this.nextTimeoutAt, until)
     }
