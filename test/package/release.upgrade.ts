@@ -17,11 +17,14 @@ const repository = fileURLToPath((await gitUrl()).replace('git+', ''))
 const release = (...args: string[]) => run(repository, 'npm', 'run', 'release', '--', ...args)
 
 test('the changelog dates each release from 1.0 on by its commit', async (t) => {
+  const headings: string[] = []
   for (const [released, commit] of Object.entries(RELEASES)) {
     if (released.startsWith('0.')) continue
     const date = new Date((await run(ROOT, 'git', 'log', '-1', '--format=%cI', commit)).stdout.trim())
-    t.true(read('docs/CHANGELOG.md').includes(`\n## ${released} (${date.toISOString().slice(0, 10)})\n`), commit)
+    headings.push(`\n## ${released} (${date.toISOString().slice(0, 10)})\n`)
   }
+  const missing = headings.filter((heading) => !read('docs/CHANGELOG.md').includes(heading))
+  t.deepEqual(missing, [])
 })
 
 test.serial('a release is refused if versions or the changelog disagree', async (t) => {
