@@ -25,13 +25,13 @@ import type { Crowding } from '../telemetry/memory.ts'
 import type { NodeOptions, ReplicaFactory } from './replica-factory.ts'
 
 export interface ClusterNodeOptions extends NodeOptions, Pick<ReplicaOptions, 'historySettings'> {
-  /** Nobody has chosen the name: see default-name.ts. */
+  /** The name was generated, not chosen by an operator: see default-name.ts. */
   readonly hasDefaultName?: boolean
   /** The first store, which has the cluster log. */
   readonly storage: Storage
   /** Further stores, in any order. */
   readonly stores?: readonly Storage[]
-  /** The address on which it accepts links from gateways and other nodes. */
+  /** The address on which the node accepts links from gateways and other nodes. */
   readonly host: string
   readonly port: number
   /** `host:port` that others use to connect. Default: the address on which it listens. */
@@ -47,15 +47,15 @@ export interface ClusterNodeOptions extends NodeOptions, Pick<ReplicaOptions, 'h
   readonly hasStoredKey?: boolean
   /** How much of the time since the last call this process was at work (percent). Default: nothing is known about it. */
   readonly busy?: () => number
-  /** The same without the time in which it waited for a core. Default: it never waits. */
+  /** Like `busy`, but without the time in which the process waited for a core. Default: it never waits. */
   readonly cpu?: () => number
-  /** Its CPU limit, to which `cpu` refers if it is below one core. Default: none. */
+  /** The CPU limit of the process, to which `cpu` refers if the limit is below one core. Default: none. */
   readonly cores?: () => number
-  /** Default: that of this process. */
+  /** How much of the memory the app itself takes. Default: as measured in this process. */
   readonly crowding?: () => Crowding
   /** Only for tests: the newest protocol that this node supports. */
   readonly newestProtocol?: number
-  /** Only for tests: instead of all rules of the automation. */
+  /** Only for tests: replaces all rules of the automation. */
   readonly automationRules?: readonly AutomationRule[]
 }
 

@@ -20,7 +20,7 @@ export class DeferredNode implements Upstream {
   #failure: StoreFailure | null = null
   readonly #stopping = new AbortController()
 
-  /** Waits for the store. */
+  /** These calls wait until the store is open. */
   readonly groups: GroupRecord = {
     change: async (change) => (await this.#opened()).groups.change(change),
     openTransactions: async (groups) => (await this.#opened()).groups.openTransactions(groups)

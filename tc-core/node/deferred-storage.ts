@@ -19,7 +19,9 @@ export class DeferredStorage extends StorageWrapper {
   #address: string
   readonly #closing = new AbortController()
   #storage: Storage | null = null
-  /** Why the last attempt to open or prepare it has failed. Null before the first, and after a success. */
+  /**
+   * Why the last attempt to open or prepare the store has failed. Null before the first attempt, and after a success.
+   */
   failure: StoreFailure | null = null
 
   constructor(address: string) {
@@ -28,8 +30,8 @@ export class DeferredStorage extends StorageWrapper {
   }
 
   /**
-   * Opens the store. Waits for one that does not answer until `close` is called. Rejects with SEATA_STORE_OPEN_FAILED.
-   * @param address if it was not known before
+   * Opens the store. If it does not answer, waits for it until `close` is called. Rejects with SEATA_STORE_OPEN_FAILED.
+   * @param address the store's URL, if it was not known before
    */
   async open(logger: Logger, address = this.#address): Promise<void> {
     this.#address = address

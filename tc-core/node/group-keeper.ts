@@ -78,10 +78,10 @@ export class GroupKeeper implements GroupRecord {
   }
 }
 
-/** Transactions that are named, for people. */
+/** Limit for the XIDs that are listed as examples for the operator. */
 const MAX_NAMED = 5
 
-/** Leaves out fragments that are not led here, or no longer. */
+/** Counts the open transactions of these groups in each fragment that this node leads throughout the count. */
 async function openInFragments(
   replicas: Iterable<readonly [fragment: number, replica: Replica]>,
   groups: readonly string[],

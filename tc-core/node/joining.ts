@@ -11,8 +11,8 @@ import type { Assembly } from './assembly.ts'
 import { CLUSTER_LOG_POLL_MS, forget, type NodeLoop } from './node-loop.ts'
 
 /**
- * How often a new node looks for the members' views, which versions before 0.6 do not send, and for their records. On a
- * slow store, the readings take longer, as does a repair.
+ * How often a new node checks for the members' views (versions before 0.6 send none), and for their records. The limits
+ * are counts and not times, because reads take longer on a slow store, and so does a repair.
  */
 const CATCH_UP = { views: 10, records: 100, pauseMs: 30 }
 /** The most members that one record removes. */
@@ -47,7 +47,7 @@ export class Joining {
     return reachability.isWelcome()
   }
 
-  /** The cluster may be about to change to this node's key. */
+  /** Keeps trying to join, because the cluster may be about to change to this node's key. */
   async #joinLater(listening: AddressInfo, http: string): Promise<void> {
     do await this.#node.runtime.sleep(CLUSTER_LOG_POLL_MS)
     while (!this.#node.isClosed() && !(await this.#isWelcome()))
@@ -68,7 +68,10 @@ export class Joining {
     factory.repair.rollCall.started()
   }
 
-  /** Gives the members time to put back lost records of the cluster log. On a copy of their store, these never come. */
+  /**
+   * Gives the members time to put back lost records of the cluster log. If this node uses a copy of their store, the
+   * records never come, so the wait is limited.
+   */
   async #catchUpWithMembers(): Promise<void> {
     const { runtime, log, peers, otherData } = this.#node
     for (let looks = 0; !this.#node.isClosed(); await runtime.sleep(CATCH_UP.pauseMs)) {
@@ -91,7 +94,7 @@ export class Joining {
     return undefined
   }
 
-  /** Unless a member runs, which removes them when it has proof. */
+  /** Removes leftover members. If any member is running, this is left to that member, which waits for proof. */
   async #removeLeftovers(): Promise<void> {
     const { log, peers } = this.#node
     if ([...peers.all].some(({ isUp }) => isUp)) return
@@ -103,14 +106,15 @@ export class Joining {
     }
   }
 
-  /** If this fails, the others remove the node later. */
+  /** Removes this node from the cluster. If that fails, the other nodes remove it later. */
   async leave(): Promise<void> {
     const { options, log, heartbeats } = this.#node
     const { name, rules } = options
-    // The automation would join again.
+    // Stop the loop first, or the automation would join again.
     this.#loop.stop()
     heartbeats.stop()
-    // Also first, because the process may end as soon as the record is stored, and then nobody knows its name.
+    // Delete the keys beforehand too, because the process may end as soon as the record is stored, and then no member
+    // knows its name.
     void forget(this.#node, [name])
     await log.change((state) => leave(state, name, rules)).catch(() => {})
     await forget(this.#node, [name])

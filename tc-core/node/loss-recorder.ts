@@ -13,7 +13,10 @@ import type { Storage, StorageError } from '../storage/common/port.ts'
 export const MAX_XIDS = 400
 const MAX_RECENT_BYTES = 80 * 1024
 const RETRY_MS = 100
-/** Nodes notice a loss at the same moment, and overwrite each other's reports. */
+/**
+ * A report is written this many times, because nodes notice a loss at the same moment, and overwrite each other's
+ * reports.
+ */
 const ROUNDS = 4
 
 /** What a node knows of its data. */
@@ -37,7 +40,7 @@ export class LossRecorder {
     this.#holdings = holdings
   }
 
-  /** Never rejects. */
+  /** Adds this node's report to the store's halt note, once for each store. Never rejects. */
   async record(storage: Storage, store: number, error: StorageError): Promise<void> {
     if (this.errors.has(store)) return
     this.errors.set(store, error)
@@ -45,7 +48,8 @@ export class LossRecorder {
     const fragments = this.#fragmentsIn(store)
     const earlier = error instanceof Halted ? error.report : null
     const [id, stores] = [this.#holdings.fullId(), this.#holdings.stores()]
-    // A report about other data stops only the node with its author's name. Repeated with this id, it would stop all.
+    // A report about other data stops only the node with its author's name. If it were repeated with this store's id,
+    // it would stop all nodes.
     if (earlier && (earlier.kind === 'moved' || earlier.id !== id || fragments.length === 0)) return
     const evidence = earlier?.evidence ?? (error instanceof DataLost ? error.evidence : error.message)
     const report = { kind: 'lost', id, node, at: clock.now(), evidence, stores, fragments } as const
@@ -70,7 +74,7 @@ export class LossRecorder {
     const replicas = this.#holdings.replicasIn(store).filter(([, { reached }]) => reached.index > 0)
     const share = Math.floor(MAX_XIDS / replicas.length)
     return replicas.map(([fragment, { reached, roughState }]) => {
-      // The newest ones are those that a store loses.
+      // If not all XIDs fit, the newest are kept, because these are the ones that a store loses.
       const xids = Array.from(roughState.sessions.values(), ({ xid }) => xid)
       const records = this.#journal.recordsOf(new Keys(this.#process.cluster, fragment))
       const from = records.findLast(({ n }, i) => records[i - 1]?.n !== n - 1)?.n ?? reached.index + 1

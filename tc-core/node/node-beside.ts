@@ -18,7 +18,7 @@ export class NodeBeside implements OwnNode {
   takes(request: LinkRequest): boolean {
     const replica = this.node?.fragment(request.fragment)
     if (!replica?.serving || isStray(request)) return false
-    // It must not overtake the requests of other gateways, whose queues would then grow without end.
+    // The request must not overtake those of other gateways, whose queues would then grow without end.
     if (this.node!.isBehind) return false
     request.keep()
     request.hop?.(this.name)

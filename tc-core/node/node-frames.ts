@@ -28,7 +28,7 @@ export class NodeFrames {
     const { factory, log, replicas } = this.#node
     other.send(viewFrame(log, factory.listed.current.text))
     other.send(replicas.followsFrame())
-    // Last, because with this frame a node that has just started stops waiting, and may claim a lead.
+    // This frame comes last, because it makes a node that has just started stop waiting, and possibly claim a lead.
     other.send({ type: f.Leads.code, list: replicas.ledFragments() })
   }
 
@@ -57,7 +57,8 @@ export class NodeFrames {
     const data = readView(json)
     otherData.set(connection, name, data)
     this.#loop.checkGeneration()
-    // This node may never dial the other one: its log has other members, or it reads no new names and addresses after a loss.
+    // Answer on this link, because this node may never dial the other one: its log has other members, or it reads no
+    // new names and addresses after a loss.
     if (otherData.isOther(connection)) return void connection.send(viewFrame(log))
     if (factory.repair.isPossible && !log.state.members.has(name)) newcomers.add(connection, name)
     if (strangers.has(name)) {

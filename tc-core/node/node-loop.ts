@@ -77,7 +77,7 @@ export class NodeLoop {
   decide(): void {
     const { protocol, stores, paths, replicas } = this.#node
     replicas.decide()
-    // First, so that no node waits for one that is not ready.
+    // The stores are announced first, so that no node waits for another one that is not ready.
     const { reached } = stores
     const latencies = paths.report
     const damaged = replicas.toRepair
@@ -117,7 +117,7 @@ export class NodeLoop {
       replicas.get(fragment)?.decideClosure(decision, state.closed.has(fragment))
   }
 
-  /** Closes a store that the cluster has left. */
+  /** Notes in this node's store that it is out of date, if the cluster has moved to another generation. */
   checkGeneration(): void {
     const { runtime, factory, otherData } = this.#node
     const evidence = otherData.checkOutdated(runtime.steady())

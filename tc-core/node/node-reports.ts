@@ -23,7 +23,7 @@ export interface ClusterNodeHealth {
   readonly protocol: { readonly inUse: number; readonly newest: number }
   readonly members: readonly (Member & { readonly up: boolean })[]
   readonly gateways: readonly string[]
-  /** `host:port` of their HTTP servers, for commands that were pointed at a node. */
+  /** `host:port` of the gateways' HTTP servers, for commands that were pointed at a node. */
   readonly gatewayAddresses: readonly string[]
   readonly fragments: readonly FragmentHealth[]
   /** The fragments of the whole cluster that have fewer replicas than they should, as this node sees it. */
@@ -66,7 +66,10 @@ export class NodeReports {
     }
   }
 
-  /** Why this node is not ready, in words. One of several stores may be down: all nodes would fail their probes for it, and the others still work. */
+  /**
+   * Why this node is not ready, in words. The outage of one of several stores does not count, because all nodes would
+   * fail their probes for it, although the other stores still work.
+   */
   get troubles(): string[] {
     const { factory, cluster, reachability } = this.#node
     const { trouble, fragments, stores } = this.health

@@ -48,7 +48,7 @@ function pause(clock: Pick<Clock, 'timer'>, signal?: AbortSignal): Promise<void>
   })
 }
 
-/** The store did not answer, or stopped answering after it was opened. A full or locked one recovers too. */
+/** Whether waiting can help: the store did not answer, stopped answering after it was opened, or is full or locked. */
 function isTemporary(error: unknown): boolean {
   const kind = kindOfError(error)
   if (kind === 'full' || kind === 'locked') return true

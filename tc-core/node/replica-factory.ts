@@ -28,8 +28,9 @@ import { CheckedStorage } from './store-repair/checked-storage.ts'
 import { StoreRepair } from './store-repair/store-repair.ts'
 
 /**
- * Appends in flight to the store, in every release. A second one would only make records smaller. Its hole would look
- * like a gap, and accept-loss would take it for confirmed (backup/loss/salvage.ts).
+ * Appends in flight to the store; the same in every release. A second one would only make records smaller. And if it
+ * arrived alone, the hole before it would look like a gap, so that accept-loss would take it for confirmed
+ * (backup/loss/salvage.ts).
  */
 const INFLIGHT = 1
 /** How long a stop waits for a repair of the store, and for the report of a loss (ms). */
@@ -48,7 +49,7 @@ export interface NodeOptions extends Pick<ReplicaOptions, 'without' | 'recordByt
   readonly settings?: Partial<Settings>
   readonly snapshots?: Partial<SnapshotPolicy>
   readonly logger: Logger
-  /** Is told of refused links, and of requests that an application may not make. */
+  /** Records refused links, and requests that an application may not make. */
   readonly audit?: Audit | undefined
   readonly runtime?: Runtime
   /** Default: tracing is off. */
@@ -125,7 +126,7 @@ export class ReplicaFactory {
     }
   }
 
-  /** For a process that stops: what it knows of a loss must first be back in the store, or in a report. */
+  /** Call this before a stop: what the process knows of a loss must first be back in the store, or in a report. */
   async settleLoss(): Promise<void> {
     const { clock, node, onLoss } = this.shared
     const isNeeded = () => this.repair.rollCall.names.has(node) && this.losses.errors.size === 0

@@ -26,11 +26,11 @@ export interface SingleNodeOptions extends NodeOptions {
   readonly fragments: number
   /** For a new store, default 1: see link/lock-homes.ts. */
   readonly lockParts?: number
-  /** If the store belonged to a cluster that has grown. */
+  /** The layout of the fragments, if the store belonged to a cluster that has grown. */
   readonly grown?: Grown
   /** Default: the newest one. A cluster on the same store may use an earlier one. */
   readonly protocol?: Protocol
-  /** Of ended transactions. Default: none; for `open`, DEFAULT_HISTORY. */
+  /** The options of the history. Default: no history; for `open`, DEFAULT_HISTORY. */
   readonly history?: Omit<HistoryOptions, 'fragments'> | undefined
 }
 
@@ -46,7 +46,10 @@ export interface NodeHealth {
   readonly fragments: readonly FragmentHealth[]
 }
 
-/** Begins between two checks for room, as a share of `maxTransactions`: far less than the room that a nearly full fragment has left. */
+/**
+ * Begins between two checks for nearly full fragments, as a share of `maxTransactions`. This is far less than the
+ * capacity that a nearly full fragment has left.
+ */
 const UNCHECKED_SHARE = 0.001
 
 export class SingleNode implements Upstream {
@@ -62,7 +65,7 @@ export class SingleNode implements Upstream {
   readonly #members: MemberWatch
   readonly #strays: StrayRequests
   #open: readonly number[] = []
-  /** While all fragments have room, `openFragments` skips the check this many times. */
+  /** While no fragment is nearly full, `openFragments` skips the check this many times. */
   readonly #maxUnchecked: number
   #unchecked = 0
   readonly #lockLayout: LockLayout
@@ -148,7 +151,7 @@ export class SingleNode implements Upstream {
       ...shared,
       storeId: this.#storeId,
       adopt: (grown) => {
-        // While another process leads, it may add more.
+        // While another process leads, that process may add more fragments.
         if (this.#fragments[0]!.replica.role !== 'leader' || this.#isClosed) return false
         for (const added of this.#adopt(grown)) void added.start()
         this.#historySettings?.share(this.#fragments.length)

@@ -14,7 +14,10 @@ import type { HistorySettings } from '../history/settings.ts'
 
 /** The last snapshot, the next one, and between them a log that may grow as large as a snapshot. */
 const COPIES = 3
-/** What the advice gives to outcomes, of the space beside the history. The store itself and open transactions need some too. */
+/**
+ * The share of the space beside the history that the advice gives to outcomes. The store itself and open transactions
+ * need some too.
+ */
 const ADVISED_SHARE = 1 / 3
 
 export interface SpaceSettings {

@@ -11,14 +11,16 @@ import type { Lane } from '../storage/common/port.ts'
 
 /** How often a leader checks that it still leads, and a deposed process checks the new leader (ms). */
 const CHECK_INTERVAL_MS = 1_000
-/** If the store has not answered for longer than this (ms), it was down: a single failed call does not count. */
+/**
+ * If the store has not answered for longer than this (ms), it was down. A single failed call does not reach this time.
+ */
 const AWAY_MS = 2.5 * CHECK_INTERVAL_MS
 /** Without a sign of life for this long, the other process counts as dead (ms). A living leader answers sooner. */
 const DEAD_AFTER_MS = 5_000
 /** A process that takes the lead again this soon after it was replaced was wrongly considered dead (ms). From then on it gets twice the time. */
 const MISJUDGED_MS = 60_000
 const MAX_DEAD_AFTER_MS = 4 * DEAD_AFTER_MS
-/** How long a leader that gives up waits for what is in flight (ms). */
+/** How long a leader that transfers its lead waits for appends in flight (ms). */
 const YIELD_MS = 1_000
 
 const DEPOSED =
@@ -26,7 +28,9 @@ const DEPOSED =
 
 /** What is known about the process that took the lead. */
 interface Successor {
-  /** The end of the log and the open question at the last check. A change of either is a sign of life. */
+  /**
+   * The end of the log and the number of the unanswered probe at the last check. A change of either is a sign of life.
+   */
   index: number
   question: number | null
   /** Time of the last sign of life (ms). */
@@ -50,7 +54,7 @@ export class Standalone {
   #checking: Promise<void> | null = null
   #cancel = () => {}
 
-  /** @param rival the process that shall lead the fragment; null: this one */
+  /** @param rival returns the process that shall lead the fragment; null for this one */
   constructor(options: ReplicaOptions, rival: () => TransferTarget | null = () => null) {
     const { storage, cluster, fragment } = options
     this.#options = options
@@ -114,7 +118,7 @@ export class Standalone {
     const question = await this.#ask()
     const now = clock.steady()
     if (question === null) {
-      // Other calls may have worked, so only the time until the next look does not count.
+      // The probe has failed, but other calls may have worked. So only one interval is deducted from the silence.
       successor.signAt += CHECK_INTERVAL_MS
       return
     }
@@ -138,7 +142,7 @@ export class Standalone {
     return { index: this.replica.index, question: null, signAt: now, lookedAt: now }
   }
 
-  /** Null: the store does not answer. */
+  /** Sends a liveness probe, and resolves with its number; with null if the store does not answer. */
   async #ask(): Promise<number | null> {
     try {
       return await probe(this.#lane, this.#key)

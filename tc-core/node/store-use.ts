@@ -41,7 +41,7 @@ export class StoreUse {
     return (await this.#lane.get(new Keys(this.#cluster, name).entry(1))) !== null
   }
 
-  /** A move of a transaction group counts too. */
+  /** Whether any transaction was ever stored here. A move of a transaction group counts too. */
   async hasHeldTransactions(): Promise<boolean> {
     const calls = new StoreCalls(this.#cluster, systemRuntime)
     const log = calls.clusterLog(this.#storage, 'start')
@@ -57,7 +57,7 @@ export class StoreUse {
     return (await this.hasCluster()) && happens(() => this.hasLeaderAnswered())
   }
 
-  /** Since the first call. */
+  /** Whether a leader has answered a probe since the first call of this method. */
   async hasLeaderAnswered(): Promise<boolean> {
     const question = await probe(this.#lane, new Keys(this.#cluster, 0).alive)
     return question > (this.#question ??= question)
@@ -67,7 +67,7 @@ export class StoreUse {
     const first = await this.#lane.get(this.#folderKey)
     if (first === null) return false
     if (await happens(async () => (await this.#lane.get(this.#folderKey))?.equals(first) === false)) return true
-    // Later starts need not wait.
+    // Delete the stale heartbeat, so that later starts need not wait for it.
     await this.#lane.delete([this.#folderKey])
     return false
   }

@@ -11,10 +11,10 @@ import { fragmentIn } from '../wire/xid.ts'
 /** Limits of the requests that wait for one reading. A refused request is parked by its gateway, and sent again. */
 export const MAX_STRAYS = 10_000
 export const MAX_STRAY_BYTES = 16 * 1024 * 1024
-/** How long they wait for it (ms). */
+/** How long the requests wait for that reading (ms). */
 const READING_MS = 2_000
 
-/** Their bodies begin with the type, the length of the XID, and the XID. */
+/** The requests whose bodies begin with the type, the length of the XID, and the XID. */
 const WITH_XID: ReadonlySet<number> = new Set(
   [m.GlobalCommit, m.GlobalRollback, m.GlobalStatus, m.GlobalReport, m.BranchRegister, m.BranchReport].map(
     ({ code }) => code
@@ -42,7 +42,9 @@ export class StrayRequests {
   readonly #countFragments: CountFragments
   readonly #replicas: Target
   readonly #clock: Pick<Clock, 'timer'>
-  /** For the next reading: the current one may have begun before their fragment was added. */
+  /**
+   * These requests wait for the next reading, because the current one may have begun before their fragment was added.
+   */
   readonly #waiting: LinkRequest[] = []
   #bytes = 0
   #isReading = false

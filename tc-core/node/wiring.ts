@@ -35,7 +35,9 @@ import type { NodeReports } from './node-reports.ts'
 import { ReplicaFactory } from './replica-factory.ts'
 import { StrayRequests } from './stray-requests.ts'
 
-/** See SnapshotPolicy. A node reads ten times as much, but for several fragments at once, and then their logs. */
+/**
+ * See SnapshotPolicy. A node reads ten times as fast, but it may read several fragments at once, and then their logs.
+ */
 const READ_RATE = 10_000
 
 /** The parts of a node, with those that only ClusterNode and this file use. */

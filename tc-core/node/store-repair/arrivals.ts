@@ -7,7 +7,7 @@ import type { Primary, Replication } from '../../storage/common/port.ts'
 export const QUIET_MS = 4_000
 
 export class Arrivals {
-  /** What the server has said last while values were missing. */
+  /** The server's state of replication, as it was last asked while values were missing. */
   replication: Replication = 'none'
   readonly #clock: Pick<Clock, 'steady'>
   #missing = 0
@@ -36,14 +36,17 @@ export class Arrivals {
   }
 
   /**
-   * No time is long enough here: one large transaction can hold up the log for hours, and a source that returns sends
-   * the rest of its writes.
+   * Whether replication may still deliver missing values. This has no time limit: one large transaction can hold up the
+   * log for hours, and a source that returns sends the rest of its writes.
    */
   get areExpected(): boolean {
     return this.replication === 'running' && this.#missing > 0
   }
 
-  /** Also after the last missing value, because writes that were never confirmed may follow that value in the log. */
+  /**
+   * Whether the number of missing values has changed lately on a server with replication. This stays true for a while
+   * after the last one has arrived, because writes that were never confirmed may follow it in the server's log.
+   */
   get areRecent(): boolean {
     return this.replication !== 'none' && !this.#isQuiet
   }

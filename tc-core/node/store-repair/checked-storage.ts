@@ -20,7 +20,7 @@ export class CheckedStorage extends StorageWrapper {
   readonly #options: Options
   /** The calls that wait for the running check, in order. */
   readonly #held: { go(): void; fail(error: unknown): void }[] = []
-  /** Counts the steps of repairs. */
+  /** Counts the checks that have failed during a roll call. See `isOvertaken`. */
   #steps = 0
 
   constructor(options: Options) {
@@ -31,10 +31,10 @@ export class CheckedStorage extends StorageWrapper {
 
   lane(name: string): Lane {
     const plain = this.inner.lane(name)
-    // Heartbeats go on, so that nobody takes a process that repairs for dead.
+    // Heartbeats are never held, so that a process that repairs is not taken for dead.
     if (name === 'pulse' || this.profile.embedded) return plain
     const checked = this.#checked(plain, name === 'meta')
-    // The store may not be open yet.
+    // Decide at each call, because the store may not be open yet.
     const lane = () => (this.#options.repair.isPossible ? checked : plain)
     return {
       setIfAbsent: (key, value, after) => lane().setIfAbsent(key, value, after),
@@ -47,7 +47,7 @@ export class CheckedStorage extends StorageWrapper {
 
   #checked(lane: Lane, isMeta: boolean): Lane {
     const { journal, repair, clock } = this.#options
-    // Callers may use their buffers again at once.
+    // A value that has to wait is copied, because callers may reuse their buffers at once.
     const lasting = (value: Uint8Array) => (this.#mustWait ? Buffer.from(value) : value)
     return {
       setIfAbsent: async (key, value, after) => {
@@ -102,12 +102,15 @@ export class CheckedStorage extends StorageWrapper {
     }
   }
 
-  /** Such an answer may come from the former primary, and this process has vouched for the store without it. */
+  /**
+   * Whether a repair has taken a step since a call began. Its answer may then come from the former primary, and this
+   * process has vouched for the store without knowing it.
+   */
   isOvertaken(stepsAtCall: number): boolean {
     return stepsAtCall !== this.#steps
   }
 
-  /** Callers retry, and so drive a repair from step to step. */
+  /** Runs one step of the repair, and then releases or fails the held calls. Their retries drive the repair on. */
   async #check(): Promise<void> {
     const { journal, repair } = this.#options
     journal.isInDoubt = false

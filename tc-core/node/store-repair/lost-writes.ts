@@ -60,7 +60,10 @@ export class LostWrites {
     return tails.filter(({ entries }) => entries.length > 0)
   }
 
-  /** The logs whose snapshot was damaged after it had been completed. No failover does that, and a new one cures it. */
+  /**
+   * The logs whose snapshot was damaged after it had been completed. No failover causes that, and a new snapshot cures
+   * it.
+   */
   async #damagedSnapshots(ends: readonly Entry[], heads: readonly (Buffer | null)[]): Promise<Set<string>> {
     const damaged = new Set<string>()
     for (const { kind, keys, n, bytes } of ends) {
@@ -104,19 +107,25 @@ export class LostWrites {
     return cover !== null && kind !== 'manifest' && (kind === 'record' ? n <= cover.index : snapshot < cover.index)
   }
 
-  /** @param wrong the newest first, each with what the store has in its place */
+  /**
+   * Returns the missing entries, the oldest first. Throws DataLost if the store has another value in the place of one.
+   * @param wrong the entries, newest first, each with what the store has in its place
+   */
   repairable(wrong: ReadonlyMap<Entry, Buffer | null>): Entry[] {
     for (const [entry, found] of wrong) if (found) throw new DataLost(`${keyOf(entry)} is another value`)
     return [...wrong.keys()].reverse()
   }
 
-  /** Throws DataLost. */
+  /** Throws DataLost if a missing value is too old to be put back. */
   refuseExpired(tails: readonly Tail[]): void {
     const old = tails.flatMap(({ entries }) => entries).findLast((entry) => this.#journal.isExpired(entry))
     if (old) throw new DataLost(`${keyOf(old)} is missing, and too old to be put back`)
   }
 
-  /** Goes as far as the store has what the values build on, and counts the inserts. Others may put back the rest. */
+  /**
+   * Inserts the missing values as far as the store has their predecessors, and returns how many. Other processes may
+   * put back the rest.
+   */
   async putBack({ entries, cover }: Tail, call: Expected): Promise<number> {
     let done = 0
     while (done < entries.length) {
@@ -130,14 +139,17 @@ export class LostWrites {
     return done
   }
 
-  /** Undefined: the entry needs none. Null: it has to wait. */
+  /**
+   * The value that the store must have when the entry is inserted. Undefined: it needs none. Null: it cannot be
+   * inserted yet.
+   */
   async anchorOf(
     { kind, keys, n, bytes, previous }: Entry,
     cover: Manifest | null
   ): Promise<Expected | undefined | null> {
     if (kind === 'manifest') {
       const manifest = manifestAt(keys, n, bytes)
-      // The records that it covers come first, because the lead records among them must stay.
+      // A manifest comes after the records that it covers, because the lead records among them must stay.
       const before = [keys.entry(manifest.index), ...(n > 1 ? [keys.manifest(n - 1)] : [])]
       const chunks = Array.from({ length: chunksOf(manifest) }, (_, i) => keys.chunk(manifest.index, i))
       const isDue = !(await this.#primary.read([...before, ...chunks], 1)).includes(null)

@@ -1,7 +1,9 @@
-// After a loss, nobody knows what the others had confirmed. Even a follower may have taken over, unseen, on the far side
-// of a split network. So every process that may have written must say that the store has all it knows. Call and answers
-// are in the store itself: they bind processes that start later, and a second failover takes an answer away before it
-// takes the values for which that answer vouches.
+// The roll call of a store repair. After a loss, no process knows what the store had confirmed to the others. Even a
+// follower may have taken over, unseen, on the far side of a split network. So every process that may have written must
+// answer that the store has all it knows.
+//
+// The call and the answers are kept in the store itself. So they also bind processes that start later, and a second
+// failover loses an answer before it loses the values for which that answer vouches.
 import type { Clock } from '../../base/runtime.ts'
 import { type Answer, absentFrom, type Call, readAnswers, withXids } from '../../cluster/metadata/stored-call.ts'
 import { isTransient } from '../../cluster/metadata/transient.ts'
@@ -13,7 +15,7 @@ import type { Lane } from '../../storage/common/port.ts'
 export const REPORTED_MS = 3_600_000
 
 export interface RollCallOptions {
-  /** It reads from the primary. */
+  /** This lane reads from the primary. */
   readonly lane: Lane
   readonly keys: Keys
   readonly node: string
@@ -29,13 +31,13 @@ export class RollCall {
   readonly xids = new Set<string>()
   readonly #options: RollCallOptions
   #round = 0
-  /** `seenAt` is on the steady clock. */
+  /** The last repair that has ended. `seenAt` is on the steady clock. */
   #last: { readonly report: Repaired; readonly seenAt: number; readonly tookPart: boolean } | null = null
   // Times on the steady clock (ms).
   #startedAt = Number.POSITIVE_INFINITY
-  /** No call was open yet. */
+  /** The start of the last read that showed no open call. */
   #calmAt = Number.NEGATIVE_INFINITY
-  /** The failover came after this. */
+  /** The store still had the lost values at this time, so the failover came later. */
   #wholeAt = Number.NEGATIVE_INFINITY
 
   constructor(options: RollCallOptions) {
@@ -46,17 +48,20 @@ export class RollCall {
     return this.names.size > 0
   }
 
-  /** The process has read its logs. */
+  /** Notes that the process has read its logs. */
   started(): void {
     this.#startedAt = this.#options.clock.steady()
   }
 
-  /** A read that began at that time has shown no open call. */
+  /** Notes that a read that began at `at` has shown no open call. */
   calm(at: number): void {
     if (!this.isOpen) this.#calmAt = at
   }
 
-  /** A process that has inherited its name since the failover does not know what its predecessor wrote. */
+  /**
+   * A process that was restarted under the same name after the failover must not answer, because it does not know what
+   * its predecessor wrote.
+   */
   get mayAnswer(): boolean {
     return isTransient(this.#options.node) || this.#startedAt <= this.#wholeAt
   }
@@ -67,7 +72,7 @@ export class RollCall {
     this.#wholeAt = Math.max(this.#wholeAt, wholeAt)
   }
 
-  /** No call that is known so far can end the present loss: its answers may be older. */
+  /** Demands a new call, because the answers to any call that is known so far may be older than the present loss. */
   outdate(stored: Call | null): void {
     this.#round = Math.max(this.#round, stored?.round ?? 0) + 1
   }
@@ -98,7 +103,10 @@ export class RollCall {
     return null
   }
 
-  /** To be called when the store has all that this process knows. Resolves with those whose answers are missing. */
+  /**
+   * Answers the call, or ends it if all have answered. Call this only when the store has all that this process knows.
+   * Resolves with the processes whose answers were missing.
+   */
   async answer(call: Call): Promise<string[]> {
     const { keys, node } = this.#options
     const answers = await readAnswers(this.#options, call)
@@ -132,20 +140,23 @@ export class RollCall {
     return age < REPORTED_MS ? report : null
   }
 
-  /** Takes a call that is over. */
+  /** Notes the report of a call that is over. */
   async noteEnd(call: Call): Promise<void> {
     const report = await this.reportOf(call)
     this.#last = report && { report, seenAt: this.#options.clock.steady(), tookPart: this.isOpen }
   }
 
-  /** Of a call that is over. A second failover may have taken the report just before the end was written. */
+  /**
+   * The report of a call that is over. It is written again if necessary, because a second failover may have lost it
+   * just before the end was written.
+   */
   async reportOf(call: Call): Promise<Repaired | null> {
     const stored = await this.storedReport()
     if (!this.isOpen || (stored?.at === call.at && this.#hasOwnXids(stored))) return stored
     return this.#writeReport(call, [{ id: call.id, xids: [...this.xids] }, ...(await readAnswers(this.#options, call))])
   }
 
-  /** If the answers were lost too, another process has reported only what it knew itself. */
+  /** Whether the report has this process's XIDs. If the answers were lost too, its author has listed only its own. */
   #hasOwnXids({ xids }: Repaired): boolean {
     return xids.length >= MAX_REPAIRED_XIDS || [...this.xids].every((xid) => xids.includes(xid))
   }
