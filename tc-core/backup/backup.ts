@@ -1,6 +1,9 @@
-// Copies a cluster's data from its stores to a file while it runs. Nothing is written to the stores.
-// First all fragments are copied and followed, which takes most of the time. Then their ends are read a few times in quick succession to find a
-// consistent cut. That counts only if the cluster log has not changed meanwhile, so the file has the layout that was valid for the cut.
+// Copies a running cluster's data from its stores to a file. Only a final backup writes to a store: the note that halts
+// it.
+//
+// First all fragments are copied and followed, which takes most of the time. Then their ends are read a few times in
+// quick succession to find a consistent cut (cut.ts). The cut counts only if the cluster log has not changed meanwhile,
+// so that the file has the layout that was valid for it.
 
 import { SeataError } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
@@ -41,7 +44,7 @@ export interface BackupOptions extends HistoryCopyOptions {
 /** A cut takes three rounds, and more only if locks arrive late. */
 const MAX_ROUNDS = 10
 export const MAX_CUTS = 50
-/** How often fragments that are copied are read on, so that no trim overtakes them (ms). */
+/** How often the fragments that are already copied read their new records, so that no trim overtakes them (ms). */
 const FOLLOW_MS = 50
 /** Records of the cluster log in one read. */
 const BATCH = 31
@@ -114,7 +117,10 @@ class Backup {
       throw new SeataError('SEATA_STORE_WRONG', [storeId, cluster, `it has the id ${this.#log.fullId}`])
   }
 
-  /** A restore would hide the loss, and a scheduled backup would push out the good ones. */
+  /**
+   * Refuses a store that is halted or being repaired. A restore would hide its loss, and scheduled backups of it would
+   * push out the good ones.
+   */
   async #checkHalt(stores: readonly Storage[]): Promise<void> {
     for (const storage of stores) {
       const reports = (await this.#calls.identityOf(storage)).reports.filter((one) => isAbout(one, this.#log.fullId))
@@ -143,7 +149,10 @@ class Backup {
     await clock.sleep(HALT_MS)
   }
 
-  /** Reads the cluster log and the moves of groups. Resolves with a number that grows with each record of theirs. */
+  /**
+   * Reads the cluster log and the log of the groups' moves. Resolves with a number that grows with each record of
+   * either.
+   */
   async #readLayout(): Promise<number> {
     await this.#log.readOn()
     const last = await findLastAcrossGaps(this.#groups, (n) => this.#groups.keys.entry(n), this.#groupRecords)
@@ -181,8 +190,9 @@ class Backup {
   }
 
   /**
-   * How many of the held records belong to the backup; null if that was not found. The first round gives the earliest cut. The causes of a record were
-   * written before it, so the round after the one that has read it reads them all. So a cut is complete if it takes nothing from the last round.
+   * Resolves with how many held records of each fragment belong to the backup; with null if no cut was found. The first
+   * round of reads gives the minimum. The causes of a record were written before it, so the next round after it reads
+   * them all. A cut is therefore complete if it takes nothing from the last round.
    */
   async #findCut(): Promise<number[] | null> {
     const copies = this.#copies
@@ -205,7 +215,7 @@ class Backup {
     return null
   }
 
-  /** Of a log that is never trimmed. */
+  /** Copies the first `count` records of a log that is never trimmed. */
   async #copyRecords(log: string, access: LogAccess, count: number): Promise<void> {
     const all = Array.from({ length: count }, (_, i) => access.keys.entry(i + 1))
     let index = 0

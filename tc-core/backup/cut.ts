@@ -22,7 +22,7 @@ interface Steps {
   readonly follows?: readonly string[]
 }
 
-/** A cause too many only makes the cut later. */
+/** When in doubt, declare a cause: a needless one only makes the cut later. */
 function stepsOf(effect: Effect, fragment: number): Steps {
   switch (effect.type) {
     case SessionBegun.code:

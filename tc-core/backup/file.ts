@@ -32,13 +32,13 @@ export interface Summary {
   readonly at: number
   readonly fragments: number
   readonly stores: number
-  /** No process can use the store that it was taken from. */
+  /** The store from which the backup was taken is halted, so that no process can use it. */
   readonly isFinal?: true
 }
 
 export interface Entry {
   readonly part: number
-  /** Without the name of the cluster, which a restore may change. */
+  /** The key without the name of the cluster, which a restore may change. */
   readonly key: string
   readonly value: Buffer
 }
@@ -53,7 +53,7 @@ export const logOf = (key: string) => key.slice(2, key.indexOf('}'))
 
 /** The file gets its name only when it is complete and on disk. */
 export class BackupWriter {
-  /** Written so far. */
+  /** The number of bytes written so far. */
   bytes = 0
   readonly #path: string
   readonly #partial: string
@@ -65,7 +65,7 @@ export class BackupWriter {
   constructor(path: string) {
     this.#path = path
     this.#checkName()
-    // Not the id of the process: in a container, a backup that was killed may have had the same.
+    // The name is random, and not the process id, because in a container a killed backup may have had the same id.
     this.#partial = `${path}.${randomBytes(4).toString('hex')}.partial`
     try {
       this.#fd = openSync(this.#partial, 'wx', PRIVATE_FILE)
@@ -88,7 +88,7 @@ export class BackupWriter {
     this.#dropped.push(part)
   }
 
-  /** @param part 0: it is never dropped */
+  /** @param part 0 for an entry that is never dropped */
   put(key: string, value: Buffer, part = 0): void {
     const head = Buffer.alloc(HEAD_BYTES)
     head.writeUInt32BE(part)

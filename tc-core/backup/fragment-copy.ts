@@ -14,7 +14,10 @@ import { type BackupWriter, keysInFile } from './file.ts'
 import { HistoryCopy, type HistoryCopyOptions } from './history-copy.ts'
 import { toolLog } from './stored-state.ts'
 
-/** How often a fragment may begin again with a newer snapshot. Each attempt takes space in the file, so large ones are limited more. */
+/**
+ * How often a fragment's copy may begin again with a newer snapshot. Each attempt takes space in the file, so large
+ * snapshots have a lower limit.
+ */
 const MAX_SNAPSHOTS = 200
 const MAX_LARGE_SNAPSHOTS = 10
 const LARGE_CHUNKS = 16
@@ -23,7 +26,10 @@ const NOTHING = Buffer.alloc(0)
 export class FragmentCopy implements Machine {
   /** Records that were read and are not in the file yet, because the cut may leave them out. Null: they are written at once. */
   held: Record[] | null = null
-  /** The copy has begun, or begun again with a snapshot, and its history was not copied since. That may lack what ended before the snapshot. */
+  /**
+   * The copy has begun, or begun again with a snapshot, and the history was not copied since. So the file's history may
+   * lack transactions that ended before the snapshot.
+   */
   isRestarted = true
   readonly #fragment: number
   readonly #file: BackupWriter
@@ -50,7 +56,10 @@ export class FragmentCopy implements Machine {
     return catchUp(this.#log)
   }
 
-  /** The same with the history. That is read after the snapshot and before the last records, which supply what it lacks. */
+  /**
+   * Like `readOn`, but also copies the history. It is read after the snapshot and before the last records, which supply
+   * what it lacks.
+   */
   async update(): Promise<void> {
     await this.readOn()
     while (this.isRestarted) {
@@ -60,7 +69,7 @@ export class FragmentCopy implements Machine {
     }
   }
 
-  /** Writes so many of the held records, and holds no further ones. */
+  /** Writes the first `count` held records to the file, drops the rest, and stops holding records. */
   release(count = Number.POSITIVE_INFINITY): void {
     const records = this.held?.slice(0, count) ?? []
     this.held = null
@@ -69,7 +78,8 @@ export class FragmentCopy implements Machine {
 
   apply(record: Record): void {
     if (this.held) return void this.held.push(record)
-    // A log has no gaps. Readers skip seals, and the records of deposed leaders.
+    // The copy must have no gaps, so seals stand in for what the reader has skipped: seals, and records of deposed
+    // leaders.
     for (let index = this.#last.index + 1; index < record.index; index++)
       this.#putRecord({ ...record, kind: RecordKind.Seal, index, term: this.#last.term, payload: NOTHING })
     this.#putRecord(record)
@@ -99,7 +109,7 @@ export class FragmentCopy implements Machine {
       },
       end: () => {
         this.#put(keys.manifest(1), encodeManifest({ k: 1, index, term, chunks, checksum }))
-        // No leader has to search for older records and chunks.
+        // These hints tell the next leader that there are no older records and chunks to search for.
         this.#put(keys.hint, encodeHint({ k: 1, trimmed: index }))
         this.#put(keys.swept, encodeIndexes([index]))
       }

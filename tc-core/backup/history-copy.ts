@@ -36,13 +36,16 @@ export class HistoryCopy {
     this.#warn = warn
   }
 
-  /** Afterwards the file has the segments of a catalog that was the newest one during this call. No transaction needs them, so damage is only reported. */
+  /**
+   * Afterwards the file has the segments of a catalog that was the newest one at some time during this call. No open
+   * transaction needs them, so damage only causes a warning.
+   */
   async update(): Promise<void> {
     const segments = this.#segments
     const what = `the ${this.#chain === 'counts' ? 'count of transactions' : 'history'} of fragment ${this.#fragment}`
     try {
       await segments.find()
-      // A segment is deleted only when a newer catalog does without it.
+      // A segment is deleted only when a newer catalog does without it, so try again with that catalog.
       for (let newest = -1; segments.newest > newest; ) {
         newest = segments.newest
         if (await this.#copyCatalog()) return
@@ -55,7 +58,7 @@ export class HistoryCopy {
     }
   }
 
-  /** False: a segment is gone. */
+  /** Returns false if a segment is gone. */
   async #copyCatalog(): Promise<boolean> {
     const { catalog, posts } = this.#segments
     const keys = keysInFile(this.#fragment)
@@ -65,7 +68,7 @@ export class HistoryCopy {
       this.#file.drop(part)
       this.#parts.delete(n)
     }
-    // The newest ones are merged first.
+    // Copy the newest segments first, because the leader merges and deletes them first.
     const missing = catalog.rows.map(({ n }) => n).filter((n) => !this.#parts.has(n))
     let isComplete = true
     while (missing.length > 0) {

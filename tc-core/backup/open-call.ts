@@ -1,11 +1,12 @@
-// A repair that still waits for answers. Only an operator knows whether the missing processes are gone for good.
+// Finds the roll call of a store repair that still waits for answers. Only an operator knows whether the missing
+// processes are gone for good.
 import type { HaltReport } from '../cluster/metadata/halt.ts'
 import { absentFrom, callIn, readAnswers } from '../cluster/metadata/stored-call.ts'
 import { retry } from '../replication/slot.ts'
 import type { Access } from './store-calls.ts'
 
 export interface OpenCall {
-  /** What a process would report that gave up the repair now. */
+  /** The report that a process would make if it gave up the repair now. */
   readonly report: HaltReport
   /** Ends the call without the missing answers. If the call were deleted, waiting processes would write it again. */
   end(): Promise<void>

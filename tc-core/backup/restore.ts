@@ -1,5 +1,5 @@
-// Writes a backup to empty stores. The first record of the cluster log is written last. Until then a marker has its place, so that no process starts on a
-// part of the data, and only the same restore can continue after an interruption.
+// Writes a backup to empty stores. The first record of the cluster log is written last. Until then a marker takes its
+// place, so that no process starts on partial data, and only the same restore can continue after an interruption.
 import { SeataError } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
 import { type ClusterLog, RESTORING } from '../cluster/metadata/cluster-log.ts'
@@ -22,7 +22,7 @@ import { type Access, StoreCalls } from './store-calls.ts'
 export interface RestoreOptions {
   readonly cluster: string
   readonly first: Storage
-  /** None, or as many as the backup had. */
+  /** The further stores: none, or as many as the backup had. */
   readonly further: readonly Storage[]
   readonly clock: Pick<Clock, 'now' | 'steady' | 'sleep'>
   /** Called for each value, with the bytes of the file that were read. */
@@ -70,7 +70,8 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
     const markers = metas.map((access) => ({ access, key: access === meta ? head : meta.keys.restoring }))
     const isMarked = async (access: (typeof metas)[number], key: string) =>
       (await readAll(access, [key]))[0]?.equals(marker)
-    // Only the first store tells that a restore is unfinished: one that was killed at its very end leaves the other markers in stores that go into use.
+    // Only the first store's marker shows an unfinished restore. A restore that was killed at its very end leaves the
+    // other markers behind, in stores that then go into use.
     const isRepeated = await isMarked(meta, head)
     for (const { access, key } of markers) {
       const logs = [access, groups, ...fragments].filter(({ storage }) => storage === access.storage)
@@ -116,7 +117,7 @@ async function newClusterLog(
 ) {
   const data = new MemoryData()
   for (const [key, value] of clusterLog) data.values.set(keyInStore(key, cluster), value)
-  // With a checkpoint, so that the first start is quick.
+  // This log writes a checkpoint, so that the first start is quick.
   const log = calls.clusterLog(openMemory(data), 'restore', 0n, false)
   await log.change((state) => {
     // A group of a managed etcd may have been about to become a store.
@@ -131,7 +132,10 @@ async function newClusterLog(
   return { log, records: data.values }
 }
 
-/** Any nodes may start on the restored data. They neither wait for the former ones, nor call those, which may still run on their own store. */
+/**
+ * Removes all members, so that any nodes may start on the restored data. These neither wait for the former members nor
+ * connect to them, as those may still run on their own store.
+ */
 function withoutMembers(state: ClusterState): ClusterEffect[] {
   // Workers record a number of replicas that is meant for one machine.
   const replicas = { type: SettingChanged.code, name: 'replicas', value: settingsOf({}).replicas } as const

@@ -1,4 +1,4 @@
-// How a backup and a restore use a store: unlike a node, they give up when it fails for long.
+// How the tools for backup, restore and accept-loss use a store: unlike a node, they give up when it fails for long.
 import { SeataError } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
 import { ClusterLog } from '../cluster/metadata/cluster-log.ts'

@@ -16,7 +16,10 @@ export interface StoredState {
   readonly index: number
   readonly manifest: number
   readonly term: number
-  /** What has ended the reading early. The state is that before the damage, and empty if the snapshot is damaged. */
+  /**
+   * The damage that has ended the reading early, if any. The state is the one before it, or empty if the snapshot is
+   * damaged.
+   */
   readonly damage: SeataError | null
 }
 

@@ -58,7 +58,10 @@ export async function carryOut(
 
 const hasChanged = (what: string) => new SeataError('SEATA_ACCEPT_FAILED', [`${what}: repeat the command`])
 
-/** The question may have been open for long. Further nodes may have reported the same loss meanwhile. */
+/**
+ * Checks that the planned loss is still recorded, because the operator may have taken long to agree. Further nodes may
+ * have reported the same loss meanwhile, which does no harm.
+ */
 async function checkReports({ recorded, id }: Plan, stores: readonly Storage[], calls: StoreCalls): Promise<void> {
   const nameOf = ({ node, at }: HaltReport) => `${node} ${at}`
   const present = new Set((await readReports(stores, id, calls)).recorded.map(nameOf))
@@ -66,13 +69,16 @@ async function checkReports({ recorded, id }: Plan, stores: readonly Storage[], 
     throw hasChanged('this loss is no longer the recorded one')
 }
 
-/** Processes that wait for a repair would otherwise serve at once, from the state that they have in memory. */
+/**
+ * Halts all processes. Those that wait for a repair would otherwise serve at once, from the state that they have in
+ * memory.
+ */
 async function halt(plan: Plan, first: Storage, { cluster, clock }: CarryOutOptions, calls: StoreCalls): Promise<void> {
   const meta = calls.access(first, 'meta')
   const evidence = plan.loss.reports[plan.recorded.length]?.evidence ?? 'accept-loss has not finished'
   const report = { kind: 'lost', id: plan.id, node: ACCEPTOR, at: clock.now(), evidence, fragments: [] } as const
   const { reports } = await calls.identityOf(first)
-  // In a full note, this report would replace one whose decisions a repeated run needs.
+  // If the halt note is full, this report would push out one whose decisions a repeated run needs.
   const isHalted = reports.length >= MAX_REPORTS && reports.some(({ id }) => id === plan.id)
   if (!isHalted) await retry(meta, () => addReport(meta.lane, cluster, report))
   await clock.sleep(HALT_MS)
@@ -91,8 +97,8 @@ async function changeFragment(log: LogAccess, plan: FragmentPlan): Promise<void>
   if (dropsLate) await removeLateManifests(log, fragment, has)
   if (replacement) await replaceLog(log, kept, replacement)
   if (!dropsLate) return
-  // Late records go only now, because their decisions must first be in the snapshot. One that stayed would hide the
-  // loss from a paused process whose log ends there.
+  // Late records are deleted only now, because their decisions must first be in the snapshot. One that stayed would
+  // hide the loss from a paused process whose log ends there.
   const late = [...kept.records.map(({ index }) => index), ...kept.damaged].filter((index) => index > has)
   await retry(log, () => log.lane.delete(late.map((index) => log.keys.entry(index))))
 }
@@ -109,9 +115,9 @@ async function replaceLog(access: LogAccess, { stored }: KeptFragment, replaceme
 
   const lead = encodeRecord({ kind: RecordKind.Lead, index, term, writer: 0n, node: '', payload: Buffer.alloc(0) })
   if ((await writeSlot(access, keys.entry(index), lead)).kind !== 'written') throw changed
-  // After the snapshot, a repeated command would not look for these any more.
+  // Delete the strays before the snapshot is saved, because a repeated command would not look for them afterwards.
   await retry(access, () => lane.delete(strays.map((stray) => keys.entry(stray))))
-  // Nothing is read into its machine.
+  // This context only writes, so it needs no state machine.
   const log = toolLog(access, {} as Machine)
   Object.assign(log.position, { index, manifest })
   const { trimmed } = await readHint(log, keys)
@@ -123,7 +129,8 @@ async function replaceLog(access: LogAccess, { stored }: KeptFragment, replaceme
 async function changeClusterLog({ clusterLog }: Plan, first: Storage, calls: StoreCalls): Promise<void> {
   const meta = calls.access(first, 'meta')
   if (clusterLog.kind === 'mend') {
-    // Processes that start from the checkpoint would have another state than those that read the substitutes.
+    // Delete the checkpoint, or processes that start from it would have another state than those that read the
+    // substitutes.
     await retry(meta, () => meta.lane.delete([meta.keys.checkpoint(CHECKPOINT_FORMAT)]))
     return substitute(meta, clusterLog.writes)
   }
@@ -133,7 +140,7 @@ async function changeClusterLog({ clusterLog }: Plan, first: Storage, calls: Sto
       throw hasChanged('the cluster log has changed meanwhile')
 }
 
-/** Replaces only what is still missing or damaged: somebody may have put a record back. */
+/** Replaces only what is still missing or damaged, because an operator may have put a record back meanwhile. */
 async function substitute(log: LogAccess, writes: Writes): Promise<void> {
   for (const [key, bytes] of writes) {
     const [there] = await readAll(log, [key])

@@ -1,4 +1,5 @@
-// The history is written after the log, and in keys of its own. So it can still tell what lost records have ended.
+// Looks transactions up in the history. It is written after the log, and under keys of its own, so it can still tell
+// which transactions have ended in lost records.
 
 import type { KnownTransaction } from '../../cluster/metadata/halt.ts'
 import { isEnd } from '../../core/model/global-session.ts'
@@ -23,7 +24,7 @@ export async function readCatalog(log: LogAccess, packer: Packer): Promise<Catal
   }
 }
 
-/** Those of these transactions that the history has, with their final status. Damaged segments are passed over. */
+/** Returns those of the transactions that the history has, with their final status. Damaged segments are skipped. */
 export async function endedInHistory(
   log: LogAccess,
   packer: Packer,

@@ -24,7 +24,7 @@ export interface FragmentSource {
 
 export interface PlannedFragment {
   readonly plan: FragmentPlan
-  /** A loss that the store itself shows; null if only reports tell of one, or nothing does. */
+  /** The sign of a loss in the store itself; null if there is none, even if processes have reported a loss. */
   readonly evidence: string | null
   readonly lost: LostRecords | null
   readonly verdicts: readonly Verdict[]
@@ -37,7 +37,7 @@ interface Inspected extends FragmentSource {
   readonly catalog: Catalog
   /** The last record that is known to have existed. */
   readonly had: number
-  /** Where late records were searched; null without a halt. */
+  /** The index around which late records were searched; null if no process has reported a loss of the newest writes. */
   readonly searchedAround: number | null
   readonly salvage: Salvage
 }
@@ -67,7 +67,7 @@ export async function planFragments(
     const ended = await endedInHistory(log, packer, catalog, salvage.unfinished)
     salvage.learn(ended)
     const evidence = kept.damage ?? (catalog.upTo > kept.stored.index || ended.length > 0 ? aheadOf(one) : null)
-    // A report about other data is no reason to stop a healthy cluster for the outcomes in it.
+    // Without a loss, outcomes from a report are not stored: a report about other data must not stop a healthy cluster.
     const verdicts = salvage.settle({ keepsOutcomes: mayWrite(one) && (isHalted || evidence !== null) })
     settled.push({ evidence, verdicts, lost: lostIn(one, isReplaced), fence: salvage.state.fence })
   }
@@ -105,7 +105,10 @@ const mayWrite = ({ isInCluster, kept }: Inspected): boolean => isInCluster || k
 
 const hasLostRecords = ({ had, kept }: Inspected): boolean => had > kept.stored.index
 
-/** Whether the log has gone another way than a process knew it. Call this before the state is salvaged. */
+/**
+ * Whether a process has reported a transaction that the log does not know, which means that the log has gone another
+ * way. Call this before the state is salvaged.
+ */
 function lacksReported({ reports, salvage: { state } }: Inspected): boolean {
   return reports.some(({ xids }) => xids.some((xid) => !state.sessions.has(xid) && state.outcomes.get(xid) === 0))
 }
@@ -137,8 +140,8 @@ function lastForgotten([first, last]: Run, reports: readonly KnownFragment[]): n
 
 function replacementOf({ kept, catalog, salvage }: Inspected): Replacement {
   const taken = new Set(kept.damaged)
-  // A repeated command would apply a record behind the snapshot again.
-  // The history would leave out what ends at an index that it has passed.
+  // The new log begins behind all known records, or a repeated command would apply one of them again. It also begins
+  // behind the history, which would leave out transactions that end at an index that it has passed.
   let index = Math.max(lastOf(kept), catalog.upTo) + 1
   // A value right behind the lead record would count as a part of the new log.
   while (taken.has(index) || taken.has(index + 1)) index++

@@ -8,20 +8,23 @@ import { intactManifest, readHint, readSwept } from '../../replication/snapshots
 import { readState, readStateBeforeGap, type StoredState } from '../stored-state.ts'
 import { type Remains, readRemains } from './remains.ts'
 
-/** After a loss of the newest writes, so many records may still have been on their way: see late-records.ts. */
+/** After a loss of the newest writes, up to this many records may still have been on their way: see late-records.ts. */
 const LATE_RECORDS = 2
 
 export interface KeptFragment extends Remains {
   readonly stored: StoredState
   /** Null if the log is whole, or has only late records behind its end. */
   readonly damage: string | null
-  /** The highest index, term and number of a manifest that a new log has to follow, besides the records. */
+  /** The highest index, term and manifest number that a new log has to exceed, besides the indexes in `records`. */
   readonly end: number
   readonly term: number
   readonly manifest: number
 }
 
-/** The newest state that the log gives without a gap. Its `damage` is that of the whole log; `isGap`: that is a gap. */
+/**
+ * The newest state that can be read without a gap. Its `damage` is that of the whole log, and `isGap` says whether that
+ * damage is a gap.
+ */
 async function readKeptState(log: LogAccess, fragment: number): Promise<StoredState & { isGap: boolean }> {
   const whole = await readState(log, fragment)
   if (!whole.damage) return { ...whole, isGap: false }
@@ -64,7 +67,10 @@ async function skippedLast(log: LogAccess, { index, term }: StoredState): Promis
   return record && record.term < term ? [record] : []
 }
 
-/** The hints have no checksum, so they count only if something is where they point. */
+/**
+ * The snapshots that the hints name. Hints have no checksum, so one counts only if a record or chunk is where it
+ * points.
+ */
 async function hintedSnapshots(log: LogAccess): Promise<number[]> {
   const { keys } = log
   const found: number[] = []

@@ -7,7 +7,10 @@ import { decodeRecord, type Record } from '../../replication/record.ts'
 
 export const recordOf = (entry: Entry): Record => decodeRecord(entry.bytes, entry.n, keyOf(entry))
 
-/** @param records of one fragment, the oldest first. The result is in the order of the last changes */
+/**
+ * Returns the transactions in the order of their last changes.
+ * @param records records of one fragment, the oldest first
+ */
 export function transactionsIn(records: readonly Record[]): KnownTransaction[] {
   const known = new Map<string, KnownTransaction>()
   let newestTerm = 0

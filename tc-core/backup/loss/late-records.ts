@@ -1,6 +1,6 @@
 // Records and manifests that were on their way when a store lost data, and now lie beyond the end of their log. Their
-// writer removes them only if it gets the time. Otherwise the log would grow toward them, and take them for its own.
-// Late chunks are harmless, because a snapshot overwrites them.
+// writer removes them only if it gets the time. If they stayed, the log would grow toward them, and take them for its
+// own. Late chunks are harmless, because a snapshot overwrites them.
 
 import type { ClusterLog } from '../../cluster/metadata/cluster-log.ts'
 import type { HaltReport } from '../../cluster/metadata/halt.ts'
@@ -11,7 +11,10 @@ import { readStateBeforeGap } from '../stored-state.ts'
 import type { KeptFragment } from './kept-fragment.ts'
 import { readRange, remainsOf } from './remains.ts'
 
-/** Keys that are searched on each side of the former end. Whoever has reported that may have been behind the leader. */
+/**
+ * Keys that are searched on each side of the former end. The process that reported this end may have been behind the
+ * leader.
+ */
 const REACH = 1_000
 
 /**
@@ -64,7 +67,10 @@ async function existing(log: LogAccess, key: (n: number) => string, first: numbe
 /** The node in the reports of damage that `accept-loss` finds itself. */
 export const ACCEPTOR = 'accept-loss'
 
-/** Whether processes have seen the store lose its newest writes. They also repeat the report of an interrupted command. */
+/**
+ * Whether processes have seen the store lose its newest writes. A report does not count if it only repeats that of an
+ * interrupted `accept-loss`.
+ */
 export function mayHaveLateRecords(reports: readonly HaltReport[]): boolean {
   const found = reports.flatMap(({ node, evidence }) => (node === ACCEPTOR ? evidence : []))
   return reports.some(({ kind, evidence }) => kind === 'lost' && !found.includes(evidence))

@@ -9,7 +9,7 @@ export interface LostRecords {
   readonly fragment: number
   /** The records that are missing or damaged. It is empty if others have taken their place. */
   readonly runs: readonly Run[]
-  /** Up to this record, nobody remembers what the lost ones contained. Null: processes remember all of them. */
+  /** Up to this record, no process remembers what the lost records contained. Null: processes remember all of them. */
   readonly forgottenUpTo: number | null
 }
 
@@ -18,7 +18,7 @@ export interface Verdict {
   readonly xid: string
   /** `conflicting`: the log has forked, and both decisions were confirmed. */
   readonly outcome: 'commit' | 'rollback' | 'unknown' | 'conflicting'
-  /** The coordinator has the transaction afterwards, or had ended it. */
+  /** Whether the coordinator has the transaction afterwards, or had ended it. */
   readonly isKept: boolean
   /** What a person has to find: its outcome, or branches that were registered in lost records. */
   readonly needs: 'outcome' | 'branches' | 'nothing'
@@ -28,7 +28,7 @@ export interface Verdict {
 export interface Loss {
   readonly reports: readonly (HaltReport & { readonly url: string })[]
   readonly lostRecords: readonly LostRecords[]
-  /** More may be missing than `lostRecords` has, because a process that may have known more has not said so. */
+  /** More may be missing than `lostRecords` shows, because not every process has reported how far its logs had got. */
   readonly isOpenEnded: boolean
   readonly transactions: readonly Verdict[]
   /** Records of the cluster log that a further store still has. */
@@ -69,16 +69,16 @@ export interface Replacement {
 
 export interface FragmentPlan {
   readonly fragment: number
-  /** The place of its store in the cluster's list. */
+  /** The position of the fragment's store in the cluster's list. */
   readonly store: number
   /** The last record that can be read in order. */
   readonly has: number
   readonly replacement: Replacement | null
-  /** How many intact records behind it the plan has taken into account. */
+  /** How many intact records behind `has` the plan has taken into account. */
   readonly salvaged: number
   /** The former end of the log, around which late records were searched; null if none were. */
   readonly searchedAround: number | null
-  /** What lies behind the log has arrived late, and is deleted. */
+  /** Whatever lies behind the end of the log has arrived late, and is deleted. */
   readonly dropsLate: boolean
 }
 

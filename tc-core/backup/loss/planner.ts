@@ -102,8 +102,9 @@ export async function readReports(
 }
 
 /**
- * The reports tell the whole loss only if each says how far its logs had got, and every member has made one. That of an
- * interrupted command does not say it either, because its list is gone with the records that it has replaced.
+ * Whether more may be lost than the reports say. They tell the whole loss only if every member has made one, and each
+ * says how far its logs had got. The report of an interrupted command does not say that, because its findings are gone
+ * with the records that it has replaced.
  */
 function isOpenEnded(reports: readonly HaltReport[], { state }: ClusterLog): boolean {
   const losses = reports.filter(({ kind }) => kind === 'lost')

@@ -11,7 +11,7 @@ const BATCH = 30
 export interface Remains {
   /** The intact records, the oldest first. */
   readonly records: readonly Record[]
-  /** The indexes of the others. */
+  /** The indexes of the damaged records. */
   readonly damaged: readonly number[]
 }
 

@@ -41,9 +41,9 @@ interface Facts {
   status: number
   index: number
   readonly decisions: Set<Direction>
-  /** No record is lost between its begin and its decision, so all its branches are known. */
+  /** No record is lost between the transaction's begin and its decision, so all its branches are known. */
   hasAllBranches: boolean
-  /** It had ended in the records that are kept. */
+  /** The transaction had already ended in the state before the damage. */
   readonly hadEnded: boolean
 }
 
@@ -56,7 +56,7 @@ export class Salvage {
   #remote = new Map<string, AddedBranch[]>()
   #index: number
 
-  /** @param state after the record `index`; it is changed */
+  /** @param state the state after the record `index`, which this class changes */
   constructor(state: State, index: number) {
     this.state = state
     this.#index = index
@@ -65,7 +65,8 @@ export class Salvage {
   }
 
   /**
-   * @param records the intact ones behind the state, the oldest first
+   * Applies the records behind the damage, as far as their effects fit.
+   * @param records the intact records behind the state, the oldest first
    * @param remote see `branchesAtHomes`
    */
   replay(records: readonly Record[], remote: readonly AddedBranch[] = []): void {
@@ -97,12 +98,14 @@ export class Salvage {
 
   /**
    * Applies the statuses. Call it once, after all sources.
-   * @param keepsOutcomes also of transactions without known branches, for the callers and services that ask for them
+   * @param keepsOutcomes stores the outcomes even of transactions without known branches, for the callers and services
+   * that ask for them
    */
   settle({ keepsOutcomes }: { readonly keepsOutcomes: boolean }): Verdict[] {
     return [...this.#facts].flatMap(([xid, facts]) => {
       const session = this.state.sessions.get(xid)
-      // A process remembers more records than the store has lost.
+      // The loss does not affect this transaction. It is only here because a process remembers more records than were
+      // lost.
       if (!session && facts.hadEnded && facts.decisions.size < 2) return []
       // The engine of a saga that is rolling back may have reported a success in a lost record.
       if (session && isSaga(session) && !isEnd(facts.status)) facts.decisions.delete('rollback')
@@ -188,7 +191,7 @@ export class Salvage {
   #addBranch(effect: AddedBranch): void {
     const { xid, branchId, branchType, resourceId, lockKey, homes, rowsLocked } = effect
     this.#note(xid, this.#index, 0)
-    // Only the lost begin of a saga told where its engine is.
+    // A saga gets no substitute, because only its lost begin told where its engine is.
     if (this.#isUnknown(xid) && branchType !== BranchType.SAGA) this.emit(substituteBegin(xid))
     const session = this.state.live(xid)
     if (!session || (session.branches.at(-1)?.branchId ?? 0n) >= branchId) return
@@ -227,7 +230,7 @@ export class Salvage {
     const isCommit = outcomeOf(status) === 'commit'
     // A saga keeps its rows until its engine has finished.
     if (isEnd(status) || (isCommit && !isSaga(session))) this.#freeRows(session, 0n)
-    // Only the first status of a rollback marks the locks, so that nobody waits for them.
+    // Go through the first status of a rollback, because only that marks the locks, so that no request waits for them.
     if (!isEnd(status) && !isCommit && session.status === GlobalStatus.Begin) change(GlobalStatus.Rollbacking)
     // An ended transaction stays until the homes of its rows have confirmed that they are free.
     if (isEnd(status) && session.debts.length === 0) this.emit({ type: SessionEnded.code, xid, status })
@@ -257,9 +260,9 @@ function substituteBegin(xid: string): Effect {
 }
 
 /**
- * Every record behind the damage counts, also after a later term. With one append in flight, no leader writes beyond
- * its successor's claim, and such a claim has only taken the place of a lost or trimmed record.
- * A record with an effect of a later version is left out, like a lost one.
+ * Decodes the records behind the damage. Every one counts, even if a record of a later term precedes it: with one
+ * append in flight, no leader writes beyond its successor's claim, so such a claim has only taken the place of a lost
+ * or trimmed record. A record with an effect of a later version is left out, like a lost one.
  */
 function* readEffects(records: readonly Record[]): Generator<{ index: number; effects: Effect[] }> {
   for (const { index, payload } of records) {

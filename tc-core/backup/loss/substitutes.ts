@@ -30,9 +30,9 @@ export interface MendedLog {
 }
 
 /**
- * A further store may have a copy of a record. Otherwise its change is given up, except that every fragment with a log
- * stays in the cluster.
- * @param lockParts for a lost first record
+ * Replaces the lost records of the cluster log, if possible by their copies in a further store. Otherwise a record's
+ * change is given up, except that every fragment with a log stays in the cluster.
+ * @param lockParts used if the first record is lost
  */
 export async function mendClusterLog(
   calls: StoreCalls,
@@ -65,8 +65,9 @@ export async function mendClusterLog(
 }
 
 /**
- * The effects that create a cluster with so many fragments. The lost records may have added all but the first, which
- * then guards all rows. With more homes, nobody would ask it for the locks that open transactions hold there.
+ * The effects that create a cluster with `count` fragments. If only fragment 0 is in use as a home, the others were
+ * probably added later, and are added again. Founding the cluster with all of them would give rows other homes, which
+ * would not know the locks that open transactions hold in fragment 0.
  */
 async function founding(
   calls: StoreCalls,
@@ -87,18 +88,18 @@ async function founding(
   return effects
 }
 
-/** Each record has the whole state, so a lost one repeats the one before it. */
+/** Each record of the groups' log has the whole state, so the substitute for a lost one repeats its predecessor. */
 export async function mendGroupLog(log: LogAccess): Promise<MendedLog> {
   const first = Buffer.from(JSON.stringify(NO_MOVES))
   return mend(log, await readRemains(log, 0), 0, async (index, before) => substitute(index, before?.payload ?? first))
 }
 
-/** The last substitute goes first, so that the log stays unreadable until it is whole. */
+/** The last substitute is written first, so that the log stays unreadable until it is whole. */
 export function writesOf({ values, lost }: MendedLog): Writes {
   return lost.toReversed().map((key) => [key, values.get(key) ?? null])
 }
 
-/** @param least the log has at least so many records */
+/** @param least the minimum number of records in the log */
 async function mend(
   { keys }: LogAccess,
   { records, damaged }: Remains,
@@ -116,7 +117,7 @@ async function mend(
   }
 }
 
-/** The writer of the first record is the id of the store. */
+/** The writer is random, because that of the first record is the id of the store. */
 function substitute(index: number, payload: Buffer): Record {
   const writer = randomBytes(8).readBigUInt64BE() >> 1n
   return { kind: RecordKind.Data, index, term: 0, writer, node: 'accept-loss', payload }
