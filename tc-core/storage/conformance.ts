@@ -33,7 +33,10 @@ function same(a: Uint8Array | null, b: Uint8Array): boolean {
 
 const bytes = (text: string) => Buffer.from(text)
 
-/** One after the other: on a busy machine, many TLS handshakes at once time out, which would look like a broken promise. */
+/**
+ * Opens connections one after the other. On a busy machine, many TLS handshakes at once time out, which would look like
+ * a broken guarantee.
+ */
 async function lanes(open: () => Promise<Storage>, count: number): Promise<Lane[]> {
   const opened: Lane[] = []
   for (let i = 0; i < count; i++) opened.push((await open()).lane(`check-${i}`))

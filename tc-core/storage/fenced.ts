@@ -10,7 +10,10 @@ export class FencedStorage extends StorageWrapper {
   readonly #first: FencedStorage | undefined
   #error: StorageError | null = null
 
-  /** @param first the store with the cluster log, if this is another one. Without that log, nobody knows which fragment guards a row */
+  /**
+   * @param first the store with the cluster log, if this is another one. Its fence applies here too, because without
+   * that log the homes of rows are unknown.
+   */
   constructor(storage: Storage, logger: Logger, first?: FencedStorage) {
     super()
     this.#first = first
@@ -18,7 +21,7 @@ export class FencedStorage extends StorageWrapper {
     this.#logger = logger
   }
 
-  /** Lasts until the process ends: only an operator can decide which data is valid. */
+  /** Fences the store until the process ends, because only an operator can decide which data is valid. */
   readonly fence = (error: StorageError): void => {
     if (this.#error) return
     this.#error = error

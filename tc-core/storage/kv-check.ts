@@ -13,7 +13,7 @@ export interface CheckResult {
   readonly ms: number
   /** Null: the check passed. */
   readonly error: string | null
-  /** The store failed or was too slow, so the error says nothing about the promise. */
+  /** The store failed or was too slow, so the error says nothing about the guarantee. */
   readonly isUndecided: boolean
   /** The command without which the store could not be checked. */
   readonly missingCommand: string | null
@@ -31,7 +31,7 @@ const CHECK_MS = 60_000
 const MAX_APPENDS = 50_000
 const VALUE = Buffer.alloc(2048, 'x')
 const DELETES_AT_ONCE = 100
-/** So many random prefixes miss no shard that has more than a few slots. */
+/** With this many random prefixes, every shard that has more than a few slots gets one. */
 const PREFIX_TRIES = 20_000
 
 /** Opens another connection to the same data each time. */
@@ -48,7 +48,7 @@ function newPrefix(): string {
   return `{kv-check:${randomBytes(6).toString('hex')}}:`
 }
 
-/** For each shard of a store, a prefix whose keys it has. */
+/** For each shard of a store, a key prefix that belongs to that shard. */
 function prefixesOf(storage: Storage): Map<string, string> {
   const { shardOf } = storage
   const prefixes = Array.from({ length: shardOf ? PREFIX_TRIES : 1 }, newPrefix)
@@ -60,7 +60,7 @@ export class KvCheck {
   readonly #prefix: string
   readonly #keys = new Set<string>()
 
-  /** @param prefix of its keys. It decides which shard is checked */
+  /** @param prefix the prefix of the check's keys, which decides which shard is checked */
   constructor(open: Opener, prefix = newPrefix()) {
     this.#prefix = prefix
     this.#open = open

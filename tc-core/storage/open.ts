@@ -11,7 +11,8 @@ const ENGINES: Record<StoreName, (url: string, signal?: AbortSignal) => Promise<
   sqlite: async (url) => (await import('./sqlite/sqlite.ts')).openSqlite(placeOf(url)),
   lmdb: async (url) => (await loadLmdb(url)).openLmdb(placeOf(url)),
   memory: async () => (await import('./memory.ts')).openMemory(),
-  // Its node opens it by its address. For anybody else, the engine says how to write one.
+  // A node opens its managed etcd by its address. Any other caller gets the engine's error, which says how to write an
+  // address.
   managedEtcd: (url, signal) => ENGINES.etcd(url, signal),
   etcd: async (url, signal) => (await import('./etcd/etcd.ts')).openEtcd(url, signal),
   redis: async (url, signal) => (await import('./redis/redis.ts')).openRedis(url, undefined, signal),

@@ -26,7 +26,7 @@ export function makePrivateDirectory(directory: string, files: readonly string[]
       const { mode } = statSync(path)
       if (mode & OTHERS) chmodSync(path, mode & ~OTHERS)
     } catch {
-      // It does not exist, belongs to another user, or the file system has no permissions.
+      // The file does not exist or belongs to another user, or the file system has no permissions.
     }
   }
 }

@@ -18,7 +18,10 @@ export interface Lane {
   getMany(keys: readonly string[]): Promise<(Buffer | null)[]>
   /** Overwrites the value. The write is durable when the promise resolves. */
   set(key: string, value: Uint8Array): Promise<void>
-  /** @param cover the key that replaces them. An SQL store deletes nothing if a failover has just taken it */
+  /**
+   * @param cover the key of the value that replaces the deleted ones. An SQL store deletes nothing if that key is
+   * missing, as it may be just after a failover.
+   */
   delete(keys: readonly string[], cover?: string): Promise<void>
 }
 
@@ -28,39 +31,44 @@ export interface Expected {
   readonly prefix: Buffer
 }
 
-/** A server of a store, as it answers now. Null: it does not tell. */
+/** A server of a store, as it answers now. A null field means that the server does not report that value. */
 export interface StoreMember {
   readonly name: string
   readonly address: string
   readonly role: 'leader' | 'follower' | 'learner' | 'unknown'
-  /** Why the store cannot count on it; null if it can. */
+  /** Why the store cannot rely on this member; null if it can. */
   readonly trouble: string | null
-  /** Entries of the Raft log that it is behind its leader. */
+  /** How many entries of the Raft log the member is behind its leader. */
   readonly lag: number | null
   readonly usedBytes: number | null
-  /** The size at which it refuses writes. */
+  /** The size at which the member refuses writes. */
   readonly quotaBytes: number | null
-  /** The part of `usedBytes` that it gives up when it needs room, such as the entries of a cache. */
+  /** The part of `usedBytes` that the member evicts when it needs space, such as the entries of a cache. */
   readonly evictableBytes?: number
-  /** It needs no majority of its shard, unlike the member of a Raft group. */
+  /** The member needs no majority of its shard, unlike the member of a Raft group. */
   readonly servesAlone?: boolean
-  /** When the certificate that it presents expires (Unix ms). Only if we verify it. */
+  /** When the member's certificate expires (Unix ms). It is set only if we verify the certificate. */
   readonly certificateEnd?: number
   readonly certificateStart?: number
-  /** Why it refuses new logins. Open connections may still work. */
+  /** Why the member refuses new logins. Open connections may still work. */
   readonly refusedLogin?: string
-  /** Its settings that can lose confirmed writes, each with its remedy: `it has no append-only file: set appendonly yes`. */
+  /**
+   * The member's settings that can lose confirmed writes, each with its remedy: `it has no append-only file: set
+   * appendonly yes`.
+   */
   readonly unsafe?: readonly string[]
 }
 
 /** Whether a server that takes writes also applies the log of another server. `unknown`: the server does not tell. */
 export type Replication = 'none' | 'running' | 'unknown'
 
-/** What it takes to repair a store. Such a store never writes a value whose anchor is missing. */
+/**
+ * The calls that the repair of a store needs. A store that offers them never writes a value whose anchor is missing.
+ */
 export interface Primary {
   /**
-   * Never stale.
-   * @param bytes of each value; default: all
+   * Reads from the primary, so the answer is never stale.
+   * @param bytes how many bytes of each value are read; default: all
    */
   read(keys: readonly string[], bytes?: number): Promise<(Buffer | null)[]>
   /** Writes all values or none. False: one of the keys exists, or `after` or `guard` is missing. */
@@ -111,7 +119,7 @@ export function embeddedProfile(firstKey: FirstKey): StoreProfile {
 export interface Storage {
   /** The URL without secrets, for logs and messages. */
   readonly url: string
-  /** Read it at each use, because it changes when a store is opened. */
+  /** Read this property at each use, because it changes when a store is opened. */
   readonly profile: StoreProfile
   /** The largest value that can be written (bytes). Larger ones are rejected with {@link ValueTooLarge}. */
   readonly maxValueBytes: number
@@ -163,7 +171,7 @@ export class StorageError extends Error {
   override readonly name: string = 'StorageError'
   readonly kind: StoreFailureKind
 
-  /** Without a kind, it has that of its cause. */
+  /** Without a `kind`, the error has that of its cause. */
   constructor(message?: string, options: StorageErrorOptions = {}) {
     super(message, options)
     this.kind = options.kind ?? kindOfError(options.cause) ?? 'unreachable'
@@ -181,7 +189,7 @@ export function failureOf(error: unknown): StoreFailure {
   return { kind: kindOfError(error) ?? 'unreachable', message: (error as Error).message }
 }
 
-/** Of the errors of several servers: one that refuses says more than one that is down. */
+/** Picks the most telling kind among the errors of several servers: a refusal says more than a server that is down. */
 export function clearestKind(kinds: readonly (StoreFailureKind | undefined)[]): StoreFailureKind {
   return kinds.find((kind) => kind !== undefined && kind !== 'unreachable') ?? 'unreachable'
 }

@@ -4,7 +4,10 @@ import { StorageError } from './port.ts'
 
 export const TLS_OPTIONS = ['ca', 'cert', 'key'] as const
 
-/** Their paths. The files are read for each new connection, because certificates are renewed while a process runs. */
+/**
+ * The paths of the PEM files. They are read for each new connection, because certificates are renewed while a process
+ * runs.
+ */
 export type TlsFiles = { readonly [Option in (typeof TLS_OPTIONS)[number]]?: string }
 export type TlsContent = { readonly [Option in (typeof TLS_OPTIONS)[number]]?: Buffer }
 

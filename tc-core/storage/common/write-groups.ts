@@ -2,7 +2,7 @@
 
 interface Options<Write> {
   readonly maxWrites: number
-  /** Of a group with several writes. */
+  /** Limit for the size of a group. A single write may exceed it. */
   readonly maxBytes: number
   bytesOf(write: Write): number
   /** Tells each write its outcome, and never rejects. */

@@ -76,8 +76,8 @@ export class EtcdCluster {
   }
 
   /**
-   * The member gets its whole time, even if the caller has less. Otherwise a call that has waited for a slow reconnect
-   * would drop the new connection, and so would each call after it.
+   * Sends a request, and gives the member its full timeout, even if the caller has less time left. Otherwise a call
+   * that has waited for a slow reconnect would drop the new connection, and so would each call after it.
    */
   #send(member: EtcdMember, method: Method, request: Buffer): Promise<Buffer> {
     return member.call(method, request, this.#metadata, MEMBER_TIMEOUT_MS).catch((failure: EtcdFailure) => {
@@ -93,8 +93,8 @@ export class EtcdCluster {
 
   /**
    * Changes to the leader, if it has a usable address. Otherwise writes would go through a follower until that one
-   * fails. Only the current member says who leads, because a server may have come back as a cluster of its own.
-   * Never rejects.
+   * fails. Only the current member is trusted to name the leader, because another server may have come back as a
+   * cluster of its own. Never rejects.
    */
   async followLeader(): Promise<void> {
     const { leaders } = this.survey
@@ -115,7 +115,10 @@ export class EtcdCluster {
     for (const member of [current, ...candidates]) if (member !== this.#member) member.close()
   }
 
-  /** Members may have been replaced since the start. With the id of the cluster, no stranger can pass for a new one. */
+  /**
+   * The addresses that may be used. Members may have been replaced since the start, so the survey's addresses are
+   * preferred, but only if the URL has the cluster's id, which keeps foreign servers out.
+   */
   get #usable(): readonly string[] {
     const { members, cluster } = this.#address
     const current = cluster === '' ? [] : this.survey.addresses
@@ -149,7 +152,7 @@ export class EtcdCluster {
       if (await this.#checkForLostLeader(best))
         throw new AggregateError([new Error(`${best.address}: its leader is gone, and no new one is elected yet`)])
       await this.#logIn(best)
-      // Since etcd 3.6, a member reports its leader only to clients with a token.
+      // Since etcd 3.6, a member reports its leader only to clients with a token, so search again with the new token.
       if (best.id === '' && !hasToken) return await this.#findMember(true)
       if (this.#closed) throw new StorageError('the store is closed')
       this.#connecting = null
@@ -187,7 +190,10 @@ export class EtcdCluster {
     })
   }
 
-  /** Until a new leader is elected, other members forward writes to the lost one, and those writes are never answered. */
+  /**
+   * Whether the leader that this member names is gone. Until a new one is elected, members forward writes to the lost
+   * leader, and those writes are never answered.
+   */
   async #checkForLostLeader({ id, leader }: EtcdMember): Promise<boolean> {
     const named = leader === id ? undefined : [...this.#ids].find(([, known]) => known === leader)
     if (!named) return false
@@ -206,7 +212,8 @@ export class EtcdCluster {
     const request = authenticateRequest(login.name, login.password)
     const metadata = new Metadata()
     const answer = await member.call(RPC.authenticate, request, new Metadata(), this.#loginMs).catch((error) => {
-      // Hashing the password takes a starved member much longer than any call.
+      // Allow more time for the next login, because hashing the password takes an overloaded member much longer than
+      // any call.
       this.#loginMs = CONNECT_MS.slow
       throw error
     })

@@ -131,13 +131,13 @@ export class EtcdMember {
     this.#channel = channelTo(this.address, context)
   }
 
-  /** Only a new connection shows that the certificate was renewed. */
+  /** Opens a trial connection, because only a new connection shows that the certificate was renewed. */
   async rereadCertificate(ms: number): Promise<void> {
     if (!this.#tls) return
     try {
       this.validity = await probeHttp2(this.address, this.#secureContext(this.#tls, ms), ms)
     } catch {
-      // It may have expired, and then the warning has to stay.
+      // Keep the old dates: the certificate may have expired, and then the warning has to stay.
     }
   }
 
@@ -148,7 +148,10 @@ export class EtcdMember {
       throw this.#failure(status.UNAVAILABLE, 'it belongs to another etcd cluster', 0)
   }
 
-  /** For versions that tell their status only to root. Resolves with the id of the member, if it can read and is of the right cluster. */
+  /**
+   * Resolves with the id of the member, if it answers and belongs to the right cluster. This is for versions that
+   * report their status only to root.
+   */
   async identify(metadata: Metadata, ms: number): Promise<string> {
     const answer = await this.call(RPC.range, rangeRequest('{'), metadata, ms).catch((error: EtcdFailure) =>
       // The user may be limited to the keys of one cluster.
@@ -167,7 +170,7 @@ export class EtcdMember {
     const answer = await this.call(RPC.status, statusRequest, metadata, left).catch((error: EtcdFailure) => error)
     if (answer instanceof EtcdFailure && answer.isMemberFault) throw answer
     if (answer instanceof EtcdFailure) {
-      // Before the login it tells nothing, and is asked again afterwards.
+      // Before the login, the member reports nothing. It is asked again afterwards.
       const needsLogin = this.#hasLogin && (answer.isTokenRefused || metadata.get('token').length === 0)
       if (this.#cluster !== '' && !needsLogin) await this.identify(metadata, left)
       return this
@@ -189,7 +192,7 @@ export class EtcdMember {
     try {
       return createSecureContext(readTlsFiles(files))
     } catch (error) {
-      // The files may be about to change.
+      // The error counts as temporary, because the files may be about to change.
       throw this.#failure(status.UNAVAILABLE, (error as Error).message, ms, 'certificate')
     }
   }
@@ -199,8 +202,8 @@ export class EtcdMember {
   }
 
   /**
-   * True if the member certainly did not lead when it was asked: it said so, or it refused the connection. For a silent member, both this and `leads`
-   * are false.
+   * True if the member certainly did not lead when it was asked: it said so, or it refused the connection. For a silent
+   * member, both this and `isLeader` are false.
    */
   get isSurelyNotLeader(): boolean {
     return this.#refusedConnection || this.leader !== this.id
@@ -297,7 +300,8 @@ function probeHttp2(address: string, secureContext: SecureContext | null, ms: nu
     const timer = setTimeout(() => end(new Error(`no connection within ${ms} ms`)), ms)
     session.once('remoteSettings', () => end())
     session.on('error', end)
-    // With TLS 1.3, a server refuses the certificate of a client when the connection is up. The session does not tell that.
+    // With TLS 1.3, a server refuses a client's certificate only when the connection is up, and only the socket reports
+    // that.
     session.socket.on('error', end)
     session.once('close', () => end(new Error('the connection was closed')))
   })

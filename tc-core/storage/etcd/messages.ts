@@ -138,7 +138,7 @@ export function succeeded(answer: Uint8Array): boolean {
   return held
 }
 
-/** The same for each inner transaction of `groupRequest`, in order. */
+/** Whether the condition of each inner transaction of `groupRequest` held, in order. */
 export function groupSucceeded(answer: Buffer): boolean[] {
   const held: boolean[] = []
   eachField(answer, TxnAnswer.responses, (r) =>
@@ -186,16 +186,16 @@ export interface MemberStatus {
   /** Empty if the member knows no leader. */
   readonly leader: string
   readonly isLearner: boolean
-  /** The newest entry of the Raft log that it knows to be committed, and the newest one that it has applied. */
+  /** The newest entry of the Raft log that the member knows to be committed, and the newest one that it has applied. */
   readonly index: number
   readonly applied: number
-  /** Of its database (bytes). Only version 3.6 tells the quota here. */
+  /** The size of the member's database (bytes). Only version 3.6 reports the quota here. */
   readonly size: number
   readonly quota: number | null
   readonly errors: readonly string[]
 }
 
-/** Who has answered. Every answer begins with that. */
+/** The cluster and the member that have answered. Every answer begins with this header. */
 export function headerIn(answer: Buffer): Pick<MemberStatus, 'cluster' | 'member'> {
   const [header = Buffer.alloc(0)] = fieldsOf(answer, StatusAnswer.header, (r) => r.bytes())
   const idAt = (field: number) => fieldsOf(header, field, (r) => String(r.uint64()))[0] ?? ''
@@ -218,7 +218,7 @@ export function statusIn(answer: Buffer): MemberStatus {
 
 export interface ListedMember {
   readonly id: string
-  /** Empty, like its addresses, until it has been started. */
+  /** The name is empty, like the addresses, until the member has been started. */
   readonly name: string
   /** `host:port` for clients. */
   readonly addresses: readonly string[]

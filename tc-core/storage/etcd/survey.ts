@@ -1,4 +1,5 @@
-// Asks every member of an etcd cluster how it is. It has connections of its own, so it also works while the cluster has no leader.
+// Asks every member of an etcd cluster for its status. The survey has connections of its own, so it also works while
+// the cluster has no leader.
 
 import type { Metadata } from '@grpc/grpc-js'
 import type { StoreMember } from '../common/port.ts'
@@ -10,19 +11,19 @@ import { QUOTA, readMetric, SIZE } from './metric.ts'
 const ANSWER_MS = 1_000
 /** A member that is further behind does not help to commit (entries). Members answer at different moments, so a busy one is always a little behind. */
 const MAX_LAG = 10_000
-/** About once a minute. */
+/** The certificates are read again after this many rounds, which is about once a minute. */
 const ROUNDS_PER_HANDSHAKE = 30
 
 interface Connected {
   readonly member: EtcdMember
-  /** From its metrics, for versions before 3.6. It changes only with a restart. */
+  /** The quota from the member's metrics, for versions before 3.6. It changes only with a restart. */
   quota?: Promise<number | null>
 }
 
 interface Answer {
   readonly address: string
   readonly member: string
-  /** Null if only root may ask for it. */
+  /** Null if only root may ask for the status. */
   readonly status: MemberStatus | null
   readonly usedBytes: number | null
   readonly quotaBytes: number | null
@@ -34,7 +35,7 @@ export class EtcdSurvey {
   readonly #address: EtcdAddress
   readonly #login: () => Metadata
   readonly #connections = new Map<string, Connected>()
-  /** As a member named them last. */
+  /** The members, as one of them listed them last. */
   #listed: readonly ListedMember[] = []
   /** The addresses at which members have answered last time. */
   #reached: readonly string[] = []
@@ -113,7 +114,10 @@ export class EtcdSurvey {
     this.#connections.delete(address)
   }
 
-  /** The member that has applied the most knows the newest list. A learner does not tell it. */
+  /**
+   * Updates the list of members. The member that has applied the most knows the newest list, but a learner does not
+   * report it.
+   */
   async #list(answers: readonly Answer[]): Promise<void> {
     const [best] = answers
       .filter(({ status }) => !status?.isLearner)
@@ -142,7 +146,7 @@ function living(
   const { leader, errors } = status
   const lag = Math.max(0, newest - status.applied)
   const behind = lag > MAX_LAG ? `it is ${lag} entries behind` : null
-  // An alarm holds for the whole cluster, and is no fault of a member. The size tells of it.
+  // The NOSPACE alarm holds for the whole cluster, and is no fault of this member. The reported size already shows it.
   const faults = errors.filter((error) => !error.includes('NOSPACE'))
   return {
     name: name || address,

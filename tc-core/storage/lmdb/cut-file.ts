@@ -11,7 +11,7 @@ import type { Database } from './database.ts'
 /** Rejects with StorageError. To be called before the first read. */
 export async function refuseCutFile(db: Database, directory: string): Promise<void> {
   const path = join(directory, 'data.mdb')
-  // In this order, because another process writes its pages before it counts them.
+  // Count the pages before the file is measured, because another process writes its pages before it counts them.
   const { lastPageNumber, pageSize } = db.getStats() as { lastPageNumber: number; pageSize: number }
   const [expected, { size }] = [(lastPageNumber + 1) * pageSize, statSync(path)]
   if (size >= expected) return

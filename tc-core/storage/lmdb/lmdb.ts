@@ -60,7 +60,7 @@ function checkRoom(directory: string, bytes: number): void {
 
 interface Call {
   readonly isWrite: boolean
-  /** Total size of the values that it writes. */
+  /** Total size of the values that the call writes. */
   readonly bytes: number
   /** Runs the call. For a write, the result is a promise that settles when its transaction has ended. */
   readonly run: (db: Database) => unknown
@@ -92,7 +92,8 @@ class LmdbLane implements Lane {
     const k = Buffer.from(key)
     const put = (db: Database) => db.ifNoExists(k, () => void db.put(k, asBuffer(value)).catch(ignore))
     const isNew = await this.#call<boolean>(true, value.length, put)
-    // Only now: a read between the writes of several fragments would split their transaction.
+    // The anchor is read only after the write, because a read between the writes of several fragments would split their
+    // transaction.
     if (after) checkExpected(after, await this.get(after.key))
     return isNew
   }

@@ -26,12 +26,12 @@ interface Call {
   readonly args: readonly (string | Buffer)[]
   /** A read can be repeated, whatever its outcome was. */
   readonly read: boolean
-  /** It follows an ASK. */
+  /** The call follows an ASK redirect. */
   readonly asking: boolean
   readonly end: (error: StorageError | null, reply?: Reply) => void
-  /** The caller no longer waits for it. */
+  /** The caller no longer waits for the call. */
   ended: boolean
-  /** Why it was last refused. */
+  /** Why the call was last refused. */
   refusal?: StoreFailure
   /** The command that the store lacks, if that was the reason. */
   missing?: string | undefined
@@ -43,7 +43,10 @@ export class Channel {
   readonly #tuning: RedisTuning
   readonly #isShard: boolean
   #connection: Wire | null = null
-  /** Its server has sent us away. A hosted store keeps such a server running after its name has gone to a new one. */
+  /**
+   * The connection's server has sent us away, so the channel connects anew. A hosted store keeps such a server running
+   * after its name has gone to a new one.
+   */
   #isOutdated = false
   /** Undefined until the store has answered one MGET. */
   #hasMget: boolean | undefined
@@ -61,7 +64,10 @@ export class Channel {
   #connecting: Promise<void> | null = null
   #closing: Promise<void> | null = null
 
-  /** @param isShard a redirect concerns one slot and not the leader, so it is the reply of its call */
+  /**
+   * @param isShard the store is a Redis Cluster. There a redirect concerns one slot and not the leader, so it is
+   * returned as the reply of its call.
+   */
   constructor(leader: Leader, connect: (node: string) => Promise<Wire>, tuning: RedisTuning, isShard = false) {
     this.#isShard = isShard
     this.#leader = leader
@@ -107,7 +113,7 @@ export class Channel {
       return
     }
     while (this.#queue.length > 0 && this.#inFlight.length < this.#tuning.inFlight) {
-      // The store may lack the command, and then nothing must have overtaken that call.
+      // Wait for the answer to the first MGET. If the store lacks that command, no later call may have overtaken it.
       if (this.#hasMget === undefined && isMget(this.#inFlight.at(-1))) return
       const call = this.#queue.shift()!
       this.#inFlight.push(call)
@@ -132,7 +138,7 @@ export class Channel {
       else this.#succeeded(call, isSplit ? replies : reply)
     }
     for (const command of commands) {
-      // It holds for the next command of the connection. If it fails, so does that one.
+      // ASKING holds for the next command of the connection. If it fails, so does that command.
       if (call.asking) connection.send(['ASKING']).catch(() => {})
       connection.send(command).then(take, (error: Error) => take(null, error))
     }

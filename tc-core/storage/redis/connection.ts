@@ -54,7 +54,7 @@ type OnCertificate = (certificate: PeerCertificate) => void
 function clientTo(node: string, address: Login, tuning: Limits, seen: OnCertificate) {
   const { host, port } = splitNode(node)
   const { username, password, tls, aliases = [] } = address
-  // A host that has vanished does not also get the time of the login, because that delays a failover.
+  // The TCP connection gets a shorter limit than the login, because waiting for a vanished host delays a failover.
   const connectTimeout = Math.max(tuning.commandMs, tuning.connectMs / 2)
   const socket = { host, port, connectTimeout, reconnectStrategy: false as const }
   return template.duplicate({
@@ -161,7 +161,10 @@ export class Connection {
     else this.#deadline = setTimeout(() => this.#dropIfSilent(oldest), 0)
   }
 
-  /** Checked one turn later: a process that was suspended has then read the answers that arrived meanwhile. */
+  /**
+   * Runs one turn of the event loop after the deadline, so that a process that was suspended first reads the answers
+   * that arrived meanwhile.
+   */
   #dropIfSilent(oldest: number): void {
     if (this.#sentTimes[0] === oldest) this.drop(`no answer within ${this.#commandMs} ms`)
     else this.#checkDeadline()

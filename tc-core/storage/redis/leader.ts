@@ -11,7 +11,10 @@ export class Leader {
   /** Null after a successful answer. */
   lastFailure: StoreFailure | null = null
 
-  /** @param follow false: ignore a node that this one names. Reads count as linearizable only because this node is the only copy. */
+  /**
+   * @param follow false: ignore a leader that this node names, because reads count as linearizable only while this node
+   * is the only copy
+   */
   constructor(nodes: readonly string[], node: string, follow: boolean) {
     this.#given = nodes
     this.#nodes = nodes
@@ -25,7 +28,10 @@ export class Leader {
     this.#nodes = [...new Set([...this.#given, ...nodes])]
   }
 
-  /** Node `from` says that `to` leads. Ignored if `from` is no longer in use: of two contradicting views, the older one would win just as often. */
+  /**
+   * Node `from` says that `to` leads. This is ignored if `from` is no longer in use, or an outdated view would replace
+   * a newer one.
+   */
   redirect(from: string, to: string, reason: string): void {
     if (!this.#follow) return this.tryNext(from, `${reason} (name all nodes of a cluster in its URL)`)
     if (to === from) return this.tryNext(from, reason)

@@ -80,7 +80,10 @@ async function firstKey(channel: Channel, first: string, last: string): Promise<
   return field && Buffer.compare(field, Buffer.from(last)) <= 0 ? String(field) : null
 }
 
-/** An empty argument makes the store close the connection. So a value that has nothing but padding gets one more. */
+/**
+ * An empty argument makes the store close the connection. So a value that is empty, or has nothing but padding, gets
+ * one more byte of padding.
+ */
 const padded = (value: Buffer): Buffer => (isPadding(value) ? Buffer.alloc(value.length + 1, PADDING) : value)
 const unpadded = (reply: Reply): Reply => (Buffer.isBuffer(reply) && isPadding(reply) ? reply.subarray(1) : reply)
 const isPadding = (value: Buffer): boolean => value.every((byte) => byte === PADDING)
@@ -109,7 +112,9 @@ interface Call extends Translation {
   reject(error: Error): void
 }
 
-/** A connection to a member that has led when it was made. It ends at the first error, with all its calls. */
+/**
+ * A connection to a member that led when the connection was made. It ends at the first error, and fails all its calls.
+ */
 class BatchingWire implements Wire {
   readonly node: string
   readonly #connection: Connection
@@ -239,7 +244,7 @@ interface Answer {
   readonly info: RaftInfo | null
 }
 
-/** Asks all members of the group how they are, also those that the URL omits. */
+/** Asks all members of the group for their status, also those that the URL omits. */
 class QuarkDbSurvey {
   readonly #connections: SurveyConnections
   readonly #given: readonly string[]

@@ -68,7 +68,10 @@ export function isUnknownCommand(text: string): boolean {
 
 /** A node of a Redis Cluster has not executed a command, because its slot has moved, or is moving. */
 export class Redirect {
-  /** MOVED: `node` has the slot. ASK: it has this key, if anybody does. TRYAGAIN: the keys of the command are on two nodes. */
+  /**
+   * MOVED: `node` has the slot. ASK: if the key exists, `node` has it. TRYAGAIN: the keys of the command are on two
+   * nodes.
+   */
   readonly kind: 'MOVED' | 'ASK' | 'TRYAGAIN'
   readonly node: string
   readonly text: string

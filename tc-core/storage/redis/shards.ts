@@ -26,10 +26,10 @@ export interface Command {
   /** Chooses the connection. */
   readonly lane: number
   readonly name: 'GET' | 'MGET' | 'SET' | 'SETNX' | 'DEL'
-  /** All in one slot. */
+  /** The keys must all be in one slot. */
   readonly keys: readonly string[]
   readonly value?: Buffer
-  /** Until when it may be sent again, as performance.now(). */
+  /** Until when the command may be sent again, as a time of performance.now(). */
   readonly end: number
 }
 
@@ -67,7 +67,11 @@ export class Shards {
     return this.#owners[slotOf(key)]!
   }
 
-  /** Rejects with StorageError. `onRedirect`: it may take effect later than a command that was sent after it. */
+  /**
+   * Rejects with StorageError.
+   * @param onRedirect called at each redirect, after which the command may take effect later than one that was sent
+   * after it
+   */
   async send({ lane, name, keys, value, end }: Command, onRedirect?: () => void): Promise<Reply> {
     const slot = slotOf(keys[0]!)
     const args = value ? [name, ...keys, value] : [name, ...keys]
@@ -87,7 +91,7 @@ export class Shards {
       if (reply.kind !== 'MOVED' && keys.length > 1) return KEY_BY_KEY
       const isUnknown: boolean = reply.node.startsWith(`${UNKNOWN_HOST}:`)
       target = reply.kind === 'ASK' && !isUnknown ? reply.node : null
-      // The table has the IP address of such a node, once the slot is there.
+      // The node has no name, but the table of slots has its IP address once the slot has moved there.
       if (isUnknown) await this.refresh()
       else if (reply.kind !== 'TRYAGAIN') {
         if (reply.kind === 'MOVED') this.#owners[slot] = reply.node

@@ -2,7 +2,10 @@
 import { pairsIn } from './replies.ts'
 
 export const SLOTS = 16_384
-/** The host of a node that should announce a hostname, and has none. Unlike an empty one, it is not that of the node that answers. */
+/**
+ * The host that Redis reports for a node that should announce a hostname, and has none. Unlike an empty host, it does
+ * not mean that of the node that answers.
+ */
 export const UNKNOWN_HOST = '?'
 
 /** Consecutive slots of one shard. */

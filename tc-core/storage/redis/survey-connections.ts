@@ -1,9 +1,12 @@
-// The connections over which the nodes of a Redis-compatible store are asked how they are, one round after the other.
+// The connections over which the nodes of a Redis-compatible store are asked for their status, round after round.
 
 import type { StoreMember } from '../common/port.ts'
 import { type Connection, CredentialsRefused } from './connection.ts'
 
-/** Only a new connection shows that the password has changed, or that a name leads to another server. */
+/**
+ * A connection is renewed after this many rounds, because only a new one shows that the password has changed, or that a
+ * name leads to another server.
+ */
 export const ROUNDS_PER_CONNECTION = 5
 
 /** The contact with a node. It lasts until a connection breaks, and so outlives the renewal of one that works. */
@@ -23,7 +26,7 @@ export class SurveyConnections {
     this.#connect = connect
   }
 
-  /** Closes the connections to all other nodes. */
+  /** Closes the connections to all nodes that are not in the list. */
   beginRound(nodes: readonly string[]): void {
     this.#rounds++
     for (const node of this.#sessions.keys()) if (!nodes.includes(node)) this.#drop(node)

@@ -10,11 +10,17 @@ import type { RedisAddress } from './url.ts'
 export class RedisSurvey {
   readonly #connections: SurveyConnections
   readonly #address: RedisAddress
-  /** Each refusal of CONFIG would add to the server's log of denied commands. */
+  /**
+   * The sessions that may not use CONFIG. They do not try again, because each refusal would add to the server's log of
+   * denied commands.
+   */
   readonly #withoutConfig = new WeakSet<Session>()
   readonly #isCluster: boolean
 
-  /** @param isCluster INFO does not tell, because RedisRaft reports `cluster_enabled:1` too */
+  /**
+   * @param isCluster the store is a Redis Cluster. INFO does not tell that, because RedisRaft reports
+   * `cluster_enabled:1` too.
+   */
   constructor(connect: (node: string) => Promise<Connection>, address: RedisAddress, isCluster: boolean) {
     this.#isCluster = isCluster
     this.#address = address
@@ -33,7 +39,7 @@ export class RedisSurvey {
     )
   }
 
-  /** The node, and the failed replicas of a leader. */
+  /** Resolves with the node as a member, and for a leader also with its failed replicas. */
   async #ask(node: string, leads: boolean): Promise<StoreMember[]> {
     try {
       const session = await this.#connections.sessionWith(node)
@@ -73,7 +79,10 @@ export class RedisSurvey {
   }
 }
 
-/** Redis tells only how many keys expire, and not their size. As it evicts them, the estimate falls to 0. */
+/**
+ * Estimates the memory of keys that Redis may evict. Redis reports only how many keys expire, and not their size. As it
+ * evicts them, the estimate falls to 0.
+ */
 function evictableIn(info: string): Pick<StoreMember, 'evictableBytes'> {
   const sum = (pattern: RegExp) => [...info.matchAll(pattern)].reduce((total, [, n]) => total + Number(n), 0)
   const expiring = sum(/,expires=(\d+)/g)
@@ -81,7 +90,10 @@ function evictableIn(info: string): Pick<StoreMember, 'evictableBytes'> {
   return { evictableBytes: Math.floor((sum(/^used_memory_dataset:(\d+)/gm) * expiring) / sum(/:keys=(\d+)/g)) }
 }
 
-/** CLUSTER SLOTS leaves them out. A line of CLUSTER NODES begins with id, address, flags, and the id of the leader. */
+/**
+ * Finds this leader's failed replicas, which CLUSTER SLOTS leaves out. A line of CLUSTER NODES begins with id, address,
+ * flags, and the id of the leader.
+ */
 function failedReplicasIn(nodes: string): StoreMember[] {
   const lines = nodes.split('\n').map((line) => line.split(' '))
   const [own] = lines.find(([, , flags]) => flags?.includes('myself')) ?? []

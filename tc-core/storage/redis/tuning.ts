@@ -37,5 +37,8 @@ export const REDIS_TUNING: RedisTuning = {
   maxCallBytes: 64 * 1024 * 1024
 }
 
-/** All connections of a process shake hands at once, which takes long on a small share of a core. */
+/**
+ * TLS gets more time to connect, because all connections of a process shake hands at once, which takes long on a small
+ * share of a core.
+ */
 export const TLS_TUNING: RedisTuning = { ...REDIS_TUNING, connectMs: 4000 }

@@ -1,7 +1,7 @@
 // The settings with which Redis or Valkey loses writes that it has confirmed. What a server does not tell counts as safe.
 import { pairsIn } from './replies.ts'
 
-/** These confirm a write when it is in a replicated log of their own. */
+/** Products that confirm a write when it is in a replicated log of their own. */
 const OWN_LOG = /^(module:name=(redis)?raft\b|os:Amazon MemoryDB)/m
 
 /**

@@ -8,7 +8,7 @@ import { MAX_VALUE_BYTES, StorageError } from '../common/port.ts'
 const LENGTH_BYTES = 4
 /** Larger values are not copied into the other frames of their turn (bytes). */
 const MAX_COPIED_BYTES = 32 * 1024
-/** A value, its key, or the keys of a large deletion. */
+/** A frame must be able to hold a value with its key, or the keys of a large deletion. */
 const MAX_FRAME_BYTES = MAX_VALUE_BYTES + 1024 * 1024
 
 export interface ChannelHandler {

@@ -90,7 +90,7 @@ export class Connection {
   }
 }
 
-/** A small value would keep alive the whole chunk with which it arrived. */
+/** Copies a small value, which would otherwise keep alive the whole chunk with which it arrived. */
 function ownBytes(value: Buffer): Buffer {
   return 2 * value.length < value.buffer.byteLength ? Buffer.from(value) : value
 }

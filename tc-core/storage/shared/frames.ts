@@ -1,4 +1,4 @@
-// The frames between a process that has a store and the processes that share it. Both ends always have the same version.
+// The frames between a process that has a store and the processes that share it.
 //   request:  i32 length | u8 kind | i32 id | i32 lane | u8 length of its name, name | keys: u16 length, key … | value
 //   A write after another value has both keys, and then u8 length, prefix.
 //   answer:   i32 length | u8 kind | i32 id | value or error
@@ -15,7 +15,7 @@ export const Request = {
   SetIfAbsentAfter: 6,
   /** Answered like Get, with the result of `Storage.members` as JSON. */
   Members: 7,
-  /** Answered like Get. The end of the range has the place of a value. */
+  /** Answered like Get. The end of the range is sent in place of a value. */
   FirstKey: 8
 } as const
 

@@ -7,7 +7,7 @@ import { confirmVisible } from './confirmed.ts'
 import type { Connection, Write } from './dialect.ts'
 import { refuseReadOnly } from './session.ts'
 
-/** Of one value, and of all values of a statement. */
+/** Limit for one value, and for all values of a statement (bytes). */
 export const MAX_BYTES = 1536 * 1024
 const MAX_WRITES = 32
 
@@ -48,7 +48,10 @@ export class Appends {
   }
 }
 
-/** Never writes without `after`: the value could take the place of a lost one that is about to be put back. */
+/**
+ * Repeats a write that its group has not written, and finds out why if it fails again. It never writes without `after`,
+ * because the value could take the place of a lost one that is about to be put back.
+ */
 async function writeAlone(connection: Connection, { key, value, after }: Write): Promise<boolean | ValueMissing> {
   if ((await connection.insert([{ key, value, after }])).length > 0) return true
   const rows = await connection.read(after ? [key, after.key] : [key], true)
@@ -56,7 +59,7 @@ async function writeAlone(connection: Connection, { key, value, after }: Write):
   await refuseReadOnly(connection)
   if (after && !isExpected(after, found(after.key))) return new ValueMissing(`${after.key} is missing`)
   if (!found(key)) throw new Error(`${key} or its anchor has changed during the write`)
-  // The row may be from an earlier attempt, which the caller then takes for a success.
+  // The row may be from an earlier attempt, which the caller then takes for a success. So it must be durable.
   await confirmVisible(connection)
   return false
 }

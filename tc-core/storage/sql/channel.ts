@@ -8,7 +8,10 @@ import type { Logins } from './logins.ts'
 import type { ServerChoice } from './server-choice.ts'
 import type { Session } from './session.ts'
 
-/** Doubles with each call that gets no answer, because each leaves a busy session behind at the server. */
+/**
+ * Time limit for a call (ms). It doubles with each call that gets no answer, because each leaves a busy session behind
+ * at the server.
+ */
 const CALL_MS = 2_000
 const MAX_CALL_MS = 32_000
 /** The least time between two attempts to connect. Each costs the server a process or a thread. */

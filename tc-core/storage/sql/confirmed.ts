@@ -1,5 +1,6 @@
-// A primary can show a row that its synchronous standby does not have: after a cancelled wait, or its own restart. Whoever builds on that row would take a
-// failover for a loss. A later commit that is confirmed covers all rows before it.
+// Makes rows that were read as durable as rows that were written. A primary can show a row that its synchronous standby
+// does not have: after a cancelled wait, or its own restart. A process that built on that row would take a failover for
+// a loss. A later commit that is confirmed covers all rows before it.
 import { randomBytes } from 'node:crypto'
 import type { Connection } from './dialect.ts'
 
@@ -20,7 +21,7 @@ export class ConfirmedKeys {
     this.#keys.add(key)
   }
 
-  /** @param keys were just read over this connection */
+  /** @param keys the keys that were just read over this connection */
   async confirm(connection: Connection, keys: readonly string[]): Promise<void> {
     if (keys.every((key) => this.#keys.has(key))) return
     await confirmVisible(connection)

@@ -20,29 +20,33 @@ export interface Row {
 }
 
 export interface Settings {
-  /** Those with which the server can lose commits, each with its remedy. */
+  /** The settings with which the server can lose commits, each with its remedy. */
   readonly unsafe: string[]
   /** Commits wait for another server. */
   readonly hasStandby: boolean
 }
 
 export interface Connection {
-  /** Of the server's certificate. */
+  /** The validity of the server's certificate. */
   readonly validity?: Validity | undefined
   /** Finds or creates the table, and checks it. To be called once, before all calls that use it. */
   prepare(): Promise<void>
   isReadOnly(): Promise<boolean>
-  /** Rejects if another session has locked the table. Only where statements would wait for that without an error. */
+  /**
+   * Rejects if another session has locked the table. Only dialects whose statements would wait for that without an
+   * error have this method.
+   */
   refuseLocked?(): Promise<void>
   /**
-   * Resolves with the keys that it wrote: none that existed or whose `after` is missing. If there is such a one, it may leave out others too.
-   * @param isAtomic if one key exists, it writes none
+   * Resolves with the keys that were written. A write is left out if its key exists or its `after` is missing, and then
+   * others may be left out too.
+   * @param isAtomic if one key exists, nothing is written
    * @param guard a further anchor of all writes
    */
   insert(writes: readonly Write[], isAtomic?: boolean, guard?: Expected): Promise<readonly string[]>
   /**
    * @param locks the rows are locked for a moment, so that no proxy sends the read to a replica
-   * @param bytes of each value; default: all
+   * @param bytes how many bytes of each value are read; default: all
    */
   read(keys: readonly string[], locks?: boolean, bytes?: number): Promise<readonly Row[]>
   /** See `FirstKey` in the port. At most one row. */
@@ -53,19 +57,19 @@ export interface Connection {
   replication(): Promise<Replication>
   /** Names the server, or its synchronous cluster. A copy of either may have the same name. */
   identity(): Promise<string>
-  /** Any statement, for what lies beside the store. */
+  /** Runs any statement. This is for data outside the store's table. */
   query(sql: string): Promise<readonly Record<string, unknown>[]>
-  /** Says goodbye, so that the server logs no aborted connection. */
+  /** Ends the connection in an orderly way, so that the server logs no aborted connection. */
   end(): Promise<void>
 }
 
 export interface Dialect {
   readonly port: number
-  /** @param socket not connected yet. Destroying it ends the connection */
+  /** @param socket a socket that is not connected yet. Destroying it ends the connection. */
   connect(socket: Socket, server: Server, address: SqlAddress, isEncrypted: boolean): Promise<Connection>
   /** `no-tls`: the server cannot encrypt. `privilege` and `mistake`: a person has to act. Null: waiting may help. */
   kindOf(error: Error): 'no-tls' | 'privilege' | 'mistake' | null
-  /** What operators are told. Undefined: the error is not one of the server or the driver. */
+  /** The kind of failure that operators are shown. Undefined: the error is not one of the server or the driver. */
   classify(error: Error): StoreFailureKind | undefined
 }
 

@@ -1,4 +1,5 @@
-// Slows down logins that only a person can repair. Servers count them, and lock the account or the whole host.
+// Slows down the retries of logins that only an operator can repair. Servers count failed logins, and lock the account
+// or the whole host.
 import type { Clock } from '../../base/runtime.ts'
 import { backoff } from '../../base/timing.ts'
 

@@ -8,7 +8,10 @@ const PROTOCOL_VERSION = 10
 const CAPABILITIES_OFFSET = 14
 const CLIENT_SSL = 0x800
 
-/** Leaves the socket paused, with the greeting unread. True also for any other packet, which the driver then reports. */
+/**
+ * Whether the server offers TLS. Leaves the socket paused, with the greeting unread. It is also true for any packet
+ * that is no greeting, which the driver then reports.
+ */
 export function offersTls(socket: Socket): Promise<boolean> {
   return new Promise((resolve, reject) => {
     let bytes = Buffer.alloc(0)

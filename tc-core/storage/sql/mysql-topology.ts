@@ -52,7 +52,10 @@ export function identityOf(query: Query): Promise<string> {
   })
 }
 
-/** Outside a transaction, a proxy may send a question to a replica. After a failure, the caller drops the connection. */
+/**
+ * Asks within a transaction, because outside of one a proxy may send the question to a replica. After a failure, the
+ * caller drops the connection.
+ */
 async function onPrimary<T>(query: Query, ask: () => Promise<T>): Promise<T> {
   await query('START TRANSACTION')
   const answer = await ask()

@@ -29,9 +29,9 @@ const NO_PRIVILEGE = [1044, 1142, 1143]
 const MISTAKES = [1045, 1049, 1130, 1251, 1698, 1820, 1862, 3159, 1665, NO_LOGIN_PLUGIN]
 
 const ERROR_NUMBERS: readonly (readonly [StoreFailureKind, readonly number[]])[] = [
-  // The disk, and the table.
+  // The disk is full, or the table is.
   ['full', [1021, 1114]],
-  // Also an expired password, a blocked host and a locked account.
+  // These include an expired password, a blocked host and a locked account.
   ['login', [...NO_PRIVILEGE, NO_LOGIN_PLUGIN, 1045, 1129, 1130, 1251, 1698, 1820, 1862, 3118, 3955, 4150, 4151]],
   // 1048 refuses the NULL that `set` writes on a read-only server.
   ['read-only', [1036, 1048, 1290, 1792, 1836, 1874]],
@@ -53,7 +53,7 @@ function classify(error: Error): StoreFailureKind | undefined {
   )
 }
 
-/** Needs no escaping, whatever the character set and SQL mode. */
+/** A hex literal, which needs no escaping, whatever the character set and SQL mode. */
 const hex = (value: string | Buffer) => `x'${(typeof value === 'string' ? Buffer.from(value) : value).toString('hex')}'`
 
 export async function mysql(): Promise<Dialect> {

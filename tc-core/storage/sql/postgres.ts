@@ -7,9 +7,9 @@ import { StorageError } from '../common/port.ts'
 import { readTlsFiles } from '../common/tls-files.ts'
 import { type Connection, type Dialect, missingDriver, SetupError, TABLE } from './dialect.ts'
 
-/** Migration tools of apps look only at their own schemas. */
+/** The table gets a schema of its own, because the migration tools of apps look only at their own schemas. */
 const SCHEMA = 'fastify_seata'
-/** Every row is deleted later. Giving the space back would lock the table. */
+/** Every row is deleted later, so the table is vacuumed early. It is never truncated, because that would lock it. */
 const DEFINITION = `${TABLE} (k text COLLATE "C" PRIMARY KEY, v bytea NOT NULL)
   WITH (vacuum_truncate = off, toast.vacuum_truncate = off, autovacuum_vacuum_scale_factor = 0.05)`
 
@@ -18,9 +18,12 @@ CREATE TABLE IF NOT EXISTS ${SCHEMA}.${DEFINITION};
 GRANT USAGE ON SCHEMA ${SCHEMA} TO "${user}";
 GRANT SELECT, INSERT, UPDATE, DELETE ON ${SCHEMA}.${TABLE} TO "${user}";`
 
-/** In any schema, so that processes with other privileges or another search path never begin a second log. */
+/**
+ * Finds the table in any schema, so that processes with other privileges or another search path never begin a second
+ * log.
+ */
 const FIND = `SELECT relnamespace::regnamespace::text AS schema, relpersistence = 'p' AS logged FROM pg_class WHERE relname = '${TABLE}' AND relkind = 'r'`
-/** IF NOT EXISTS alone fails when two processes start together. */
+/** Creates the table under a lock, because IF NOT EXISTS alone fails when two processes start together. */
 const CREATE = `DO $$ BEGIN
   PERFORM pg_advisory_xact_lock(hashtext('${TABLE}'));
   IF EXISTS (${FIND}) THEN RETURN; END IF;
@@ -31,21 +34,25 @@ const CREATE = `DO $$ BEGIN
   END;
 END $$`
 /**
- * A condition that is always true, and changes two settings for its statement. While a commit waits for the standby, retries wait for its rows, and
- * would use up all connections. And the warning that a commit is not confirmed must reach us.
+ * A condition that is always true, and changes two settings for its statement. `lock_timeout`: while a commit waits for
+ * the standby, retries wait for its rows, and would use up all connections. `client_min_messages`: the warning that a
+ * commit is not confirmed must reach us.
  */
 const GUARDED = `(SELECT set_config('lock_timeout', '1s', true) || set_config('client_min_messages', 'warning', true)) <> ''`
 /**
- * Has rows only on a direct connection, because a pooler invents the process id that it sends at the login. A plan that
- * was made for an empty table must not scan it later. Scans then count as so costly that the server would compile them.
+ * Prepares a session for cached plans. It returns a row only on a direct connection, because a pooler invents the
+ * process id that it sends at the login. Sequential scans are turned off, so that a plan that was made for an empty
+ * table does not scan it later. JIT is turned off too, because scans then count as so costly that the server would
+ * compile them.
  */
 const KEEP_PLANS = `SELECT set_config('enable_seqscan', 'off', false),
   CASE WHEN current_setting('server_version_num')::int >= 110000 THEN set_config('jit', 'off', false) END
   WHERE pg_backend_pid() = $1::bigint`
 const DUPLICATE_KEY = '23505'
 /**
- * A statement waits for these locks before it runs, and so before GUARDED has limited the wait. Ordinary writes hold
- * other types of locks in the same modes, while they wait for a row or extend the table.
+ * Finds locks on the whole table. A statement waits for these before it runs, and so before GUARDED has limited the
+ * wait. The type of lock matters, because ordinary writes hold other types in the same modes, while they wait for a row
+ * or extend the table.
  */
 const TABLE_LOCKS = `SELECT pid, mode FROM pg_locks l JOIN pg_class c ON c.oid = l.relation JOIN pg_database d ON d.oid = l.database
   WHERE locktype = 'relation' AND relname = '${TABLE}' AND datname = current_database()
@@ -62,7 +69,8 @@ const SQL_STATES: readonly (readonly [StoreFailureKind, RegExp])[] = [
 
 function classify(error: Error): StoreFailureKind | undefined {
   const { code = '', severity, message } = error as DatabaseError
-  // A missing certificate has the code of any refused login, and PgBouncer and the driver give logins none of their own.
+  // The codes do not suffice here: a missing certificate has that of any refused login, and PgBouncer and the driver
+  // have none for refused logins.
   if (code === '28000' && message.includes('certificate')) return 'certificate'
   if (/SASL|authentication failed/.test(message)) return 'login'
   if (severity === undefined) return undefined

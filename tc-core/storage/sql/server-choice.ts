@@ -23,7 +23,7 @@ export const nameOf = ({ host, port }: Server): string => formatAddress({ addres
 class Diverged extends Error {}
 
 export class ServerChoice {
-  /** The one that is in use, or was last. */
+  /** The server that is in use, or was used last. */
   server: Server
   /** Set while another server accepts writes, and has other data. */
   conflict: string | null = null
@@ -122,15 +122,16 @@ export class ServerChoice {
 }
 
 /**
- * A write also reaches an asynchronous master, where two inserts of one key do not exclude each other. So the servers'
- * own word comes first. The write then exposes copies, such as two halves of Galera that were bootstrapped separately.
+ * Whether the servers are one database; undefined if that cannot be found out. They must report the same identity,
+ * because a test write also reaches an asynchronous master, where two inserts of one key do not exclude each other. The
+ * test write then exposes copies, such as two halves of Galera that were bootstrapped separately.
  */
 async function areOne(sessions: readonly Session[]): Promise<boolean | undefined> {
   const identities = await Promise.all(sessions.map(({ connection }) => connection.identity()))
   return new Set(identities).size === 1 && shareData(sessions)
 }
 
-/** Undefined: a server could not be read. */
+/** Whether a test write to the first server reaches the others. Undefined: a server could not be read. */
 async function shareData([first, ...others]: readonly Session[]): Promise<boolean | undefined> {
   const { connection } = first!
   const key = `scratch:${randomUUID()}`
@@ -140,7 +141,7 @@ async function shareData([first, ...others]: readonly Session[]): Promise<boolea
   const sees = async (other: Session) => {
     for (let isLast = false; !isLast; await clock.sleep(POLL_MS)) {
       isLast = clock.steady() > until
-      // A new table may not have arrived either.
+      // An error is tolerated, because a new table may not have arrived at that server either.
       const rows = await other.connection.read([key], true).catch(() => undefined)
       if (rows?.length) return true
       if (rows && isLast) return false

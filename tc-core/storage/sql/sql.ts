@@ -98,13 +98,13 @@ class SqlStorage implements Storage {
   readonly #primary: Primary = {
     read: (keys, bytes) =>
       this.#read(keys, true, bytes).catch(async ({ message, cause, kind }: StorageError) => {
-        // A dump's lock on the table also stops a locking read.
+        // If a plain read works, the store only refuses writes: a dump's lock on the table also stops a locking read.
         await this.#read([''])
         throw new StorageError(`${NO_WRITES}: ${message}`, { cause, kind: kind === 'unreachable' ? 'no-writes' : kind })
       }),
     insert: async (values, after, guard) => {
       const writes = values.map((one) => ({ ...one, after }))
-      // For a single row, a key that exists need not cause an error in the server's log.
+      // A single row is inserted non-atomically, so that an existing key causes no error in the server's log.
       return (await this.#channels.writes.run((it) => it.insert(writes, writes.length > 1, guard))).length > 0
     },
     replication: () => this.#channels.reads.run((it) => it.replication())
@@ -199,7 +199,10 @@ class SqlStorage implements Storage {
     return values
   }
 
-  /** This also takes the reads away from a primary that has become a replica. */
+  /**
+   * Asks the server for its state. If it has become a replica, the check fails, which also moves the reads away from
+   * it.
+   */
   async members(): Promise<StoreMember[][]> {
     const { reads } = this.#channels
     const asked = reads.run(async (connection) => {

@@ -13,7 +13,7 @@ export interface Server {
 }
 
 export interface SqlAddress {
-  /** Without the login and the options. */
+  /** The URL without the login and the options. */
   readonly shown: string
   /** See server-choice.ts. */
   readonly servers: readonly Server[]
@@ -44,7 +44,7 @@ const MODES: Readonly<Record<TlsMode, readonly string[]>> = {
   'verify-full': ['verifyfull', 'verifyidentity', 'strict', 'true', '1', '{rejectunauthorized:true}']
 }
 const FILES = { ca: ['ca', 'sslca', 'sslrootcert'], cert: ['cert', 'sslcert'], key: ['key', 'sslkey'] }
-/** Those of JDBC drivers that change the mode, or choose what Node.js negotiates by itself. */
+/** Parameters of JDBC drivers that change the mode, or choose what Node.js negotiates by itself. */
 const JDBC_NAMES = [
   'requiressl',
   'verifyservercertificate',

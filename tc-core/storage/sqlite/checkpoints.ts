@@ -28,7 +28,9 @@ export class Checkpoints {
   readonly #db: DatabaseSync
   readonly #files: OpenFiles
   readonly #commits: CommitFlush
-  /** Null if the mark's file would be closed with this thread, which releases the locks of the whole process. */
+  /**
+   * Null if the mark's file would be closed when this thread ends, which would release the locks of the whole process.
+   */
   readonly #mark: IncompleteMark | null
   #helper: Worker | null = null
   #running = false
@@ -54,7 +56,7 @@ export class Checkpoints {
     this.#flushAndMark()
   }
 
-  /** In this order, because a mark beside a log without frames is taken for a loss. */
+  /** The log is flushed first, because a mark beside a log without frames is taken for a loss. */
   #flushAndMark(): void {
     this.#commits.flush()
     this.#mark?.set()
@@ -128,8 +130,8 @@ export class Checkpoints {
       }
       const { busy, log, checkpointed } = this.#db.prepare('PRAGMA wal_checkpoint(PASSIVE)').get()!
       if (busy === 0 && checkpointed === log) {
-        // This stamp starts the log anew, for which SQLite flushes the log's header. After a crash, it would otherwise
-        // lay the readable part of a damaged log over the newer pages.
+        // This stamp starts the log anew, for which SQLite flushes the log's header. Otherwise SQLite could, after a
+        // crash, lay the readable part of a damaged log over the newer pages.
         stamp(this.#db)
         return 'whole'
       }

@@ -10,7 +10,10 @@ const MARK = '\nThis file is incomplete without seata.db-wal.\n'
 
 export const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0
 
-/** Only the size is used, because reading the file would release this process's locks on it. */
+/**
+ * Whether the database file has the mark. Only its size is used, because reading the file would release this process's
+ * locks on it.
+ */
 export function isMarked(path: string): boolean {
   const rest = sizeOf(path) % MIN_PAGE_BYTES
   // Two processes may both have added the mark.
@@ -76,14 +79,15 @@ export function stamp(db: DatabaseSync): void {
 export const nextStamp = (last: number): number => (last + 1) | 0
 
 /**
- * To be called after closing, which deletes the WAL. A copy of the folder over an earlier copy would otherwise keep the
- * earlier WAL beside the newer database.
+ * Creates an empty WAL. Call this after closing, which deletes the WAL. A copy of the folder over an earlier copy would
+ * otherwise keep the earlier WAL beside the newer database.
  */
 export function leaveEmptyWal(path: string): void {
   try {
     const { mode, uid, gid } = statSync(path)
     const user = process.geteuid?.() ?? uid
-    // The owner of the database could not write to a file of another user, who may have made a backup.
+    // Another user, who may have made a backup, must not create the file, because the owner of the database could not
+    // write to it.
     if (user !== uid && user !== 0) return
     const file = openSync(`${path}-wal`, 'wx', mode)
     try {

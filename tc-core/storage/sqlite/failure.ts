@@ -18,7 +18,7 @@ export const Code = {
 /** The index of the write-ahead log grows in such steps. */
 const INDEX_BYTES = 32 * 1024
 
-/** Higher bits give the details. */
+/** The primary result code. The higher bits give the details. */
 const codeOf = (error: unknown): number => ((error as { errcode?: number }).errcode ?? 0) % 256
 
 /** A file could not be read, written or flushed. */
@@ -37,7 +37,7 @@ export function rollBack(db: DatabaseSync): void {
   }
 }
 
-/** @param path of the database */
+/** @param path the path of the database */
 export function sqliteFailure(error: unknown, path: string): StoreFailure {
   const { message } = error as Error
   if (codeOf(error) !== Code.Corrupt && codeOf(error) !== Code.NotADatabase)

@@ -206,7 +206,7 @@ export class ThreadSide extends Side {
     return state
   }
 
-  /** The same, but waits until the checkpoint has ended, for `ms` at most. */
+  /** Like `takeCheckpoint`, but waits until the checkpoint has ended, for `ms` at most. */
   waitForCheckpoint(ms: number): number {
     Atomics.wait(this.counts, CHECKPOINT, Checkpoint.Asked, ms)
     return this.takeCheckpoint()

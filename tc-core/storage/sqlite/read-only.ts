@@ -11,8 +11,8 @@ import { BUSY_MS, hasCurrentLayout, Tables } from './tables.ts'
 import { refuseWalDamage } from './wal-guard.ts'
 
 /**
- * Null if the store can only be read after a write, as a new one or one in an earlier layout. This and all reads fail
- * with SEATA_STORE_OPEN_FAILED, so that nobody retries them.
+ * Returns null if the store can only be read after a write, like a new one or one in an earlier layout. This function
+ * and all reads fail with SEATA_STORE_OPEN_FAILED, so that they are not retried.
  */
 export function openReadOnly(directory: string): Storage | null {
   const [url, path] = [`sqlite:${directory}`, resolve(directory, 'seata.db')]

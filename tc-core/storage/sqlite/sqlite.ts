@@ -138,7 +138,10 @@ class SqliteThread {
   #listening = false
   #sending = false
   #worker: Worker | null = null
-  /** The memory for a thread that the system refused. Each refusal would otherwise keep its own. */
+  /**
+   * Shared memory that is left over from a thread that the system refused. It is reused, because each refusal would
+   * otherwise keep memory of its own.
+   */
   #unused: Shared | null = null
   #messages: MessagePort | null = null
   #closing = false
@@ -228,7 +231,10 @@ class SqliteThread {
     else this.#ask(ask)
   }
 
-  /** The thread would start at once, and flush the first of several calls alone. So it gets those that are made without a break together. */
+  /**
+   * Queues a call, and wakes the thread only in a microtask, so that consecutive calls share one flush. Otherwise the
+   * thread would start at once, and flush the first of them alone.
+   */
   #ask(ask: () => void): void {
     ask()
     if (this.#sending) return
@@ -300,7 +306,7 @@ class SqliteThread {
     const ended = new Promise((resolve) => worker.once('exit', resolve))
     this.#enqueue(() => this.#queue.ask(Kind.Close))
     await ended
-    // Only now: the last connection deletes the log, and that may be the one of the checkpoint thread.
+    // This comes last, because the last connection deletes the log, and that may be the one of the checkpoint thread.
     leaveEmptyWal(this.#path)
   }
 }

@@ -31,7 +31,7 @@ export function openDatabase(path: string): DatabaseSync {
   // checkpoints.ts, so that they run beside the writes.
   db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA wal_autocheckpoint = 0')
   if (layoutOf(db) !== LAYOUT) makeTables(db)
-  // If the name of a log cannot be looked up, the whole log seems empty.
+  // Check the table of logs, because a log whose name cannot be looked up would seem empty.
   const { integrity_check: found } = db.prepare('PRAGMA integrity_check(logs)').get()!
   if (found === 'ok') return db
   db.close()
@@ -42,7 +42,7 @@ function layoutOf(db: DatabaseSync): number {
   return (db.prepare('PRAGMA user_version').get() as { user_version: number }).user_version
 }
 
-/** Throws if it has a later one. */
+/** Throws if the database has a later layout. */
 export function hasCurrentLayout(db: DatabaseSync): boolean {
   const layout = layoutOf(db)
   if (layout > LAYOUT)
@@ -53,7 +53,7 @@ export function hasCurrentLayout(db: DatabaseSync): boolean {
 function makeTables(db: DatabaseSync): void {
   db.exec('BEGIN IMMEDIATE')
   try {
-    // Another process may have created them in the meantime.
+    // Another process may have created the tables in the meantime.
     if (!hasCurrentLayout(db)) {
       // With a rowid, values of up to a page are stored in the leaves of the table. WITHOUT ROWID would give each value of a few KB its own page.
       db.exec(`
@@ -67,7 +67,7 @@ function makeTables(db: DatabaseSync): void {
     // The migration was one commit, and the write-ahead log does not shrink by itself.
     db.exec('PRAGMA wal_checkpoint(TRUNCATE)')
   } catch (error) {
-    // This rolls back.
+    // Closing rolls the transaction back.
     db.close()
     throw error
   }

@@ -166,7 +166,7 @@ function pagesOfMessage(message: ThreadMessage): number {
 try {
   const db = openDatabase(path)
   answerParent(null)
-  // Node.js would do so only at an orderly exit.
+  // Node.js would write the compile cache only at an orderly exit.
   module.flushCompileCache()
   serve(db)
 } catch (error) {

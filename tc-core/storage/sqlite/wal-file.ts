@@ -25,7 +25,7 @@ export interface Frames {
   readonly laterCommits: number
 }
 
-/** Null if the file is missing, has no room for a frame, or has a header that makes SQLite ignore it. */
+/** Null if the file is missing, is too short for a frame, or has a header that makes SQLite ignore it. */
 export function readWal(path: string): Frames | null {
   let file: number | undefined
   try {
