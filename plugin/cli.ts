@@ -1,6 +1,7 @@
 #!/usr/bin/env node
-// The executable. V8 caches compiled code between starts, so a restarted process is up in half the time and takes less CPU from other processes.
-// Modules that are imported before the cache is enabled are not cached, so the commands are imported after it.
+// The executable. V8 caches compiled code between starts, so a restarted process is up in half the time and takes less
+// CPU from other processes. Modules that are imported before the cache is enabled are not cached, so the commands are
+// imported after it.
 import { mkdirSync, statSync } from 'node:fs'
 import module from 'node:module'
 import { constants, homedir } from 'node:os'
@@ -28,7 +29,10 @@ const OTHERS_WRITE = 0o022
 /** How long a command that has failed waits for its message to be written (ms). */
 const ERROR_WRITE_MS = 1_000
 
-/** Creates the cache folder if needed. Null if other users could write to it, as under `sudo -E`: their code would run here. */
+/**
+ * Creates the cache folder if needed. Null if other users could write to it, as under `sudo -E`: their code would run
+ * here.
+ */
 function cacheFolder(): string | null {
   const folder = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fastify-seata')
   mkdirSync(folder, { recursive: true, mode: 0o700 })
@@ -54,7 +58,8 @@ for (const stream of [process.stdout, process.stderr]) stream.on('error', () => 
 runProgram(process.argv.slice(2), process.env, processTerminal()).catch((error: unknown) => {
   const { message, code, exitCode = 1 } = (error ?? {}) as Partial<NodeJS.ErrnoException & { exitCode: number }>
   const exit = () => process.exit(code === 'SEATA_OPTION_INVALID' ? 2 : exitCode)
-  // Under pm2's cluster mode, `write` is asynchronous and needs the encoding. The timer is for a reader that has stalled.
+  // Under pm2's cluster mode, `write` is asynchronous and needs the encoding. The timer is for a reader that has
+  // stalled.
   process.stderr.write(safeText(`fastify-seata: ${message || error}\n`), 'utf8', exit)
   setTimeout(exit, ERROR_WRITE_MS)
 })

@@ -29,8 +29,9 @@ export type SeataOptions = PluginOptions & {
 const MAX_WAIT_SHARE = 0.8
 
 /**
- * Registers the coordinator. Rejects with SEATA_OPTION_INVALID or SEATA_STORE_OPEN_FAILED, or if the port is in use. Usually the coordinator serves
- * when the app is ready. With a long log, or a store that does not answer, the app is ready earlier: `health` shows the progress, and requests wait.
+ * Registers the coordinator. Rejects with SEATA_OPTION_INVALID or SEATA_STORE_OPEN_FAILED, or if the port is in use.
+ * Usually the coordinator serves when the app is ready. With a long log, or a store that does not answer, the app is
+ * ready earlier: `health` shows the progress, and requests wait.
  */
 async function seata(app: FastifyInstance, options: SeataOptions): Promise<void> {
   warnIfBundled()

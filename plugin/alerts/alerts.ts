@@ -108,7 +108,10 @@ export class Alerts {
     })
   }
 
-  /** Some receivers forget a problem that is not repeated. This includes the problems that this process has taken over from a dead one. */
+  /**
+   * Some receivers forget a problem that is not repeated. This includes the problems that this process has taken over
+   * from a dead one.
+   */
   #repeat(now: number): void {
     const { webhook } = this.#options
     if (!webhook || now - this.#repeatedAt < webhook.repeatMs) return

@@ -4,8 +4,9 @@ import type { Alert } from './alert.ts'
 const LOOK_ALIKES: Readonly<Record<string, string>> = { '<': '＜', '>': '＞', '@': '＠', '](': ']（' }
 
 /**
- * Alerts contain names from clients, and chats find mentions and links even in plain text: `<@id>`, `<at …>`, `<!channel>`, `@all`, `[text](url)`.
- * Most have no way to escape them, so these characters are replaced by their full-width forms.
+ * Alerts contain names from clients, and chats find mentions and links even in plain text: `<@id>`, `<at …>`,
+ * `<!channel>`, `@all`, `[text](url)`. Most have no way to escape them, so these characters are replaced by their
+ * full-width forms.
  */
 export function withoutMarkup(text: string): string {
   return text.replace(/[<>@]|\]\(/g, (markup) => LOOK_ALIKES[markup]!)

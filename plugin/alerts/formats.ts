@@ -13,7 +13,10 @@ import { chatText, withoutMarkup } from './chat-text.ts'
 const CHAT_BYTES = 4_000
 const WECOM_BYTES = 2_048
 const REPEAT_MS = 60_000
-/** Alertmanager resolves an alert that is not repeated for this long (ms), for example because the whole cluster was restarted. */
+/**
+ * Alertmanager resolves an alert that is not repeated for this long (ms), for example because the whole cluster was
+ * restarted.
+ */
 const EXPIRY_MS = 5 * REPEAT_MS
 
 interface Attempt {

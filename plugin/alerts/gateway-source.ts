@@ -1,4 +1,5 @@
-// Reports that a gateway reaches no node: if all nodes are dead, only gateways can send an alert. Nodes report the problems of the cluster.
+// Reports that a gateway reaches no node: if all nodes are dead, only gateways can send an alert. Nodes report the
+// problems of the cluster.
 
 import { signedGet } from '../../gateway/http/signed-post.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'

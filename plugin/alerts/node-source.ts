@@ -1,4 +1,5 @@
-// The problems of a cluster, as one of its nodes sees them. Nodes share their findings, so that one of them can report all.
+// The problems of a cluster, as one of its nodes sees them. Nodes share their findings, so that one of them can report
+// all.
 
 import { fieldsOf } from '../../tc-core/base/http-client.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
@@ -16,7 +17,9 @@ import type { ReportedProblem } from './problems.ts'
 import type { Watched } from './process-source.ts'
 import { withStart } from './store-state.ts'
 
-/** A node that has just joined does not know yet what the others lead and hold. They report the cluster meanwhile (ms). */
+/**
+ * A node that has just joined does not know yet what the others lead and hold. They report the cluster meanwhile (ms).
+ */
 const START_MS = 5_000
 
 export interface NodeSourceOptions extends Watched {
@@ -85,7 +88,8 @@ export class NodeSource implements AlertSource {
     const told = [...heard.values()].flatMap((shared) => shared.told)
     const known = [...this.#told, ...told].filter(({ kind }) => kind === 'transactions')
     transactions.reported = new Set(known.flatMap(({ subjects }) => subjects))
-    // In a cluster of version 0.1, nodes do not hear each other: one reports the cluster, and each its own transactions.
+    // In a cluster of version 0.1, nodes do not hear each other: one reports the cluster, and each its own
+    // transactions.
     if (!node.notices.usable && !isFirst(name, status))
       return { findings: transactions.findings, isReporter: true, others: new Map() }
     const all = [this.#own, ...heard.values()]

@@ -1,5 +1,6 @@
-// Turns repeated findings into two notices for each problem: that it has begun, and that it is solved. Several processes find the same problem, and
-// one of them, the reporter, sends new ones. A process that has reported a problem owns it and also reports its end; if it dies, the reporter takes over.
+// Turns repeated findings into two notices for each problem: that it has begun, and that it is solved. Several
+// processes find the same problem, and one of them, the reporter, sends new ones. A process that has reported a problem
+// owns it and also reports its end; if it dies, the reporter takes over.
 import { type Finding, hidesOthers, subjectsOf } from '../problems/finding.ts'
 import { describe, KIND_NAMES, type Kind } from '../problems/kinds.ts'
 import { MAX_SUBJECTS } from '../problems/list.ts'
@@ -29,7 +30,10 @@ export interface Observation {
   readonly now: number
 }
 
-/** If the reporter has not reported a problem or its end after this time, it may not see it, so any other process does (ms). */
+/**
+ * If the reporter has not reported a problem or its end after this time, it may not see it, so any other process does
+ * (ms).
+ */
 const REPORTER_TIMEOUT_MS = 10_000
 /** An open problem with new subjects is reported again at most this often, unless its kind has `furtherMs` (ms). */
 const REPEAT_MS = 300_000

@@ -1,4 +1,5 @@
-// Logs transactions whose phase two does not come to an end: once a minute, as long as there are some, in the process that leads them.
+// Logs transactions whose phase two does not come to an end: once a minute, as long as there are some, in the process
+// that leads them.
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { FragmentOverview, TransactionSummary } from '../../tc-core/link/operator.ts'

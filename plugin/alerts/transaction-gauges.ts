@@ -1,4 +1,5 @@
-// Gauges of the transactions that need attention. They follow from the state, so they fall after a repair and are right again after a restart.
+// Gauges of the transactions that need attention. They follow from the state, so they fall after a repair and are right
+// again after a restart.
 import type { FragmentOverview } from '../../tc-core/link/operator.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 

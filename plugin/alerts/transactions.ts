@@ -64,7 +64,10 @@ export class TroubledTransactions {
   isComplete = false
   /** The last answer of each fragment or upstream. */
   overviews: readonly FragmentOverview[] = []
-  /** XIDs that any node has reported. After a failover, the new leader lists them without waiting RETRIED_MS; otherwise they would seem to be solved. */
+  /**
+   * XIDs that any node has reported. After a failover, the new leader lists them without waiting RETRIED_MS; otherwise
+   * they would seem to be solved.
+   */
   reported: ReadonlySet<string> = new Set()
 
   /** @param note called for each transaction whose phase two is given up, for the list of events */

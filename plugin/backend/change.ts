@@ -26,7 +26,10 @@ export interface Change {
   readonly event: string
   /** What it is about: an XID, or the name of a node, group, table, application or kind of alert. */
   readonly subject: string
-  /** For an action: the reason. For a leader or a table: its fragments. For an RM: its machine. For a store: its new leader. */
+  /**
+   * For an action: the reason. For a leader or a table: its fragments. For an RM: its machine. For a store: its new
+   * leader.
+   */
   readonly text: string
   /** When it happened, if that was before it was noticed (Unix ms). */
   readonly at?: number

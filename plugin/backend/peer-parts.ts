@@ -1,5 +1,5 @@
-// Builds a peer around its node: the links, the gateway, their readiness and their start. It uses only the runtimes that
-// it is given, so the simulator runs it too.
+// Builds a peer around its node: the links, the gateway, their readiness and their start. It uses only the runtimes
+// that it is given, so the simulator runs it too.
 import { Gateway, type GatewayOptions } from '../../gateway/gateway.ts'
 import { Links, type LinksOptions } from '../../gateway/nodes/links.ts'
 import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'

@@ -1,4 +1,5 @@
-// `fastify-seata at-sql`: prints the SQL that prepares a database for automatic rollback. `at-check` tells whether it is prepared.
+// `fastify-seata at-sql`: prints the SQL that prepares a database for automatic rollback. `at-check` tells whether it
+// is prepared.
 
 import type { MigrationOptions } from '../client/at/common/engine.ts'
 import { atRemovalSql, atSql, checkDatabase } from '../client/at/migration.ts'

@@ -1,4 +1,5 @@
-// The list of all commands. Each is loaded only when it is called, so that `tx list` loads no server, and `start` no commands for operators.
+// The list of all commands. Each is loaded only when it is called, so that `tx list` loads no server, and `start` no
+// commands for operators.
 import { invalid } from '../system/invalid.ts'
 import { VERSION } from '../system/version.ts'
 import { Command, type Context } from './common/command.ts'

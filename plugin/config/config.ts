@@ -30,14 +30,18 @@ type Kind = Command | 'plugin'
 /** Options that may still be wrong. */
 type Values = Record<string, unknown>
 
-/** As in Seata, the port for clients is this far above the HTTP port. So several processes on one machine only need different HTTP ports. */
+/**
+ * As in Seata, the port for clients is this far above the HTTP port. So several processes on one machine only need
+ * different HTTP ports.
+ */
 const PORT_ABOVE_HTTP = 1_000
 const LINK_ABOVE_HTTP = 1_900
 
 const FRAGMENTS_FOR_PARTS = 8
 
 /**
- * Fills in defaults and checks the options. Throws SEATA_OPTION_INVALID with all mistakes: the key, the value and what is allowed.
+ * Fills in defaults and checks the options. Throws SEATA_OPTION_INVALID with all mistakes: the key, the value and what
+ * is allowed.
  * @param nameOf how the user wrote a key: as a flag, a variable or a key
  */
 export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: string) => key): Config {
@@ -126,7 +130,10 @@ function followHttpPort(config: Values, given: Values, kind: Kind): void {
   if (kind === 'node' && !('link' in given)) config.link = `127.0.0.1:${port(LINK_ABOVE_HTTP)}`
 }
 
-/** Replaces the port 0 by the one for clients, if that is known before the gateway listens. Returns whether the address can be used. */
+/**
+ * Replaces the port 0 by the one for clients, if that is known before the gateway listens. Returns whether the address
+ * can be used.
+ */
 function completeAdvertise(config: Config, kind: Kind): boolean {
   if (kind !== 'node') config.advertise = config.advertise.replace(/:0$/, `:${config.port}`)
   const longest = config.advertise.replace(/:0$/, ':65535')
@@ -198,7 +205,9 @@ function shownValue(value: unknown): string {
 /** The beginning of a PEM file, also in base64 as in a Kubernetes secret. */
 const PEM = /-----BEGIN |^LS0tLS1CRUdJTi/
 
-/** A private key or a secret in the place of its file's name would be logged, and quoted as a file that does not exist. */
+/**
+ * A private key or a secret in the place of its file's name would be logged, and quoted as a file that does not exist.
+ */
 function pastedFiles(config: Values): string[] {
   const pems = ['tlsCert', 'tlsKey', 'tlsCa'].filter((key) => PEM.test(String(config[key])))
   return /whsec_|:\/\//.test(String(config.participants)) ? [...pems, 'participants'] : pems

@@ -1,5 +1,5 @@
-// `app.seata`, which the coordinator's plugin and the client's plugin share, and how the client finds the coordinator. The two may come from different
-// packages, so they meet only in global symbols and in Fastify's types.
+// `app.seata`, which the coordinator's plugin and the client's plugin share, and how the client finds the coordinator.
+// The two may come from different packages, so they meet only in global symbols and in Fastify's types.
 import type { FastifyInstance } from 'fastify'
 import type { ByteStream } from '../../tc-core/base/runtime.ts'
 

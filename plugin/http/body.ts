@@ -1,4 +1,5 @@
-// What a route accepts as its body. Each route that can have one declares it in its options, with one of the functions here.
+// What a route accepts as its body. Each route that can have one declares it in its options, with one of the functions
+// here.
 import type { FastifyInstance, FastifyRequest, RouteShorthandOptions } from 'fastify'
 
 export const JSON_TYPE = 'application/json'
@@ -18,7 +19,10 @@ export interface BodyRules {
   readonly needsType?: boolean
 }
 
-/** The options of a route that reads its body. The checks run after all `onRequest` hooks, which is where callers are authenticated. */
+/**
+ * The options of a route that reads its body. The checks run after all `onRequest` hooks, which is where callers are
+ * authenticated.
+ */
 export function withBody(rules: BodyRules) {
   const { schema, bytes = SMALL_BODY_BYTES, types = [JSON_TYPE], isOptional = false, needsType = false } = rules
   return {
@@ -37,10 +41,15 @@ export function withBody(rules: BodyRules) {
   } satisfies RouteShorthandOptions
 }
 
-/** The options of a route that has no use for a body. Some clients send one all the same, so a small one is accepted. */
+/**
+ * The options of a route that has no use for a body. Some clients send one all the same, so a small one is accepted.
+ */
 export const WITHOUT_BODY = { bodyLimit: SMALL_BODY_BYTES } as const
 
-/** Replaces the parsers that the scope has inherited: an app may have its own, for example to keep the bytes and check their signature. */
+/**
+ * Replaces the parsers that the scope has inherited: an app may have its own, for example to keep the bytes and check
+ * their signature.
+ */
 export function useBodyParsers(scope: FastifyInstance): void {
   ignoreBodies(scope)
   const parseJson = scope.getDefaultJsonParser('error', 'error')

@@ -1,4 +1,5 @@
-// Who sends an HTTP request, as far as that is proven: a user who has logged in, a tool with a token, or a process that knows the cluster's key.
+// Who sends an HTTP request, as far as that is proven: a user who has logged in, a tool with a token, or a process that
+// knows the cluster's key.
 
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { clockTrouble, isAuthorized } from '../../gateway/http/signature.ts'
@@ -85,7 +86,10 @@ declare module 'fastify' {
   }
 }
 
-/** What a request to `/nodes/NAME/…` asks of the node, as the router has read it; null if it is for this process. Exactly this path is forwarded. */
+/**
+ * What a request to `/nodes/NAME/…` asks of the node, as the router has read it; null if it is for this process.
+ * Exactly this path is forwarded.
+ */
 export function pathAtNode({ routeOptions, params }: FastifyRequest): string | null {
   if (!routeOptions.config.seataForwarded) return null
   const { '*': rest = '' } = params as { '*'?: string }

@@ -1,4 +1,5 @@
-// Makes our routes read requests and write answers in the same way everywhere, whatever an app has configured for its own routes.
+// Makes our routes read requests and write answers in the same way everywhere, whatever an app has configured for its
+// own routes.
 import { parse } from 'node:querystring'
 import { Stream } from 'node:stream'
 import type { FastifyInstance, FastifyReply } from 'fastify'
@@ -10,7 +11,8 @@ import { checkLeniently } from './validation.ts'
 export function useOwnFormats(scope: FastifyInstance): void {
   useBodyParsers(scope)
   scope.setValidatorCompiler(({ schema }) => checkLeniently(schema as object))
-  // The schemas of answers are only for the documentation. With a reply serializer, Fastify applies them to nothing but its own errors.
+  // The schemas of answers are only for the documentation. With a reply serializer, Fastify applies them to nothing but
+  // its own errors.
   scope.setReplySerializer((payload) => JSON.stringify(payload))
   scope.setSerializerCompiler(() => (error) => JSON.stringify(error, ['statusCode', 'code', 'error', 'message']))
   // Hide our routes from the app's @fastify/swagger.
@@ -19,7 +21,8 @@ export function useOwnFormats(scope: FastifyInstance): void {
   })
   scope.addHook('onRequest', async (request, reply) => {
     request.query = parse(/\?([^#]*)/.exec(request.url)?.[1] ?? '')
-    // A scope cannot opt out of the app's preSerialization hooks or of reply.serializer(), but neither is applied to a buffer.
+    // A scope cannot opt out of the app's preSerialization hooks or of reply.serializer(), but neither is applied to a
+    // buffer.
     const send = reply.send.bind(reply)
     reply.send = (payload?: unknown) => send(serialized(reply, payload))
   })

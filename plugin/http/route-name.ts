@@ -1,4 +1,5 @@
-// How the guards name a request. They rely on what the router has matched, never on the raw URL, which can be written in many ways.
+// How the guards name a request. They rely on what the router has matched, never on the raw URL, which can be written
+// in many ways.
 import type { FastifyRequest } from 'fastify'
 import { addressOf, pathAtNode } from './caller.ts'
 

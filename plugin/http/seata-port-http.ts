@@ -1,4 +1,5 @@
-// HTTP on the Seata port, where Seata has it since version 2.5: gives such connections to the app's HTTP server, and ends them when the app closes.
+// HTTP on the Seata port, where Seata has it since version 2.5: gives such connections to the app's HTTP server, and
+// ends them when the app closes.
 import { Server, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
@@ -11,7 +12,10 @@ const CLOSE_MS = 1_000
 const TEXT = 'the HTTP server of this process does not listen on this address\n'
 const UNAVAILABLE = `HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\ncontent-length: ${TEXT.length}\r\n\r\n${TEXT}`
 
-/** Null if the app's server speaks HTTPS or HTTP/2: plain HTTP on the Seata port would bypass the encryption that the app asks for. */
+/**
+ * Null if the app's server speaks HTTPS or HTTP/2: plain HTTP on the Seata port would bypass the encryption that the
+ * app asks for.
+ */
 export function httpOnSeataPort(app: FastifyInstance): SeataPortHttp | null {
   return app.server instanceof Server ? new SeataPortHttp(app) : null
 }
@@ -62,8 +66,8 @@ export class SeataPortHttp {
   }
 
   /**
-   * The Seata port must not open the app to anybody who cannot reach its HTTP port. Before the HTTP server listens, it also has no routes and no time
-   * limits yet.
+   * The Seata port must not open the app to anybody who cannot reach its HTTP port. Before the HTTP server listens, it
+   * also has no routes and no time limits yet.
    */
   #listensOn(address = ''): boolean {
     const same = ['0.0.0.0', '::', address, address.replace(/^::ffff:/, '')]

@@ -1,4 +1,5 @@
-// Lets our routes yield to those of the app, whether they were added before or after. So the app starts, and answers as it did without the plugin.
+// Lets our routes yield to those of the app, whether they were added before or after. So the app starts, and answers as
+// it did without the plugin.
 import type { IncomingMessage } from 'node:http'
 import type { FastifyInstance, RouteOptions } from 'fastify'
 import type { Logger } from '../../tc-core/base/logger.ts'
@@ -13,7 +14,10 @@ const OUTER_SLASHES = /^\/|\/$/g
 const SAME_URLS =
   'the app and fastify-seata have the same URLs: the app answers `routes`, and fastify-seata answers `shadowing`. Give it a `routesAddress` or a `prefix`'
 
-/** Fastify finds a route with a constraint before one without, if the constraint matches. Ours matches unless the route yields for the request's host. */
+/**
+ * Fastify finds a route with a constraint before one without, if the constraint matches. Ours matches unless the route
+ * yields for the request's host.
+ */
 interface Constraint {
   yields?: (host: string) => boolean
 }

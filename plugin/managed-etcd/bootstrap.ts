@@ -22,7 +22,10 @@ export interface InitialCluster {
   readonly state: 'new' | 'existing'
   /** NAME=URL of every member. */
   readonly cluster: string
-  /** etcd derives the id of a new cluster from this text. It is never used twice, so members that have lost each other's cluster do not mix. */
+  /**
+   * etcd derives the id of a new cluster from this text. It is never used twice, so members that have lost each other's
+   * cluster do not mix.
+   */
   readonly token: string
   /** The ids of the cluster and of this member, if it was added to one. */
   readonly member?: { readonly cluster: string; readonly id: string }
@@ -50,7 +53,10 @@ export interface BootstrapOptions {
   protect(server: Server): () => void
   /** Whether the cluster has replaced a node, because it was silent for too long. */
   isReplaced(node: string): boolean
-  /** Reports why the node waits. `isLeftOut`: etcd cannot add a member until another one leaves or returns, so the node should start without one. */
+  /**
+   * Reports why the node waits. `isLeftOut`: etcd cannot add a member until another one leaves or returns, so the node
+   * should start without one.
+   */
   onWait(reason: string, isLeftOut?: boolean): void
 }
 
@@ -59,7 +65,9 @@ const POLL_MS = 500
 const SPARE_POLL_MS = 3_000
 /** More members make etcd slower and not safer. */
 export const MAX_MEMBERS = 7
-/** A new member that has not begun after this time keeps others from joining, because etcd accepts one at a time (ms). */
+/**
+ * A new member that has not begun after this time keeps others from joining, because etcd accepts one at a time (ms).
+ */
 const STALE_LEARNER_MS = 60_000
 
 /** Resolves when this member may start. Rejects when `signal` aborts, or if the port is taken. */
@@ -113,8 +121,8 @@ async function openPort(options: BootstrapOptions, attempt: Attempt): Promise<()
 }
 
 /**
- * The first node in the common list creates the cluster, when all others have said that they have no data. A node that has been in a cluster never does:
- * the list may be older than the members.
+ * The first node in the common list creates the cluster, when all others have said that they have no data. A node that
+ * has been in a cluster never does: the list may be older than the members.
  */
 function mayCreateCluster({ topology, former, onWait }: BootstrapOptions, answers: readonly Answer[]): boolean {
   const { founders, own, others } = topology
@@ -214,7 +222,10 @@ async function joinCluster(
   }
 }
 
-/** The members that this node was before it lost its data: at the same address, or of the same name at another one where nobody answers. */
+/**
+ * The members that this node was before it lost its data: at the same address, or of the same name at another one where
+ * nobody answers.
+ */
 async function formerSelves(
   { name, peerUrl, etcd }: BootstrapOptions,
   list: readonly EtcdMember[]

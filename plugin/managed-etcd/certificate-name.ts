@@ -1,5 +1,5 @@
-// Which certificates a managed etcd accepts. The authority in `tlsCa` also signs those of services, and etcd knows no cluster key. So etcd is told a name
-// that the certificates of all nodes have, and refuses all others.
+// Which certificates a managed etcd accepts. The authority in `tlsCa` also signs those of services, and etcd knows no
+// cluster key. So etcd is told a name that the certificates of all nodes have, and refuses all others.
 
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
@@ -82,7 +82,8 @@ function hasName(certificate: X509Certificate, name: string): boolean {
 }
 
 /**
- * A name in the certificates of all nodes; null if there is none. A wrong one would cut this member off from the others.
+ * A name in the certificates of all nodes; null if there is none. A wrong one would cut this member off from the
+ * others.
  * @param host of this node
  * @param former the name that was used last time
  */
@@ -117,12 +118,17 @@ function isLoopback(name: string): boolean {
   return name === 'localhost' || name === '::1' || name.startsWith('127.')
 }
 
-/** Whether a name keeps services out. Many tools put a loopback name into every certificate, so it tells nothing about a node on another address. */
+/**
+ * Whether a name keeps services out. Many tools put a loopback name into every certificate, so it tells nothing about a
+ * node on another address.
+ */
 export function identifiesNodes(name: string, host: string): boolean {
   return !isLoopback(name) || isLoopback(host)
 }
 
-/** Looks at the certificate of the etcd or the waiting node at `address`. One that is not trusted counts as no answer. */
+/**
+ * Looks at the certificate of the etcd or the waiting node at `address`. One that is not trusted counts as no answer.
+ */
 function otherNodeAt(address: string, files: TlsFiles): Promise<OtherNode> {
   const { host, port } = parseAddress(address)!
   return new Promise((resolve) => {

@@ -1,4 +1,5 @@
-// Lets a node leave only if every group of etcd keeps its data and its majority, and removes its members before the operator is told to stop it.
+// Lets a node leave only if every group of etcd keeps its data and its majority, and removes its members before the
+// operator is told to stop it.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Departure } from '../../tc-core/cluster/admin/membership.ts'
 import type { ClusterState } from '../../tc-core/cluster/metadata/cluster-state.ts'

@@ -1,4 +1,5 @@
-// Reaches the data in the folder of `--kv etcd:DIR` without being its node: through the running members, or through an etcd of its own.
+// Reaches the data in the folder of `--kv etcd:DIR` without being its node: through the running members, or through an
+// etcd of its own.
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
@@ -80,7 +81,10 @@ export function isServing(clients: readonly string[], tls: TlsFiles | null): Pro
   )
 }
 
-/** For a restore: makes the folder that of the only member of a new cluster, which the other nodes will join. Resolves with the URL of the store. */
+/**
+ * For a restore: makes the folder that of the only member of a new cluster, which the other nodes will join. Resolves
+ * with the URL of the store.
+ */
 export async function createFolder(path: string, defer: Defer): Promise<string> {
   const { notes, hasData } = Folder.look(path)
   if (notes.etcd || notes.clients || (hasData && !notes.isRestored))

@@ -119,7 +119,10 @@ export class Folder {
     return existsSync(wal) && readdirSync(wal).some((name) => name.endsWith('.wal'))
   }
 
-  /** Moves the data of a member that was removed out of the way. It cannot be used again, but only an operator may delete it. */
+  /**
+   * Moves the data of a member that was removed out of the way. It cannot be used again, but only an operator may
+   * delete it.
+   */
   setAside(): void {
     const old = join(this.path, 'removed-member')
     rmSync(old, { recursive: true, force: true })

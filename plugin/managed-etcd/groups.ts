@@ -1,6 +1,8 @@
-// The further groups of a managed etcd. More members make a Raft group slower, so every three nodes beyond the first group form another one, which
-// becomes a store of the cluster. Its members have folders and ports of their own, so nobody can take it for the first group.
-// The cluster log says who founds a group. After that etcd decides who its members are, and the log only repeats it for the other nodes.
+// The further groups of a managed etcd. More members make a Raft group slower, so every three nodes beyond the first
+// group form another one, which becomes a store of the cluster. Its members have folders and ports of their own, so
+// nobody can take it for the first group.
+// The cluster log says who founds a group. After that etcd decides who its members are, and the log only repeats it for
+// the other nodes.
 
 import { join } from 'node:path'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
@@ -53,7 +55,10 @@ export class EtcdGroups {
     return (this.seat?.cluster && this.#own?.etcd.absence) || null
   }
 
-  /** To be called when the first store is open. As for the first group, a restarted node is ready only when its member votes again. */
+  /**
+   * To be called when the first store is open. As for the first group, a restarted node is ready only when its member
+   * votes again.
+   */
   async start(): Promise<void> {
     const { log } = this.#options
     await log.readOn()

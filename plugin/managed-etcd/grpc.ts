@@ -1,4 +1,5 @@
-// The calls of etcd's gRPC API that show and change its members. They are rare, so each has a connection of its own, which ends with it.
+// The calls of etcd's gRPC API that show and change its members. They are rare, so each has a connection of its own,
+// which ends with it.
 
 import { createRequire } from 'node:module'
 import type { Root } from 'protobufjs'

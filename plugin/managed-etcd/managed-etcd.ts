@@ -281,7 +281,10 @@ export class ManagedEtcd {
     return null
   }
 
-  /** Updates the address of this member at the others, and promotes it if it is a learner. Then saves the ids and addresses of the members. */
+  /**
+   * Updates the address of this member at the others, and promotes it if it is a learner. Then saves the ids and
+   * addresses of the members.
+   */
   async #becomeVoter(folder: Folder, started: EtcdProcess): Promise<void> {
     const { own } = this.#options.topology
     const peerUrl = peerUrlOf(this.#options.config, this.#options.topology)
@@ -386,15 +389,18 @@ export class ManagedEtcd {
     }
   }
 
-  /** Once all nodes in `join` are ready, the cluster must survive the loss of one. So each waits until its member votes. */
+  /**
+   * Once all nodes in `join` are ready, the cluster must survive the loss of one. So each waits until its member votes.
+   */
   async #waitForNew(): Promise<void> {
     await this.#waitForCopies()
     if (this.#options.topology.founders.length > 0) await this.#waitForOwn()
   }
 
   /**
-   * A rolling restart stops the next node as soon as this one is ready, so this member must vote by then. After a timeout, the node starts without
-   * it. If etcd cannot add the member, the node does not wait: only a running node learns that it may replace a lost member.
+   * A rolling restart stops the next node as soon as this one is ready, so this member must vote by then. After a
+   * timeout, the node starts without it. If etcd cannot add the member, the node does not wait: only a running node
+   * learns that it may replace a lost member.
    */
   async #waitForOwn(): Promise<void> {
     const { logger } = this.#options

@@ -1,4 +1,5 @@
-// All that a node does for `--kv etcd:DIR`: its member of the first group, or its wait for a place there, and its part in the further groups.
+// All that a node does for `--kv etcd:DIR`: its member of the first group, or its wait for a place there, and its part
+// in the further groups.
 
 import type { Departure } from '../../tc-core/cluster/admin/membership.ts'
 import { GROUP_SIZE } from '../../tc-core/cluster/metadata/store-layout.ts'
@@ -37,7 +38,9 @@ export class NodeEtcd {
     return this.#lacksSpares && this.#first.names!.length < GROUP_SIZE && log.state.named('member').includes(name)
   }
 
-  /** Why the node is not ready. A rolling update must not go on to the next node while a member of this one is missing. */
+  /**
+   * Why the node is not ready. A rolling update must not go on to the next node while a member of this one is missing.
+   */
   get troubles(): string[] {
     return [this.#first.absence ?? [], this.#groups.absence ?? []].flat()
   }

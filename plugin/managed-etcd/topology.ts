@@ -1,4 +1,5 @@
-// Where a node and its etcd member listen, and where the others are: derived from the options `join`, `link` and `etcdPort`.
+// Where a node and its etcd member listen, and where the others are: derived from the options `join`, `link` and
+// `etcdPort`.
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { hostname, networkInterfaces } from 'node:os'
@@ -30,7 +31,10 @@ export interface EtcdTopology {
   readonly others: readonly EtcdPorts[]
   /** Whether other nodes in `join` are on this host too, so that the host name alone does not identify this node. */
   readonly isShared: boolean
-  /** The links of all nodes in `join`, sorted, so that they are the same on every node. Empty if this node is not among them. */
+  /**
+   * The links of all nodes in `join`, sorted, so that they are the same on every node. Empty if this node is not among
+   * them.
+   */
   readonly founders: readonly string[]
 }
 

@@ -1,4 +1,5 @@
-// The request that tells a participant the decision, signed as Standard Webhooks specifies: https://www.standardwebhooks.com
+// The request that tells a participant the decision, signed as Standard Webhooks specifies:
+// https://www.standardwebhooks.com
 import { createHash, createHmac } from 'node:crypto'
 import type { Branch } from '../client/connection/resource.ts'
 

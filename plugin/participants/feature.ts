@@ -1,4 +1,5 @@
-// Lets services take part in transactions over plain HTTP. Every gateway is their TM and RM under one application id, so any gateway can call any of them.
+// Lets services take part in transactions over plain HTTP. Every gateway is their TM and RM under one application id,
+// so any gateway can call any of them.
 import type { FastifyInstance, RouteOptions } from 'fastify'
 import { keptConnections } from '../../tc-core/base/http-client.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
@@ -32,7 +33,9 @@ export interface ParticipantsContext {
  * the request itself.
  */
 const COMMIT_MS = 10_000
-/** How long a stop waits for callbacks that no request waits for (ms). The coordinator repeats those that are cut off. */
+/**
+ * How long a stop waits for callbacks that no request waits for (ms). The coordinator repeats those that are cut off.
+ */
 const LAST_CALLBACKS_MS = 1_000
 
 /** Rejects with SEATA_OPTION_INVALID. */

@@ -1,4 +1,5 @@
-// Decides which callbacks go to a participant now. The coordinator repeats each one every second, and does not count the attempts.
+// Decides which callbacks go to a participant now. The coordinator repeats each one every second, and does not count
+// the attempts.
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import { backoff } from '../../tc-core/base/timing.ts'

@@ -1,4 +1,5 @@
-// The file of the option `participants`: the services that get phase two over HTTP. No message quotes a value, because URLs may be secrets too.
+// The file of the option `participants`: the services that get phase two over HTTP. No message quotes a value, because
+// URLs may be secrets too.
 import { readFileSync } from 'node:fs'
 import { urlToHttpOptions } from 'node:url'
 import { bareSecret } from '../../tc-core/base/secrets.ts'

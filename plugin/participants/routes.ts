@@ -1,4 +1,5 @@
-// The routes with which services begin, join and end transactions. They keep no state, so any gateway can answer any of them.
+// The routes with which services begin, join and end transactions. They keep no state, so any gateway can answer any of
+// them.
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { XID_PARAM } from '../admin/api/inputs.ts'
 import { MAX_DATA_BYTES } from '../client/branches/input.ts'
@@ -175,7 +176,10 @@ function traceparentOf({ headers: { traceparent } }: FastifyRequest): string {
   return typeof traceparent === 'string' && TRACEPARENT.test(traceparent) ? traceparent : ''
 }
 
-/** The field `data` of a body as JSON, with all numbers as they were written: ids of other languages have more digits than JavaScript keeps. */
+/**
+ * The field `data` of a body as JSON, with all numbers as they were written: ids of other languages have more digits
+ * than JavaScript keeps.
+ */
 function dataOf(body: string): string {
   const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
   const keepNumber = (_key: string, value: unknown, context?: { source: string }) =>

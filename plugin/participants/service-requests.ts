@@ -47,7 +47,8 @@ export class ServiceRequests {
 
   async status(xid: string): Promise<Verdict> {
     const verdict = await this.#track(this.#client.transactions.requests.status(xid))
-    // A status request does not tell how a finished transaction ended. A late decision is answered with that outcome, and can change nothing.
+    // A status request does not tell how a finished transaction ended. A late decision is answered with that outcome,
+    // and can change nothing.
     return verdict.status === GlobalStatus.Finished && this.#provesEnds ? this.rollback(xid, '') : verdict
   }
 

@@ -1,4 +1,5 @@
-// The kinds of problems, and how each is described to people. The console has the Chinese texts, in texts/problems-zh.js.
+// The kinds of problems, and how each is described to people. The console has the Chinese texts, in
+// texts/problems-zh.js.
 import { NO_WRITES, type StoreFailureKind } from '../../tc-core/base/store-failure.ts'
 import { SENTENCES, type Sentence } from './advice.ts'
 import { outageOf } from './outage-kind.ts'

@@ -1,4 +1,5 @@
-// Opens the rules for Seata clients: the part `clients` of the access file, and the options that limit new transactions.
+// Opens the rules for Seata clients: the part `clients` of the access file, and the options that limit new
+// transactions.
 import type { Audit } from '../../tc-core/base/audit.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'

@@ -1,4 +1,5 @@
-// Chooses what the gateway sends requests to, and loads only that: a node in this process, the nodes of a cluster, Java servers.
+// Chooses what the gateway sends requests to, and loads only that: a node in this process, the nodes of a cluster, Java
+// servers.
 import type { Backend, NodesBackend } from '../backend/backend-port.ts'
 import type { LocalOptions } from '../backend/local-node.ts'
 import type { Deployment } from './deployment.ts'

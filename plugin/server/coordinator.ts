@@ -33,7 +33,10 @@ export interface Coordinator {
   readonly tls: Security['tls']
   /** Opens the store; rejects with SEATA_STORE_OPEN_FAILED. */
   open(): Promise<void>
-  /** Resolves when the coordinator serves, or is found to be unable to: see `app.seata.health()`. The time depends on the length of the log. */
+  /**
+   * Resolves when the coordinator serves, or is found to be unable to: see `app.seata.health()`. The time depends on
+   * the length of the log.
+   */
   start(): Promise<void>
 }
 

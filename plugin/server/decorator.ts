@@ -23,14 +23,16 @@ export type SeataHealth = CoordinatorHealth | GatewayHealth
 export interface Seata {
   /** The address for Seata clients; null until the app is ready. */
   readonly address: AddressInfo | null
-  /** The URL of the HTTP routes, without a slash at its end. Empty until their server listens, and if there are none. */
+  /**
+   * The URL of the HTTP routes, without a slash at its end. Empty until their server listens, and if there are none.
+   */
   readonly routesUrl: string
   /** URL of the store; for a gateway, the configured nodes. */
   readonly store: string
   health(): SeataHealth
   /**
-   * Leaves registries and discovery, and resolves when clients have had the time to notice. `app.close()` does the same,
-   * but the routes for discovery no longer answer then.
+   * Leaves registries and discovery, and resolves when clients have had the time to notice. `app.close()` does the
+   * same, but the routes for discovery no longer answer then.
    * @param ms default: the option `shutdownWait`
    */
   withdraw(ms?: number): Promise<void>

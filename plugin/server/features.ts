@@ -1,4 +1,5 @@
-// Registers the features of a process. Each is a Fastify plugin, which takes what it needs from one context and adds its own steps to the shutdown.
+// Registers the features of a process. Each is a Fastify plugin, which takes what it needs from one context and adds
+// its own steps to the shutdown.
 import type { FastifyBaseLogger, FastifyInstance, RegisterOptions, RouteOptions } from 'fastify'
 import { LOOPBACK_HOST } from '../../tc-core/base/address.ts'
 import type { Audit } from '../../tc-core/base/audit.ts'
@@ -81,7 +82,8 @@ export function registerFeatures<C extends Context>(
 
 /**
  * The first worker warns for all. An access file without users has a warning of its own.
- * @param host of our own HTTP server; null if the routes are in an app, which a proxy may publish whatever it listens on
+ * @param host of our own HTTP server; null if the routes are in an app, which a proxy may publish whatever it listens
+ * on
  */
 export function warnIfOpen(
   { config, logger, worker }: Pick<Context, 'config' | 'worker'> & { readonly logger: Logger },

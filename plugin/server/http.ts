@@ -1,4 +1,5 @@
-// The HTTP server of the commands, and of the option `routesAddress`. It limits how long it waits for clients, both for a request and when it stops.
+// The HTTP server of the commands, and of the option `routesAddress`. It limits how long it waits for clients, both for
+// a request and when it stops.
 
 import { lookup } from 'node:dns/promises'
 import type { Server } from 'node:http'
@@ -65,7 +66,10 @@ export function createServer(logging: Pick<FastifyServerOptions, 'logger' | 'log
   return app
 }
 
-/** Probes and bookmarks of Seata's console ask for `/`. Only for a port of our own: on an app's port, the path belongs to the app. */
+/**
+ * Probes and bookmarks of Seata's console ask for `/`. Only for a port of our own: on an app's port, the path belongs
+ * to the app.
+ */
 export function leadToConsole(app: FastifyInstance, { routes }: { routes: string }, prefix = ''): void {
   if (!routeGroupsOf(routes).has('console')) return
   // Relative, because a proxy may serve this under another path.

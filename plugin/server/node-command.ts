@@ -60,7 +60,8 @@ export interface Surroundings {
 }
 
 /**
- * Starts the node. Resolves when it has joined its cluster. Rejects with SEATA_STORE_OPEN_FAILED, or if a port is in use.
+ * Starts the node. Resolves when it has joined its cluster. Rejects with SEATA_STORE_OPEN_FAILED, or if a port is in
+ * use.
  * @param listening is awaited when all ports of the node are open, and its store is not
  */
 export async function startNode(
@@ -224,7 +225,9 @@ export async function openNode(
   return { node, link: formatAddress(links), http, tls, storage, families, openStores, join }
 }
 
-/** Rejects if a store has a wrong URL, or refuses the login. If that shows only later, the health of the node tells it. */
+/**
+ * Rejects if a store has a wrong URL, or refuses the login. If that shows only later, the health of the node tells it.
+ */
 async function openFurther(stores: readonly DeferredStorage[], logger: Logger): Promise<void> {
   const opened = Promise.all(stores.map((store) => store.open(logger)))
   await withDeadline(systemRuntime, FURTHER_STORES_MS, opened)

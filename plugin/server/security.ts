@@ -20,7 +20,9 @@ export interface Security {
   readonly loginRoutes: FastifyPluginAsync | null
   readonly admission: ClientAdmission | null
   readonly audit: Audit
-  /** Refuses requests to the routes of this scope before their bodies are read. Call this before the routes are added. */
+  /**
+   * Refuses requests to the routes of this scope before their bodies are read. Call this before the routes are added.
+   */
   guard(scope: FastifyInstance): void
   /** For `/health/detail`. */
   health(): { readonly tls?: TlsHealth; readonly audit?: AuditHealth }

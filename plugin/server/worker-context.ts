@@ -1,4 +1,5 @@
-// What this process knows as one of the workers of a command: its own state, and that of the others. A single process is a worker without others.
+// What this process knows as one of the workers of a command: its own state, and that of the others. A single process
+// is a worker without others.
 
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import type { AuditHealth } from '../security/audit/audit-log.ts'
@@ -22,7 +23,10 @@ export class WorkerContext {
   readonly #auditLogs: { readonly health: AuditHealth }[] = []
   #troubles: () => readonly string[] = () => []
   #clients: () => ClientsHealth = () => NO_CLIENTS
-  /** `host:port` of the HTTP server with which this worker answers other gateways, and of the one that all workers share. */
+  /**
+   * `host:port` of the HTTP server with which this worker answers other gateways, and of the one that all workers
+   * share.
+   */
   #control = { own: '', shared: '' }
 
   /** The store of the whole command. A worker's own option leads to the main process instead. */

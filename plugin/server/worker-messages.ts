@@ -1,4 +1,5 @@
-// What the primary of several workers and the workers tell each other, over the channel that Node.js opens between them.
+// What the primary of several workers and the workers tell each other, over the channel that Node.js opens between
+// them.
 import type { RegistrationHealth } from '../../gateway/discovery/registry/registration.ts'
 import type { Config } from '../config/config.ts'
 import type { Command } from '../config/options/option.ts'

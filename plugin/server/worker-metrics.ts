@@ -1,4 +1,5 @@
-// Completes the page of metrics of one worker with those of all others, so that Prometheus finds everything at one address.
+// Completes the page of metrics of one worker with those of all others, so that Prometheus finds everything at one
+// address.
 
 import type { FastifyRequest } from 'fastify'
 import { refusalLog } from '../../gateway/http/refusal-log.ts'
@@ -9,7 +10,10 @@ import { mergePages } from '../telemetry/merge-pages.ts'
 import type { OtherWorkers } from '../telemetry/metrics.ts'
 import type { WorkerContext } from './worker-context.ts'
 
-/** How long another worker may take to answer (ms). Otherwise its metrics are missing this time. Scrapers usually wait 5 or 10 s. */
+/**
+ * How long another worker may take to answer (ms). Otherwise its metrics are missing this time. Scrapers usually wait 5
+ * or 10 s.
+ */
 const REQUEST_TIMEOUT_MS = 4_000
 /** With this header, a worker answers only for itself. */
 const ALONE = 'x-seata-one-worker'

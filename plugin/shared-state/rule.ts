@@ -105,7 +105,9 @@ export async function guardDatabase(
   if (unfinished.length > 0) logger.warn({}, `${left}. This server does not finish them: repair their data by hand`)
 }
 
-/** Call this before a server opens a folder, which Seata may have used in file mode. Rejects with SEATA_OPTION_INVALID. */
+/**
+ * Call this before a server opens a folder, which Seata may have used in file mode. Rejects with SEATA_OPTION_INVALID.
+ */
 export async function refuseUnfinishedFolder({ kv, upstream }: Config, sharing: Sharing): Promise<void> {
   const folder = sharing === NO_SHARING || upstream !== '' ? null : folderOf(kv)
   if (folder === null || holdsStore(folder)) return

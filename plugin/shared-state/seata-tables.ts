@@ -98,7 +98,8 @@ export class SeataTables {
     const seen = isThorough && (await watch(async () => (await this.#reader()) ?? change()))
     if (seen) return seen
     if ((await this.#query(this.#sql.sessions)).length === 0) return undefined
-    // MySQL shows a statement only while it runs. A lock makes it wait until it has been seen, a few milliseconds later.
+    // MySQL shows a statement only while it runs. A lock makes it wait until it has been seen, a few milliseconds
+    // later.
     for (const sql of this.#sql.lock(globals, locks)) await this.#attempt(sql)
     return watch(() => this.#reader())
   }

@@ -1,5 +1,5 @@
-// Tunes V8's garbage collection for a server. By default, V8 collects a small heap every two seconds under load, with pauses of 30 to 40 ms. That is
-// more than a hundredth of the time, so these pauses determined the p99 latency.
+// Tunes V8's garbage collection for a server. By default, V8 collects a small heap every two seconds under load, with
+// pauses of 30 to 40 ms. That is more than a hundredth of the time, so these pauses determined the p99 latency.
 import { availableParallelism } from 'node:os'
 import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
@@ -8,7 +8,10 @@ import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'n
 const GROWTH_PERCENT = 400
 /** With more live data than this (bytes), V8 decides: memory matters then, and collections are rare. */
 const SMALL_BYTES = 64 * 1024 * 1024
-/** With this few cores, the waiting thread collects the young generation itself, because helper threads would have to wait for a core first. */
+/**
+ * With this few cores, the waiting thread collects the young generation itself, because helper threads would have to
+ * wait for a core first.
+ */
 const FEW_CORES = 2
 /** The young generation stops growing above this size (bytes). It doubles, so it stops at 8 MiB instead of 64. */
 const YOUNG_BYTES = 6 * 1024 * 1024
@@ -19,8 +22,9 @@ const YOUNG_BYTES = 6 * 1024 * 1024
  */
 export function tuneHeap(set: (flag: string) => void = setFlagsFromString, cores = availableParallelism()): void {
   if (cores <= FEW_CORES) set('--no-parallel-scavenge')
-  // Once most objects of a kind have survived a collection, as during a peak, V8 creates all further ones in the old generation. Dead ones there keep the
-  // young objects that they refer to alive, and each collection copies those: pauses of 25 to 35 ms instead of 5.
+  // Once most objects of a kind have survived a collection, as during a peak, V8 creates all further ones in the old
+  // generation. Dead ones there keep the young objects that they refer to alive, and each collection copies those:
+  // pauses of 25 to 35 ms instead of 5.
   set('--no-allocation-site-pretenuring')
   // In a lull, V8 collects to give memory back. No request exists then, so it would also drop their hidden classes,
   // and with them the optimized code of the request path. V8 complains of unknown flags, so we check the version.

@@ -1,4 +1,5 @@
-// Writes the log with a limit on memory: if its reader stalls, unread lines wait in memory, and lines beyond the limit are lost.
+// Writes the log with a limit on memory: if its reader stalls, unread lines wait in memory, and lines beyond the limit
+// are lost.
 import type { Writable } from 'node:stream'
 import { safeJson } from '../../tc-core/base/one-line.ts'
 
@@ -7,8 +8,8 @@ export const MAX_WAITING_BYTES = 4 * 1024 * 1024
 export const WARN = 40
 
 /**
- * Node.js writes to terminals and pipes synchronously, so a terminal stopped by Ctrl-S would stop the whole process. There is no public way to change
- * that.
+ * Node.js writes to terminals and pipes synchronously, so a terminal stopped by Ctrl-S would stop the whole process.
+ * There is no public way to change that.
  */
 export function withoutBlocking(stream: Writable): Writable {
   const { _handle: handle } = stream as { _handle?: { setBlocking?(on: boolean): void } }

@@ -1,12 +1,15 @@
-// Divides the limit on open files among the kinds of connections. If none are left, the system drops new connections silently. With
-// limits of our own, refused connections are logged.
+// Divides the limit on open files among the kinds of connections. If none are left, the system drops new connections
+// silently. With limits of our own, refused connections are logged.
 import { readFileSync } from 'node:fs'
 import type { Server } from 'node:http'
 import type { FastifyInstance } from 'fastify'
 import type { Usage } from '../../tc-core/base/limits.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 
-/** The share for Seata clients. The rest is for HTTP, where waiting clients hold connections too, and for everything else. */
+/**
+ * The share for Seata clients. The rest is for HTTP, where waiting clients hold connections too, and for everything
+ * else.
+ */
 const CLIENT_SHARE = 3 / 4
 const HTTP_SHARE = 1 / 8
 /** The share for the unfinished TLS handshakes of one port. A process has two such ports. */

@@ -4,9 +4,9 @@ import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
 
 /**
- * `background`: timers and alerts end. `withdraw`: clients are sent elsewhere. `linger`: they are served until they have
- * noticed. `drain`: requests in flight are answered. `store`: it is closed. `audit`: last, because everything else may
- * still record something.
+ * `background`: timers and alerts end. `withdraw`: clients are sent elsewhere. `linger`: they are served until they
+ * have noticed. `drain`: requests in flight are answered. `store`: it is closed. `audit`: last, because everything else
+ * may still record something.
  */
 const STOP_PHASES = ['background', 'withdraw', 'linger', 'drain', 'store', 'audit'] as const
 type StopPhase = (typeof STOP_PHASES)[number]

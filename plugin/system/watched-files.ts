@@ -1,4 +1,5 @@
-// Files that are read again when they change, such as certificates. If a changed file is invalid, the earlier content stays in use.
+// Files that are read again when they change, such as certificates. If a changed file is invalid, the earlier content
+// stays in use.
 import { readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from '../../tc-core/base/logger.ts'
@@ -7,7 +8,9 @@ import { invalid } from './invalid.ts'
 
 /** How often the files are read (ms). File events would miss the symbolic links that Kubernetes and certbot change. */
 const CHECK_MS = 2_000
-/** How long a change has to stay before it is used (ms). The first half of a file often has no mistake, but lacks rules. */
+/**
+ * How long a change has to stay before it is used (ms). The first half of a file often has no mistake, but lacks rules.
+ */
 const SETTLE_MS = 500
 
 export class WatchedFiles<Content> {

@@ -1,4 +1,5 @@
-// Makes one page of the metrics of several workers. In both formats, all samples of a metric have to stand together, below its description.
+// Makes one page of the metrics of several workers. In both formats, all samples of a metric have to stand together,
+// below its description.
 
 /** The name and the labels of a sample. Values of labels may contain any character. */
 const SERIES = /^[^\s{]+(?:\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\})?/

@@ -1,5 +1,5 @@
-// The metrics of this process in the format of Prometheus, or on request in that of OpenMetrics, which has exemplars. prom-client formats them, and adds
-// metrics of Node's event loop, memory and garbage collection.
+// The metrics of this process in the format of Prometheus, or on request in that of OpenMetrics, which has exemplars.
+// prom-client formats them, and adds metrics of Node's event loop, memory and garbage collection.
 
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import { collectDefaultMetrics, type OpenMetricsContentType, Registry } from 'prom-client'

@@ -33,7 +33,8 @@ export async function metricsRoutes(scope: FastifyInstance, options: MetricsOpti
   let loaded: ReturnType<typeof registriesOf> | undefined
   const load = () =>
     (loaded ??= import('./metrics-page.ts').then((page) => page.registriesOf(families, otherWorkers?.label)))
-  // prom-client has 90 modules, which an app may never need. A command is always scraped, perhaps first when its heap is full.
+  // prom-client has 90 modules, which an app may never need. A command is always scraped, perhaps first when its heap
+  // is full.
   // The start does not wait for it, and a failure shows at the scrape.
   if (isCommand) scope.addHook('onReady', async () => void load().catch(() => {}))
   scope.get(METRICS_ROUTE.url, METRICS_ROUTE, async (request, reply) => {

@@ -1,5 +1,5 @@
-// Reads OpenTelemetry's environment variables by its specification: empty means unset, names are case-insensitive, and unknown values are ignored
-// with a warning.
+// Reads OpenTelemetry's environment variables by its specification: empty means unset, names are case-insensitive, and
+// unknown values are ignored with a warning.
 import { unescape as decoded } from 'node:querystring'
 import { mayBeToken, secretsOf } from '../../tc-core/base/secrets.ts'
 

@@ -1,5 +1,5 @@
-// What the commands use of OpenTelemetry's SDK. The build bundles it into this file: an SDK accepts only few versions of @opentelemetry/api, so as
-// a dependency it would conflict with the SDK of an app.
+// What the commands use of OpenTelemetry's SDK. The build bundles it into this file: an SDK accepts only few versions
+// of @opentelemetry/api, so as a dependency it would conflict with the SDK of an app.
 export {
   defaultResource,
   detectResources,

@@ -1,4 +1,5 @@
-// Sets up tracing: starts an SDK if OpenTelemetry's variables ask for it, or joins the SDK that the process already has.
+// Sets up tracing: starts an SDK if OpenTelemetry's variables ask for it, or joins the SDK that the process already
+// has.
 
 import { hasTracerProvider } from '../../tc-core/base/app-sdk.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
@@ -14,8 +15,8 @@ import { type Env, OtelEnv } from './otel-env.ts'
 import { transactionIds } from './trace-ids.ts'
 
 /**
- * Limits for spans that wait for their export: their number, the size of a batch, and the times (ms). OpenTelemetry's defaults are a queue of 2048
- * spans and a delay of 5000 ms.
+ * Limits for spans that wait for their export: their number, the size of a batch, and the times (ms). OpenTelemetry's
+ * defaults are a queue of 2048 spans and a delay of 5000 ms.
  */
 const QUEUE = 16_384
 const BATCH = 1_024
@@ -28,7 +29,10 @@ const NOT_HTTP =
   'the collector does not answer in HTTP/1. If that is its gRPC port, usually 4317, use its HTTP port, usually 4318, or set OTEL_EXPORTER_OTLP_PROTOCOL=grpc. '
 /** How long a stop waits for the collector to accept the last spans (ms). */
 const SHUTDOWN_MS = 2_000
-/** The attributes of the process that are exported. Its arguments may hold secrets, and so may whatever the SDK adds later. */
+/**
+ * The attributes of the process that are exported. Its arguments may hold secrets, and so may whatever the SDK adds
+ * later.
+ */
 const HARMLESS = /^process\.(pid|owner|command|executable\.(name|path)|runtime\.\w+)$/
 
 /**
@@ -53,8 +57,8 @@ export function readSdkSettings(env: Env, logger: Logger) {
 }
 
 /**
- * Starts the SDK of a command if the variables ask for one, and loads its packages only then. Resolves with a function that sends the last spans and
- * stops the SDK.
+ * Starts the SDK of a command if the variables ask for one, and loads its packages only then. Resolves with a function
+ * that sends the last spans and stops the SDK.
  */
 export async function startSdk(
   env: Env,
@@ -110,7 +114,10 @@ export function spanBufferOf({ consoleTraces }: Pick<Config, 'consoleTraces'>, i
   return consoleTraces ? new SpanBuffer(isShared ? BUFFER_BYTES / 2 : BUFFER_BYTES) : null
 }
 
-/** Returns the tracing by the SDK of this process, which is the command's or the host app's. Without an SDK, spans go only to the buffer. */
+/**
+ * Returns the tracing by the SDK of this process, which is the command's or the host app's. Without an SDK, spans go
+ * only to the buffer.
+ */
 export function joinTracing(
   config: Pick<Config, 'traceKeep' | 'traceSlow' | 'traceLimit'> &
     Partial<Pick<Config, 'consoleUrl' | 'countedNames' | 'sources'>>,
@@ -122,7 +129,8 @@ export function joinTracing(
   const { sampling, sampler } = new OtelEnv(env)
   if (!sampling || !hasTracerProvider()) return withoutSdk()
   const { isSpanContextValid, ROOT_CONTEXT, trace } = openTelemetry()
-  // These spans test whether the SDK works, and whether it uses our ids. They are never ended, so they are never exported.
+  // These spans test whether the SDK works, and whether it uses our ids. They are never ended, so they are never
+  // exported.
   const start = (context = ROOT_CONTEXT) => trace.getTracer('fastify-seata').startSpan('probe', {}, context)
   if (!isSpanContextValid(start().spanContext())) return withoutSdk()
   const chosen = { traceId: '1'.repeat(32), spanId: '1'.repeat(16) }

@@ -1,10 +1,14 @@
-// Creates the exporter of traces. It reads most variables itself: endpoint, headers, timeout, compression, certificates.
+// Creates the exporter of traces. It reads most variables itself: endpoint, headers, timeout, compression,
+// certificates.
 import { readFileSync } from 'node:fs'
 import { isInNoProxy, proxyFor, throughProxy } from '../../tc-core/base/proxy.ts'
 import type { Env, Protocol } from './otel-env.ts'
 import { EXPORTERS, type SpanExporter } from './sdk.ts'
 
-/** Loads only the package of this protocol. The exporters do not notice by themselves that Node.js was told to use a proxy. */
+/**
+ * Loads only the package of this protocol. The exporters do not notice by themselves that Node.js was told to use a
+ * proxy.
+ */
 export async function exporterOf(protocol: Protocol, env: Env, warn: (text: string) => void): Promise<SpanExporter> {
   const endpoint = variable(env, 'ENDPOINT') || `http://localhost:${protocol === 'grpc' ? 4317 : 4318}`
   const url = URL.parse(endpoint.includes('://') ? endpoint : `https://${endpoint}`)

@@ -1,12 +1,14 @@
-// Generates span ids, and lets a transaction choose its own. Used by whoever creates the SDK: the command or the host app.
+// Generates span ids, and lets a transaction choose its own. Used by whoever creates the SDK: the command or the host
+// app.
 import { randomBytes } from 'node:crypto'
 import type { RootIds } from '../../tc-core/telemetry/tracing.ts'
 
 const POOL_BYTES = 4096
 
 /**
- * An id generator for OpenTelemetry's SDKs: `new NodeSDK({ idGenerator: transactionIds })`. With it, the span of a transaction has the ids that
- * derive from its XID from the start. Otherwise it gets them a moment later, after samplers and `onStart` have seen others.
+ * An id generator for OpenTelemetry's SDKs: `new NodeSDK({ idGenerator: transactionIds })`. With it, the span of a
+ * transaction has the ids that derive from its XID from the start. Otherwise it gets them a moment later, after
+ * samplers and `onStart` have seen others.
  */
 export class TransactionIds implements RootIds {
   next: RootIds['next'] = null

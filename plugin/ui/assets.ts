@@ -1,5 +1,5 @@
-// The files of the web pages: our own from the folder web/, and the libraries. They need no build, but browsers do not know where a
-// library is, so imports get its path instead of its name.
+// The files of the web pages: our own from the folder web/, and the libraries. They need no build, but browsers do not
+// know where a library is, so imports get its path instead of its name.
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'

@@ -23,7 +23,9 @@ export const LIBRARIES: Readonly<Record<string, string | undefined>> = {
   '@noble/hashes/_u64.js': 'noble/_u64.js'
 }
 
-/** The file in node_modules. Node.js would choose another one for uPlot, and `_u64.js` is not exported by its package. */
+/**
+ * The file in node_modules. Node.js would choose another one for uPlot, and `_u64.js` is not exported by its package.
+ */
 export function installedAt(library: string): string {
   const resolve = (name: string) => fileURLToPath(import.meta.resolve(name))
   if (library === 'uplot') return resolve('uplot/dist/uPlot.esm.js')

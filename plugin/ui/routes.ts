@@ -9,7 +9,10 @@ import type { Asset, Assets } from './assets.ts'
 const assetFiles = lazy<typeof import('./assets.ts')>(import.meta, './assets.ts')
 
 export interface UiOptions {
-  /** URL of a trace in the user's tracing system, with `{trace}` where its id belongs. Without it, the pages show the id. */
+  /**
+   * URL of a trace in the user's tracing system, with `{trace}` where its id belongs. Without it, the pages show the
+   * id.
+   */
   readonly traceUrl?: string
 }
 
@@ -62,7 +65,8 @@ export async function uiRoutes(scope: FastifyInstance, { config }: { config: UiO
       .header('cache-control', 'no-store')
       .send({ traceUrl: traceUrlOf(config), path, ...(user && { user }) })
   })
-  // Browsers send an origin when they load modules. Under an unknown name, the pages must still load to show why actions are refused.
+  // Browsers send an origin when they load modules. Under an unknown name, the pages must still load to show why
+  // actions are refused.
   const anyOrigin = { config: { ...OPEN.config, seataAnyOrigin: true } }
   scope.get<{ Params: { hash: string; '*': string } }>('/ui/:hash/*', anyOrigin, async (request, reply) => {
     const { files, hash } = await load()
@@ -83,7 +87,10 @@ async function send(request: FastifyRequest, reply: FastifyReply, asset: Asset, 
   return reply.header('content-encoding', 'gzip').send(await assetFiles().packed(asset))
 }
 
-/** The page, with the path of its files. It names all modules, so that the browser loads them at once and not import by import. */
+/**
+ * The page, with the path of its files. It names all modules, so that the browser loads them at once and not import by
+ * import.
+ */
 function pageOf({ files, hash }: Assets): Asset {
   const modules = [...files.keys()].filter((name) => name.endsWith('.js'))
   const preload = modules.map((name) => `<link rel="modulepreload" href="${hash}/${name}">`).join('\n    ')

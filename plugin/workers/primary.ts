@@ -1,5 +1,5 @@
-// The process that runs the workers of a command: it opens the store for them, starts them, and replaces those that die. It serves no clients, so
-// nothing that a client sends can reach it.
+// The process that runs the workers of a command: it opens the store for them, starts them, and replaces those that
+// die. It serves no clients, so nothing that a client sends can reach it.
 import cluster, { type Worker } from 'node:cluster'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -12,7 +12,10 @@ import { withTimeout } from '../system/shutdown.ts'
 import { commonKey, nameOf } from './configs.ts'
 import { WorkersStore } from './store.ts'
 
-/** A worker that dies sooner than this after its start (ms) is replaced after a pause, because the next one may die as well. */
+/**
+ * A worker that dies sooner than this after its start (ms) is replaced after a pause, because the next one may die as
+ * well.
+ */
 const STABLE_MS = 10_000
 const PAUSE_MS = 1_000
 /** How long the gateways of the workers may take to stop, and then their nodes (ms). */
@@ -75,7 +78,10 @@ export class Primary {
     }
   }
 
-  /** Resolves when all workers serve, with the line that the command prints. Rejects with WorkerFailed, or with SEATA_STORE_OPEN_FAILED. */
+  /**
+   * Resolves when all workers serve, with the line that the command prints. Rejects with WorkerFailed, or with
+   * SEATA_STORE_OPEN_FAILED.
+   */
   start(): Promise<string> {
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     cluster.setupPrimary({ exec: fileURLToPath(new URL(`../cli.${extension}`, import.meta.url)), args: ['worker'] })
@@ -156,7 +162,9 @@ export class Primary {
     return { ...this.#assignment, config: { ...config, storeId }, number, kv: this.#store?.kv ?? '' }
   }
 
-  /** Called once a worker listens. If the ports belong to another running coordinator, its store must not be touched. */
+  /**
+   * Called once a worker listens. If the ports belong to another running coordinator, its store must not be touched.
+   */
   #openStore(): Promise<void> {
     const { command, config, workers, logger } = this.#options
     const nodes = command === 'start' ? workers : null
@@ -168,7 +176,10 @@ export class Primary {
     if (this.#ready.size === this.#options.workers) this.#started.resolve(line)
   }
 
-  /** At the first start, this fails the command. Later, the worker is replaced, because the store may only be unreachable for a while. */
+  /**
+   * At the first start, this fails the command. Later, the worker is replaced, because the store may only be
+   * unreachable for a while.
+   */
   #onFailed(number: number, { process }: Running, error: WorkerFailed): void {
     this.#started.reject(error)
     if (this.#ready.size > 0) this.#options.logger.error({ worker: number, err: error }, 'a worker could not start')

@@ -14,7 +14,9 @@ import type { Config } from '../config/config.ts'
 /** Fragments per worker. With more than one, several workers can share the work of one that has died. */
 const FRAGMENTS_EACH = 2
 const MAX_FRAGMENTS = 128
-/** A socket's path has at most 103 bytes on some systems. Ours takes 35 of them behind the folder for temporary files. */
+/**
+ * A socket's path has at most 103 bytes on some systems. Ours takes 35 of them behind the folder for temporary files.
+ */
 const MAX_TEMPORARY_BYTES = 68
 
 export function temporaryFolder(): string {

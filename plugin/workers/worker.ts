@@ -41,7 +41,8 @@ export async function runWorker(): Promise<void> {
     if ('start' in message) void (worker = new Worker(message.start)).run()
     else worker?.receive(message)
   })
-  // Terminals and service managers signal the whole process group. The primary gets the signal too, and stops the workers in order.
+  // Terminals and service managers signal the whole process group. The primary gets the signal too, and stops the
+  // workers in order.
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => {})
   sendToPrimary({ hears: true })
 }
@@ -114,7 +115,10 @@ class Worker {
     sendToPrimary({ state })
   }
 
-  /** Reports that all ports are open. The primary opens the store only then: if the ports were taken, another coordinator may be using it. */
+  /**
+   * Reports that all ports are open. The primary opens the store only then: if the ports were taken, another
+   * coordinator may be using it.
+   */
   #waitForStore(): Promise<void> {
     sendToPrimary({ listening: true })
     return this.#store.promise

@@ -1,6 +1,7 @@
-// Chooses where the copies of the logs end. They are read at different moments, so one may contain a record whose cause is not in the copy of another.
-// For example, a home has freed a row and given it to the next transaction, while the copy of the owner's log lacks the commit of the first one. A
-// consistent cut has the causes of all its records. It is a state that a crash of all nodes could have left, so ordinary recovery applies to it.
+// Chooses where the copies of the logs end. They are read at different moments, so one may contain a record whose cause
+// is not in the copy of another. For example, a home has freed a row and given it to the next transaction, while the
+// copy of the owner's log lacks the commit of the first one. A consistent cut has the causes of all its records. It is
+// a state that a crash of all nodes could have left, so ordinary recovery applies to it.
 import { Reader } from '../base/bytes.ts'
 import {
   BranchChanged,
@@ -16,7 +17,10 @@ import {
 import type { Record } from '../replication/record.ts'
 import { fragmentOf } from '../wire/xid.ts'
 
-/** The steps of a transaction that an effect stands for, and the steps in other logs that precede it if they happen at all. */
+/**
+ * The steps of a transaction that an effect stands for, and the steps in other logs that precede it if they happen at
+ * all.
+ */
 interface Steps {
   readonly is?: readonly string[]
   readonly follows?: readonly string[]
@@ -50,7 +54,8 @@ function stepsOf(effect: Effect, fragment: number): Steps {
 
 /**
  * How many records of each log belong to the earliest consistent cut that has at least `least` of them.
- * @param logs the newest records, by fragment. All earlier ones are in the cut, and their causes are among those or among the first `least`
+ * @param logs the newest records, by fragment. All earlier ones are in the cut, and their causes are among those or
+ * among the first `least`
  */
 export function consistentCut(
   logs: readonly (readonly Pick<Record, 'payload'>[])[],

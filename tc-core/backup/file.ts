@@ -1,7 +1,8 @@
 // The backup file. It is written and read as a stream, so its size does not matter:
 //   a first line, entries, an entry without a key whose value is the summary, and the SHA-256 of all that.
 // An entry is: part (4 bytes), length of the key (1), length of the value (4), key, value.
-// Entries belong to parts, because what was copied may be replaced during the backup. The summary lists the parts that no longer count.
+// Entries belong to parts, because what was copied may be replaced during the backup. The summary lists the parts that
+// no longer count.
 import { createHash, randomBytes } from 'node:crypto'
 import {
   closeSync,
@@ -127,8 +128,8 @@ export interface Trailer {
 }
 
 /**
- * Passes each entry to `take`, with the number of bytes read so far. Entries are known to be intact only when this resolves. Rejects with
- * SEATA_BACKUP_DAMAGED.
+ * Passes each entry to `take`, with the number of bytes read so far. Entries are known to be intact only when this
+ * resolves. Rejects with SEATA_BACKUP_DAMAGED.
  */
 export async function readBackup(
   path: string,

@@ -1,5 +1,6 @@
-// Copies the log of a fragment while its leader appends and trims. It reads as a follower does, so everything is checked, and a snapshot takes the
-// place of records that are gone. The copy is a log of its own: one full snapshot, and the records after it.
+// Copies the log of a fragment while its leader appends and trims. It reads as a follower does, so everything is
+// checked, and a snapshot takes the place of records that are gone. The copy is a log of its own: one full snapshot,
+// and the records after it.
 
 import { crc32 } from 'node:zlib'
 import { SeataError } from '../base/errors.ts'
@@ -24,7 +25,10 @@ const LARGE_CHUNKS = 16
 const NOTHING = Buffer.alloc(0)
 
 export class FragmentCopy implements Machine {
-  /** Records that were read and are not in the file yet, because the cut may leave them out. Null: they are written at once. */
+  /**
+   * Records that were read and are not in the file yet, because the cut may leave them out. Null: they are written at
+   * once.
+   */
   held: Record[] | null = null
   /**
    * The copy has begun, or begun again with a snapshot, and the history was not copied since. So the file's history may

@@ -1,4 +1,5 @@
-// Copies the history or the counts of a fragment while its leader merges and deletes segments. Segments never change, so each is copied once.
+// Copies the history or the counts of a fragment while its leader merges and deletes segments. Segments never change,
+// so each is copied once.
 import { type Packer, threadPoolPacker } from '../history/packer.ts'
 import { TAKEN, Unreadable } from '../history/segment.ts'
 import { type Chain, Segments } from '../history/segments.ts'

@@ -109,7 +109,10 @@ function checkCount({ stores }: Summary, given: number): void {
   throw failed(`this backup needs ${fitting}, but ${given} are given. A cluster can get further stores afterwards`)
 }
 
-/** The cluster log of the backup, with one more record. It is made in memory, so a log of a later version is refused before anything is written. */
+/**
+ * The cluster log of the backup, with one more record. It is made in memory, so a log of a later version is refused
+ * before anything is written.
+ */
 async function newClusterLog(
   { clusterLog }: CheckedBackup,
   { cluster, further, clock }: RestoreOptions,
@@ -146,7 +149,10 @@ function withoutMembers(state: ClusterState): ClusterEffect[] {
   ]
 }
 
-/** Every log that was ever used has its first record or its first manifest. The `marker` of a killed attempt may have arrived in the first store only now. */
+/**
+ * Every log that was ever used has its first record or its first manifest. The `marker` of a killed attempt may have
+ * arrived in the first store only now.
+ */
 async function checkEmpty(access: Access, cluster: string, marker: Buffer | null): Promise<void> {
   const { keys } = access
   const values = await readAll(access, [keys.entry(1), keys.manifest(1), keys.history(1), keys.storeOwner])

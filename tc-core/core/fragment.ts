@@ -119,7 +119,10 @@ export class Fragment implements Context {
     this.#firstBranch = state.lastBranch + 1
   }
 
-  /** Continues what is unfinished in the log: deadlines, phase two and freeing rows start with the next tick. Call it before the first step. */
+  /**
+   * Continues what is unfinished in the log: deadlines, phase two and freeing rows start with the next tick. Call it
+   * before the first step.
+   */
   lead(now: number, term = 0): void {
     this.term = term
     this.ledSince = now
@@ -207,7 +210,10 @@ export class Fragment implements Context {
     this.emit({ type: BeginsClosed.code, xid: '', decision, closed })
   }
 
-  /** Handles a message of another fragment's leader. Messages of a deposed leader are dropped once its successor has been heard. */
+  /**
+   * Handles a message of another fragment's leader. Messages of a deposed leader are dropped once its successor has
+   * been heard.
+   */
   #homeMessage({ from, term, message }: Extract<Input, { kind: 'home-message' }>): void {
     if (term < (this.#heard.get(from) ?? 0)) return
     this.#heard.set(from, term)
@@ -239,7 +245,10 @@ export class Fragment implements Context {
     }
   }
 
-  /** Handles timers that are due, at most a slice of them. The caller ticks again while `timers.next` is not in the future. */
+  /**
+   * Handles timers that are due, at most a slice of them. The caller ticks again while `timers.next` is not in the
+   * future.
+   */
   #tick(): void {
     const mostCalls = this.calls.size + TICK_CALLS
     for (let n = 0; n < TICK_SLICE; n++) {
@@ -283,8 +292,8 @@ export class Fragment implements Context {
   }
 
   /**
-   * The requests that this leader has not answered. They are lost when it is deposed. This reads the whole state, so it is only for the end of a
-   * term.
+   * The requests that this leader has not answered. They are lost when it is deposed. This reads the whole state, so it
+   * is only for the end of a term.
    */
   *unanswered(): Iterable<Request> {
     for (const { pass: run } of this.state.sessions.awake()) if (run) yield* run.waiting

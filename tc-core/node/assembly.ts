@@ -45,7 +45,9 @@ export interface ClusterNodeOptions extends NodeOptions, Pick<ReplicaOptions, 'h
   readonly acceptedKey?: string
   /** The key comes from the store, so only peers have it. */
   readonly hasStoredKey?: boolean
-  /** How much of the time since the last call this process was at work (percent). Default: nothing is known about it. */
+  /**
+   * How much of the time since the last call this process was at work (percent). Default: nothing is known about it.
+   */
   readonly busy?: () => number
   /** Like `busy`, but without the time in which the process waited for a core. Default: it never waits. */
   readonly cpu?: () => number

@@ -1,5 +1,5 @@
-// Calls functions at the end of this turn of the event loop, in order. There may be thousands, and a callback of the runtime for each would cost more than
-// their work.
+// Calls functions at the end of this turn of the event loop, in order. There may be thousands, and a callback of the
+// runtime for each would cost more than their work.
 import type { Clock } from '../base/runtime.ts'
 
 export function deferredCalls(clock: Pick<Clock, 'defer'>): (then: () => void) => void {

@@ -1,4 +1,5 @@
-// The node of this process, as the gateway sees it. Until the store is open it has no fragments, and requests are parked.
+// The node of this process, as the gateway sees it. Until the store is open it has no fragments, and requests are
+// parked.
 
 import { withoutLogin } from '../base/secrets.ts'
 import { asTrouble, type StoreFailure } from '../base/store-failure.ts'
@@ -64,7 +65,10 @@ export class DeferredNode implements Upstream {
     return this.#node
   }
 
-  /** Resolves when every fragment serves, or is found to be unable to: see `health`. The time depends on the length of the log. */
+  /**
+   * Resolves when every fragment serves, or is found to be unable to: see `health`. The time depends on the length of
+   * the log.
+   */
   async start(): Promise<void> {
     await this.open()
     await this.#node?.start()

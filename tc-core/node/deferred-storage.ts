@@ -1,4 +1,5 @@
-// A store that can be passed around before it is opened, so that a start can check everything else first. Until then its calls fail.
+// A store that can be passed around before it is opened, so that a start can check everything else first. Until then
+// its calls fail.
 
 import type { Logger } from '../base/logger.ts'
 import { withoutLogin } from '../base/secrets.ts'

@@ -1,4 +1,5 @@
-// Writes down a loss that this process has noticed, with what it still remembers, so that a restart does not accept it silently.
+// Writes down a loss that this process has noticed, with what it still remembers, so that a restart does not accept it
+// silently.
 
 import { recordOf, transactionsIn } from '../backup/loss/known-transactions.ts'
 import type { Clock } from '../base/runtime.ts'
@@ -61,7 +62,10 @@ export class LossRecorder {
       )
   }
 
-  /** Notes in the first store that another copy of the data is in use. Never rejects: the caller repeats this until the node has read the note. */
+  /**
+   * Notes in the first store that another copy of the data is in use. Never rejects: the caller repeats this until the
+   * node has read the note.
+   */
   async recordMove(storage: Storage, evidence: string): Promise<void> {
     if (this.errors.has(0)) return
     const { cluster, node, clock } = this.#process

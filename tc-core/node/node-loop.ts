@@ -14,7 +14,10 @@ export const CLUSTER_LOG_POLL_MS = 1_000
 
 export class NodeLoop {
   readonly #node: Assembly
-  /** What this node announces: `serves` tells gateways, and `leads` other nodes, what it leads; `follows` tells other nodes how far it has read. */
+  /**
+   * What this node announces: `serves` tells gateways, and `leads` other nodes, what it leads; `follows` tells other
+   * nodes how far it has read.
+   */
   readonly #announcements = {
     leads: new Announcement((frame) => this.#node.peers.sendAll(frame)),
     serves: new Announcement((frame) => this.#node.gateways.sendAll(frame)),

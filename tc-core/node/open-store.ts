@@ -16,7 +16,10 @@ export interface StoreWaitOptions {
 
 const PAUSE_MS = 500
 
-/** Retries `open`, which gives up after some seconds, until the store answers. Errors that waiting cannot solve are thrown at once. */
+/**
+ * Retries `open`, which gives up after some seconds, until the store answers. Errors that waiting cannot solve are
+ * thrown at once.
+ */
 export async function whenStoreAnswers<T>(
   open: () => Promise<T>,
   { logger, signal, onRetry, clock = systemRuntime }: StoreWaitOptions

@@ -1,4 +1,5 @@
-// What a single node and a node of a cluster have in common: their options, their access to the store, and how they set up a replica.
+// What a single node and a node of a cluster have in common: their options, their access to the store, and how they set
+// up a replica.
 
 import type { Audit } from '../base/audit.ts'
 import { DEFAULT_SNAPSHOTS } from '../base/defaults.ts'

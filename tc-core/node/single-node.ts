@@ -74,7 +74,10 @@ export class SingleNode implements Upstream {
   readonly listed: Upstream['listed']
   #isClosed = false
 
-  /** Opens the store, and waits for one that does not answer until `signal` ends the start. Rejects with SEATA_STORE_OPEN_FAILED. */
+  /**
+   * Opens the store, and waits for one that does not answer until `signal` ends the start. Rejects with
+   * SEATA_STORE_OPEN_FAILED.
+   */
   static async open(options: SingleNodeOptions & StoreWaitOptions & { readonly kv: string }): Promise<SingleNode> {
     const { kv, cluster, name, fragments: wanted, lockParts = 1, storeId, logger } = options
     const storage = await whenStoreAnswers(() => openStorage(kv, options.signal), options)

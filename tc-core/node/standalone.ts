@@ -1,5 +1,5 @@
-// A fragment of a coordinator without a cluster: this process leads it. When another process on the same store takes the lead, this one follows, and
-// takes the lead back as soon as the other process shows no sign of life.
+// A fragment of a coordinator without a cluster: this process leads it. When another process on the same store takes
+// the lead, this one follows, and takes the lead back as soon as the other process shows no sign of life.
 
 import { every } from '../base/runtime.ts'
 import type { FragmentHealth } from '../replica/common/fragment-health.ts'
@@ -17,7 +17,10 @@ const CHECK_INTERVAL_MS = 1_000
 const AWAY_MS = 2.5 * CHECK_INTERVAL_MS
 /** Without a sign of life for this long, the other process counts as dead (ms). A living leader answers sooner. */
 const DEAD_AFTER_MS = 5_000
-/** A process that takes the lead again this soon after it was replaced was wrongly considered dead (ms). From then on it gets twice the time. */
+/**
+ * A process that takes the lead again this soon after it was replaced was wrongly considered dead (ms). From then on it
+ * gets twice the time.
+ */
 const MISJUDGED_MS = 60_000
 const MAX_DEAD_AFTER_MS = 4 * DEAD_AFTER_MS
 /** How long a leader that transfers its lead waits for appends in flight (ms). */
@@ -74,7 +77,10 @@ export class Standalone {
     })
   }
 
-  /** Reads the log and takes the lead, even if another process has it. Resolves when this process leads, or cannot: see `health`. */
+  /**
+   * Reads the log and takes the lead, even if another process has it. Resolves when this process leads, or cannot: see
+   * `health`.
+   */
   async start(): Promise<void> {
     this.#checking = this.replica.start()
     this.#cancel = every(this.#options.clock, CHECK_INTERVAL_MS, () => this.#check())
@@ -92,7 +98,8 @@ export class Standalone {
     const rival = this.#rival()
     if (replica.role === 'leader') return rival ? void replica.transferLead(YIELD_MS, rival) : replica.verify()
     if (replica.role !== 'follower' || this.#checking || (!this.isDeposed && rival)) return
-    // A replica that was not deposed follows only because it read the log again after a failure. No other process has led since: lead again.
+    // A replica that was not deposed follows only because it read the log again after a failure. No other process has
+    // led since: lead again.
     const looking = this.isDeposed ? this.#watch() : replica.lead()
     this.#checking = looking.then(() => {
       this.#checking = null

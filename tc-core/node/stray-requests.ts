@@ -1,6 +1,7 @@
-// Requests whose XID names another fragment than the one that they are sent to. The gateway does not know that fragment: either the XID is from another
-// server, or the fragment was added lately. The answer would be `Finished`, which a client takes for a success. So they wait until the node has read the
-// cluster log to its end and sent any news to its gateways, and are answered only if that fragment does not exist (the rule `proven-finished`).
+// Requests whose XID names another fragment than the one that they are sent to. The gateway does not know that
+// fragment: either the XID is from another server, or the fragment was added lately. The answer would be `Finished`,
+// which a client takes for a success. So they wait until the node has read the cluster log to its end and sent any news
+// to its gateways, and are answered only if that fragment does not exist (the rule `proven-finished`).
 
 import type { Clock } from '../base/runtime.ts'
 import { withDeadline } from '../base/timing.ts'
@@ -34,7 +35,9 @@ export function isStray(request: LinkRequest): boolean {
   return named >= 0 && named !== request.fragment
 }
 
-/** Reads the cluster log to its end and acts on it. Resolves with the number of fragments, or with null if it cannot. */
+/**
+ * Reads the cluster log to its end and acts on it. Resolves with the number of fragments, or with null if it cannot.
+ */
 type CountFragments = () => Promise<number | null>
 type Target = { request(request: LinkRequest): void }
 

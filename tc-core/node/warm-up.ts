@@ -1,6 +1,6 @@
-// Warms up V8 before a node joins. The first dozen transactions of a process take as much CPU time as the next thousand, because nothing is compiled
-// yet, and clients of a fragment that was just transferred here would wait for that. So the first transactions run on a temporary coordinator in
-// memory.
+// Warms up V8 before a node joins. The first dozen transactions of a process take as much CPU time as the next
+// thousand, because nothing is compiled yet, and clients of a fragment that was just transferred here would wait for
+// that. So the first transactions run on a temporary coordinator in memory.
 
 import type { Logger } from '../base/logger.ts'
 import type { AnyMessage, MessageOf } from '../base/schema.ts'
@@ -19,7 +19,10 @@ import {
 import { EPOCH_MS, transactionId } from '../wire/xid.ts'
 import { SingleNode } from './single-node.ts'
 
-/** Concurrent transactions, and number of rounds. More than some hundred transactions bring little. It takes about 70 ms of CPU time. */
+/**
+ * Concurrent transactions, and number of rounds. More than some hundred transactions bring little. It takes about 70 ms
+ * of CPU time.
+ */
 const TOGETHER = 16
 const ROUNDS = 24
 const STOP_MS = 1_000

@@ -1,4 +1,5 @@
-// A replica of one fragment: reads the log, follows, claims the lead, serves, transfers the lead, and reports what is wrong when it cannot.
+// A replica of one fragment: reads the log, follows, claims the lead, serves, transfers the lead, and reports what is
+// wrong when it cannot.
 
 import { SeataError } from '../base/errors.ts'
 import { invariant } from '../base/invariant.ts'
@@ -47,7 +48,10 @@ const RESTART_MS = 1000
 const SAVE_MS = 1_000
 /** How long a leader that is about to transfer the lead goes on serving while it writes its history (ms). */
 const EARLY_SAVE_MS = 500
-/** A decision to claim the lead is outdated when reading the log takes longer than this (ms). The limit doubles after each such reading. */
+/**
+ * A decision to claim the lead is outdated when reading the log takes longer than this (ms). The limit doubles after
+ * each such reading.
+ */
 const MAX_DECISION_AGE_MS = 500
 
 export class Replica {
@@ -339,8 +343,9 @@ export class Replica {
   }
 
   /**
-   * Transfers the lead within `ms`: accepts no more requests, waits until everything in flight is confirmed, and writes a record that names the
-   * target. Resolves with the index of that record. 0: there is none, and any node may claim the lead.
+   * Transfers the lead within `ms`: accepts no more requests, waits until everything in flight is confirmed, and writes
+   * a record that names the target. Resolves with the index of that record. 0: there is none, and any node may claim
+   * the lead.
    */
   async transferLead(ms: number, target: TransferTarget | null, thenFollow = true): Promise<number> {
     // Save the history first, or the next leader would record the counts' example transactions without the times of
@@ -381,7 +386,10 @@ export class Replica {
     return isTransferred ? index : 0
   }
 
-  /** Everything that this leader decided is in the log. So its state is that of a follower, and the log need not be read again. */
+  /**
+   * Everything that this leader decided is in the log. So its state is that of a follower, and the log need not be read
+   * again.
+   */
   #followAfterTransfer(previous: LogView): void {
     previous.state.forget()
     previous.state.onEnded = null
@@ -468,7 +476,10 @@ export class Replica {
     leaderOf(this.#phase)?.input({ kind: 'resources', resourceIds })
   }
 
-  /** The cluster has closed the fragment for new transactions, or has opened it again. Whoever leads writes that to the log. */
+  /**
+   * The cluster has closed the fragment for new transactions, or has opened it again. Whoever leads writes that to the
+   * log.
+   */
   decideClosure(decision: number, closed: boolean): void {
     this.#closure = { kind: 'closure', decision, closed }
     leaderOf(this.#phase)?.input(this.#closure)

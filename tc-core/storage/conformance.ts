@@ -1,5 +1,5 @@
-// The conformance suite: what a store must guarantee so that the log is safe on it. It runs for every engine, and users can run it for their own
-// store.
+// The conformance suite: what a store must guarantee so that the log is safe on it. It runs for every engine, and users
+// can run it for their own store.
 
 import { SeataError } from '../base/errors.ts'
 import { type Lane, type Storage, StorageError, ValueMissing, ValueTooLarge } from './common/port.ts'

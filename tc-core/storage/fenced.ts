@@ -1,5 +1,5 @@
-// A store that its process stops using once it has lost confirmed data. From then on every call fails with the reason, so nothing more is
-// acknowledged, written or deleted, and whatever reports a failing store says why.
+// A store that its process stops using once it has lost confirmed data. From then on every call fails with the reason,
+// so nothing more is acknowledged, written or deleted, and whatever reports a failing store says why.
 
 import type { Logger } from '../base/logger.ts'
 import { type Lane, type Storage, type StorageError, StorageWrapper } from './common/port.ts'

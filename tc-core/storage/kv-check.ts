@@ -1,4 +1,5 @@
-// `kv-check`: tests a store before it is used, with the conformance suite and a short benchmark. It uses its own keys and deletes them afterwards.
+// `kv-check`: tests a store before it is used, with the conformance suite and a short benchmark. It uses its own keys
+// and deletes them afterwards.
 
 import { randomBytes } from 'node:crypto'
 import { systemRuntime } from '../base/runtime.ts'
@@ -109,7 +110,10 @@ export class KvCheck {
     }
   }
 
-  /** Writes values of 2 KiB for `ms`, one at a time per lane, as the leaders of that many fragments do. Rejects with StorageError. */
+  /**
+   * Writes values of 2 KiB for `ms`, one at a time per lane, as the leaders of that many fragments do. Rejects with
+   * StorageError.
+   */
   measure(lanes: number, ms: number): Promise<Rate> {
     return this.#withStorage(async (storage) => {
       const took: number[] = []

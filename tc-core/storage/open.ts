@@ -21,8 +21,8 @@ const ENGINES: Record<StoreName, (url: string, signal?: AbortSignal) => Promise<
 }
 
 /**
- * Rejects with SEATA_STORE_OPEN_FAILED. Creates the directory if it does not exist. Opening etcd or Redis is retried for 5 s; `signal` stops the
- * retries, and the attempt in progress ends within 1 s.
+ * Rejects with SEATA_STORE_OPEN_FAILED. Creates the directory if it does not exist. Opening etcd or Redis is retried
+ * for 5 s; `signal` stops the retries, and the attempt in progress ends within 1 s.
  */
 export async function openStorage(url: string, signal?: AbortSignal): Promise<Storage> {
   // The store of another process of this machine. It is only for our own processes, so it is not in the table.

@@ -1,4 +1,5 @@
-// The HTTP API for operators, below /api/v1: shows the transactions, locks and clients of the whole cluster, and acts on transactions.
+// The HTTP API for operators, below /api/v1: shows the transactions, locks and clients of the whole cluster, and acts
+// on transactions.
 
 import type { FastifyInstance, FastifyReply, FastifySchema } from 'fastify'
 import { CLIENTS_PATH } from '../../../gateway/operations/clients.ts'

@@ -1,4 +1,5 @@
-// GET /api/v1/cluster: the nodes with their replicas, the leaders and the store, as this gateway and the nodes themselves report them.
+// GET /api/v1/cluster: the nodes with their replicas, the leaders and the store, as this gateway and the nodes
+// themselves report them.
 
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import { signedGet } from '../../../gateway/http/signed-post.ts'

@@ -1,4 +1,5 @@
-// The list of members in Seata's `POST /metadata/v1/changeCluster?raftClusterStr=`, as jraft writes it: `host:port,host:port/learner`.
+// The list of members in Seata's `POST /metadata/v1/changeCluster?raftClusterStr=`, as jraft writes it:
+// `host:port,host:port/learner`.
 import type { ListedNode } from '../../../tc-core/cluster/admin/adapt-members.ts'
 
 /** jraft allows an index and a priority after the port. */

@@ -1,5 +1,5 @@
-// Routes with which an operator changes the cluster, on the HTTP server of every node: `POST /members/<name>/drain`, `leave` and `promote`, and
-// `POST /cluster/confirm-upgrade`. cluster-routes.ts has those for its settings.
+// Routes with which an operator changes the cluster, on the HTTP server of every node: `POST /members/<name>/drain`,
+// `leave` and `promote`, and `POST /cluster/confirm-upgrade`. cluster-routes.ts has those for its settings.
 
 import type { FastifyInstance } from 'fastify'
 import { CHANGE_PATH, OPEN_PATH } from '../../../gateway/migration/node-record.ts'

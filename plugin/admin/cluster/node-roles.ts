@@ -1,4 +1,5 @@
-// The routes of a node that need less than an admin. A gateway checks the role before it forwards a request, so it needs their definitions too.
+// The routes of a node that need less than an admin. A gateway checks the role before it forwards a request, so it
+// needs their definitions too.
 import { EVENTS_PATH } from '../../backend/change.ts'
 import { type Need, needs } from '../../http/route-options.ts'
 import { HEALTH_DETAIL_ROUTE, HEALTH_ROUTE } from '../../telemetry/health.ts'

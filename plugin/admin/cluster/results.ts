@@ -30,7 +30,10 @@ export function single<T>(data: T | null = null, message: string = GOOD.message)
   return { ...GOOD, message, data }
 }
 
-/** Seata's page shows the message only if the HTTP status is 200 and it has no text of its own for the code. It has one for 400, 404 and 500. */
+/**
+ * Seata's page shows the message only if the HTTP status is 200 and it has no text of its own for the code. It has one
+ * for 400, 404 and 500.
+ */
 export function refusal(message: string): SingleResult<null> {
   return { code: '409', message, success: false, data: null }
 }

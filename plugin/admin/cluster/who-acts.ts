@@ -9,7 +9,10 @@ import { actorOf, addressOf } from '../../http/caller.ts'
 /** Longer names of callers are cut off. */
 const MAX_NAME = 100
 
-/** The fields with which a caller says who it is, and why it acts. `whyActs` checks the reason, because a schema would convert a number to a text. */
+/**
+ * The fields with which a caller says who it is, and why it acts. `whyActs` checks the reason, because a schema would
+ * convert a number to a text.
+ */
 export const ACTOR_FIELDS = { by: { type: 'string' }, reason: {} } as const
 /** The body of a change that has no other parameters. */
 export const ACTOR_BODY = withBody({ schema: { type: 'object', properties: ACTOR_FIELDS }, isOptional: true })
@@ -26,7 +29,9 @@ export function whoActs(request: FastifyRequest): string {
   return actorOf(request, typeof by === 'string' && by !== '' ? by : from?.toString()).slice(0, MAX_NAME)
 }
 
-/** The reason that the caller gives; empty if none. Throws an error with the status 400 if it is no text or too long. */
+/**
+ * The reason that the caller gives; empty if none. Throws an error with the status 400 if it is no text or too long.
+ */
 export function whyActs({ body, query }: FastifyRequest): string {
   const reason = (body as { reason?: unknown } | null)?.reason ?? (query as { reason?: unknown }).reason ?? ''
   // Characters are counted as the schemas of other routes count them.

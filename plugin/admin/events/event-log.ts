@@ -58,8 +58,8 @@ export class EventLog {
 }
 
 /**
- * The newest first. A change that several gateways have noticed is listed once, with the person who made it. Actions on transactions are known to one
- * gateway only.
+ * The newest first. A change that several gateways have noticed is listed once, with the person who made it. Actions on
+ * transactions are known to one gateway only.
  */
 export function merged(lists: readonly (readonly RecentEvent[])[]): RecentEvent[] {
   const events: RecentEvent[] = []

@@ -1,4 +1,5 @@
-// Notices what happens in the cluster and who acts on transactions, and asks the other gateways and the nodes what they know.
+// Notices what happens in the cluster and who acts on transactions, and asks the other gateways and the nodes what they
+// know.
 
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import { askGateways, type OtherGateway } from '../../../gateway/operations/clients.ts'

@@ -1,5 +1,6 @@
-// What the actions of Seata's console do here. In Seata several of them lose data: they ask no RM, free rows that a rollback still needs, or end a
-// rollback without one of its branches. Here each becomes an action that is safe, or is refused with the reason.
+// What the actions of Seata's console do here. In Seata several of them lose data: they ask no RM, free rows that a
+// rollback still needs, or end a rollback without one of its branches. Here each becomes an action that is safe, or is
+// refused with the reason.
 
 import type { Action, ActionName, ActionPlan, Actor, Remains } from '../../../tc-core/link/operator.ts'
 import type { Operator } from '../actions/operator.ts'

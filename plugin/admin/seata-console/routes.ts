@@ -1,4 +1,5 @@
-// The HTTP endpoints of Seata's own console, in its format, for its naming server, its MCP tools and seata-k8s. docs/guides/java/registries.md describes them.
+// The HTTP endpoints of Seata's own console, in its format, for its naming server, its MCP tools and seata-k8s.
+// docs/guides/java/registries.md describes them.
 
 import type { FastifyError, FastifyInstance, FastifyRequest } from 'fastify'
 import { NotAnswered } from '../../../gateway/operations/not-answered.ts'
@@ -62,7 +63,10 @@ export async function seataConsoleRoutes(scope: FastifyInstance, options: SeataC
   others(scope, options.operations, options)
 }
 
-/** Everything but a body that is too large is answered with the HTTP status 200, because Seata's page does not show the reason otherwise. */
+/**
+ * Everything but a body that is too large is answered with the HTTP status 200, because Seata's page does not show the
+ * reason otherwise.
+ */
 function prepare(app: FastifyInstance): void {
   // No route has a body that matters, but proxies send a content type without one.
   ignoreBodies(app)

@@ -1,5 +1,5 @@
-// What Seata's console reads of transactions, branches and locked rows: GlobalSessionVO, BranchSessionVO and GlobalLockVO in Java. Its MCP tools need
-// times as numbers.
+// What Seata's console reads of transactions, branches and locked rows: GlobalSessionVO, BranchSessionVO and
+// GlobalLockVO in Java. Its MCP tools need times as numbers.
 import type {
   BranchDetail,
   LockDetail,
@@ -53,13 +53,17 @@ export function lockOf({ xid, branch, resource, table, key }: LockDetail, events
     tableName: table,
     pk: key,
     rowKey: `${resource}^^^${table}^^^${key}`,
-    // The page sends the group back with its actions, and the naming server then finds only gateways that registered with this group.
+    // The page sends the group back with its actions, and the naming server then finds only gateways that registered
+    // with this group.
     vgroup: null,
     ...timesOf(events, branch)
   }
 }
 
-/** When a branch was registered, and when something last happened to it. Null if that is not known, as after a change of leader. */
+/**
+ * When a branch was registered, and when something last happened to it. Null if that is not known, as after a change of
+ * leader.
+ */
 function timesOf(events: readonly TransactionEvent[], id: string) {
   const own = events.filter(({ branch }) => branch === id)
   return { gmtCreate: own.find(({ kind }) => kind === 'register')?.at ?? null, gmtModified: own.at(-1)?.at ?? null }

@@ -1,4 +1,5 @@
-// The file name `-`. The backup passes through a temporary file: a slow reader must not hold up the copy, and a restore checks everything before it writes.
+// The file name `-`. The backup passes through a temporary file: a slow reader must not hold up the copy, and a restore
+// checks everything before it writes.
 import { createReadStream, createWriteStream, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// Reads a command's options from flags, SEATA_ variables and files. A flag wins over a variable, and a variable over the file.
+// Reads a command's options from flags, SEATA_ variables and files. A flag wins over a variable, and a variable over
+// the file.
 
 import { resolve } from 'node:path'
 import { parseRegistryUrl } from '../../../gateway/discovery/registry/url.ts'

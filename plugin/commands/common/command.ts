@@ -1,4 +1,5 @@
-// Commander with the rules of our commands: errors are SEATA_OPTION_INVALID and quote no secret, and a flag is never taken for a value.
+// Commander with the rules of our commands: errors are SEATA_OPTION_INVALID and quote no secret, and a flag is never
+// taken for a value.
 import { Command as Commander, type ErrorOptions, Help, type Option, type ParseOptionsResult } from 'commander'
 import { invalid } from '../../system/invalid.ts'
 import type { Terminal } from './terminal.ts'
@@ -55,7 +56,10 @@ export class Command extends Commander {
     return this.allowUnknownOption().allowExcessArguments().action(run)
   }
 
-  /** Commander takes whatever follows a flag for its value. With an empty variable, `--reason $WHY --dry-run` would then be no dry run. */
+  /**
+   * Commander takes whatever follows a flag for its value. With an empty variable, `--reason $WHY --dry-run` would then
+   * be no dry run.
+   */
   override parseOptions(args: string[]): ParseOptionsResult {
     if (this.#isUnchecked && this.commands.length === 0) return { operands: [], unknown: args }
     const flags = args.includes('--') ? args.slice(0, args.indexOf('--')) : args

@@ -1,5 +1,5 @@
-// The commands with which an operator changes a cluster: `fastify-seata drain|leave|promote NAME` and `confirm-upgrade`. Each is a request to any node,
-// directly or through a gateway.
+// The commands with which an operator changes a cluster: `fastify-seata drain|leave|promote NAME` and
+// `confirm-upgrade`. Each is a request to any node, directly or through a gateway.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CONFIRM_UPGRADE } from '../../admin/cluster/cluster-paths.ts'
 import type { Command, Context } from '../common/command.ts'

@@ -1,5 +1,5 @@
-// `fastify-seata move GROUP --to UPSTREAM`: moves transaction groups between our own nodes and Java servers. A gateway carries it out; this command shows
-// its progress.
+// `fastify-seata move GROUP --to UPSTREAM`: moves transaction groups between our own nodes and Java servers. A gateway
+// carries it out; this command shows its progress.
 
 import { refusalOf } from '../../../gateway/http/signed-post.ts'
 import { nameOf, parseJavaUrl } from '../../../gateway/java/java-url.ts'

@@ -46,7 +46,10 @@ export class NodeClient {
     throw refusal ?? new Error(`${nodes[0]} cannot ${what}: it is not a node of a cluster, or its version is too old`)
   }
 
-  /** The URLs of nodes to ask: the given node itself, or those behind the given gateway, without `name` if there are others. */
+  /**
+   * The URLs of nodes to ask: the given node itself, or those behind the given gateway, without `name` if there are
+   * others.
+   */
   async #nodes(at: string, name: string): Promise<string[]> {
     const url = urlAt(at)
     const { text } = await this.#send('GET', url, '/health/detail')

@@ -78,7 +78,10 @@ export async function gatewayOfNode(at: string, credentials: Credentials): Promi
   return gateway
 }
 
-/** Only a refused or impossible connection rules an address out. After other failures, the request itself reports the reason. */
+/**
+ * Only a refused or impossible connection rules an address out. After other failures, the request itself reports the
+ * reason.
+ */
 async function firstListening(addresses: readonly string[]): Promise<string | undefined> {
   for (const address of addresses) {
     const error = await requestPeer(`${urlAt(address)}/health`, { timeoutMs: PROBE_TIMEOUT_MS }).then(

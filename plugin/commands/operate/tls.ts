@@ -1,4 +1,5 @@
-// Encryption of the requests that the commands send, such as `fastify-seata tx`. They read the same variables as the servers.
+// Encryption of the requests that the commands send, such as `fastify-seata tx`. They read the same variables as the
+// servers.
 import { readFileSync } from 'node:fs'
 import { connectPeersWith } from '../../../gateway/http/peer-fetch.ts'
 import { invalid } from '../../system/invalid.ts'

@@ -15,8 +15,8 @@ const require = createRequire(import.meta.url)
 type Document = readonly Entry[]
 
 /**
- * Returns the documents of the file: one, unless Spring's separators divide it. Every value is the text in the file, because its meaning depends on
- * the option. Throws SEATA_OPTION_INVALID.
+ * Returns the documents of the file: one, unless Spring's separators divide it. Every value is the text in the file,
+ * because its meaning depends on the option. Throws SEATA_OPTION_INVALID.
  */
 export function readConfigFile(path: string, extension?: string): readonly Document[] {
   try {
@@ -41,7 +41,9 @@ const PARSERS = {
   hocon: (text: string): Document[] => [parseHocon(text)]
 }
 
-/** Files are often saved with another extension, so their first line decides. Only properties may also look like YAML. */
+/**
+ * Files are often saved with another extension, so their first line decides. Only properties may also look like YAML.
+ */
 function formatOf(path: string, text: string): keyof typeof PARSERS {
   const first = text.split('\n').find((line) => !/^\s*([#!]|\/\/|$)/.test(line)) ?? ''
   const isBlock = /^\s*[\w."-]+\s*=?\s*\{/m
@@ -73,7 +75,10 @@ function parseProperties(text: string): Document[] {
     .map((part) => parseLines(part).flatMap((line): Entry[] => (typeof line === 'string' ? [] : [[line[0]!, line[1]]])))
 }
 
-/** Windows editors and shells save UTF-16, usually with a byte order mark. Without one, the zeros in plain letters reveal it. */
+/**
+ * Windows editors and shells save UTF-16, usually with a byte order mark. Without one, the zeros in plain letters
+ * reveal it.
+ */
 export function decoded(bytes: Buffer): string {
   const [first = 1, second = 1] = bytes
   const little = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0)

@@ -1,5 +1,6 @@
-// Reads the part of HOCON that file.conf and registry.conf use: nested blocks, `key = value`, quotes, lists and comments. No package for it is both
-// maintained and free of things that a server should not load, such as an HTTP client.
+// Reads the part of HOCON that file.conf and registry.conf use: nested blocks, `key = value`, quotes, lists and
+// comments. No package for it is both maintained and free of things that a server should not load, such as an HTTP
+// client.
 import { isSecretKey, looksLikeSecret } from '../options/secret-keys.ts'
 
 /** A key with its blocks, as in `store.db.url`, and its value. Names in braces are left for placeholders.ts. */
@@ -12,7 +13,10 @@ const QUOTED = /"""([\s\S]*?)"""|"((?:[^"\\\n]|\\.)*)"/y
 /** A placeholder may contain braces. Two slashes within a word belong to a URL. */
 const PLAIN = /(?:\$\{[^}\n]*\}|(?<!\s)\/\/|(?!\/\/)[^\n"#,{}[\]])+/y
 
-/** @throws {Error} that names the line. It does not quote a key without a value, which may be the rest of a password with a comma or a brace. */
+/**
+ * @throws {Error} that names the line. It does not quote a key without a value, which may be the rest of a password
+ * with a comma or a brace.
+ */
 export function parseHocon(text: string): Pair[] {
   return new Reader(text).pairs()
 }

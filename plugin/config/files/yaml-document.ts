@@ -1,4 +1,5 @@
-// Reads YAML that may contain secrets. The messages of the parser quote the file, so errors here name only the kind of a mistake and its place.
+// Reads YAML that may contain secrets. The messages of the parser quote the file, so errors here name only the kind of
+// a mistake and its place.
 import { createRequire } from 'node:module'
 import type { Document, Pair, YAMLError } from 'yaml'
 import { isSecretKey, looksLikeSecret } from '../options/secret-keys.ts'

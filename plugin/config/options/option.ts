@@ -26,7 +26,10 @@ export type Holds =
 export type Command = 'start' | 'node' | 'gateway'
 
 interface OptionBase {
-  /** The key in YAML and in the plugin's options. The flag is the same in kebab case after `--`, the variable in capitals after SEATA_. */
+  /**
+   * The key in YAML and in the plugin's options. The flag is the same in kebab case after `--`, the variable in
+   * capitals after SEATA_.
+   */
   readonly key: string
   readonly doc: string
   /** The plugin does not have this option, although `start` or `gateway` does. */
@@ -90,7 +93,10 @@ export function allowedOf(option: Option): string {
   return option.form ?? (option.values ? `one of ${option.values.join(', ')}` : 'text')
 }
 
-/** Whether a command or the plugin has an option. The plugin has the options of `start` and `gateway`, except for those that only commands have. */
+/**
+ * Whether a command or the plugin has an option. The plugin has the options of `start` and `gateway`, except for those
+ * that only commands have.
+ */
 export function hasOption(kind: Command | 'plugin', option: Option): boolean {
   const { of, commandOnly } = option
   if (kind === 'plugin') return !commandOnly && !(of?.length === 1 && of[0] === 'node')

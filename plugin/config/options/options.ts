@@ -1,5 +1,6 @@
-// The option table: flag, environment variable, YAML and plugin key, default, limits and description of every option. `Config`, the checks and --help
-// are derived from it. `npm run docs` writes docs/reference/configuration.md and ../plugin-options.ts from it.
+// The option table: flag, environment variable, YAML and plugin key, default, limits and description of every option.
+// `Config`, the checks and --help are derived from it. `npm run docs` writes docs/reference/configuration.md and
+// ../plugin-options.ts from it.
 
 import { DEFAULT_NAMES, DEFAULT_POLICY, DEFAULT_SNAPSHOTS, MAX_NAMES } from '../../../tc-core/base/defaults.ts'
 import { DEFAULT_LIMITS, MAX_LOCK_PARTS } from '../../../tc-core/base/limits.ts'

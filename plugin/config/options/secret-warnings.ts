@@ -1,4 +1,5 @@
-// Warns of secrets that are probably not what their author meant. They are used as given, because other processes may have the same mistake.
+// Warns of secrets that are probably not what their author meant. They are used as given, because other processes may
+// have the same mistake.
 import { bareSecret } from '../../../tc-core/base/secrets.ts'
 
 /** `${NAME}`, `$NAME`, or `$(NAME)` as in Kubernetes. */

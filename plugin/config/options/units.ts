@@ -8,7 +8,10 @@ const MS_OF: Readonly<Record<Exclude<Unit, 'bytes'>, number>> = { ms: 1, seconds
 const WITH_UNIT = /^([+-]?\d+(?:\.\d+)?)\s*([a-z]+)$/
 const ISO_8601 = /^p(?=.*\d)(?:(\d+)d)?(?:t(?:(\d+)h)?(?:(\d+)m)?(?:(\d+(?:\.\d{1,3})?)s)?)?$/
 
-/** Undefined if the text has no unit of this kind, or is not a whole number of `unit`. As in Spring, a KB has 1,024 bytes. */
+/**
+ * Undefined if the text has no unit of this kind, or is not a whole number of `unit`. As in Spring, a KB has 1,024
+ * bytes.
+ */
 export function amountOf(text: string, unit: Unit): number | undefined {
   // Refuse three digits after a point, which may be a thousands separator.
   if (/^[+-]?\d+\.\d{3}/.test(text)) return undefined

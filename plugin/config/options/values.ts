@@ -8,7 +8,9 @@ import { splitNames } from '../../../tc-core/base/transaction-names.ts'
 import type { Holds, Option } from './option.ts'
 import { amountOf } from './units.ts'
 
-/** Names are the same if they differ only in case and in what joins their words: `httpPort`, `http-port`, `HTTP_PORT`. */
+/**
+ * Names are the same if they differ only in case and in what joins their words: `httpPort`, `http-port`, `HTTP_PORT`.
+ */
 export function sameName(a: string, b: string): boolean {
   return normalized(a) === normalized(b)
 }
@@ -17,7 +19,10 @@ function normalized(name: string): string {
   return name.toLowerCase().replace(/[-_\s]/g, '')
 }
 
-/** Returns undefined if nothing was given. A value that cannot be parsed is returned unchanged, so that the check can report it. */
+/**
+ * Returns undefined if nothing was given. A value that cannot be parsed is returned unchanged, so that the check can
+ * report it.
+ */
 export function parseValue(option: Option, written: unknown): unknown {
   // A secret is used exactly as given, including spaces.
   if (option.type === 'string' && option.holds === 'secret') return written ?? undefined
@@ -36,7 +41,9 @@ export function parseValue(option: Option, written: unknown): unknown {
   return option.holds ? PARSERS[option.holds](text) : text
 }
 
-/** Removes what surrounds a value by accident: spaces, invisible characters, and quotes that a shell would have removed. */
+/**
+ * Removes what surrounds a value by accident: spaces, invisible characters, and quotes that a shell would have removed.
+ */
 function strip(text: string): string {
   const seen = text.replace(/[\u200b-\u200d\u2060\ufeff]/g, '').trim()
   return (
@@ -49,8 +56,8 @@ function strip(text: string): string {
 }
 
 /**
- * Accepts all forms that YAML has for whole numbers. A number with a comma, or with three digits after a point, is ambiguous (one or a thousand) and
- * is rejected. A minus may be a dash, as in word processors and on web pages.
+ * Accepts all forms that YAML has for whole numbers. A number with a comma, or with three digits after a point, is
+ * ambiguous (one or a thousand) and is rejected. A minus may be a dash, as in word processors and on web pages.
  */
 function integerOf(text: string): number | string {
   const plain = text
@@ -72,12 +79,18 @@ function list(text: string): string[] {
   return text.split(/[\s,;]+/).filter((item) => item !== '')
 }
 
-/** Splits a list of URLs, which may contain commas themselves. Those of Java servers begin with two names: `java:file://`. */
+/**
+ * Splits a list of URLs, which may contain commas themselves. Those of Java servers begin with two names:
+ * `java:file://`.
+ */
 export function urlsOf(text: string): string[] {
   return text.split(/[\s,;]+(?=(?:java:|jdbc:)?[a-z][a-z\d+.-]*:\/\/)/i).filter((item) => item !== '')
 }
 
-/** A password from a Kubernetes secret may end with a line break, which is then in the middle of the URL: `redis://:$(PASSWORD)@host`. */
+/**
+ * A password from a Kubernetes secret may end with a line break, which is then in the middle of the URL:
+ * `redis://:$(PASSWORD)@host`.
+ */
 function withoutLineBreaks(url: string): string {
   return url.replace(/[\r\n]+(?=[@&])/g, '')
 }
@@ -117,7 +130,10 @@ export function storeOf(text: string): string {
   return `${engine}:${path}`
 }
 
-/** Normalizes what follows `etcd:` or `redis:`. The addresses are a list like others; a login before them and options after them stay unchanged. */
+/**
+ * Normalizes what follows `etcd:` or `redis:`. The addresses are a list like others; a login before them and options
+ * after them stay unchanged.
+ */
 function membersOf(rest: string): string {
   const [, login = '', members = '', options = ''] = /^(\/\/(?:.*@)?)([^?]*)(.*)$/s.exec(rest) ?? []
   return login === '' ? rest : `${login}${list(members).map(address).join(',')}${options}`
@@ -143,7 +159,8 @@ export function holdsStore(folder: string, kv?: string): boolean {
 }
 
 /**
- * Earlier versions understood some texts, such as `sqlite://./data`, as another folder. If a store lies there, it is opened there, with a warning.
+ * Earlier versions understood some texts, such as `sqlite://./data`, as another folder. If a store lies there, it is
+ * opened there, with a warning.
  * @returns the store to open, or an error if both folders hold a store
  */
 export function locateStore(written: unknown, kv: string): { readonly kv: string } | { readonly mistake: string } {

@@ -1,4 +1,5 @@
-// Finds the folder in which version 0.2 kept its store. It read fewer sources, and in another order, so the same settings may now name another folder.
+// Finds the folder in which version 0.2 kept its store. It read fewer sources, and in another order, so the same
+// settings may now name another folder.
 import { existsSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { type Entry, readConfigFile } from '../files/config-file.ts'

@@ -76,7 +76,10 @@ function readRegistryConf(reading: Reading, variables: Settings, mounted: readon
     reading.unread(`SEATA_CONFIG_NAME refers to ${stem.replace(/(\.conf)?$/, '.conf')}, ${whyMissing(stem)}`)
 }
 
-/** `registry.conf` names the file with the other settings. That file ranks with it, but below a file of Spring that names it. */
+/**
+ * `registry.conf` names the file with the other settings. That file ranks with it, but below a file of Spring that
+ * names it.
+ */
 function readFileConf(reading: Reading, mounted: readonly string[]): void {
   const { settings } = reading
   const name = settings.find('config.file.name')

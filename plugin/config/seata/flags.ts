@@ -1,7 +1,9 @@
 // The flags of Seata's script seata-server.sh. `--port` and `--host` are missing, because they are our own options.
 import { sameName } from '../options/values.ts'
 
-/** Those that `start` accepts beside `-p`, without their dashes. Each means the same as the variable for its setting. */
+/**
+ * Those that `start` accepts beside `-p`, without their dashes. Each means the same as the variable for its setting.
+ */
 export const SEATA_FLAGS = [
   {
     short: 'h',

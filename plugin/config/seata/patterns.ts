@@ -37,7 +37,10 @@ const WITH_STAR = PATTERNS.filter(({ key }) => key.includes('*')).map(({ key }) 
   return { key, matches: new RegExp(`^${words.replaceAll('*', '(.*)')}$`, 'i') }
 })
 
-/** In a variable, an underscore may separate blocks or words: `REGISTRY_NACOS_SERVER_ADDR` is `registry.nacos.serverAddr`. */
+/**
+ * In a variable, an underscore may separate blocks or words: `REGISTRY_NACOS_SERVER_ADDR` is
+ * `registry.nacos.serverAddr`.
+ */
 export function keyOfVariable(variable: string): string | undefined {
   const exact = BY_LETTERS.get(withoutSeparators(variable))
   if (exact !== undefined && !exact.includes('*')) return exact

@@ -1,4 +1,5 @@
-// Logins and encryption of Seata's server. They cannot be taken over, so each is a warning until our own options replace it.
+// Logins and encryption of Seata's server. They cannot be taken over, so each is a warning until our own options
+// replace it.
 import { isOn, type Reader, type Row, type Warning } from './row.ts'
 import type { Settings } from './settings.ts'
 

@@ -1,4 +1,5 @@
-// Seata's settings of one or several Raft groups. Here the store replicates the log, so a group is a fragment, and its servers are the nodes.
+// Seata's settings of one or several Raft groups. Here the store replicates the log, so a group is a fragment, and its
+// servers are the nodes.
 import { hostname, networkInterfaces } from 'node:os'
 import { storeKindOf } from '../../../tc-core/base/store-kinds.ts'
 import { invalid } from '../../system/invalid.ts'

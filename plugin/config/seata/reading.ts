@@ -1,4 +1,5 @@
-// Reads files in the order in which Spring Boot ranks them: each document, then what it imports, and last the files of the active profiles.
+// Reads files in the order in which Spring Boot ranks them: each document, then what it imports, and last the files of
+// the active profiles.
 import { existsSync } from 'node:fs'
 import { dirname, extname, resolve } from 'node:path'
 import { invalid } from '../../system/invalid.ts'

@@ -130,7 +130,10 @@ function searchOf(query: Values): string {
   return given.map(([option, value], i) => `${i === 0 ? '?' : '&'}${option}=${encodeURIComponent(value!)}`).join('')
 }
 
-/** The transaction groups of a cluster. A NamingServer has to learn them from the gateway; other registries do not know groups. */
+/**
+ * The transaction groups of a cluster. A NamingServer has to learn them from the gateway; other registries do not know
+ * groups.
+ */
 function groupsOf(cluster: string, settings: Settings): string | undefined {
   const groups = settings.below(GROUPS).filter((group) => settings.peek(`${GROUPS}.${group}`) === cluster)
   for (const group of groups) settings.text(`${GROUPS}.${group}`)

@@ -37,7 +37,10 @@ const JAVA: Readonly<Record<string, () => string>> = {
   'java.io.tmpdir': tmpdir
 }
 
-/** `seata.server.raft.max-append-bufferSize`, `server.raft.maxAppendBufferSize` and `SERVER.RAFT.MAX_APPEND_BUFFER_SIZE` are the same setting. */
+/**
+ * `seata.server.raft.max-append-bufferSize`, `server.raft.maxAppendBufferSize` and `SERVER.RAFT.MAX_APPEND_BUFFER_SIZE`
+ * are the same setting.
+ */
 export function nameOf(key: string): string {
   // The design of several Raft groups has their keys in a block `seata.raft`.
   return relaxed(key)
@@ -153,7 +156,10 @@ export class Settings {
     this.#used.names.add(nameOf(key))
   }
 
-  /** The value for an option, with its placeholders replaced, or undefined if there is none. Throws SEATA_OPTION_INVALID. */
+  /**
+   * The value for an option, with its placeholders replaced, or undefined if there is none. Throws
+   * SEATA_OPTION_INVALID.
+   */
   text(key: string): string | undefined {
     this.markRead(key)
     return this.peek(key)
@@ -175,7 +181,8 @@ export class Settings {
       return resolvePlaceholders(text, (name) => this.#valueOf(name))
     } catch (error) {
       const { message } = error as Error
-      // In a password, what looks like a placeholder may be a part of it. A variable that makes up the whole value is safe to name.
+      // In a password, what looks like a placeholder may be a part of it. A variable that makes up the whole value is
+      // safe to name.
       const isSafe =
         (!isSecretKey(key) && !/password|token/i.test(key) && !text.includes('@')) ||
         (/^\$\{[A-Z][A-Z\d_]*\}$/.test(text) && message.startsWith(text))
@@ -228,7 +235,10 @@ export class Settings {
     )
   }
 
-  /** The value of a placeholder: a variable, a setting of the files, or a property of Java. As in Seata's server, nothing from Nacos. */
+  /**
+   * The value of a placeholder: a variable, a setting of the files, or a property of Java. As in Seata's server,
+   * nothing from Nacos.
+   */
   #valueOf(name: string): string | undefined {
     for (const variable of [
       name,

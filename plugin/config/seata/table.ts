@@ -1,4 +1,5 @@
-// The table of Seata's settings: what each of them is here, or why it has no effect. The log and docs/reference/seata-settings.md follow from it.
+// The table of Seata's settings: what each of them is here, or why it has no effect. The log and
+// docs/reference/seata-settings.md follow from it.
 
 import { isIP, isIPv6 } from 'node:net'
 import { MAX_BRANCH_BYTES } from '../../../tc-core/base/limits.ts'

@@ -91,7 +91,10 @@ function hasPrefix(path: string): boolean {
   return /^seata\./i.test(path)
 }
 
-/** Only a setting with an effect counts: one without may be a misspelt variable of ours, or the `STORE_DB_HOST` of a shop. */
+/**
+ * Only a setting with an effect counts: one without may be a misspelt variable of ours, or the `STORE_DB_HOST` of a
+ * shop.
+ */
 function isSeatas({ path, text }: Found): boolean {
   if (text === '' || path === 'SEATA_ENV' || patternOf(path)?.row.options === undefined) return false
   if (hasPrefix(path) || (path.startsWith('spring.config.') && /\/seata-(server|config)\b/.test(text))) return true
@@ -160,8 +163,8 @@ function jsonIn(env: NodeJS.ProcessEnv): Found[] | null {
 }
 
 /**
- * Kubernetes sets such variables in every pod if a service has a name that begins with `seata`: `SEATA_PORT=tcp://10.0.0.1:8091`,
- * `SEATA_SERVICE_HOST`, …
+ * Kubernetes sets such variables in every pod if a service has a name that begins with `seata`:
+ * `SEATA_PORT=tcp://10.0.0.1:8091`, `SEATA_SERVICE_HOST`, …
  */
 export function isOfKubernetes(name: string, value = ''): boolean {
   return (
@@ -170,7 +173,9 @@ export function isOfKubernetes(name: string, value = ''): boolean {
   )
 }
 
-/** `SEATA_SERVER_SERVICE_PORT` is a setting, unless a service named `seata-server` has set it together with its host. */
+/**
+ * `SEATA_SERVER_SERVICE_PORT` is a setting, unless a service named `seata-server` has set it together with its host.
+ */
 export function isOfService(name: string, env: NodeJS.ProcessEnv): boolean {
   const isSetting = /^(SEATA_)?SERVER_SERVICE_PORT$/.test(name) && !(name.replace(/PORT$/, 'HOST') in env)
   return !isSetting && isOfKubernetes(name, env[name])

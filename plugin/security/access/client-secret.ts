@@ -6,8 +6,9 @@ type Method = 'client_secret_basic' | 'client_secret_post'
 const REFUSALS = [400, 401, 403]
 
 /**
- * The metadata of a provider lists what it supports in general, but many providers accept only the one method for which a client is registered.
- * So the other method is tried after a refusal, and the one that was accepted is used from then on.
+ * The metadata of a provider lists what it supports in general, but many providers accept only the one method for which
+ * a client is registered. So the other method is tried after a refusal, and the one that was accepted is used from then
+ * on.
  */
 export class ClientSecret {
   readonly #id: string
@@ -52,7 +53,10 @@ export function basicLogin(id: string, secret: string): string {
   return btoa([id, secret].map((part) => encodeURIComponent(part.toWellFormed())).join(':'))
 }
 
-/** Providers differ in the status and the error with which they refuse a client. `invalid_grant` is about the code, which is checked after the client. */
+/**
+ * Providers differ in the status and the error with which they refuse a client. `invalid_grant` is about the code,
+ * which is checked after the client.
+ */
 async function refusesClient(response: Response): Promise<boolean> {
   if (!REFUSALS.includes(response.status)) return false
   return !(await response.clone().text()).includes('invalid_grant')

@@ -1,4 +1,5 @@
-// The cookies of a login. Browsers send a cookie to every port of a host, so its name contains the port, and its path is that of our routes.
+// The cookies of a login. Browsers send a cookie to every port of a host, so its name contains the port, and its path
+// is that of our routes.
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { pathOf } from '../../http/caller.ts'
 
@@ -16,7 +17,9 @@ export interface Cookie {
   readonly value: string
 }
 
-/** All cookies of a kind. They may come from other gateways of the cluster, or from other coordinators on the same host. */
+/**
+ * All cookies of a kind. They may come from other gateways of the cluster, or from other coordinators on the same host.
+ */
 export function cookiesOf({ headers }: FastifyRequest, kind: Kind): Cookie[] {
   const found = (headers.cookie ?? '').matchAll(/(?:^|;)\s*((seata_[a-z]+)(?:_\d+)?)=([^;\s]+)/g)
   return [...found].flatMap(([, name, of, value]) => (of === kind ? { name: name!, value: value! } : []))

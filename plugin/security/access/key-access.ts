@@ -1,4 +1,5 @@
-// Without logins, the cluster key alone protects what changes something over HTTP. This recognises requests that are signed with it, and records refusals.
+// Without logins, the cluster key alone protects what changes something over HTTP. This recognises requests that are
+// signed with it, and records refusals.
 
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { Audit } from '../../../tc-core/base/audit.ts'

@@ -1,5 +1,6 @@
-// Protects against web pages of other sites. A browser lets any page send requests to any address, including 127.0.0.1, and the owner of a domain can
-// make its name resolve to this server (DNS rebinding). Only the headers Origin and Host tell such requests from those of our own pages.
+// Protects against web pages of other sites. A browser lets any page send requests to any address, including 127.0.0.1,
+// and the owner of a domain can make its name resolve to this server (DNS rebinding). Only the headers Origin and Host
+// tell such requests from those of our own pages.
 
 import { isIP } from 'node:net'
 import { hostname } from 'node:os'
@@ -103,7 +104,10 @@ declare module 'fastify' {
   }
 }
 
-/** Gateways of version 0.2 pass on the origin of their own pages, and nodes are upgraded first. Pages of other origins cannot set these headers. */
+/**
+ * Gateways of version 0.2 pass on the origin of their own pages, and nodes are upgraded first. Pages of other origins
+ * cannot set these headers.
+ */
 function isPageBehindGateway({ headers }: FastifyRequest): boolean {
   return headers[PAGE_HEADER] !== undefined && headers['x-forwarded-for'] !== undefined
 }

@@ -78,7 +78,10 @@ function loginOf(request: FastifyRequest, result: AuditRecord['result'], who: st
   return { result, action: 'login', subject: who, who, from: addressOf(request), reason }
 }
 
-/** As Seata's console answers it: Java clients with a user in their registry settings, seata-k8s and seata-ctl log in here. */
+/**
+ * As Seata's console answers it: Java clients with a user in their registry settings, seata-k8s and seata-ctl log in
+ * here.
+ */
 function seataLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: LogIn): void {
   // Pages of other sites can send forms too, but this route sets no cookie, and they cannot read its answer.
   const options = { ...OPEN, ...withBody({ schema: PASSWORD_BODY, types: [JSON_TYPE, FORM_TYPE] }) }
@@ -105,7 +108,8 @@ function pageLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: Lo
   app.delete(`${AUTH}/session`, { ...OPEN, ...WITHOUT_BODY }, async (request, reply) => {
     const path = basePathOf(request)
     setCookie(reply, { name: cookieName(request, SESSION_COOKIE), value: '' }, path, 0)
-    // Logins at other gateways of this cluster on the same host. Version 0.2 named no cluster, and set its cookie for all paths.
+    // Logins at other gateways of this cluster on the same host. Version 0.2 named no cluster, and set its cookie for
+    // all paths.
     for (const { name, value } of cookiesOf(request, SESSION_COOKIE)) {
       const claims = identities.sessions.read('session', value)
       if (claims) setCookie(reply, { name, value: '' }, claims.aud === undefined ? '/' : path, 0)

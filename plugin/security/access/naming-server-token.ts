@@ -13,7 +13,10 @@ export function callerOf(request: FastifyRequest): string {
   return actorOf(request, nameIn(claimsIn(tokenOf(request)).sub))
 }
 
-/** The user in a token that is signed with the cluster's key, which the naming server then has as its secret. Null if it is not. */
+/**
+ * The user in a token that is signed with the cluster's key, which the naming server then has as its secret. Null if it
+ * is not.
+ */
 export function namingServerUser(key: string, request: FastifyRequest): string | null {
   const secret = /^[A-Za-z0-9+/]+=*$/.test(key) ? Buffer.from(key, 'base64') : Buffer.alloc(0)
   const claims = secret.length < MIN_SECRET ? null : readJwt(secret, tokenOf(request))

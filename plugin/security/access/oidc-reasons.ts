@@ -1,4 +1,5 @@
-// Explains a failure of OpenID Connect for the log. The messages of the libraries are general; the details are in the chain of causes.
+// Explains a failure of OpenID Connect for the log. The messages of the libraries are general; the details are in the
+// chain of causes.
 import { excerpt } from '../../../tc-core/base/one-line.ts'
 import { redacted } from '../../../tc-core/base/secrets.ts'
 import { basicLogin } from './client-secret.ts'
@@ -55,7 +56,9 @@ async function answerIn(response: unknown): Promise<string> {
   return `${url} answers with HTTP ${status}${more ? ` (${more})` : ''}`
 }
 
-/** The libraries name a claim of a token, an attribute of an answer, or the parameters with which the browser came back. */
+/**
+ * The libraries name a claim of a token, an attribute of an answer, or the parameters with which the browser came back.
+ */
 function differenceIn({ expected, claim, claims, payload, attribute, body, parameters, header }: Fields): string {
   const compared = (name: unknown, found: unknown) =>
     `${name} is ${JSON.stringify(found) ?? 'missing'}${expected === undefined ? '' : `, expected ${JSON.stringify(expected)}`}`

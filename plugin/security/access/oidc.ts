@@ -1,4 +1,5 @@
-// Logins at another server with OpenID Connect: the authorization code flow with PKCE for browsers, and access tokens of programs.
+// Logins at another server with OpenID Connect: the authorization code flow with PKCE for browsers, and access tokens
+// of programs.
 
 import type { JWTVerifyGetKey, JWTVerifyResult } from 'jose'
 import type { Configuration, CustomFetch } from 'openid-client'
@@ -10,7 +11,10 @@ import type { Oidc } from './schema.ts'
 
 /** How long the provider may take for an answer (s). */
 const ANSWER_S = 5
-/** After a failure, the provider is not asked again for this long (ms). Otherwise anonymous callers could flood it through us. */
+/**
+ * After a failure, the provider is not asked again for this long (ms). Otherwise anonymous callers could flood it
+ * through us.
+ */
 export const PAUSE_MS = 5_000
 const MAX_NAME = 200
 const MAX_LISTED = 500
@@ -40,7 +44,10 @@ export class Provider {
   #configuration: Promise<Configuration> | undefined
   #keys: JWTVerifyGetKey | undefined
   readonly #now: () => number
-  /** When a discovery that has failed may be repeated, when the keys may be fetched again, and when logins may be completed again (ms). */
+  /**
+   * When a discovery that has failed may be repeated, when the keys may be fetched again, and when logins may be
+   * completed again (ms).
+   */
   #discoverAt = Number.POSITIVE_INFINITY
   #fetchKeysAt = 0
   #finishAt = 0
@@ -51,7 +58,10 @@ export class Provider {
     this.#oidc = oidc
   }
 
-  /** What the provider says about itself. If it does not answer, all logins fail for a pause, and the next one asks again. */
+  /**
+   * What the provider says about itself. If it does not answer, all logins fail for a pause, and the next one asks
+   * again.
+   */
   #discover(): Promise<Configuration> {
     if (this.#configuration && this.#now() < this.#discoverAt) return this.#configuration
     const { issuer, clientId, clientSecret } = this.#oidc
@@ -183,8 +193,9 @@ export class Provider {
 }
 
 /**
- * An ID token has the same issuer and signature, and our client id as its audience. It only says who has logged in, and is passed around more freely,
- * for example in URLs. So a token for our client id has to show that it is an access token.
+ * An ID token has the same issuer and signature, and our client id as its audience. It only says who has logged in, and
+ * is passed around more freely, for example in URLs. So a token for our client id has to show that it is an access
+ * token.
  */
 function isAccessToken({ protectedHeader, payload }: JWTVerifyResult, clientId: string): boolean {
   const type = protectedHeader.typ?.toLowerCase().replace(/^application\//, '') ?? 'jwt'

@@ -1,4 +1,5 @@
-// Checks passwords: one at a time, because each takes a tenth of a second and 32 MiB, and in the same way whether the user exists or not.
+// Checks passwords: one at a time, because each takes a tenth of a second and 32 MiB, and in the same way whether the
+// user exists or not.
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Attempts } from './attempts.ts'
@@ -8,12 +9,18 @@ import { sameText, type User } from './schema.ts'
 /** The most logins that may wait in the queue. */
 export const MAX_WAITING = 50
 const BUSY_MS = 5_000
-/** Pause after each computation, as a multiple of its time: a flood of logins must leave the processor to the transactions. */
+/**
+ * Pause after each computation, as a multiple of its time: a flood of logins must leave the processor to the
+ * transactions.
+ */
 const PAUSE = 2
 
 export type Checked =
   | { readonly user: User }
-  /** The user, if there is one of this name. People type passwords into the field for the name, so no other name is recorded. */
+  /**
+   * The user, if there is one of this name. People type passwords into the field for the name, so no other name is
+   * recorded.
+   */
   | { readonly wrong: User | undefined }
   /** How long to wait before the next attempt (ms). */
   | { readonly wait: number }

@@ -1,4 +1,5 @@
-// A line of the audit log. docs/guides/operate/access.md describes it for the programs that read it: fields may be added, but none is removed or changed.
+// A line of the audit log. docs/guides/operate/access.md describes it for the programs that read it: fields may be
+// added, but none is removed or changed.
 //
 // These are the events, with their value of `action`:
 // - An operator ran a command: the command's name, such as `retry` or `drain`

@@ -1,4 +1,5 @@
-// The signature with which a Java TM registers: it shows that the client knows the secret of an access key. Clients sign since Seata 1.5; RMs never do.
+// The signature with which a Java TM registers: it shows that the client knows the secret of an access key. Clients
+// sign since Seata 1.5; RMs never do.
 
 import { timingSafeEqual } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -9,7 +10,10 @@ import { decoded } from '../../config/files/config-file.ts'
 import { plainAddress } from './networks.ts'
 import type { AccessKeySource, ClientRules } from './schema.ts'
 
-/** How far the clocks of a client and this machine may differ (ms). A signature can be used again for as long, from the same address. */
+/**
+ * How far the clocks of a client and this machine may differ (ms). A signature can be used again for as long, from the
+ * same address.
+ */
 export const MAX_CLOCK_DIFFERENCE_MS = 300_000
 /** What the client signs with if it does not know its own address. */
 const UNKNOWN_ADDRESS = '127.0.0.1'

@@ -1,4 +1,5 @@
-// Applies the rules of the access file to the connections of Seata clients. When the file changes, connections that are no longer allowed are closed.
+// Applies the rules of the access file to the connections of Seata clients. When the file changes, connections that are
+// no longer allowed are closed.
 import type { Admission, Overload } from '../../../gateway/clients/admission.ts'
 import type { ClientSession } from '../../../gateway/clients/client-session.ts'
 import { type ClientIdentity, LATER } from '../../../gateway/clients/registration.ts'

@@ -1,4 +1,5 @@
-// Names with stars, as in the rules for clients: `orders-*`. They are compared without regular expressions, whose time could grow with the text.
+// Names with stars, as in the rules for clients: `orders-*`. They are compared without regular expressions, whose time
+// could grow with the text.
 import { splitResourceIds } from '../../../tc-core/wire/resource-list.ts'
 
 export type Fits = (text: string) => boolean
@@ -38,7 +39,10 @@ export function resourcePattern(written: string): ResourcePattern {
   return splitResourceIds(written).map(pattern)
 }
 
-/** Finds an id, or a part of it, that no pattern allows; undefined if there is none. Clients separate ids by commas as well. */
+/**
+ * Finds an id, or a part of it, that no pattern allows; undefined if there is none. Clients separate ids by commas as
+ * well.
+ */
 export function notAllowed(patterns: readonly ResourcePattern[], resourceIds: string): string | undefined {
   const parts = splitResourceIds(resourceIds)
   /** The positions at which an id may begin, because all parts before them are allowed. */

@@ -1,5 +1,5 @@
-// Which access keys clients have shown. Only TMs sign. An RM counts as having the keys of all TMs that are connected from the same address for the same
-// application: usually one of them is in its process.
+// Which access keys clients have shown. Only TMs sign. An RM counts as having the keys of all TMs that are connected
+// from the same address for the same application: usually one of them is in its process.
 import { createHash, randomUUID } from 'node:crypto'
 import type { ClientSession } from '../../../gateway/clients/client-session.ts'
 import type { ClientIdentity } from '../../../gateway/clients/registration.ts'
@@ -98,7 +98,10 @@ export class ShownKeys {
     for (const [tm, place] of this.#places) if (!isValid(keys, this.#tms.get(place)!.get(tm)!)) this.delete(tm)
   }
 
-  /** The keys of the TMs beside an RM. Other workers may have read the access file earlier or later, so theirs are compared with `keys`. */
+  /**
+   * The keys of the TMs beside an RM. Other workers may have read the access file earlier or later, so theirs are
+   * compared with `keys`.
+   */
   beside(rm: ClientSession, applicationId: string, keys: AccessKeys): ShownKey[] {
     const place = placeOf(applicationId, rm.ip)
     const elsewhere = this.#elsewhere.get(place)?.filter((key) => isValid(keys, key)) ?? []

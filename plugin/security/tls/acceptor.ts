@@ -13,7 +13,9 @@ import type { Identity } from './identity.ts'
 export interface AcceptorOptions {
   /** Plain connections are accepted too. */
   readonly plain: boolean
-  /** Whether the other end is asked for a certificate, and whether it needs one that is signed by a trusted authority. */
+  /**
+   * Whether the other end is asked for a certificate, and whether it needs one that is signed by a trusted authority.
+   */
   readonly certificate: 'ignored' | 'welcome' | 'required'
   /** For ALPN, the preferred one first. */
   readonly protocols?: string[]
@@ -33,7 +35,10 @@ export interface AcceptorOptions {
 /** How long a connection may take until it can be used (ms). */
 const UNFINISHED_MS = 10_000
 const RUSH_MS = 2_000
-/** The first byte of an encrypted connection: a record of the kind "handshake". No other protocol of our ports begins with it. */
+/**
+ * The first byte of an encrypted connection: a record of the kind "handshake". No other protocol of our ports begins
+ * with it.
+ */
 const HANDSHAKE = 0x16
 const NOT_ENCRYPTED = 'it is not encrypted'
 

@@ -1,5 +1,6 @@
-// Opens connections to other processes of the cluster. They are encrypted, and each side verifies the certificate of the other. If the other end speaks
-// no TLS, because it has no certificate yet, the connection is opened again without encryption, unless that is forbidden.
+// Opens connections to other processes of the cluster. They are encrypted, and each side verifies the certificate of
+// the other. If the other end speaks no TLS, because it has no certificate yet, the connection is opened again without
+// encryption, unless that is forbidden.
 import { isIP, type Socket } from 'node:net'
 import { checkServerIdentity, connect, type PeerCertificate } from 'node:tls'
 import type { Connect } from '../../../gateway/http/peer-fetch.ts'
@@ -112,8 +113,8 @@ function isOfNetwork({ syscall, code }: NodeJS.ErrnoException): boolean {
 }
 
 /**
- * The certificate has to be for the host that was dialled, or for a name that our own certificate has too. So all processes of a cluster can share a name,
- * and need none for each of their addresses.
+ * The certificate has to be for the host that was dialled, or for a name that our own certificate has too. So all
+ * processes of a cluster can share a name, and need none for each of their addresses.
  */
 function checkName(host: string, certificate: PeerCertificate, { certificate: own }: Identity): Error | undefined {
   const shared = new Set(dnsNamesIn(own?.subjectAltName))

@@ -27,7 +27,10 @@ export interface Identity extends Deadlines {
   readonly certificate: X509Certificate | null
 }
 
-/** Throws an error that says what is wrong. The files may be the same one. Without `ca`, the authorities are those that Node.js trusts. */
+/**
+ * Throws an error that says what is wrong. The files may be the same one. Without `ca`, the authorities are those that
+ * Node.js trusts.
+ */
 export function readIdentity(cert: Buffer | null, key: Buffer | null, ca: Buffer | null): Identity {
   const trusted = ca && certificatesIn(ca, 'the file of the authorities')
   const own = cert && key ? readOwn(cert, key) : null

@@ -45,7 +45,9 @@ export interface AcceptOptions extends PlanOptions, CarryOutOptions {
   originals?(): Promise<readonly Storage[]>
 }
 
-/** Resolves with null if no loss is recorded or found. Rejects with SEATA_ACCEPT_FAILED, or because a store is missing. */
+/**
+ * Resolves with null if no loss is recorded or found. Rejects with SEATA_ACCEPT_FAILED, or because a store is missing.
+ */
 export function acceptLoss(options: AcceptOptions): Promise<Plan | null> {
   const calls = new StoreCalls(options.cluster, options.clock)
   return calls.run('SEATA_ACCEPT_FAILED', async () => {

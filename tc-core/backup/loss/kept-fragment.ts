@@ -1,4 +1,5 @@
-// Reads what a store still has of a fragment's log: the state before the first damage, and the intact records behind it.
+// Reads what a store still has of a fragment's log: the state before the first damage, and the intact records behind
+// it.
 import type { LogAccess } from '../../replication/context.ts'
 import { evidenceOf, unlessDamaged } from '../../replication/damage.ts'
 import { findLastAcrossGaps } from '../../replication/last-key.ts'
@@ -60,7 +61,9 @@ export async function readKept(log: LogAccess, fragment: number, mayHaveLateReco
   }
 }
 
-/** If an earlier version has claimed the lead in a gap, the last record that was read was skipped, although it counts. */
+/**
+ * If an earlier version has claimed the lead in a gap, the last record that was read was skipped, although it counts.
+ */
 async function skippedLast(log: LogAccess, { index, term }: StoredState): Promise<Record[]> {
   const [bytes] = await readAll(log, [log.keys.entry(index)])
   const record = bytes && unlessDamaged(() => decodeRecord(bytes, index, ''))

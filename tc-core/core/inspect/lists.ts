@@ -1,4 +1,5 @@
-// Lists of live transactions and locks. There may be a million, so only the items that are wanted are kept, and all others are counted.
+// Lists of live transactions and locks. There may be a million, so only the items that are wanted are kept, and all
+// others are counted.
 
 import { cut } from '../../base/texts.ts'
 import {

@@ -23,7 +23,10 @@ export function* openTransactions(state: State, groups: ReadonlySet<string>): Ge
   }
 }
 
-/** A commit frees all rows with its decision, a rollback branch by branch. Rows of other fragments are free when these have confirmed. */
+/**
+ * A commit frees all rows with its decision, a rollback branch by branch. Rows of other fragments are free when these
+ * have confirmed.
+ */
 function isOpen(session: Session): boolean {
   if (session.status === GlobalStatus.Begin || session.debts.length > 0) return true
   return session.isRollback && session.branches.some(({ lockKey }) => lockKey !== '')

@@ -17,7 +17,10 @@ export interface End {
   readonly at: number
 }
 
-/** The end of a transaction that stays only until other fragments have freed its rows; null if it is live. Its time is that of the last known event. */
+/**
+ * The end of a transaction that stays only until other fragments have freed its rows; null if it is live. Its time is
+ * that of the last known event.
+ */
 export function endOf(session: Session): End | null {
   const { status, beginTime, notes, isOver } = session
   if (!isOver) return null

@@ -19,7 +19,10 @@ const QUIET_AGE_MS = 10_000
 const PERIOD_MS = 1000
 const SLICE = 256
 
-/** Finds the first of these rows that another transaction owns. If that lock is old, its owner is asked whether it is still needed. */
+/**
+ * Finds the first of these rows that another transaction owns. If that lock is old, its owner is asked whether it is
+ * still needed.
+ */
 export function checkConflict(f: Context, xid: string, resourceId: string, rows: readonly Row[]): Conflict | null {
   const conflict = f.state.locks.conflict(xid, resourceId, rows)
   if (conflict) f.conflicts.refused(resourceId, conflict.row, xid, conflict.owner.xid, f.now)

@@ -114,8 +114,8 @@ export class LockRound extends Round<MessageOf<typeof LockResult>> {
   }
 
   /**
-   * A refusal means that this home never granted the locks, to us or to an earlier leader. So no client was told that the branch is registered, and
-   * removing it is safe.
+   * A refusal means that this home never granted the locks, to us or to an earlier leader. So no client was told that
+   * the branch is registered, and removing it is safe.
    */
   protected refused({ row, holder, holderBranchId, rollbacking }: MessageOf<typeof LockResult>): void {
     const { xid } = this.#session
@@ -140,7 +140,10 @@ export class LockRound extends Round<MessageOf<typeof LockResult>> {
     for (const request of this.requests) this.f.reply(request, success(request.message, { branchId }), release)
   }
 
-  /** A home did not answer. If an earlier attempt may have been acknowledged, the branch stays until the transaction ends. */
+  /**
+   * A home did not answer. If an earlier attempt may have been acknowledged, the branch stays until the transaction
+   * ends.
+   */
   protected silent(home: number): void {
     if (!this.again || !keeps(this.f, 'never-guess')) dropBranch(this.f, this.#session, this.#branch)
     this.fail('SEATA_LOCK_HOME_SILENT', this.#session.xid, home)

@@ -7,7 +7,10 @@ import { failure, NOT_NOW } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
 import type { RoundAnswer } from '../step/rounds.ts'
 
-/** First delay before homes that did not answer are asked again (ms). It doubles each time. A change of leader takes a few of these delays. */
+/**
+ * First delay before homes that did not answer are asked again (ms). It doubles each time. A change of leader takes a
+ * few of these delays.
+ */
 const FIRST_RETRY_MS = 100
 /** How long a round waits for a silent home (ms): less than clients wait for their answer. */
 const TIMEOUT_MS = 5000
@@ -35,8 +38,8 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
   }
 
   /**
-   * Asks a home. The home returns `term` and `round`, by which its answer finds the round. The message need not wait for the log, because
-   * asking decides nothing.
+   * Asks a home. The home returns `term` and `round`, by which its answer finds the round. The message need not wait
+   * for the log, because asking decides nothing.
    */
   protected ask(home: number, message: (term: number, round: number) => HomeMessage): void {
     const { f } = this

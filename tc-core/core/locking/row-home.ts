@@ -1,4 +1,5 @@
-// Locks and frees rows for transactions of other fragments. This is the side of the home, the fragment that guards the rows.
+// Locks and frees rows for transactions of other fragments. This is the side of the home, the fragment that guards the
+// rows.
 // Answers describe what the log has, so they stay true under the next leader. Repeated requests change nothing.
 
 import type { MessageOf } from '../../base/schema.ts'

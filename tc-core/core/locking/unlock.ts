@@ -1,4 +1,5 @@
-// Frees rows: in this fragment by an effect, at other homes by messages that are repeated until each home has confirmed.
+// Frees rows: in this fragment by an effect, at other homes by messages that are repeated until each home has
+// confirmed.
 // The log holds what homes have not confirmed yet (debts), so a new leader continues.
 
 import { MAX_BRANCH_IDS } from '../../base/limits.ts'
@@ -79,8 +80,8 @@ export function dropBranch(f: Context, session: Session, branch: Branch): void {
 }
 
 /**
- * Tells the homes that the transaction rolls back, so that requests that must not wait for its rows fail at once. If the message is lost, they wait
- * as for any other transaction.
+ * Tells the homes that the transaction rolls back, so that requests that must not wait for its rows fail at once. If
+ * the message is lost, they wait as for any other transaction.
  */
 export function tellRollbacking(f: Context, { xid, branches }: Session): void {
   const homes = new Set(branches.flatMap((branch) => branch.homes.map((share) => share.home)))
@@ -94,7 +95,10 @@ export function resumeUnlock(f: Context, session: Session, now: number): void {
   f.timers.set(session.unlock, now)
 }
 
-/** Sends each home the branches whose rows it should free. The messages wait for the log: until it has the reason, the rows belong to the branch. */
+/**
+ * Sends each home the branches whose rows it should free. The messages wait for the log: until it has the reason, the
+ * rows belong to the branch.
+ */
 function tellHomes(f: Context, { xid }: Session, debts: readonly Debt[]): void {
   const release = keeps(f, 'decision-first') ? 'confirmed' : 'now'
   // Most transactions have one debt, and grouping it takes longer than all the rest.

@@ -1,4 +1,5 @@
-// The queue of phase-two calls to one resource of one application. A slow RM fills its own queue and delays no other RM.
+// The queue of phase-two calls to one resource of one application. A slow RM fills its own queue and delays no other
+// RM.
 import { MAX_CALLS_PER_RESOURCE } from '../../base/limits.ts'
 
 /** A service has up to three queues, so that new calls wait neither behind retries nor behind calls that hang. */

@@ -14,7 +14,10 @@ import {
 } from '../../base/schema.ts'
 import { share } from './lock-messages.ts'
 
-/** A global transaction begins. `beginTime` is Unix ms, and `timeout` is in ms after it. `idempotencyKey` is 0 if the request has none. */
+/**
+ * A global transaction begins. `beginTime` is Unix ms, and `timeout` is in ms after it. `idempotencyKey` is 0 if the
+ * request has none.
+ */
 export const SessionBegun = schema(1, 'sessionBegun', {
   xid: text16,
   applicationId: text16,
@@ -26,8 +29,9 @@ export const SessionBegun = schema(1, 'sessionBegun', {
 })
 
 /**
- * A branch is registered. `rowsLocked`: the rows of its lock key that this fragment guards are locked with it. The last rows of the lock key are
- * guarded by other fragments: `homes` lists these and how many rows each has, in the same order.
+ * A branch is registered. `rowsLocked`: the rows of its lock key that this fragment guards are locked with it. The last
+ * rows of the lock key are guarded by other fragments: `homes` lists these and how many rows each has, in the same
+ * order.
  */
 export const BranchAdded = schema(2, 'branchAdded', {
   xid: text16,
@@ -56,12 +60,14 @@ export const BranchRemoved = schema(4, 'branchRemoved', { xid: text16, branchId:
 export const StatusChanged = schema(5, 'statusChanged', { xid: text16, status: u8 })
 
 /**
- * The rows of one branch are freed, or all rows of the transaction if branchId is 0. In the transaction's own fragment this frees the rows that it
- * guards. The other homes become debts.
+ * The rows of one branch are freed, or all rows of the transaction if branchId is 0. In the transaction's own fragment
+ * this frees the rows that it guards. The other homes become debts.
  */
 export const RowsUnlocked = schema(6, 'rowsUnlocked', { xid: text16, branchId: i64 })
 
-/** The transaction has ended: its session is removed, rows that it still held are freed, and its outcome is remembered. */
+/**
+ * The transaction has ended: its session is removed, rows that it still held are freed, and its outcome is remembered.
+ */
 export const SessionEnded = schema(7, 'sessionEnded', { xid: text16, status: u8 })
 
 /** A branch of another fragment's transaction has locked rows that this fragment guards. */
@@ -80,8 +86,8 @@ export const HomeFreed = schema(9, 'homeFreed', { xid: text16, home: u16, branch
 export const SessionTraced = schema(10, 'sessionTraced', { xid: text16, origin: text16 })
 
 /**
- * An operator has freed one row that this fragment guards, whichever branches of the transaction hold it. Earlier versions do not know this effect, see
- * RELEASE_PROTOCOL.
+ * An operator has freed one row that this fragment guards, whichever branches of the transaction hold it. Earlier
+ * versions do not know this effect, see RELEASE_PROTOCOL.
  */
 export const RowReleased = schema(11, 'rowReleased', { xid: text16, resourceId: text16, table: text16, pk: str32 })
 
@@ -103,9 +109,9 @@ export const SessionNoted = schema(12, 'sessionNoted', {
 })
 
 /**
- * The fragment takes no new transactions from now on, or takes them again. The number of the decision is that of the cluster log (see
- * cluster-state.ts): an earlier decision never replaces a later one. There is no `xid`. Only fragments that were added to a cluster have this effect, see
- * AUTOMATION_PROTOCOL.
+ * The fragment takes no new transactions from now on, or takes them again. The number of the decision is that of the
+ * cluster log (see cluster-state.ts): an earlier decision never replaces a later one. There is no `xid`. Only fragments
+ * that were added to a cluster have this effect, see AUTOMATION_PROTOCOL.
  */
 export const BeginsClosed = schema(13, 'beginsClosed', { xid: text16, decision: u53, closed: bool8 })
 
@@ -137,15 +143,16 @@ export const effects = new Registry([
 export type Effect = MessageOf<(typeof effects.schemas)[number]>
 
 /**
- * Pairs of effects of one transaction that have to be in one log record if they follow one another in a step. A new leader that finds only the first
- * one would continue wrongly, or with less than was decided.
+ * Pairs of effects of one transaction that have to be in one log record if they follow one another in a step. A new
+ * leader that finds only the first one would continue wrongly, or with less than was decided.
  */
 const TOGETHER: ReadonlySet<number> = new Set([
   // The transaction belongs to this trace.
   pair(SessionBegun.code, SessionTraced.code),
   // A commit frees the rows with the decision.
   pair(StatusChanged.code, RowsUnlocked.code),
-  // A branch without its rows would count as one that needs none, and a retry of its registration would be acknowledged.
+  // A branch without its rows would count as one that needs none, and a retry of its registration would be
+  // acknowledged.
   pair(RowsUnlocked.code, BranchRemoved.code),
   // Rows are freed because of the status that follows.
   pair(RowsUnlocked.code, StatusChanged.code),
@@ -160,8 +167,9 @@ function pair(first: number, second: number): number {
 }
 
 /**
- * Whether a log record may end between two effects of one step. If the leader is lost, so is the rest of the step. The next leader continues phase
- * two with the remaining branches. No client was answered, because replies wait for the last record of their step.
+ * Whether a log record may end between two effects of one step. If the leader is lost, so is the rest of the step. The
+ * next leader continues phase two with the remaining branches. No client was answered, because replies wait for the
+ * last record of their step.
  */
 export function canSplitBetween(first: Effect, second: Effect): boolean {
   if (first.xid !== second.xid) return true

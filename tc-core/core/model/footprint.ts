@@ -1,5 +1,6 @@
-// What transactions take on the heap, estimated from their contents. The estimates are the same on every replica and do not depend on the garbage
-// collector. They should be a little too high, never too low: `npm run bench:footprint` compares them with the real heap.
+// What transactions take on the heap, estimated from their contents. The estimates are the same on every replica and do
+// not depend on the garbage collector. They should be a little too high, never too low: `npm run bench:footprint`
+// compares them with the real heap.
 import type { Branch, Session } from './global-session.ts'
 import { parseLockKey } from './lock-key.ts'
 import type { Holding, Owner } from './lock-owner.ts'

@@ -1,4 +1,5 @@
-// A global session and its branches, with the notes that the leader keeps on them. The notes are not part of the replicated state.
+// A global session and its branches, with the notes that the leader keeps on them. The notes are not part of the
+// replicated state.
 import type { BranchCall } from '../../link/contract.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../wire/messages/codes.ts'
 import type { CallQueue } from './call-queue.ts'
@@ -21,7 +22,9 @@ export interface Pass {
    * those that run in the background from the start.
    */
   readonly retrying: boolean
-  /** The commit or rollback that waits for the end of the pass, with its retries: any of their connections may be gone. */
+  /**
+   * The commit or rollback that waits for the end of the pass, with its retries: any of their connections may be gone.
+   */
   readonly waiting: Request[]
   /** All branches are called at once. */
   parallel: boolean
@@ -37,7 +40,10 @@ export interface Pass {
   restsUntil: number
 }
 
-/** A phase-two call to the RM of one branch. A retry keeps the id, so that any answer ends the call, however late it comes. */
+/**
+ * A phase-two call to the RM of one branch. A retry keeps the id, so that any answer ends the call, however late it
+ * comes.
+ */
 export class Call implements Timed {
   readonly id: number
   readonly session: Session
@@ -93,11 +99,17 @@ export interface Branch {
   applicationData: string
   /** Key of the request that registered it; 0n if none. */
   readonly idempotencyKey: bigint
-  /** The other fragments that guard the last rows of the lock key. Empty once the branch does not need these rows any more. */
+  /**
+   * The other fragments that guard the last rows of the lock key. Empty once the branch does not need these rows any
+   * more.
+   */
   homes: readonly Share[]
   /** Leader's note: the registration that waits for the homes. */
   round: LockWait | null
-  /** Leader's notes: when it was registered, and when phase two was complete, in ms after the begin; 0 if it is not known. */
+  /**
+   * Leader's notes: when it was registered, and when phase two was complete, in ms after the begin; 0 if it is not
+   * known.
+   */
   since: number
   until: number
   /** Leader's note: how long the RM took for the call that completed it (ms). */
@@ -106,7 +118,10 @@ export interface Branch {
   call?: Call | null
 }
 
-/** Creates a branch from the log or a snapshot. Only this function does, because objects of one shape take the least memory. */
+/**
+ * Creates a branch from the log or a snapshot. Only this function does, because objects of one shape take the least
+ * memory.
+ */
 export function branchOf(
   fields: Omit<Branch, 'status' | 'round' | 'since' | 'until' | 'took'>,
   status: number,
@@ -140,7 +155,9 @@ export interface Debt {
 /** Shared by all sessions without branches or debts. Never changed. */
 const NONE: never[] = []
 
-/** Returns a test for the debts of this home for these branches. It uses a set, because there may be thousands of both. */
+/**
+ * Returns a test for the debts of this home for these branches. It uses a set, because there may be thousands of both.
+ */
 export function isOwed(home: number, branchIds: readonly bigint[]): (debt: Debt) => boolean {
   if (branchIds.length === 1) return (debt) => debt.home === home && debt.branchId === branchIds[0]
   const ids = new Set(branchIds)
@@ -172,7 +189,9 @@ const ROLLBACKS: ReadonlySet<number> = new Set([
   GlobalStatus.StopRollbackOrRollbackRetry
 ])
 
-/** With a timeout of 0 or less, a transaction gets as long as in Seata's server, which looks for timeouts once a second. */
+/**
+ * With a timeout of 0 or less, a transaction gets as long as in Seata's server, which looks for timeouts once a second.
+ */
 export function deadlineOf({ beginTime, timeout }: Pick<Session, 'beginTime' | 'timeout'>): number {
   return beginTime + (timeout > 0 ? timeout : LEAST_TIMEOUT_MS)
 }

@@ -11,7 +11,9 @@ export interface Request {
   readonly proposed?: string
   /** The same for all attempts of one request, and different for all others; 0 or none if the request has no key. */
   readonly idempotencyKey?: bigint
-  /** The request was sent before. Keys are looked up in any case, because the first attempt may arrive after the second. */
+  /**
+   * The request was sent before. Keys are looked up in any case, because the first attempt may arrive after the second.
+   */
   readonly isRetry?: boolean
   /** For GlobalBegin: the client's trace, which is kept with the session. */
   readonly origin?: string

@@ -1,4 +1,5 @@
-// Lock keys: `table:pk,pk;table:pk`. Clients escape nothing, so their lock keys are read with care. Logged lock keys have only one meaning.
+// Lock keys: `table:pk,pk;table:pk`. Clients escape nothing, so their lock keys are read with care. Logged lock keys
+// have only one meaning.
 import { createHash } from 'node:crypto'
 import type { AnswerCode } from '../../base/errors.ts'
 import { MAX_TEXT_BYTES } from '../../base/limits.ts'
@@ -14,10 +15,16 @@ export interface LockKey {
   readonly text: string
 }
 
-/** Replaces a semicolon within a primary key in logged lock keys, because every version ends a table's keys at a real one. It looks the same. */
+/**
+ * Replaces a semicolon within a primary key in logged lock keys, because every version ends a table's keys at a real
+ * one. It looks the same.
+ */
 const SEMICOLON = '\u037e'
 const SEMICOLON_CODE = SEMICOLON.charCodeAt(0)
-/** Numbers, times, dates, and texts that begin or end with a blank are not table names: they are the middle of a primary key. */
+/**
+ * Numbers, times, dates, and texts that begin or end with a blank are not table names: they are the middle of a primary
+ * key.
+ */
 const NO_TABLE = /^[\d\s.+-]*$|^\d+-\d+-\d+T\d+$|^\s|\s$/
 
 /** A row as it appears in error texts. */
@@ -36,10 +43,12 @@ export function loggedKey(key: string): string {
 }
 
 /**
- * Reads a client's lock key, or returns an error with its details. Clients make sure that no primary key has a comma, but it may have semicolons and
- * colons. The text after a semicolon is another table only if it has a colon with no comma before it; otherwise the primary key continues.
- * A key that could be read both ways in a different context is refused, because two transactions could miss each other at their common row. So is a
- * table name with a comma or semicolon, which could not be told from a primary key in second place. Blank keys name no row.
+ * Reads a client's lock key, or returns an error with its details. Clients make sure that no primary key has a comma,
+ * but it may have semicolons and colons. The text after a semicolon is another table only if it has a colon with no
+ * comma before it; otherwise the primary key continues.
+ * A key that could be read both ways in a different context is refused, because two transactions could miss each other
+ * at their common row. So is a table name with a comma or semicolon, which could not be told from a primary key in
+ * second place. Blank keys name no row.
  * @param max maximum rows; no more are read
  */
 export function readLockKey(xid: string, lockKey: string, max: number): LockKey | [AnswerCode, ...unknown[]] {
@@ -111,9 +120,9 @@ function add(rows: Row[], table: string, pk: string): void {
 }
 
 /**
- * Reads the rows of a logged lock key, in order. All versions read it alike, and as Seata's server does: a part without `:` or without keys ends the
- * reading, and blank keys are skipped. Older versions logged table names that are too long for a snapshot: these are shortened, and stay different
- * from each other.
+ * Reads the rows of a logged lock key, in order. All versions read it alike, and as Seata's server does: a part without
+ * `:` or without keys ends the reading, and blank keys are skipped. Older versions logged table names that are too long
+ * for a snapshot: these are shortened, and stay different from each other.
  */
 export function parseLockKey(lockKey: string): Row[] {
   const rows: Row[] = []

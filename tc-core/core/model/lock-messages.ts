@@ -1,4 +1,5 @@
-// Messages between fragments about row locks. The owner is the fragment of a transaction, a home the fragment that guards a row.
+// Messages between fragments about row locks. The owner is the fragment of a transaction, a home the fragment that
+// guards a row.
 // Messages may be lost, late, repeated or out of order. Each stays true, or has fields that tell that it is outdated.
 
 import { Reader, type Writer } from '../../base/bytes.ts'
@@ -6,8 +7,8 @@ import { bool8, type Field, i32, i64, list, OWN_DIALECT, str32, text16, u8, u16,
 import { type MessageOf, Registry, readFields, schema, skipFields, writeFields } from '../../base/schema.ts'
 
 /**
- * A home that a branch has asked, and how many rows of its lock key belong to it. While a table moves, a row has two homes but is in the lock key only
- * once. Then its other home has a further share with 0 rows.
+ * A home that a branch has asked, and how many rows of its lock key belong to it. While a table moves, a row has two
+ * homes but is in the lock key only once. Then its other home has a further share with 0 rows.
  */
 export interface Share {
   readonly home: number
@@ -26,7 +27,9 @@ export const share: Field<Share> = {
   skip: (r) => skipFields(ShareFields, r)
 }
 
-/** Identifies the question that an answer belongs to, and the leader that asked. Answers to older questions are ignored. */
+/**
+ * Identifies the question that an answer belongs to, and the leader that asked. Answers to older questions are ignored.
+ */
 const question = { term: u53, round: u53 }
 
 /** A last field that earlier versions neither send nor read. */
@@ -50,8 +53,8 @@ export const LockRows = schema(1, 'lockRows', {
 })
 
 /**
- * Home to owner: the rows are locked, and the log has that. Or, if they are not: the first conflicting row, its holder, and whether the holder rolls
- * back.
+ * Home to owner: the rows are locked, and the log has that. Or, if they are not: the first conflicting row, its holder,
+ * and whether the holder rolls back.
  */
 export const LockResult = schema(2, 'lockResult', {
   ...question,
@@ -108,7 +111,10 @@ export const StatusQuery = schema(10, 'statusQuery', {
 /** Owner to home. The status is 0 if the transaction is not known. */
 export const StatusQueryResult = schema(11, 'statusQueryResult', { ...question, status: u8 })
 
-/** Home to owner, instead of an answer: the homes have to be chosen again, by a newer layout. The branch has no rows here. */
+/**
+ * Home to owner, instead of an answer: the homes have to be chosen again, by a newer layout. The branch has no rows
+ * here.
+ */
 export const LayoutOutdated = schema(12, 'layoutOutdated', question)
 
 /** A home to itself: it has no lock from before this move any more. The message is held back until the log has that. */

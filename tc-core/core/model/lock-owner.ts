@@ -24,8 +24,8 @@ export interface Owner {
   /** Sorted by branch id, because there may be thousands. */
   holdings: Holding[]
   /**
-   * The transaction rolls back, so requests that must not wait for it fail at once. For another fragment's transaction this is a leader's note, not
-   * state.
+   * The transaction rolls back, so requests that must not wait for it fail at once. For another fragment's transaction
+   * this is a leader's note, not state.
    */
   rollbacking: boolean
   /** Position in the order of first locks, for the snapshot. */

@@ -2,7 +2,10 @@
 import { BranchStatus, BranchType } from '../../wire/messages/codes.ts'
 import type { Branch } from './global-session.ts'
 
-/** Only AT's rows are locked by the coordinator. With TCC and XA the resource does that, even if the client sends a lock key. */
+/**
+ * Only AT's rows are locked by the coordinator. With TCC and XA the resource does that, even if the client sends a lock
+ * key.
+ */
 export function locksRows(branchType: number): boolean {
   return branchType === BranchType.AT
 }
@@ -33,16 +36,16 @@ export function needsNoRollback({ status }: Branch): boolean {
 }
 
 /**
- * Whether the branch may not be committed. The RM has said that it can only be rolled back, which the TM may not know, or has reported a status that
- * this version does not know.
+ * Whether the branch may not be committed. The RM has said that it can only be rolled back, which the TM may not know,
+ * or has reported a status that this version does not know.
  */
 export function mustNotCommit({ status }: Branch): boolean {
   return status === BranchStatus.Unknown || status >= BranchStatus.PhaseOne_PrepareFailed
 }
 
 /**
- * Whether any application with the resource can run phase two. It can for AT, which only needs the undo log. TCC and XA need the code of their
- * application, which remote-actions.ts finds for TCC.
+ * Whether any application with the resource can run phase two. It can for AT, which only needs the undo log. TCC and XA
+ * need the code of their application, which remote-actions.ts finds for TCC.
  */
 export function servedByAnyApplication(branchType: number): boolean {
   return branchType === BranchType.AT || branchType === BranchType.SAGA

@@ -10,7 +10,10 @@ export const Part = { End: 0, Session: 1, Owner: 2, Outcomes: 3, Note: 4, Closur
 
 export const HeaderFields = schema(1, 'header', { format: u8, lastBranch: u53 })
 
-/** Followed by the branches and the debts, each with a count before them. Then come the notes, each as a part with the fields of its effect. */
+/**
+ * Followed by the branches and the debts, each with a count before them. Then come the notes, each as a part with the
+ * fields of its effect.
+ */
 export const SessionFields = schema(2, 'session', {
   xid: text16,
   applicationId: text16,
@@ -35,7 +38,10 @@ export const BranchFields = schema(3, 'branch', {
 })
 export const DebtFields = schema(7, 'debt', { branchId: i64, home: u16 })
 
-/** Followed by its holdings, each with its rows. An owner with more holdings than one part can count is written as several parts, which add up. */
+/**
+ * Followed by its holdings, each with its rows. An owner with more holdings than one part can count is written as
+ * several parts, which add up.
+ */
 export const OwnerFields = schema(4, 'owner', { xid: text16, fragment: u16, rollbacking: u8, holdings: u16 })
 export const MAX_HOLDINGS = 2 ** 16 - 1
 export const HoldingFields = schema(5, 'holding', { branchId: i64, resourceId: text16, rows: i32 })

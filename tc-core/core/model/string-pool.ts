@@ -1,5 +1,5 @@
-// Keeps one copy of equal texts. Thousands of transactions name the same few applications, resources and clients, and each request or log record
-// brings its own copy.
+// Keeps one copy of equal texts. Thousands of transactions name the same few applications, resources and clients, and
+// each request or log record brings its own copy.
 
 /** Maximum texts in the pool. When it is full, it is cleared. */
 const MAX_TEXTS = 2048

@@ -133,7 +133,10 @@ function hasLostRows(f: Context, session: Session, branch: Branch, isLarge: bool
   return named.size > 0
 }
 
-/** The rows that are free without these branches. A row that another branch of the transaction holds as well stays locked. */
+/**
+ * The rows that are free without these branches. A row that another branch of the transaction holds as well stays
+ * locked.
+ */
 function freedRows(
   f: Context,
   session: Session,

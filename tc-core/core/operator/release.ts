@@ -1,4 +1,5 @@
-// Releases one row that this fragment guards. The transaction may belong to another fragment, which is asked for its status.
+// Releases one row that this fragment guards. The transaction may belong to another fragment, which is asked for its
+// status.
 import type { MessageOf } from '../../base/schema.ts'
 import { type ActionPlan, type Actor, type RowName, stageOf } from '../../link/operator.ts'
 import { RELEASE_PROTOCOL } from '../../link/protocol.ts'

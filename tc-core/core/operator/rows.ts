@@ -4,7 +4,10 @@ import type { Branch } from '../model/global-session.ts'
 import { loggedKey, type Row } from '../model/lock-key.ts'
 import { locksRows } from '../model/modes.ts'
 
-/** Calls `each` with the table, and with start and end of the primary key, until it returns true. Reads the same rows as parseLockKey. */
+/**
+ * Calls `each` with the table, and with start and end of the primary key, until it returns true. Reads the same rows as
+ * parseLockKey.
+ */
 function eachRow(lockKey: string, each: (table: string, from: number, to: number) => boolean): void {
   // Both searches go on where they ended, because a key without commas may have thousands of tables.
   let comma = -1

@@ -1,5 +1,5 @@
-// A table from hashes to numbers, without objects: several numbers may have the same hash. It grows page by page, so no operation takes long
-// (extendible hashing).
+// A table from hashes to numbers, without objects: several numbers may have the same hash. It grows page by page, so no
+// operation takes long (extendible hashing).
 
 /** A power of two. */
 const SLOTS = 2048
@@ -87,7 +87,10 @@ export class HashIndex {
   #later = NOTHING
   #laterSize = 0
 
-  /** Adds an entry with the next {@link settle}. For a million entries, this takes a fraction of the time: pages are filled one after the other. */
+  /**
+   * Adds an entry with the next {@link settle}. For a million entries, this takes a fraction of the time: pages are
+   * filled one after the other.
+   */
   addLater(hash: number, number: number): void {
     if (this.#laterSize === this.#later.length) {
       const larger = new Int32Array(Math.max(LATER, 2 * this.#laterSize))

@@ -1,6 +1,6 @@
-// A map whose idle items are kept as bytes: a million objects would keep the garbage collector busy. To its users, all items are ordinary objects,
-// because every access by XID restores the object first. The bytes are those that a snapshot writes. Packing does not change the replicated state, so
-// each replica packs when it wants to.
+// A map whose idle items are kept as bytes: a million objects would keep the garbage collector busy. To its users, all
+// items are ordinary objects, because every access by XID restores the object first. The bytes are those that a
+// snapshot writes. Packing does not change the replicated state, so each replica packs when it wants to.
 import { Reader, Writer } from '../../base/bytes.ts'
 import { SlotMap } from '../../base/collections.ts'
 import { hashText } from './hash.ts'
@@ -122,7 +122,9 @@ export abstract class PackedMap<T extends Packable> {
     return item
   }
 
-  /** The items in order: all, or those among the latest sequences. Packed ones are returned as copies, and stay packed. */
+  /**
+   * The items in order: all, or those among the latest sequences. Packed ones are returned as copies, and stay packed.
+   */
   *values(latest = Number.POSITIVE_INFINITY): Generator<T> {
     const line = this.line()
     for (let next = line.after(Math.max(0, this.#newest - latest)); next; next = line.after(next.sequence)) {

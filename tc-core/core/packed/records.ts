@@ -1,4 +1,5 @@
-// Numbered records of bytes, outside of the heap. They lie in large buffers (segments). When records are removed, the gaps are reclaimed step by step.
+// Numbered records of bytes, outside of the heap. They lie in large buffers (segments). When records are removed, the
+// gaps are reclaimed step by step.
 import type { Reader, Writer } from '../../base/bytes.ts'
 
 const SEGMENT_BYTES = 1024 * 1024
@@ -178,7 +179,10 @@ export class Records {
     return false
   }
 
-  /** Moves some records out of segments that are more than half empty, so that their memory becomes free. Returns false if that is not worth it. */
+  /**
+   * Moves some records out of segments that are more than half empty, so that their memory becomes free. Returns false
+   * if that is not worth it.
+   */
   reclaim(): boolean {
     if (this.size === 0 || this.#held - this.#live < Math.max(this.#live, FEW_BYTES)) return false
     for (let n = 0; n < STEP; n++) {

@@ -1,5 +1,6 @@
-// Records of the log that wait to be applied: on a replica that starts, and on a follower. Most of their transactions begin and end within them, and leave
-// nothing in the state but their outcome and their branch ids. So their effects are skipped without being read, which takes a fraction of the time.
+// Records of the log that wait to be applied: on a replica that starts, and on a follower. Most of their transactions
+// begin and end within them, and leave nothing in the state but their outcome and their branch ids. So their effects
+// are skipped without being read, which takes a fraction of the time.
 import { Reader } from '../../base/bytes.ts'
 import { SlotMap } from '../../base/collections.ts'
 import {
@@ -43,7 +44,10 @@ interface Transaction extends EncodedEffect {
   skipped: EncodedEffect[] | null
 }
 
-/** The effects of a record. It may wait for a second, so there is no object for each effect that the garbage collector would have to copy. */
+/**
+ * The effects of a record. It may wait for a second, so there is no object for each effect that the garbage collector
+ * would have to copy.
+ */
 export interface Scanned {
   readonly bytes: Buffer
   readonly starts: readonly number[]

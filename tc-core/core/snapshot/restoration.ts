@@ -160,9 +160,9 @@ export class Restoration {
   }
 
   /**
-   * Whether another holding follows, not another part. Earlier versions wrote all holdings of an owner in one part, but counted them in 16 bits: then
-   * there are 65,536 more, or a multiple of that. A branch id begins with three bytes of its fragment, and none of the parts that may follow begins
-   * like that.
+   * Whether another holding follows, not another part. Earlier versions wrote all holdings of an owner in one part, but
+   * counted them in 16 bits: then there are 65,536 more, or a multiple of that. A branch id begins with three bytes of
+   * its fragment, and none of the parts that may follow begins like that.
    */
   #isHoldingNext(fragment: number): boolean {
     const at = this.#r.skip(3)

@@ -35,7 +35,10 @@ const LEFT_OUT_BYTES = 4
 /** The usual size of a session or a lock owner. */
 const ITEM_BYTES = 200
 
-/** The state at one moment, as chunks that the caller asks for one by one. It ends when `next` returns null or `stop` is called. */
+/**
+ * The state at one moment, as chunks that the caller asks for one by one. It ends when `next` returns null or `stop` is
+ * called.
+ */
 export class Snapshot implements SnapshotWatch {
   readonly #state: State
   readonly #chunkBytes: number
@@ -99,8 +102,10 @@ export class Snapshot implements SnapshotWatch {
   }
 
   /**
-   * Writes about `bytes` of the next chunk, so that the caller can do other work in between. True: the chunk is complete.
-   * @param share goes on, within limits, until this share of all sessions and lock owners is written; above 1, also what follows them
+   * Writes about `bytes` of the next chunk, so that the caller can do other work in between. True: the chunk is
+   * complete.
+   * @param share goes on, within limits, until this share of all sessions and lock owners is written; above 1, also
+   * what follows them
    */
   prepare(bytes: number, share = 0): boolean {
     const out = this.#out

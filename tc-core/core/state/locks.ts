@@ -12,7 +12,10 @@ export interface Conflict {
   readonly branchId: bigint
 }
 
-/** A row that several branches of one transaction hold, in the order in which they locked it. It is free when the last one releases it. */
+/**
+ * A row that several branches of one transaction hold, in the order in which they locked it. It is free when the last
+ * one releases it.
+ */
 class Shared {
   #holdings: Holding[]
   /** All holdings before this index are released. */
@@ -29,7 +32,10 @@ class Shared {
     return this.#holdings[this.#first]!
   }
 
-  /** Returns false if the branch has the row already. A branch names all its rows at once, so it can only be the last holding. */
+  /**
+   * Returns false if the branch has the row already. A branch names all its rows at once, so it can only be the last
+   * holding.
+   */
   add(holding: Holding): boolean {
     if (this.#holdings.at(-1) === holding) return false
     this.#holdings.push(holding)
@@ -37,7 +43,10 @@ class Shared {
     return true
   }
 
-  /** Counts a release. There may be thousands of holdings, so the list is only cleaned up when half of them are released. */
+  /**
+   * Counts a release. There may be thousands of holdings, so the list is only cleaned up when half of them are
+   * released.
+   */
   leave(): void {
     this.count--
     if (this.#holdings.length < this.count * 2 + 8) return
@@ -87,7 +96,10 @@ export class Locks {
     return null
   }
 
-  /** Locks the rows for a branch. The caller has checked that there is no conflict. `fragment` is that of the transaction. */
+  /**
+   * Locks the rows for a branch. The caller has checked that there is no conflict. `fragment` is that of the
+   * transaction.
+   */
   lock(xid: string, branchId: bigint, resourceId: string, rows: readonly Row[], fragment: number): void {
     this.owners.wakeOwners(resourceId, rows)
     let owner = this.owners.get(xid)

@@ -1,5 +1,6 @@
-// Counts the kinds of transactions that began here although another fragment guards their first rows. A gateway learns this by itself only if the TM and
-// the RM are both connected to it, so the leader tells all gateways. A note of the leader, not state.
+// Counts the kinds of transactions that began here although another fragment guards their first rows. A gateway learns
+// this by itself only if the TM and the RM are both connected to it, so the leader tells all gateways. A note of the
+// leader, not state.
 import { type KindHome, kindOf } from '../../link/kinds.ts'
 import type { Session } from '../model/global-session.ts'
 

@@ -1,12 +1,13 @@
-// Remembers how recent transactions ended, so that a retried commit or rollback gets the true answer. It takes 12 bytes a transaction and 8 for the
-// index. Two gateways may choose the same transaction id, so an entry also has a hash of the XID's `host:port`.
+// Remembers how recent transactions ended, so that a retried commit or rollback gets the true answer. It takes 12 bytes
+// a transaction and 8 for the index. Two gateways may choose the same transaction id, so an entry also has a hash of
+// the XID's `host:port`.
 // No operation takes long, however much is remembered, because all requests would wait for it.
 import { GlobalStatus } from '../../wire/messages/codes.ts'
 import { splitTransactionId } from '../../wire/xid.ts'
 
 /**
- * Two generations of up to half the limit each. New transactions go into the younger one. When it is full, the older one is forgotten. So between
- * `limit / 2` and `limit` transactions are remembered, the same ones on every replica.
+ * Two generations of up to half the limit each. New transactions go into the younger one. When it is full, the older
+ * one is forgotten. So between `limit / 2` and `limit` transactions are remembered, the same ones on every replica.
  */
 export class Outcomes {
   readonly #half: number
@@ -75,9 +76,9 @@ export class Outcomes {
 }
 
 /**
- * One buffer for each generation, with {@link OUTCOME_BYTES} for each transaction, as in a snapshot: 7 bytes for the high part of the id, 4 for the
- * low part, 1 for the status. The high part takes 34 bits, and the 19 bits above it are the hash of the address. They are 0 in snapshots of older
- * versions, and then match any address.
+ * One buffer for each generation, with {@link OUTCOME_BYTES} for each transaction, as in a snapshot: 7 bytes for the
+ * high part of the id, 4 for the low part, 1 for the status. The high part takes 34 bits, and the 19 bits above it are
+ * the hash of the address. They are 0 in snapshots of older versions, and then match any address.
  */
 export type FrozenOutcomes = readonly Buffer[]
 
@@ -88,7 +89,10 @@ const MAX_ADDRESS = 2 ** 19 - 1
 const LOW = 7
 const STATUS = 11
 const INITIAL = 1024
-/** After the index has grown, this many entries move to the new one with each addition. All have moved before it grows again. */
+/**
+ * After the index has grown, this many entries move to the new one with each addition. All have moved before it grows
+ * again.
+ */
 const MOVED_AT_A_TIME = 2
 const NO_INDEX = new Uint32Array(0)
 /** Number of neighbouring ids that share a line of the index, as a power of two. */

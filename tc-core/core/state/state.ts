@@ -32,7 +32,10 @@ import { Misplaced } from './misplaced.ts'
 import { Outcomes } from './outcomes.ts'
 import { TableLoads } from './table-loads.ts'
 
-/** Called just before a session or a lock owner changes while a snapshot is taken, so that the snapshot can keep the old version. */
+/**
+ * Called just before a session or a lock owner changes while a snapshot is taken, so that the snapshot can keep the old
+ * version.
+ */
 export interface SnapshotWatch {
   sessionChanges(session: Session): void
   ownerChanges(xid: string): void
@@ -59,7 +62,9 @@ export class State {
   lastSequence = 0
   /** Called for each transaction that ends, with its final status, before it is removed. */
   onEnded: ((session: Session, status: number) => void) | null = null
-  /** Whether `onEnded` would keep a transaction without notes that ends now. If not, a {@link Backlog} does not call it. */
+  /**
+   * Whether `onEnded` would keep a transaction without notes that ends now. If not, a {@link Backlog} does not call it.
+   */
   wantsEnded: ((beginTime: number, status: number) => boolean) | null = null
   /** The snapshot that is being taken. */
   watch: SnapshotWatch | null = null
@@ -203,8 +208,8 @@ export class State {
   }
 
   /**
-   * Memory in bytes: what is on the heap, what can be needed there later, and what is packed. All transactions may time out at once while their RMs are
-   * away, and any follower may have to lead them then.
+   * Memory in bytes: what is on the heap, what can be needed there later, and what is packed. All transactions may time
+   * out at once while their RMs are away, and any follower may have to lead them then.
    */
   get footprint(): { objects: number; reserved: number; packed: number } {
     const { sessions } = this
@@ -232,7 +237,10 @@ export class State {
     return isRoundOver
   }
 
-  /** Call this if {@link packIdle} is not called again soon: an unfinished round takes more memory with each transaction. */
+  /**
+   * Call this if {@link packIdle} is not called again soon: an unfinished round takes more memory with each
+   * transaction.
+   */
   stopPacking(): void {
     this.sessions.stopPacking()
     this.locks.owners.stopPacking()

@@ -1,4 +1,5 @@
-// Counts the locks that a fragment grants, by table, so that the cluster can move or spread busy tables. A note of the leader, not state.
+// Counts the locks that a fragment grants, by table, so that the cluster can move or spread busy tables. A note of the
+// leader, not state.
 import type { FragmentLoad, TableLoad } from '../../link/link-frames.ts'
 import { MAX_PLACED_NAME } from '../../link/lock-layout.ts'
 import type { Row } from '../model/lock-key.ts'

@@ -7,7 +7,10 @@ import { failedResult } from '../../wire/failed-result.ts'
 import { ResultCode, statusFor } from '../../wire/messages/codes.ts'
 import { GlobalBeginResult } from '../../wire/messages/index.ts'
 
-/** Not a message. Tells the gateway to send the request again: the fragment takes no new transactions, or its node has to read a newer layout. */
+/**
+ * Not a message. Tells the gateway to send the request again: the fragment takes no new transactions, or its node has
+ * to read a newer layout.
+ */
 export const NOT_NOW = Object.freeze({ type: 0 })
 
 /** A successful result. Its type is the request's plus one. */
@@ -42,7 +45,10 @@ export function conflictCode(rollbacking: boolean, applicationData: string): Ans
   return rollbacking && !isAutoCommit(applicationData) ? 'SEATA_LOCK_CONFLICT_FAIL_FAST' : 'SEATA_LOCK_CONFLICT'
 }
 
-/** Seata's rule: true unless the JSON has `"autoCommit": false`. In that case the RM's local transaction holds rows and must not wait. */
+/**
+ * Seata's rule: true unless the JSON has `"autoCommit": false`. In that case the RM's local transaction holds rows and
+ * must not wait.
+ */
 function isAutoCommit(applicationData: string): boolean {
   if (!applicationData.includes('autoCommit')) return true
   try {

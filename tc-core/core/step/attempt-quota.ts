@@ -1,4 +1,5 @@
-// Limits how many failed attempts of phase two are logged: when an RM is away, a million transactions may be retried every second.
+// Limits how many failed attempts of phase two are logged: when an RM is away, a million transactions may be retried
+// every second.
 
 /** Limit for each second and fragment. */
 export const MAX_LOGGED_ATTEMPTS = 100

@@ -117,7 +117,10 @@ export class Calls {
     }
   }
 
-  /** Until when a branch must not be called, because an RM may still be at work on it (Unix ms); 0: it may be called now. */
+  /**
+   * Until when a branch must not be called, because an RM may still be at work on it (Unix ms); 0: it may be called
+   * now.
+   */
   restsUntil(called: Called, kind: Direction, now: number): number {
     const { call } = called
     const mayBeAtWork = call && !call.queue && call.open > 0 && call.request.kind === kind
@@ -125,8 +128,8 @@ export class Calls {
   }
 
   /**
-   * Until when the RM may answer a call in time (Unix ms); 0 if it is not being called. Calls in a queue count, unless their pass has ended: these
-   * never leave.
+   * Until when the RM may answer a call in time (Unix ms); 0 if it is not being called. Calls in a queue count, unless
+   * their pass has ended: these never leave.
    */
   busyUntil({ call }: Called): number {
     if (!call?.queue) return 0
@@ -238,7 +241,10 @@ export class Calls {
     return isAwaited
   }
 
-  /** No answer came in time. A late one still counts, because the RM may be at work. Returns whether a pass waits for the answer. */
+  /**
+   * No answer came in time. A late one still counts, because the RM may be at work. Returns whether a pass waits for
+   * the answer.
+   */
   expire(call: Call): boolean {
     if (call.queue?.kind === 'new') this.#setAsideIfStalled(call.queue)
     return this.#leave(call, false)
@@ -305,7 +311,9 @@ export class Calls {
     session.blockedBy.add(resourceId)
   }
 
-  /** RMs have registered these resources. Returns the sessions that waited for one of them and have no pass in progress. */
+  /**
+   * RMs have registered these resources. Returns the sessions that waited for one of them and have no pass in progress.
+   */
   unblock(resourceIds: readonly string[]): Session[] {
     const free = new Set<Session>()
     for (const resourceId of resourceIds) {

@@ -1,5 +1,5 @@
-// Counts the refusals of the last hour by row and by the transaction that held it. Only the most frequent ones of each minute are kept, so the counts
-// of rare ones may be too low.
+// Counts the refusals of the last hour by row and by the transaction that held it. Only the most frequent ones of each
+// minute are kept, so the counts of rare ones may be too low.
 
 export interface Tally {
   refusals: number

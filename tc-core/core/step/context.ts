@@ -1,4 +1,5 @@
-// What the handlers of a step get of the fragment: its state, the time of the step, and the ways to change, answer and send.
+// What the handlers of a step get of the fragment: its state, the time of the step, and the ways to change, answer and
+// send.
 // Fragment implements it. Handlers do not import Fragment, which imports all of them.
 
 import type { AuditRecord } from '../../base/audit.ts'

@@ -56,7 +56,10 @@ export function directionOf({ status }: Pick<Session, 'status'>): Direction | un
   return DIRECTION[status]
 }
 
-/** What was decided, also if phase two is paused or was given up; undefined if nothing is decided or the transaction has ended. */
+/**
+ * What was decided, also if phase two is paused or was given up; undefined if nothing is decided or the transaction has
+ * ended.
+ */
 export function decisionOf({ status }: Pick<Session, 'status'>): Direction | undefined {
   return DIRECTION[status] ?? STOPPED[status]
 }
@@ -102,8 +105,9 @@ export function endStatus({ status }: Pick<Session, 'status'>): number {
 }
 
 /**
- * Interprets an RM's answer. Long after the end of the transaction, an XA branch that is unknown to its database counts as done. The exception is the
- * commit of a branch whose prepare failed: it was rolled back and will never be committed.
+ * Interprets an RM's answer. Long after the end of the transaction, an XA branch that is unknown to its database counts
+ * as done. The exception is the commit of a branch whose prepare failed: it was rolled back and will never be
+ * committed.
  */
 export function effectiveStatus(f: Context, session: Session, branch: Branch, branchStatus: number): number {
   if (branch.branchType !== BranchType.XA) return branchStatus

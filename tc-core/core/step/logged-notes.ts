@@ -18,7 +18,8 @@ import type { Settings } from './settings.ts'
 /**
  * The kinds of notes. Their places in the list are their codes, which never change.
  * - `action` of an operator: `who`, `text` says what, `reason`. A rollback is the decision as well.
- * - `answer`, `no-answer`: why phase two was given up or paused. `text` is the RM's message, `times` how often that happened.
+ * - `answer`, `no-answer`: why phase two was given up or paused. `text` is the RM's message, `times` how often that
+ *   happened.
  * - `failed`: phase two was given up.
  * - `attempts`: phase two is still retried. It only carries the count. With the text `requested`, it is that cause with
  *   the application's `reason` instead: releases before 0.8 skip such a note, but would misread a new kind.
@@ -48,7 +49,10 @@ type Details = Partial<Omit<LoggedNote, 'type' | 'xid' | 'kind'>>
 /** Characters of a name, and of any other text. */
 const MAX_WHO = 200
 const MAX_TEXT = 1_000
-/** How often a leader looks whether the cluster has confirmed its upgrade (ms), and how many transactions it then looks at in one go. */
+/**
+ * How often a leader looks whether the cluster has confirmed its upgrade (ms), and how many transactions it then looks
+ * at in one go.
+ */
 const UPGRADE_MS = 1_000
 const UPGRADE_SLICE = 1_000
 

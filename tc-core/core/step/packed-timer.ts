@@ -7,7 +7,10 @@ import type { Context } from './context.ts'
 
 /** Sessions that become objects at a time. */
 const SLICE = 64
-/** While memory is short, sessions that are due stay packed if this many are objects. They are looked at again after a pause (ms). */
+/**
+ * While memory is short, sessions that are due stay packed if this many are objects. They are looked at again after a
+ * pause (ms).
+ */
 const SHORT_OBJECTS = 1024
 const SHORT_PAUSE_MS = 100
 

@@ -1,5 +1,5 @@
-// The rules that make row locks safe across fragments. The code names a rule where it keeps it, and a test can break the rule to show what it
-// prevents.
+// The rules that make row locks safe across fragments. The code names a rule where it keeps it, and a test can break
+// the rule to show what it prevents.
 // The owner is the fragment of a transaction, a home the fragment that guards a row.
 
 export const RULES = {

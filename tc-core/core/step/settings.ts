@@ -38,7 +38,9 @@ export interface Settings extends OperatorSettings {
   readonly layout: LockLayout
   /** The protocol that the cluster uses now; see link/protocol.ts. */
   readonly protocol: { readonly inUse: number }
-  /** Whether a fragment cannot answer for a long time, because it has no leader and its store is down. Default: never. */
+  /**
+   * Whether a fragment cannot answer for a long time, because it has no leader and its store is down. Default: never.
+   */
   readonly isStoreDown?: ((fragment: number) => boolean) | undefined
   /** In how many fragments that this node leads the service fails. They share its budget for retries. Default: one. */
   readonly failingFragments?: ((service: string) => number) | undefined

@@ -1,4 +1,5 @@
-// What comes back from phase-two calls: answers, failures and timeouts. Each goes to phase two, or to the rules of sagas.
+// What comes back from phase-two calls: answers, failures and timeouts. Each goes to phase two, or to the rules of
+// sagas.
 import type { CallFailure } from '../../link/contract.ts'
 import type { Branch, Call, Direction } from '../model/global-session.ts'
 import { note } from '../model/notes.ts'
@@ -14,7 +15,9 @@ export function callAnswered(f: Context, id: number, branchStatus: number, text 
   if (call) finish(f, call, branchStatus, text)
 }
 
-/** The RM has reported the result instead of answering the call. Returns false if the branch was not called for this. */
+/**
+ * The RM has reported the result instead of answering the call. Returns false if the branch was not called for this.
+ */
 export function callReported(f: Context, { call }: Branch, kind: Direction, branchStatus: number): boolean {
   if (!call || call.sent === 0 || call.request.kind !== kind) return false
   finish(f, call, branchStatus, '')

@@ -1,4 +1,5 @@
-// Keeps applications apart, if that is configured: none ends a transaction that another one began, or reports on its branches.
+// Keeps applications apart, if that is configured: none ends a transaction that another one began, or reports on its
+// branches.
 import { RateLimited } from '../../base/logger.ts'
 import type { MessageOf } from '../../base/schema.ts'
 import { parseClientId } from '../../wire/client-id.ts'

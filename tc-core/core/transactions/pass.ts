@@ -27,7 +27,10 @@ export function newPass({ kind, retrying, waiting }: PassOptions): Pass {
   }
 }
 
-/** Skips a branch, or a saga, in this pass if its RM may still be at work on an earlier call. Returns whether it is skipped. */
+/**
+ * Skips a branch, or a saga, in this pass if its RM may still be at work on an earlier call. Returns whether it is
+ * skipped.
+ */
 export function skipIfBusy(f: Context, pass: Pass, called: Branch | Session): boolean {
   const until = f.calls.restsUntil(called, pass.kind, f.now)
   if (until === 0) return false
@@ -59,8 +62,8 @@ export function retryLater(f: Context, session: Session): void {
 }
 
 /**
- * Ends phase two without success. The session and its rows stay until an operator acts. RMs that are at work on a call are remembered: what they do
- * counts, and they are not called again meanwhile.
+ * Ends phase two without success. The session and its rows stay until an operator acts. RMs that are at work on a call
+ * are remembered: what they do counts, and they are not called again meanwhile.
  */
 export function giveUp(f: Context, session: Session, status: number): void {
   const { pass } = session
@@ -93,9 +96,9 @@ export function changeStatus(f: Context, session: Session, status: number): void
 }
 
 /**
- * Ends the transaction and answers the requests that wait for it. `release` is `now` if the decision is in the log and all RMs have carried it out,
- * and `confirmed` if the decision was made in this step. The session is kept, with its last status, until all homes of its rows have confirmed that
- * they are free.
+ * Ends the transaction and answers the requests that wait for it. `release` is `now` if the decision is in the log and
+ * all RMs have carried it out, and `confirmed` if the decision was made in this step. The session is kept, with its
+ * last status, until all homes of its rows have confirmed that they are free.
  */
 export function end(f: Context, session: Session, status: number, release: Release = 'confirmed'): void {
   if (session.pass) replyToWaiting(f, session.pass, status, release)

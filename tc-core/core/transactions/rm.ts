@@ -134,7 +134,10 @@ function registeredBefore(f: Context, session: Session, { idempotencyKey = 0n }:
   return idempotencyKey === 0n || !keeps(f, 'same-branch') ? undefined : session.registeredBy(idempotencyKey)
 }
 
-/** Whether the transaction may get another branch. The checks have the order of Seata's server, because the first failure is the answer. */
+/**
+ * Whether the transaction may get another branch. The checks have the order of Seata's server, because the first
+ * failure is the answer.
+ */
 function check(
   f: Context,
   clientId: string,
@@ -261,7 +264,10 @@ function bytesError(xid: string, lockKey: string, applicationData: string): Refu
   return bytes > MAX_BRANCH_BYTES ? ['SEATA_BRANCH_TOO_LARGE', xid, bytes, MAX_BRANCH_BYTES] : null
 }
 
-/** Records what the RM says of its branch, whatever the transaction's status. `branchType` is ignored: Java clients always say AT. */
+/**
+ * Records what the RM says of its branch, whatever the transaction's status. `branchType` is ignored: Java clients
+ * always say AT.
+ */
 export function report(f: Context, request: Request, message: MessageOf<typeof BranchReport>): void {
   const { xid, branchId, branchStatus, applicationData } = message
   const session = f.state.live(xid)
@@ -283,8 +289,9 @@ export function report(f: Context, request: Request, message: MessageOf<typeof B
 }
 
 /**
- * Java clients 2.4 to 2.6 prepare an XA branch when its connection is closed, where Spring swallows errors. They report a failure in the same way as a
- * deliberate local rollback, after which an application may want to commit. So the operator chooses.
+ * Java clients 2.4 to 2.6 prepare an XA branch when its connection is closed, where Spring swallows errors. They report
+ * a failure in the same way as a deliberate local rollback, after which an application may want to commit. So the
+ * operator chooses.
  */
 function reportedStatus(f: Context, { client: { version } }: Request, { branchType }: Branch, status: number): number {
   if (status > BranchStatus.PhaseOne_PrepareFailed) return BranchStatus.Unknown
@@ -293,8 +300,8 @@ function reportedStatus(f: Context, { client: { version } }: Request, { branchTy
 }
 
 /**
- * Uses the report as the answer to a phase-two call, if it is one. Java's RM answers over any connection that it has, and an answer that reaches
- * a gateway that did not send the call arrives here as a report.
+ * Uses the report as the answer to a phase-two call, if it is one. Java's RM answers over any connection that it has,
+ * and an answer that reaches a gateway that did not send the call arrives here as a report.
  */
 function useAsAnswer(f: Context, session: Session, branch: Branch, status: number): boolean {
   const kind = phaseTwoOf(status)

@@ -69,7 +69,10 @@ function rollbackAnswered(f: Context, session: Session, pass: Pass, branchStatus
   }
 }
 
-/** Handles a status that the engine reports. Returns the transaction's status after that. Statuses that an engine cannot know change nothing. */
+/**
+ * Handles a status that the engine reports. Returns the transaction's status after that. Statuses that an engine cannot
+ * know change nothing.
+ */
 export function reportSaga(f: Context, session: Session, status: number): number {
   switch (status) {
     case GlobalStatus.Committed:
@@ -101,8 +104,9 @@ export function reportSaga(f: Context, session: Session, status: number): number
 }
 
 /**
- * Handles the end of a saga. Its steps end with it. Services behind the steps may have registered branches of other modes, which the engine does not
- * know: they get the phase two that matches the outcome. AT branches are not rolled back, because the engine has compensated what they did.
+ * Handles the end of a saga. Its steps end with it. Services behind the steps may have registered branches of other
+ * modes, which the engine does not know: they get the phase two that matches the outcome. AT branches are not rolled
+ * back, because the engine has compensated what they did.
  */
 function ended(f: Context, session: Session, status: number, release: Release): void {
   const kind = status === GlobalStatus.Committed ? 'commit' : 'rollback'
@@ -112,8 +116,8 @@ function ended(f: Context, session: Session, status: number, release: Release): 
   if (session.branches.every(isDone)) return end(f, session, status, release)
   // Ignore later answers of the engine: this was its final result.
   f.calls.drop(session)
-  // First the decision, then the steps, beginning with the last one. While the first step exists, the transaction is a saga, and a new leader would
-  // ask the engine again.
+  // First the decision, then the steps, beginning with the last one. While the first step exists, the transaction is a
+  // saga, and a new leader would ask the engine again.
   if (directionOf(session) !== kind) {
     changeStatus(f, session, kind === 'commit' ? GlobalStatus.Committing : GlobalStatus.Rollbacking)
   }

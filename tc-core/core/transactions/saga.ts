@@ -1,5 +1,5 @@
-// SAGA: the state machine engine at the RM runs the transaction. Phase two is one call for the whole transaction, not one for each step.
-// saga-engine.ts handles what the engine answers and reports.
+// SAGA: the state machine engine at the RM runs the transaction. Phase two is one call for the whole transaction, not
+// one for each step. saga-engine.ts handles what the engine answers and reports.
 import { anyClientOf } from '../../wire/client-id.ts'
 import { BranchType, SAGA_NAME_PREFIX, statusName } from '../../wire/messages/codes.ts'
 import type { Pass, Session } from '../model/global-session.ts'

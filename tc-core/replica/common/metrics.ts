@@ -37,7 +37,10 @@ import { StoreLatency } from './store-latency.ts'
 
 /** Maximum number of applications and groups with their own counters. Further ones are counted together. */
 const MAX_APPLICATIONS = 500
-/** Length of the interval of Seata's summaries and timers (ms). They show the last complete interval, however often they are read. */
+/**
+ * Length of the interval of Seata's summaries and timers (ms). They show the last complete interval, however often they
+ * are read.
+ */
 const INTERVAL_MS = 10_000
 
 /** Outcomes of transactions, in Seata's terms. */
@@ -81,7 +84,8 @@ const FAILED: ReadonlySet<number> = new Set([
   GlobalStatus.RollbackRetryTimeout
 ])
 /**
- * A transaction in one of these statuses was counted when its TM was answered, or when its commit was given up. `Committed` was set by an earlier leader.
+ * A transaction in one of these statuses was counted when its TM was answered, or when its commit was given up.
+ * `Committed` was set by an earlier leader.
  */
 const COUNTED_BEFORE: ReadonlySet<number> = new Set([
   GlobalStatus.AsyncCommitting,

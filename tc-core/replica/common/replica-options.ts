@@ -35,7 +35,10 @@ export interface SnapshotPolicy {
   readonly nodes?: (() => number) | undefined
 }
 
-/** Sends a message from one fragment to the leader of another; it may be lost. `term` is the sender's, `trace` has the form of a request's. */
+/**
+ * Sends a message from one fragment to the leader of another; it may be lost. `term` is the sender's, `trace` has the
+ * form of a request's.
+ */
 export type SendHomeMessage = (from: number, to: number, term: number, message: HomeMessage, trace: string) => void
 
 export interface ReplicaOptions {

@@ -1,4 +1,5 @@
-// How long one kind of call to a store has taken in the last seconds. A hiccup, or the end of an outage, does not count.
+// How long one kind of call to a store has taken in the last seconds. A hiccup, or the end of an outage, does not
+// count.
 
 /**
  * The result is based on the last SECONDS seconds that had calls. At least SLOW_SECONDS of them were that slow on

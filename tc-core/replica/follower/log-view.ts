@@ -1,5 +1,5 @@
-// A view of a fragment's log: the state that its records produce, the position, and the last leader. Once a view has ended, operations that were
-// started with it (a read, a claim, a snapshot) can no longer change the fragment.
+// A view of a fragment's log: the state that its records produce, the position, and the last leader. Once a view has
+// ended, operations that were started with it (a read, a claim, a snapshot) can no longer change the fragment.
 
 import { lastingCopy } from '../../base/lasting-copy.ts'
 import type { Clock } from '../../base/runtime.ts'
@@ -175,7 +175,8 @@ export class LogView {
   }
 
   /**
-   * Accepts the next record from the leader, and applies it a little later. Throws SEATA_RECORD_CORRUPT if it is not the next one.
+   * Accepts the next record from the leader, and applies it a little later. Throws SEATA_RECORD_CORRUPT if it is not
+   * the next one.
    * @param bytes are copied
    */
   receive(bytes: Buffer): void {

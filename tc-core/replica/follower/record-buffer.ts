@@ -1,4 +1,5 @@
-// Keeps records that arrive over a link while the log is being read: the reader may have passed their indexes just before they were written.
+// Keeps records that arrive over a link while the log is being read: the reader may have passed their indexes just
+// before they were written.
 
 /** Maximum size of the buffer (bytes). Further records are dropped and read from the store later. */
 const MAX_BYTES = 16 * 1024 * 1024

@@ -7,7 +7,10 @@ import { findLast } from '../../replication/last-key.ts'
 
 /** Time between two reports (ms). */
 const REPORT_MS = 3_000
-/** Health checks and signals wait no longer than this (ms): reads of an embedded store never return to the event loop by themselves. */
+/**
+ * Health checks and signals wait no longer than this (ms): reads of an embedded store never return to the event loop by
+ * themselves.
+ */
 const YIELD_MS = 50
 
 export class Replay {

@@ -1,12 +1,16 @@
-// Records that a replica has accepted and not applied yet. A follower lets them wait for a second: most transactions have ended by then, and cost it almost
-// nothing (core/snapshot/backlog.ts). They are applied one by one as they become due, so the leaders of the same process see no long pause.
+// Records that a replica has accepted and not applied yet. A follower lets them wait for a second: most transactions
+// have ended by then, and cost it almost nothing (core/snapshot/backlog.ts). They are applied one by one as they become
+// due, so the leaders of the same process see no long pause.
 import type { Clock } from '../../base/runtime.ts'
 import { Backlog, type Scanned } from '../../core/snapshot/backlog.ts'
 import type { State } from '../../core/state/state.ts'
 import { type Record, RecordKind } from '../../replication/record.ts'
 
 export const DELAY_MS = 1_000
-/** If more than this waits (bytes), the oldest records are applied earlier. A follower that takes the lead applies the rest in a few ms. */
+/**
+ * If more than this waits (bytes), the oldest records are applied earlier. A follower that takes the lead applies the
+ * rest in a few ms.
+ */
 export const MAX_WAITING_BYTES = 512 * 1024
 /** Memory that a waiting record takes besides its effects. */
 const RECORD_BYTES = 512

@@ -1,4 +1,5 @@
-// Answers what operators ask a leader: from its state, without a log record, or from the history. Actions go to the fragment like any request.
+// Answers what operators ask a leader: from its state, without a log record, or from the history. Actions go to the
+// fragment like any request.
 
 import type { Clock } from '../../base/runtime.ts'
 import type { Fragment } from '../../core/fragment.ts'

@@ -1,4 +1,5 @@
-// Lets the leaders of a process append in common rounds, so that an embedded store writes and flushes their records together.
+// Lets the leaders of a process append in common rounds, so that an embedded store writes and flushes their records
+// together.
 import type { Clock } from '../../base/runtime.ts'
 import type { Storage } from '../../storage/common/port.ts'
 import { Alarm } from '../common/alarm.ts'
@@ -27,9 +28,10 @@ export interface Round {
 }
 
 /**
- * An embedded store flushes whatever has arrived. If each leader appended on its own, half of the records would arrive during a flush and wait for
- * another one, and so would the next requests of their clients: twice the flushes and twice the latency. So the next round begins when the previous one
- * is confirmed. With a remote store each leader has rounds of its own, because its appends do not wait for those of other fragments.
+ * An embedded store flushes whatever has arrived. If each leader appended on its own, half of the records would arrive
+ * during a flush and wait for another one, and so would the next requests of their clients: twice the flushes and twice
+ * the latency. So the next round begins when the previous one is confirmed. With a remote store each leader has rounds
+ * of its own, because its appends do not wait for those of other fragments.
  */
 export class AppendRounds {
   static readonly #common = new WeakMap<object, AppendRounds>()

@@ -1,12 +1,16 @@
-// Decides whether the next record is appended at once, or waits for clients that were just answered and will soon send their next request.
+// Decides whether the next record is appended at once, or waits for clients that were just answered and will soon send
+// their next request.
 
 /**
- * Limits of the delay (ms). In between, a record waits as long as an append usually takes. The clock counts whole ms, so 2 may be little more than
- * 1.
+ * Limits of the delay (ms). In between, a record waits as long as an append usually takes. The clock counts whole ms,
+ * so 2 may be little more than 1.
  */
 const MIN_WAIT_MS = 2
 const MAX_WAIT_MS = 5
-/** With a remote store, do not delay appends when they usually take less than this (ms): a second record costs almost nothing there. */
+/**
+ * With a remote store, do not delay appends when they usually take less than this (ms): a second record costs almost
+ * nothing there.
+ */
 const CHEAP_APPEND_MS = 1.5
 /** Delay only when the answered clients together would lose at least this time (ms) by missing the record. */
 const MIN_SAVING_MS = 2
@@ -18,10 +22,11 @@ const ENOUGH_SHARE = 0.75
 const MAX_SKIPS = 31
 
 /**
- * Requests that arrive during an append wait for the next record. Clients that send a new request after each answer therefore split into two halves,
- * and each half waits for the other's record: twice the records and twice the latency. Delaying a record until the answered half has returned brings
- * them together. The delay is at most the usual duration of an append, because more cannot be saved, but at least 2 ms. After a delay in vain, the
- * next record is not delayed; after further ones the next 3, 7, … are not.
+ * Requests that arrive during an append wait for the next record. Clients that send a new request after each answer
+ * therefore split into two halves, and each half waits for the other's record: twice the records and twice the latency.
+ * Delaying a record until the answered half has returned brings them together. The delay is at most the usual duration
+ * of an append, because more cannot be saved, but at least 2 ms. After a delay in vain, the next record is not delayed;
+ * after further ones the next 3, 7, … are not.
  */
 export class BatchDelay {
   readonly #embedded: boolean

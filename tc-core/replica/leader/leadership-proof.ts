@@ -1,4 +1,5 @@
-// Proves that a leader still leads while no append does that: if the next index of the log is free, no other node has taken the lead.
+// Proves that a leader still leads while no append does that: if the next index of the log is free, no other node has
+// taken the lead.
 import { isNextTaken } from '../../replication/anchor.ts'
 import type { Appender } from '../../replication/append.ts'
 import type { LogContext } from '../../replication/context.ts'
@@ -45,7 +46,8 @@ export class LeadershipProof {
   }
 
   /**
-   * Checks whether another node leads, or the store has lost records. Appends in flight find out by themselves; without any, the next index is read.
+   * Checks whether another node leads, or the store has lost records. Appends in flight find out by themselves; without
+   * any, the next index is read.
    * @param isRoutine errors of the store are not reported: an idle leader need not step down for a short outage
    */
   verify(isRoutine = false): void {

@@ -1,4 +1,5 @@
-// The requests that a leader has not answered yet, whether they wait for the log, for RMs or for other fragments, and their timeouts.
+// The requests that a leader has not answered yet, whether they wait for the log, for RMs or for other fragments, and
+// their timeouts.
 
 import { Bag } from '../../base/collections.ts'
 import type { AnyMessage } from '../../base/schema.ts'

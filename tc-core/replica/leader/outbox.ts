@@ -184,7 +184,10 @@ export class Outbox {
     return this.#isOpenAwaited ? this.#open : (this.#closed.at(-1) ?? this.#sent)
   }
 
-  /** Opens a record. It also proves the leadership for the reads that are waiting, because it is appended after they arrived. */
+  /**
+   * Opens a record. It also proves the leadership for the reads that are waiting, because it is appended after they
+   * arrived.
+   */
   #begin(now: number): void {
     this.#isOpenAwaited = this.#reads !== null
     this.#open = this.#reads ?? parcel(now)

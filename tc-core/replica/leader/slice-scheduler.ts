@@ -1,5 +1,5 @@
-// Does long work in slices, between which requests get their turn. All fragments of a process share the time for it, so that many questions to many
-// fragments take longer, but delay no transaction.
+// Does long work in slices, between which requests get their turn. All fragments of a process share the time for it, so
+// that many questions to many fragments take longer, but delay no transaction.
 import type { Clock } from '../../base/runtime.ts'
 
 /** Pause after a slice (ms), which takes about half a millisecond: so this work gets at most a quarter of the time. */

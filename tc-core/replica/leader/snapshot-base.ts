@@ -20,8 +20,8 @@ export class SnapshotBase {
   }
 
   /**
-   * Decides whether the next snapshot is a delta. It is a full one when readers would skip most of the base, or when the deltas together would cost
-   * more than a new base.
+   * Decides whether the next snapshot is a delta. It is a full one when readers would skip most of the base, or when
+   * the deltas together would cost more than a new base.
    */
   takesDelta(all: readonly Pick<Records, 'live' | 'inBase'>[]): boolean {
     const reused = all.reduce((sum, { inBase }) => sum + inBase, 0)

@@ -1,4 +1,5 @@
-// Divides the time between requests and snapshots. A snapshot is written in slices, and all fragments of a process share the time for them.
+// Divides the time between requests and snapshots. A snapshot is written in slices, and all fragments of a process
+// share the time for them.
 import type { Clock } from '../../base/runtime.ts'
 
 /**

@@ -1,4 +1,5 @@
-// A leader's snapshots: decides when one is due, writes it while the fragment keeps working, and deletes what it replaces.
+// A leader's snapshots: decides when one is due, writes it while the fragment keeps working, and deletes what it
+// replaces.
 
 import { CHUNK_BYTES } from '../../base/limits.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -257,7 +258,9 @@ export class Snapshotter {
     await log.sleep(recordDelay(log.storage.profile) + BATCH_DELAY_MS)
   }
 
-  /** Finishes a trim that an earlier process did not complete, and looks for chunks that earlier versions left behind. */
+  /**
+   * Finishes a trim that an earlier process did not complete, and looks for chunks that earlier versions left behind.
+   */
   async tidy(stopped: () => boolean): Promise<void> {
     const { log, onFailure } = this.#options
     try {

@@ -1,5 +1,5 @@
-// The spans of a fragment's leader: steps, log appends and store calls, RM calls, requests to lock homes, and the transaction itself. The core does
-// not know about tracing: the spans are made from its inputs and outputs.
+// The spans of a fragment's leader: steps, log appends and store calls, RM calls, requests to lock homes, and the
+// transaction itself. The core does not know about tracing: the spans are made from its inputs and outputs.
 
 import type { SpanContext } from '@opentelemetry/api'
 import { traceIdOf } from '../../base/trace-context.ts'
@@ -122,8 +122,8 @@ export class LeaderTracing {
   }
 
   /**
-   * Whether to trace a transaction that was not sampled at its begin. One that was traced before, here or by the previous leader, stays traced.
-   * Another one uses up a share of the rate limit.
+   * Whether to trace a transaction that was not sampled at its begin. One that was traced before, here or by the
+   * previous leader, stays traced. Another one uses up a share of the rate limit.
    */
   #sample({ xid, beginTime }: Session, now: number): boolean {
     const { tracing } = this.#o
@@ -149,7 +149,10 @@ export class LeaderTracing {
     span.setAttribute(Attribute.Limit, limit).setAttribute(Attribute.HotRow, row).end(now)
   }
 
-  /** The time at which a step starts; 0 if its input is not traced. Reading the clock for all steps would cost more than all spans. */
+  /**
+   * The time at which a step starts; 0 if its input is not traced. Reading the clock for all steps would cost more than
+   * all spans.
+   */
   startOf(input: Input): number {
     if (input.kind === 'request') return linkOf(input).trace ? traceTime() : 0
     if (input.kind === 'home-message') return input.trace ? traceTime() : 0
@@ -373,7 +376,10 @@ export class LeaderTracing {
     span.end(now)
   }
 
-  /** Begins the span of a phase-two call. Returns the traceparent for the RM; empty when not traced. `now` is on the core's clock. */
+  /**
+   * Begins the span of a phase-two call. Returns the traceparent for the RM; empty when not traced. `now` is on the
+   * core's clock.
+   */
   startRmCall(call: BranchCall, now: number): string {
     return isTraced(call.xid) || (this.exports && call.kind !== 'commit') ? this.#startRmCall(call, now) : ''
   }
@@ -399,7 +405,10 @@ export class LeaderTracing {
     return span ? formatTraceparent(span.context) : ''
   }
 
-  /** Ends the spans of calls that the core no longer waits for. All calls have the same timeout, so the oldest come first. */
+  /**
+   * Ends the spans of calls that the core no longer waits for. All calls have the same timeout, so the oldest come
+   * first.
+   */
   #expireRmCalls(now: number): void {
     for (const [id, { span, until }] of this.#rmCalls) {
       if (until > now) return

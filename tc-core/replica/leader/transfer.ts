@@ -1,4 +1,5 @@
-// The end of an orderly leadership: wait until nothing is in flight, then write a last record that names the next leader.
+// The end of an orderly leadership: wait until nothing is in flight, then write a last record that names the next
+// leader.
 
 import type { Clock } from '../../base/runtime.ts'
 import { withDeadline } from '../../base/timing.ts'
@@ -8,7 +9,10 @@ import type { TransferTarget } from '../common/replica-options.ts'
 import type { Leader } from './leader.ts'
 
 const POLL_MS = 1
-/** How long a transfer waits for answers of RMs (ms). The next leader repeats calls without an answer; all clients wait during a transfer. */
+/**
+ * How long a transfer waits for answers of RMs (ms). The next leader repeats calls without an answer; all clients wait
+ * during a transfer.
+ */
 const MAX_RM_WAIT_MS = 4
 
 /** Waits until a draining leader has nothing in flight. Resolves with whether everything is in the log. */

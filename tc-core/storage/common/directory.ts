@@ -1,10 +1,11 @@
-// The directory of an embedded store. A new file or directory survives a crash only if its parent directory has been flushed as well.
+// The directory of an embedded store. A new file or directory survives a crash only if its parent directory has been
+// flushed as well.
 import { chmodSync, closeSync, fsyncSync, mkdirSync, openSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 
 /**
- * Errors that mean a flush has failed. Other errors mean that directories cannot be flushed here, or not by this user, and nothing can be done about
- * that.
+ * Errors that mean a flush has failed. Other errors mean that directories cannot be flushed here, or not by this user,
+ * and nothing can be done about that.
  */
 const FAILURES: ReadonlySet<string | undefined> = new Set(['EIO', 'ENOSPC', 'EDQUOT'])
 
@@ -14,8 +15,9 @@ const PRIVATE_DIRECTORY = 0o700
 const OTHERS = 0o007
 
 /**
- * Creates the directory for its owner only. An existing one stays as it is, because it may be shared. Those of `files` that exist lose the permissions
- * of other users, which earlier versions gave them. Their group keeps its own, for backups.
+ * Creates the directory for its owner only. An existing one stays as it is, because it may be shared. Those of `files`
+ * that exist lose the permissions of other users, which earlier versions gave them. Their group keeps its own, for
+ * backups.
  */
 export function makePrivateDirectory(directory: string, files: readonly string[]): void {
   // New parents stay open: the directory may be handed to the user of a service, as systemd does.
@@ -31,7 +33,10 @@ export function makePrivateDirectory(directory: string, files: readonly string[]
   }
 }
 
-/** Creates an empty file for its owner only, unless there is one. An existing file is not opened: closing it would release the locks of this process. */
+/**
+ * Creates an empty file for its owner only, unless there is one. An existing file is not opened: closing it would
+ * release the locks of this process.
+ */
 export function makePrivateFile(path: string): void {
   try {
     closeSync(openSync(path, 'wx', PRIVATE_FILE))
@@ -40,7 +45,10 @@ export function makePrivateFile(path: string): void {
   }
 }
 
-/** Flushes `directory` and all its parents, even existing ones: the process that created them may have been killed before it flushed them. */
+/**
+ * Flushes `directory` and all its parents, even existing ones: the process that created them may have been killed
+ * before it flushed them.
+ */
 export function flushDirectories(directory: string): void {
   for (let path = resolve(directory); ; path = dirname(path)) {
     flushPath(path)
@@ -65,8 +73,9 @@ export function flushPath(path: string): void {
 const CHECK_EVERY_MS = 500
 
 /**
- * Detects deleted files. A process can go on writing and flushing files that were deleted, and all of it is lost when the process ends. Another
- * process that opens the store meanwhile creates new files with new locks. So a store checks regularly that its files are still in their place.
+ * Detects deleted files. A process can go on writing and flushing files that were deleted, and all of it is lost when
+ * the process ends. Another process that opens the store meanwhile creates new files with new locks. So a store checks
+ * regularly that its files are still in their place.
  */
 export class OpenFiles {
   readonly #files: readonly (readonly [path: string, identity: string])[]
@@ -76,7 +85,10 @@ export class OpenFiles {
     this.#files = paths.map((path) => [path, identityOf(path)])
   }
 
-  /** Throws if a file was deleted, moved or replaced. Succeeds again once the file is back. Looks at the files only now and then. */
+  /**
+   * Throws if a file was deleted, moved or replaced. Succeeds again once the file is back. Looks at the files only now
+   * and then.
+   */
   check(): void {
     if (performance.now() >= this.#nextCheckAt) this.checkNow()
   }

@@ -1,4 +1,5 @@
-// Keeps the order of one lane on a store that does not order calls itself: a write runs alone, and reads between two writes run together.
+// Keeps the order of one lane on a store that does not order calls itself: a write runs alone, and reads between two
+// writes run together.
 export type Kind = 'read' | 'write'
 
 export class LaneQueue {

@@ -3,14 +3,15 @@ import type { StoreFailure, StoreFailureKind } from '../../base/store-failure.ts
 import { kindOfSystemCode } from '../../base/system-errors.ts'
 
 /**
- * An ordered sequence of calls; each fragment has its own lane. Calls take effect in the order in which they were made, except those whose outcome is
- * unknown. Every call rejects only with {@link StorageError}.
+ * An ordered sequence of calls; each fragment has its own lane. Calls take effect in the order in which they were made,
+ * except those whose outcome is unknown. Every call rejects only with {@link StorageError}.
  */
 export interface Lane {
   /**
-   * Writes the value if the key does not exist. Returns false if the key has a value. The write is durable when the promise resolves.
-   * @param after an earlier value that this one builds on. It is checked together with the write or after it, never before: rejects with
-   * {@link ValueMissing} if the store does not have it.
+   * Writes the value if the key does not exist. Returns false if the key has a value. The write is durable when the
+   * promise resolves.
+   * @param after an earlier value that this one builds on. It is checked together with the write or after it, never
+   * before: rejects with {@link ValueMissing} if the store does not have it.
    */
   setIfAbsent(key: string, value: Uint8Array, after?: Expected): Promise<boolean>
   get(key: string): Promise<Buffer | null>
@@ -166,7 +167,10 @@ export abstract class StorageWrapper implements Storage {
 
 export type StorageErrorOptions = ErrorOptions & { readonly kind?: StoreFailureKind | undefined }
 
-/** A call failed. Whether a rejected write took effect is unknown, whatever the cause; {@link ValueTooLarge} is the exception. */
+/**
+ * A call failed. Whether a rejected write took effect is unknown, whatever the cause; {@link ValueTooLarge} is the
+ * exception.
+ */
 export class StorageError extends Error {
   override readonly name: string = 'StorageError'
   readonly kind: StoreFailureKind
@@ -194,7 +198,10 @@ export function clearestKind(kinds: readonly (StoreFailureKind | undefined)[]): 
   return kinds.find((kind) => kind !== undefined && kind !== 'unreachable') ?? 'unreachable'
 }
 
-/** The value is too large for the store. It was not written, and repeating the write is useless. All other failures may be temporary. */
+/**
+ * The value is too large for the store. It was not written, and repeating the write is useless. All other failures may
+ * be temporary.
+ */
 export class ValueTooLarge extends StorageError {
   override readonly name = 'ValueTooLarge'
 }
@@ -215,12 +222,18 @@ export class CommandMissing extends StorageError {
   }
 }
 
-/** No server answers, or the store has no leader. As the cause of SEATA_STORE_OPEN_FAILED, it means that waiting may help. */
+/**
+ * No server answers, or the store has no leader. As the cause of SEATA_STORE_OPEN_FAILED, it means that waiting may
+ * help.
+ */
 export class StoreUnavailable extends StorageError {
   override readonly name = 'StoreUnavailable'
 }
 
-/** {@link Storage.maxValueBytes} of engines that would accept larger values. It limits the memory and time that one value costs. */
+/**
+ * {@link Storage.maxValueBytes} of engines that would accept larger values. It limits the memory and time that one
+ * value costs.
+ */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024
 
 export function isExpected({ prefix }: Expected, value: Uint8Array | null | undefined): boolean {

@@ -1,4 +1,5 @@
-// Collects the writes that all lanes make at the same time into groups. While one group is in flight, the next one fills.
+// Collects the writes that all lanes make at the same time into groups. While one group is in flight, the next one
+// fills.
 
 interface Options<Write> {
   readonly maxWrites: number

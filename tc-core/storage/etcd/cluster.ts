@@ -22,8 +22,8 @@ const LEADER_MS = 100
 /** Pause after no member has answered (ms). */
 const PAUSE_MS = 50
 /**
- * After this time, a leader that we cannot reach is accepted again (ms). etcd elects a new one within two seconds, so the old one is probably alive
- * and unreachable only for us.
+ * After this time, a leader that we cannot reach is accepted again (ms). etcd elects a new one within two seconds, so
+ * the old one is probably alive and unreachable only for us.
  */
 const LOST_LEADER_MS = 5000
 /** Maximum attempts for a read, if there is time. */
@@ -51,8 +51,9 @@ export class EtcdCluster {
   }
 
   /**
-   * Calls a member until `end` (a time of performance.now()). Rejects with StorageError. A request that was sent is repeated only if it is
-   * `repeatable`, if a learner refused it, or if its token was refused. Before it is sent, members are tried as long as there is time.
+   * Calls a member until `end` (a time of performance.now()). Rejects with StorageError. A request that was sent is
+   * repeated only if it is `repeatable`, if a learner refused it, or if its token was refused. Before it is sent,
+   * members are tried as long as there is time.
    */
   async call(method: Method, request: Buffer, repeatable: boolean, end: number): Promise<Buffer> {
     let isTokenRenewed = false

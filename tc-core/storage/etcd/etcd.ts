@@ -1,4 +1,5 @@
-// The etcd engine, for clusters: etcd's v3 API over gRPC. Writes go through its consensus and reads ask its leader, so everything is linearizable.
+// The etcd engine, for clusters: etcd's v3 API over gRPC. Writes go through its consensus and reads ask its leader, so
+// everything is linearizable.
 
 import { SeataError } from '../../base/errors.ts'
 import { SIZES } from '../../base/limits.ts'

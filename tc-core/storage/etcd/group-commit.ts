@@ -1,5 +1,5 @@
-// Group commit across lanes: writes that the fragments of this process make at the same time become one etcd transaction, and one entry in etcd's
-// log.
+// Group commit across lanes: writes that the fragments of this process make at the same time become one etcd
+// transaction, and one entry in etcd's log.
 import { status } from '@grpc/grpc-js'
 import { StorageError } from '../common/port.ts'
 import { WriteGroups } from '../common/write-groups.ts'
@@ -37,7 +37,10 @@ export class EtcdGroups {
     })
   }
 
-  /** Sends `request`, a transaction, once. Resolves with whether its condition held; rejects at `end` (a time of performance.now()) at the latest. */
+  /**
+   * Sends `request`, a transaction, once. Resolves with whether its condition held; rejects at `end` (a time of
+   * performance.now()) at the latest.
+   */
   write(key: string, request: Buffer, end: number): Promise<boolean> {
     return new Promise((resolve, reject) => this.#groups.add({ key, request, end, resolve, reject }))
   }
@@ -56,8 +59,8 @@ export class EtcdGroups {
       if (held.length !== group.length) throw new StorageError(`etcd answered ${held.length} of ${group.length} writes`)
       group.forEach((write, i) => void write.resolve(held[i]!))
     } catch (error) {
-      // etcd refuses the group for one of its writes or for its total size, so send each half separately. If etcd is overloaded or full, send nothing
-      // more.
+      // etcd refuses the group for one of its writes or for its total size, so send each half separately. If etcd is
+      // overloaded or full, send nothing more.
       if (group.length > 1 && isContentRefused(error)) {
         const half = group.length >> 1
         await this.#send(group.slice(0, half))

@@ -185,8 +185,8 @@ export class EtcdMember {
   }
 
   /**
-   * Without `ca`, uses Node's root certificates and NODE_EXTRA_CA_CERTS, like everything else in Node. gRPC's own default can be replaced by another
-   * environment variable.
+   * Without `ca`, uses Node's root certificates and NODE_EXTRA_CA_CERTS, like everything else in Node. gRPC's own
+   * default can be replaced by another environment variable.
    */
   #secureContext(files: TlsFiles, ms: number): SecureContext {
     try {
@@ -209,7 +209,10 @@ export class EtcdMember {
     return this.#refusedConnection || this.leader !== this.id
   }
 
-  /** Rejects with EtcdFailure after `ms` at the latest. Using the channel directly costs a third less CPU than a gRPC client. */
+  /**
+   * Rejects with EtcdFailure after `ms` at the latest. Using the channel directly costs a third less CPU than a gRPC
+   * client.
+   */
   call(method: string, request: Buffer, metadata: Metadata, ms: number): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       let answer: Buffer | null = null
@@ -271,13 +274,14 @@ function channelTo(address: string, context: SecureContext | null): Channel {
   const trust = credentials.createFromSecureContext(context, {
     checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate)
   })
-  // gRPC always sends a server name, and Node.js 25 refuses an IP address there. The certificate must still name the address.
+  // gRPC always sends a server name, and Node.js 25 refuses an IP address there. The certificate must still name the
+  // address.
   return new Channel(address, trust, isIP(host) ? { ...OPTIONS, 'grpc.ssl_target_name_override': 'etcd' } : OPTIONS)
 }
 
 /**
- * Resolves when the server at this address speaks HTTP/2. A frozen process accepts connections and then says nothing; a gRPC channel to it would stay
- * in the connecting state forever, and closing the channel would not release the socket.
+ * Resolves when the server at this address speaks HTTP/2. A frozen process accepts connections and then says nothing; a
+ * gRPC channel to it would stay in the connecting state forever, and closing the channel would not release the socket.
  * @returns the validity of its certificate
  */
 function probeHttp2(address: string, secureContext: SecureContext | null, ms: number): Promise<Validity | undefined> {

@@ -78,7 +78,10 @@ export function putIfAbsentRequest(key: string, value: Uint8Array, after?: Expec
   return bytesOf(putFields(w, key, value).ldelim().ldelim())
 }
 
-/** etcd cannot compare prefixes. But the longer values that begin with a prefix are those between it and the next prefix in byte order. */
+/**
+ * etcd cannot compare prefixes. But the longer values that begin with a prefix are those between it and the next prefix
+ * in byte order.
+ */
 function comparePrefix(w: protobuf.Writer, { key, prefix }: Expected): void {
   const compare = (result: number, value: Buffer) => {
     w.uint32(Txn.compare).fork().uint32(Compare.result).int32(result).uint32(Compare.target).int32(TARGET_VALUE)
@@ -90,8 +93,9 @@ function comparePrefix(w: protobuf.Writer, { key, prefix }: Expected): void {
 }
 
 /**
- * Wraps transactions in an outer one without a condition, so each inner transaction succeeds or fails independently. The outer one has a `put` of
- * `key` in its failure branch, which never runs: up to 3.5.32, etcd checks for free space only if it finds a put outside of inner transactions.
+ * Wraps transactions in an outer one without a condition, so each inner transaction succeeds or fails independently.
+ * The outer one has a `put` of `key` in its failure branch, which never runs: up to 3.5.32, etcd checks for free space
+ * only if it finds a put outside of inner transactions.
  */
 export function groupRequest(transactions: readonly Buffer[], key: string): Buffer {
   const w = Writer.create()

@@ -1,4 +1,5 @@
-// Reads a metric of a member of etcd. Before version 3.6 its status lacks the quota, and some versions tell their status only to root.
+// Reads a metric of a member of etcd. Before version 3.6 its status lacks the quota, and some versions tell their
+// status only to root.
 import { get } from 'node:http'
 import { get as getSecurely } from 'node:https'
 import { createInterface } from 'node:readline'

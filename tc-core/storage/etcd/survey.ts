@@ -9,7 +9,10 @@ import { type ListedMember, type MemberStatus, membersIn, RPC, statusIn, statusR
 import { QUOTA, readMetric, SIZE } from './metric.ts'
 
 const ANSWER_MS = 1_000
-/** A member that is further behind does not help to commit (entries). Members answer at different moments, so a busy one is always a little behind. */
+/**
+ * A member that is further behind does not help to commit (entries). Members answer at different moments, so a busy one
+ * is always a little behind.
+ */
 const MAX_LAG = 10_000
 /** The certificates are read again after this many rounds, which is about once a minute. */
 const ROUNDS_PER_HANDSHAKE = 30
@@ -47,7 +50,10 @@ export class EtcdSurvey {
     this.#login = login
   }
 
-  /** `host:port` of the members, as they advertise it and as they were reached. Empty until a member has named the others. */
+  /**
+   * `host:port` of the members, as they advertise it and as they were reached. Empty until a member has named the
+   * others.
+   */
   get addresses(): string[] {
     const advertised = this.#listed.flatMap(({ addresses }) => addresses)
     return advertised.length === 0 ? [] : [...new Set([...this.#reached, ...advertised])]
@@ -69,7 +75,8 @@ export class EtcdSurvey {
     if (answers().length === 0) await ask([...this.#address.members, ...this.addresses])
     await this.#list(answers())
     await ask(missing().flatMap(({ addresses }) => addresses))
-    // The advertised address may be for another network. The URL comes last, because it may also name nodes that have no member.
+    // The advertised address may be for another network. The URL comes last, because it may also name nodes that have
+    // no member.
     if (missing().length > 0) await ask(this.#address.members)
     this.#reached = answers().map(({ address }) => address)
     this.leaders = new Map(answers().map(({ member, status }) => [member, status?.leader ?? '']))

@@ -69,8 +69,9 @@ interface Call {
 }
 
 /**
- * One lane object for all lanes: every call sees the effects of all earlier ones. Writes called together form one transaction, and only one
- * transaction runs at a time: after a failed commit, lmdb never settles the promises of queued or later writes.
+ * One lane object for all lanes: every call sees the effects of all earlier ones. Writes called together form one
+ * transaction, and only one transaction runs at a time: after a failed commit, lmdb never settles the promises of
+ * queued or later writes.
  */
 class LmdbLane implements Lane {
   readonly #directory: string
@@ -147,7 +148,10 @@ class LmdbLane implements Lane {
     this.#serving = null
   }
 
-  /** Uses a new read transaction. lmdb reuses one until the end of the event turn, and another process may have written since. */
+  /**
+   * Uses a new read transaction. lmdb reuses one until the end of the event turn, and another process may have written
+   * since.
+   */
   #read(db: Database, turn: readonly Call[]): void {
     db.resetReadTxn()
     for (const { run, resolve } of turn) resolve(run(db))
@@ -186,7 +190,10 @@ class LmdbLane implements Lane {
   }
 }
 
-/** Throws while another user in this process holds the failed environment open, because LMDB would return that same environment. */
+/**
+ * Throws while another user in this process holds the failed environment open, because LMDB would return that same
+ * environment.
+ */
 function reopen(directory: string): Database {
   const db = openDatabase(directory)
   try {

@@ -1,8 +1,10 @@
-// A queue of calls to the leader over one connection at a time. Several lanes share a channel, and it keeps their order across redirects.
+// A queue of calls to the leader over one connection at a time. Several lanes share a channel, and it keeps their order
+// across redirects.
 //
-// Calls are pipelined. When the node refuses one, the channel sends nothing more until all calls in flight are answered. If no later call was
-// executed, all refused calls go to the next node in their original order. If a later call was executed, it has overtaken the refused ones, and these
-// reject: the caller repeats them, and order is not guaranteed for a rejected call.
+// Calls are pipelined. When the node refuses one, the channel sends nothing more until all calls in flight are
+// answered. If no later call was executed, all refused calls go to the next node in their original order. If a later
+// call was executed, it has overtaken the refused ones, and these reject: the caller repeats them, and order is not
+// guaranteed for a rejected call.
 
 import type { StoreFailure } from '../../base/store-failure.ts'
 import { backoff } from '../../base/timing.ts'
@@ -122,8 +124,8 @@ export class Channel {
   }
 
   /**
-   * Without MGET, a call becomes one GET for each key. No rule of the log needs these reads to be atomic. But a probe in
-   * the first key vouches for the others, so all go to one node, in order, and are only repeated together.
+   * Without MGET, a call becomes one GET for each key. No rule of the log needs these reads to be atomic. But a probe
+   * in the first key vouches for the others, so all go to one node, in order, and are only repeated together.
    */
   #send(call: Call, connection: Wire): void {
     const isSplit = this.#hasMget === false && isMget(call)
@@ -221,7 +223,10 @@ export class Channel {
     }, ms)
   }
 
-  /** The call timed out. If it is in flight it stays in the list, because its answer matters for the order of the others. */
+  /**
+   * The call timed out. If it is in flight it stays in the list, because its answer matters for the order of the
+   * others.
+   */
   #timeOut(call: Call): void {
     this.#queue = this.#queue.filter((other) => other !== call)
     // Reads that succeed clear the last failure, while a read-only server keeps refusing this call.

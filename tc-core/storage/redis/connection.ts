@@ -1,5 +1,6 @@
-// A connection to one node through node-redis. Its own reconnecting, offline queue, RESP 3 and automatic commands (except AUTH) are off, because they
-// are unsafe here or done better by the channel. A connection is closed at its first fault.
+// A connection to one node through node-redis. Its own reconnecting, offline queue, RESP 3 and automatic commands
+// (except AUTH) are off, because they are unsafe here or done better by the channel. A connection is closed at its
+// first fault.
 
 import { isIP } from 'node:net'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
@@ -24,22 +25,26 @@ export class CredentialsRefused extends NodeError {
   override readonly kind = 'login'
 }
 
-/** Errors about credentials. Other errors at connect time, such as too many clients or a node that is still loading, are temporary. */
+/**
+ * Errors about credentials. Other errors at connect time, such as too many clients or a node that is still loading, are
+ * temporary.
+ */
 const CREDENTIALS_ERROR = /^(?:WRONGPASS|NOAUTH|NOPERM)|password|\bAUTH\b/i
 
 /** A reply of a node: a number, text, bytes, null, or a list of these. */
 export type Reply = unknown
 
 /**
- * Created once. Each client with its own options would define a new class with hundreds of commands, which costs 2 ms per connection; duplicates
- * share the class.
+ * Created once. Each client with its own options would define a new class with hundreds of commands, which costs 2 ms
+ * per connection; duplicates share the class.
  */
 const template = createClient({
   RESP: 2,
   disableOfflineQueue: true,
   disableClientInfo: true,
   maintNotifications: 'disabled',
-  // node-redis's timeout covers only the time until a command is written, and costs an AbortSignal per command. Our deadline covers the answer.
+  // node-redis's timeout covers only the time until a command is written, and costs an AbortSignal per command. Our
+  // deadline covers the answer.
   commandOptions: { timeout: undefined, typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer } }
 })
 
@@ -123,7 +128,10 @@ export class Connection {
     return this.#fault === null && this.#client.isReady
   }
 
-  /** Rejects with NodeError if the node answers with an error, and with another error if there is no answer. Answers arrive in call order. */
+  /**
+   * Rejects with NodeError if the node answers with an error, and with another error if there is no answer. Answers
+   * arrive in call order.
+   */
   async send(args: readonly (string | Buffer)[]): Promise<Reply> {
     this.#sentTimes.push(performance.now())
     this.#deadline ??= setTimeout(() => this.#checkDeadline(), this.#commandMs)

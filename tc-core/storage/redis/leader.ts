@@ -40,8 +40,8 @@ export class Leader {
   }
 
   /**
-   * Node `from` does not lead or does not answer, so use the next one in the list. A node outside the list, named by mistake, does not reset the
-   * order.
+   * Node `from` does not lead or does not answer, so use the next one in the list. A node outside the list, named by
+   * mistake, does not reset the order.
    */
   tryNext(from: string, reason: string, kind: StoreFailureKind = 'unreachable'): void {
     this.lastFailure = { kind, message: `${from}: ${reason}` }

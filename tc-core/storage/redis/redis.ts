@@ -1,14 +1,16 @@
-// The Redis engine, for stores that replicate by consensus: RedisRaft, IceFireDB and others on uhaha, MemoryDB, ElastiCache with durability sync; and
-// for a plain Redis that flushes every write. A Redis Cluster may have several shards; elsewhere one node leads for all keys.
+// The Redis engine, for stores that replicate by consensus: RedisRaft, IceFireDB and others on uhaha, MemoryDB,
+// ElastiCache with durability sync; and for a plain Redis that flushes every write. A Redis Cluster may have several
+// shards; elsewhere one node leads for all keys.
 //
 // It uses SETNX, SET, GET, DEL, PING and AUTH in RESP 2, and MGET and CLUSTER SLOTS if the store has them. A Redis
 // Cluster also gets CLUSTER MYID and ASKING, and INFO tells the memory of a node that has it. QuarkDB has other
 // commands and rules, which are in quarkdb.ts.
 //
-// Reads count as linearizable in two cases. Either the user says so with ?reads=linearizable, which is right for RedisRaft with quorum reads,
-// MemoryDB and ElastiCache. Or there is only one copy: the URL has one node, and that node has no CLUSTER SLOTS. (A user without permission for that
-// command cannot know.) Otherwise reads count as possibly stale, because these commands do not tell whether a leader asks a quorum before it reads. A
-// store that was taken for a single copy is never left for another node, whatever it replies.
+// Reads count as linearizable in two cases. Either the user says so with ?reads=linearizable, which is right for
+// RedisRaft with quorum reads, MemoryDB and ElastiCache. Or there is only one copy: the URL has one node, and that node
+// has no CLUSTER SLOTS. (A user without permission for that command cannot know.) Otherwise reads count as possibly
+// stale, because these commands do not tell whether a leader asks a quorum before it reads. A store that was taken for
+// a single copy is never left for another node, whatever it replies.
 
 import { SeataError } from '../../base/errors.ts'
 import type { StoreFailureKind } from '../../base/store-failure.ts'
@@ -35,8 +37,8 @@ import { REDIS_TUNING, type RedisTuning, TLS_TUNING } from './tuning.ts'
 import { parseRedisUrl, type RedisAddress, splitNode } from './url.ts'
 
 /**
- * Rejects with SEATA_STORE_OPEN_FAILED if the URL is invalid, if no node answers until `signal` or for `openMs`, or if a node refuses the
- * credentials.
+ * Rejects with SEATA_STORE_OPEN_FAILED if the URL is invalid, if no node answers until `signal` or for `openMs`, or if
+ * a node refuses the credentials.
  */
 export async function openRedis(url: string, given?: RedisTuning, signal?: AbortSignal): Promise<Storage> {
   const address = parseRedisUrl(url)

@@ -13,9 +13,10 @@
 // | MOVED 0 h:p, ERR unavailable | QuarkDB | unknown: see quarkdb.ts, which never passes them on as they are |
 // | TIMEOUT, and everything else | all | unknown |
 //
-// A write that was not executed is sent to the next node. This is safe even if uhaha's MOVED hides one that was executed: an entry of the old leader
-// is committed before all entries of the new one, or never, so the second attempt comes after the first. Set-if-absent then reports that the key
-// exists, and the caller compares the values, as after any unknown outcome.
+// A write that was not executed is sent to the next node. This is safe even if uhaha's MOVED hides one that was
+// executed: an entry of the old leader is committed before all entries of the new one, or never, so the second attempt
+// comes after the first. Set-if-absent then reports that the key exists, and the caller compares the values, as after
+// any unknown outcome.
 import type { StoreFailureKind } from '../../base/store-failure.ts'
 
 export type Verdict =

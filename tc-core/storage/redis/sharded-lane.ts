@@ -1,4 +1,5 @@
-// A lane of a Redis Cluster. While a slot migrates, its keys are on two nodes, so the order of a connection does not help: each write waits for earlier calls.
+// A lane of a Redis Cluster. While a slot migrates, its keys are on two nodes, so the order of a connection does not
+// help: each write waits for earlier calls.
 
 import { LaneQueue } from '../common/lane-queue.ts'
 import {
@@ -51,7 +52,8 @@ export class ShardedLane implements Lane {
     checkSize(bytes, MAX_VALUE_BYTES)
     const value = Buffer.from(bytes)
     return this.#run('write', async (call) => {
-      // The read is pipelined behind the write. That keeps their order only on one connection, and only if the write is not sent again.
+      // The read is pipelined behind the write. That keeps their order only on one connection, and only if the write is
+      // not sent again.
       let isInOrder = after !== undefined && slotOf(after.key) === slotOf(key)
       const [reply, earlier] = await Promise.all([
         this.#shards.send({ ...call, name: 'SETNX', keys: [key], value }, () => (isInOrder = false)),

@@ -10,7 +10,10 @@ import { Redirect } from './replies.ts'
 import { rangesIn, SLOTS, type SlotRange, slotOf, UNKNOWN_HOST } from './slots.ts'
 import type { RedisTuning } from './tuning.ts'
 
-/** What a command with several keys gives while its slot migrates: they may be on two nodes, so each has to be asked for alone. */
+/**
+ * What a command with several keys gives while its slot migrates: they may be on two nodes, so each has to be asked for
+ * alone.
+ */
 export const KEY_BY_KEY = Symbol('key by key')
 
 export interface ShardsOptions {
@@ -75,7 +78,8 @@ export class Shards {
   async send({ lane, name, keys, value, end }: Command, onRedirect?: () => void): Promise<Reply> {
     const slot = slotOf(keys[0]!)
     const args = value ? [name, ...keys, value] : [name, ...keys]
-    // Only the source knows whether a key has left it. If the target were asked first, it would create a key that the source still has.
+    // Only the source knows whether a key has left it. If the target were asked first, it would create a key that the
+    // source still has.
     let target: string | null = null
     for (let redirects = 0; ; redirects++) {
       const { channels } = this.#shardAt(target ?? this.#owners[slot]!)

@@ -4,10 +4,13 @@ export interface RedisTuning {
   /** Time limit for a connection, including TLS and authentication. Each round trip gets the time of a command. */
   readonly connectMs: number
   /**
-   * Time limit for the answer to a command. After that the connection is closed, because a late answer would be taken for that of another command.
+   * Time limit for the answer to a command. After that the connection is closed, because a late answer would be taken
+   * for that of another command.
    */
   readonly commandMs: number
-  /** Time limit for a call, which then ends with a result or a StorageError. How long to retry is the caller's decision. */
+  /**
+   * Time limit for a call, which then ends with a result or a StorageError. How long to retry is the caller's decision.
+   */
   readonly operationMs: number
   /** How long opening the store waits until one node answers. */
   readonly openMs: number
@@ -15,8 +18,9 @@ export interface RedisTuning {
   readonly pauseMinMs: number
   readonly pauseMaxMs: number
   /**
-   * Maximum number of commands in flight per connection. Engines that flush many commands together gain from a high number. Engines that execute one
-   * at a time need a low one, or the last command would exceed `commandMs` on a slow disk.
+   * Maximum number of commands in flight per connection. Engines that flush many commands together gain from a high
+   * number. Engines that execute one at a time need a low one, or the last command would exceed `commandMs` on a slow
+   * disk.
    */
   readonly inFlight: number
   /** Maximum number of unfinished calls per connection; further ones are refused. */

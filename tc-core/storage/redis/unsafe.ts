@@ -1,4 +1,5 @@
-// The settings with which Redis or Valkey loses writes that it has confirmed. What a server does not tell counts as safe.
+// The settings with which Redis or Valkey loses writes that it has confirmed. What a server does not tell counts as
+// safe.
 import { pairsIn } from './replies.ts'
 
 /** Products that confirm a write when it is in a replicated log of their own. */

@@ -22,8 +22,8 @@ export interface RedisAddress {
 
 const STANDARD_PORT = 6379
 /**
- * Connections to the leader. Some engines execute only one command of a connection at a time; there, one connection per fragment is best, and 8 cost
- * a server nothing. Each is opened when a lane first needs it.
+ * Connections to the leader. Some engines execute only one command of a connection at a time; there, one connection per
+ * fragment is best, and 8 cost a server nothing. Each is opened when a lane first needs it.
  */
 export const STANDARD_CONNECTIONS = 8
 const MAX_CONNECTIONS = 64

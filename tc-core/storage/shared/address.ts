@@ -11,8 +11,8 @@ export function addressOf(path: string): string {
 }
 
 /**
- * Listens at `path`, also if a killed process has left its socket there. Only this user may connect. Returns a function that removes the socket; until
- * then a later process may have replaced it with its own, which stays.
+ * Listens at `path`, also if a killed process has left its socket there. Only this user may connect. Returns a function
+ * that removes the socket; until then a later process may have replaced it with its own, which stays.
  */
 export async function listenAt(server: Server, path: string): Promise<() => void> {
   if (isWindows) {

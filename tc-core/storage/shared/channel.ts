@@ -1,5 +1,5 @@
-// One end of a connection between a process that has a store and one that shares it: frames over a local socket. Frames written in one turn of the
-// event loop leave in one write.
+// One end of a connection between a process that has a store and one that shares it: frames over a local socket. Frames
+// written in one turn of the event loop leave in one write.
 import type { Socket } from 'node:net'
 import { Reader, type Writer } from '../../base/bytes.ts'
 import { WriteBuffer } from '../../base/write-buffer.ts'
@@ -29,7 +29,10 @@ export class Channel {
   #end = 0
   #flushing = false
   readonly #flush = () => this.#writeOut()
-  /** The beginning of an incomplete frame, in a buffer of the size that is needed next: its length field, then the whole frame. */
+  /**
+   * The beginning of an incomplete frame, in a buffer of the size that is needed next: its length field, then the whole
+   * frame.
+   */
   #partial: Buffer | null = null
   #filled = 0
   #paused = false
@@ -62,7 +65,10 @@ export class Channel {
     return w
   }
 
-  /** Ends a frame and returns its length. `value` is its last part, and must not change until the other side has answered. */
+  /**
+   * Ends a frame and returns its length. `value` is its last part, and must not change until the other side has
+   * answered.
+   */
   end(value?: Uint8Array): number {
     const w = this.#out.writer
     const length = w.pos - this.#end - LENGTH_BYTES + (value?.length ?? 0)

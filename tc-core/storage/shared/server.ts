@@ -6,15 +6,24 @@ import { listenAt } from './address.ts'
 import { Channel } from './channel.ts'
 import { Answer, type Hello, Request, readKey, readKeys, writeError } from './frames.ts'
 
-/** While the calls in progress and the unread answers of a client take more than this, its further requests wait in its own process (bytes). */
+/**
+ * While the calls in progress and the unread answers of a client take more than this, its further requests wait in its
+ * own process (bytes).
+ */
 const MAX_BUSY_BYTES = 32 * 1024 * 1024
-/** What each call counts in addition to its request, and what a read counts for the values that are not known yet (bytes). */
+/**
+ * What each call counts in addition to its request, and what a read counts for the values that are not known yet
+ * (bytes).
+ */
 const CALL_BYTES = 1024
 const READ_BYTES = 256 * 1024
 /** Idle lanes of a client are forgotten beyond this number. */
 const MAX_LANES = 256
 
-/** Serves `storage` at `path`, also if an earlier process has left its socket there. `close` ends all connections and leaves the store open. */
+/**
+ * Serves `storage` at `path`, also if an earlier process has left its socket there. `close` ends all connections and
+ * leaves the store open.
+ */
 export async function serveStorage(storage: Storage, path: string): Promise<{ close(): Promise<void> }> {
   const clients = new Set<Client>()
   const server = createServer((socket) => {

@@ -1,4 +1,5 @@
-// Set-if-absent on a database. The writes that all lanes make at the same time become one statement; while it is in flight, the next group fills.
+// Set-if-absent on a database. The writes that all lanes make at the same time become one statement; while it is in
+// flight, the next group fills.
 
 import { isExpected, ValueMissing } from '../common/port.ts'
 import { WriteGroups } from '../common/write-groups.ts'

@@ -1,5 +1,6 @@
-// One connection to the server that accepts writes, and the calls that wait for it. After any failure it is destroyed, so that the next call resolves the
-// name again. A statement is never cancelled: PostgreSQL would then show a commit that its standby does not have.
+// One connection to the server that accepts writes, and the calls that wait for it. After any failure it is destroyed,
+// so that the next call resolves the name again. A statement is never cancelled: PostgreSQL would then show a commit
+// that its standby does not have.
 
 import { systemRuntime } from '../../base/runtime.ts'
 import { StorageError } from '../common/port.ts'

@@ -9,8 +9,8 @@ import type { Replication } from '../common/port.ts'
 type Query = (sql: string) => Promise<Record<string, string | null>[]>
 
 /**
- * MASTER_POS_WAIT needs no privilege, and gives a number only while a log of that name is being applied. The name of the
- * source's log is hidden, but is mostly that of the server's own log, or a default.
+ * MASTER_POS_WAIT needs no privilege, and gives a number only while a log of that name is being applied. The name of
+ * the source's log is hidden, but is mostly that of the server's own log, or a default.
  */
 const LOG_NAMES = ["SUBSTRING_INDEX(@@global.log_bin_basename, '/', -1)", "'binlog'", "'mysql-bin'"]
 const APPLIED = `SELECT COALESCE(${LOG_NAMES.map((name) => `MASTER_POS_WAIT(CONCAT(${name}, '.000000'), 4, 1)`)}) AS events`

@@ -1,4 +1,5 @@
-// The SQL store on MySQL and MariaDB. It avoids INSERT IGNORE, which cuts values, and the row count of ON DUPLICATE KEY, which depends on the driver.
+// The SQL store on MySQL and MariaDB. It avoids INSERT IGNORE, which cuts values, and the row count of ON DUPLICATE
+// KEY, which depends on the driver.
 import { once } from 'node:events'
 import type { Connection as Client, QueryError, ResultSetHeader } from 'mysql2/promise'
 import { peerValidityOf } from '../../base/certificate.ts'
@@ -173,7 +174,10 @@ function connectionOf(client: Client): Connection {
   }
 }
 
-/** `read_only` does not stop an administrator's writes, so the statements check it themselves. MariaDB 12 gives its value as a word. */
+/**
+ * `read_only` does not stop an administrator's writes, so the statements check it themselves. MariaDB 12 gives its
+ * value as a word.
+ */
 const WRITABLE = "(CONCAT(@@global.read_only) IN ('0', 'OFF') AND NOT @@global.innodb_read_only)"
 
 function unsafeIn(values: Readonly<Record<string, string>>): string[] {

@@ -115,7 +115,8 @@ const TYPES = { getTypeParser: () => (text: string) => text }
 
 function connectionOf(client: Client, table: { name: string }, searchPath: string): Connection {
   let isUnconfirmed = false
-  // A commit whose wait for the standby is cancelled succeeds with a warning. Its text depends on the language, and the routine does not.
+  // A commit whose wait for the standby is cancelled succeeds with a warning. Its text depends on the language, and the
+  // routine does not.
   client.on('notice', ({ routine }) => (isUnconfirmed ||= routine === 'SyncRepWaitForLSN'))
   async function query(text: string, values: unknown[] = [], name = '') {
     const { rows } = await client.query({ text, values, name })

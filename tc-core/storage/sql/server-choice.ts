@@ -10,7 +10,9 @@ import type { Dialect } from './dialect.ts'
 import { Session } from './session.ts'
 import type { Server, SqlAddress } from './url.ts'
 
-/** How long the other servers are waited for once one accepts writes, and how long a write may take to reach them (ms). */
+/**
+ * How long the other servers are waited for once one accepts writes, and how long a write may take to reach them (ms).
+ */
 const OTHERS_MS = 2_000
 const COMPARE_MS = 20_000
 const POLL_MS = 20

@@ -1,4 +1,5 @@
-// A store in one table of MySQL, MariaDB or PostgreSQL. Appends, other writes and reads each have a connection, so that none waits for the others.
+// A store in one table of MySQL, MariaDB or PostgreSQL. Appends, other writes and reads each have a connection, so that
+// none waits for the others.
 
 import { SeataError } from '../../base/errors.ts'
 import { systemRuntime } from '../../base/runtime.ts'

@@ -56,7 +56,10 @@ const JDBC_NAMES = [
 /** Parameters whose defaults libpq takes from variables, such as PGSSLMODE. */
 const PG_VARIABLES = ['sslmode', 'sslrootcert', 'sslcert', 'sslkey']
 
-/** Throws an error without secrets. Unknown parameters are ignored, because an app's URL has those of its own driver, unless they concern TLS. */
+/**
+ * Throws an error without secrets. Unknown parameters are ignored, because an app's URL has those of its own driver,
+ * unless they concern TLS.
+ */
 export function parseSqlUrl(url: string, defaultPort: number, env = process.env): SqlAddress {
   const parts = splitUrl(url, { prefersPassword: true })
   if (typeof parts === 'string') throw new Error(parts)

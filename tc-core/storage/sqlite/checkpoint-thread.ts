@@ -1,4 +1,5 @@
-// A helper thread that runs checkpoints: it copies the write-ahead log into the database while the database thread goes on writing.
+// A helper thread that runs checkpoints: it copies the write-ahead log into the database while the database thread goes
+// on writing.
 import { DatabaseSync } from 'node:sqlite'
 import { workerData } from 'node:worker_threads'
 import { Checkpoint, CheckpointSide, type SqliteThreadData } from './protocol.ts'
@@ -14,8 +15,8 @@ function open(): DatabaseSync {
   return opened
 }
 
-// This loop never ends by itself; the database thread terminates the worker. That thread waits only for requests, so it would not notice an exit
-// event.
+// This loop never ends by itself; the database thread terminates the worker. That thread waits only for requests, so it
+// would not notice an exit event.
 for (;;) {
   requests.wait()
   try {

@@ -1,17 +1,21 @@
-// Makes commits durable. Node's SQLite would flush each commit with fsync, which also flushes the file's modification time: on a journaling file
-// system, that is an additional commit of the file system every few ms. So SQLite commits without a flush (synchronous = NORMAL), and the write-ahead
-// log is flushed here with fdatasync.
+// Makes commits durable. Node's SQLite would flush each commit with fsync, which also flushes the file's modification
+// time: on a journaling file system, that is an additional commit of the file system every few ms. So SQLite commits
+// without a flush (synchronous = NORMAL), and the write-ahead log is flushed here with fdatasync.
 //
-// After a failed flush, the kernel treats the lost pages as written, and the next flush succeeds without them. So everything that a failed flush
-// should have written must be written again: the log by `repair`, the database by the next checkpoint, which starts from the beginning. SQLite alone
-// would continue after the pages that the earlier part of the checkpoint wrote but did not flush, and would then overwrite the log.
+// After a failed flush, the kernel treats the lost pages as written, and the next flush succeeds without them. So
+// everything that a failed flush should have written must be written again: the log by `repair`, the database by the
+// next checkpoint, which starts from the beginning. SQLite alone would continue after the pages that the earlier part
+// of the checkpoint wrote but did not flush, and would then overwrite the log.
 import { closeSync, fdatasyncSync, openSync, readSync, writeSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
 import { flushPath } from '../common/directory.ts'
 
 const COPY_BYTES = 1024 * 1024
-/** Size of the header of the log's index (the -shm file), which is stored twice. If it is zeroed, SQLite rebuilds the index from the log. */
+/**
+ * Size of the header of the log's index (the -shm file), which is stored twice. If it is zeroed, SQLite rebuilds the
+ * index from the log.
+ */
 const INDEX_HEADER_BYTES = 96
 
 export class CommitFlush {
@@ -21,7 +25,10 @@ export class CommitFlush {
   /** Never closed: by POSIX rules, closing it would release all locks that this process holds on the file. */
   #index: number | null = null
   readonly #flush: (fd: number) => void
-  /** The log may contain something that is not on disk. True at first, because an earlier process may have been killed before it flushed. */
+  /**
+   * The log may contain something that is not on disk. True at first, because an earlier process may have been killed
+   * before it flushed.
+   */
   #mayBeUnflushed = true
   /** The database may lack pages that SQLite considers written back. */
   #checkpointFailed = false
@@ -37,7 +44,10 @@ export class CommitFlush {
     this.#flush = flush
   }
 
-  /** Returns when all commits are on disk. If it throws, that is unknown, and no answer may be sent until `repair` has returned. */
+  /**
+   * Returns when all commits are on disk. If it throws, that is unknown, and no answer may be sent until `repair` has
+   * returned.
+   */
   flush(): void {
     this.#mayBeUnflushed = true
     this.#flush(this.#log)
@@ -50,7 +60,10 @@ export class CommitFlush {
     this.#checkpointFailed = true
   }
 
-  /** To be called before any other read or write, and before the database is closed. The transaction keeps other writers out. */
+  /**
+   * To be called before any other read or write, and before the database is closed. The transaction keeps other writers
+   * out.
+   */
   repair(): void {
     if (!this.#mayBeUnflushed) return
     this.#db.exec('BEGIN IMMEDIATE')
@@ -65,7 +78,10 @@ export class CommitFlush {
     }
   }
 
-  /** Makes the next checkpoint copy the whole log again. The log is kept until the database is known to contain all of it. */
+  /**
+   * Makes the next checkpoint copy the whole log again. The log is kept until the database is known to contain all of
+   * it.
+   */
   #restartCheckpoint(): void {
     this.#index ??= openSync(`${this.#path}-shm`, 'r+')
     writeSync(this.#index, Buffer.alloc(INDEX_HEADER_BYTES), 0, INDEX_HEADER_BYTES, 0)

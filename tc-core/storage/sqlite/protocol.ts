@@ -1,6 +1,7 @@
-// The queue between the process and its database thread, in shared memory. Writes are stored there in call order. A counter of requests wakes the
-// thread, and a counter of answers wakes the process. Messages between threads are slower, because each one is serialized. They are used only for
-// reads, for deletes, and for writes that do not fit; a slot in the queue marks their place in the order.
+// The queue between the process and its database thread, in shared memory. Writes are stored there in call order. A
+// counter of requests wakes the thread, and a counter of answers wakes the process. Messages between threads are
+// slower, because each one is serialized. They are used only for reads, for deletes, and for writes that do not fit; a
+// slot in the queue marks their place in the order.
 
 import type { MessagePort } from 'node:worker_threads'
 import type { StoreFailure } from '../../base/store-failure.ts'
@@ -107,7 +108,10 @@ export class CallerSide extends Side {
     return ((this.#asked - this.#answered) | 0) >= SLOTS
   }
 
-  /** Queues a write, which the thread sees after `send`. Returns false if there is no space for its bytes. Must not be called when the queue is full. */
+  /**
+   * Queues a write, which the thread sees after `send`. Returns false if there is no space for its bytes. Must not be
+   * called when the queue is full.
+   */
   write(kind: WriteKind, key: string, value: Uint8Array): boolean {
     const size = this.bytes.length
     const keyLength = Buffer.byteLength(key)
@@ -161,7 +165,10 @@ export class CallerSide extends Side {
 export class ThreadSide extends Side {
   #answered = this.counts[ANSWERED]!
 
-  /** Returns the number of unanswered operations. If there are none, waits until it is woken, by a request or by a finished checkpoint. */
+  /**
+   * Returns the number of unanswered operations. If there are none, waits until it is woken, by a request or by a
+   * finished checkpoint.
+   */
   wait(ms = Number.POSITIVE_INFINITY): number {
     if (Atomics.load(this.counts, ASKED) === this.#answered) Atomics.wait(this.counts, ASKED, this.#answered, ms)
     return (Atomics.load(this.counts, ASKED) - this.#answered) | 0

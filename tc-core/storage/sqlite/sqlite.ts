@@ -1,5 +1,6 @@
 // The SQLite engine, embedded, for one machine: Node's own node:sqlite in WAL mode, in a separate thread.
-// A commit flushes one file, which does not grow. LMDB needs two flushes, so an append is confirmed here in less than half the time.
+// A commit flushes one file, which does not grow. LMDB needs two flushes, so an append is confirmed here in less than
+// half the time.
 
 import module from 'node:module'
 import { resolve } from 'node:path'
@@ -42,7 +43,10 @@ interface PendingCall {
   reject(error: Error): void
 }
 
-/** Size of the write-ahead log that starts a checkpoint (pages): small enough to stay in the cache, large enough to make checkpoints rare. */
+/**
+ * Size of the write-ahead log that starts a checkpoint (pages): small enough to stay in the cache, large enough to make
+ * checkpoints rare.
+ */
 const CHECKPOINT_PAGES = 2_000
 
 /**
@@ -121,7 +125,10 @@ class SqliteLane implements Lane {
   }
 }
 
-/** A thread does not inherit the compile cache that the program has enabled. It gets one of its own in that folder, to start faster. */
+/**
+ * A thread does not inherit the compile cache that the program has enabled. It gets one of its own in that folder, to
+ * start faster.
+ */
 function threadEnv(): NodeJS.ProcessEnv {
   const folder = module.getCompileCacheDir()
   return folder === undefined ? process.env : { NODE_COMPILE_CACHE: folder, ...process.env }
@@ -172,7 +179,8 @@ class SqliteThread {
       shared,
       messages: port2
     }
-    // Node's command-line options, such as --import, are meant for the program. Only a CPU profile has to include this thread.
+    // Node's command-line options, such as --import, are meant for the program. Only a CPU profile has to include this
+    // thread.
     const execArgv = process.execArgv.filter((option) => option.startsWith('--cpu-prof'))
     // Files that the thread leaves open must not be closed with it, see flush.ts and evidence.ts.
     const options = { workerData, transferList: [port2], trackUnmanagedFds: false, execArgv, env: threadEnv() }

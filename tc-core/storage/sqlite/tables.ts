@@ -1,5 +1,5 @@
-// The tables of the SQLite engine. Log records have integer keys: a table with text keys needs an additional index, so an append would change two
-// pages instead of one. All other values have text keys.
+// The tables of the SQLite engine. Log records have integer keys: a table with text keys needs an additional index, so
+// an append would change two pages instead of one. All other values have text keys.
 import { DatabaseSync } from 'node:sqlite'
 import { Code, rollBack } from './failure.ts'
 
@@ -55,7 +55,8 @@ function makeTables(db: DatabaseSync): void {
   try {
     // Another process may have created the tables in the meantime.
     if (!hasCurrentLayout(db)) {
-      // With a rowid, values of up to a page are stored in the leaves of the table. WITHOUT ROWID would give each value of a few KB its own page.
+      // With a rowid, values of up to a page are stored in the leaves of the table. WITHOUT ROWID would give each value
+      // of a few KB its own page.
       db.exec(`
         CREATE TABLE logs (number INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE);
         CREATE TABLE records (n INTEGER PRIMARY KEY, v BLOB NOT NULL);
@@ -74,8 +75,8 @@ function makeTables(db: DatabaseSync): void {
 }
 
 /**
- * Moves the data out of `kv`, the only table of the first layout, and puts an unreadable view in its place. Otherwise an old program would start with
- * an empty store.
+ * Moves the data out of `kv`, the only table of the first layout, and puts an unreadable view in its place. Otherwise
+ * an old program would start with an empty store.
  */
 function moveFromFirstLayout(db: DatabaseSync): void {
   const isThere = db.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 'kv'").get() !== undefined
@@ -120,7 +121,9 @@ export class Tables {
     this.#statements.commit.run()
   }
 
-  /** Whether another process has committed since the last call. If so, values that were read may include its changes. */
+  /**
+   * Whether another process has committed since the last call. If so, values that were read may include its changes.
+   */
   changedByOthers(): boolean {
     const before = this.#version
     this.#version = (this.#statements.version.get() as { data_version: number }).data_version
@@ -180,7 +183,10 @@ export class Tables {
     else record.remove.run(n)
   }
 
-  /** The row number of a log record. BY_NAME for any other key, for an index that is too large, and for logs without a number. */
+  /**
+   * The row number of a log record. BY_NAME for any other key, for an index that is too large, and for logs without a
+   * number.
+   */
   #rowNumber(key: string, assigns: boolean): number {
     const index = indexIn(key)
     if (index < 0 || index >= INDEXES) return BY_NAME
@@ -189,7 +195,10 @@ export class Tables {
     return log === undefined ? BY_NAME : log * INDEXES + index
   }
 
-  /** The number of a log. A write assigns one if there are any left. A log without a number never gets one later, because numbers are never freed. */
+  /**
+   * The number of a log. A write assigns one if there are any left. A log without a number never gets one later,
+   * because numbers are never freed.
+   */
   #findLog(name: string, assigns: boolean): number | undefined {
     if (assigns) this.#statements.newLog.run(name)
     const row = this.#statements.log.get(name) as { number: number } | undefined

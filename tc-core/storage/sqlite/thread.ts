@@ -1,4 +1,5 @@
-// The database thread. All operations that are waiting when it wakes up form one transaction, and are answered when that transaction is on disk.
+// The database thread. All operations that are waiting when it wakes up form one transaction, and are answered when
+// that transaction is on disk.
 import module from 'node:module'
 import type { DatabaseSync } from 'node:sqlite'
 import { receiveMessageOnPort, workerData } from 'node:worker_threads'
@@ -44,7 +45,10 @@ class Transactions {
   readonly #files: OpenFiles
   readonly #commits: CommitFlush
   readonly #checkpoints: Checkpoints
-  /** Pages that the current transaction has written so far. A failed transaction counts too, because it may have written to the log. */
+  /**
+   * Pages that the current transaction has written so far. A failed transaction counts too, because it may have written
+   * to the log.
+   */
   #pages = 0
 
   constructor(tables: Tables, files: OpenFiles, commits: CommitFlush, checkpoints: Checkpoints) {
@@ -54,7 +58,9 @@ class Transactions {
     this.#checkpoints = checkpoints
   }
 
-  /** Commits all operations or none. After a failure, every caller gets the error. Returns the number of written pages. */
+  /**
+   * Commits all operations or none. After a failure, every caller gets the error. Returns the number of written pages.
+   */
   execute(count: number): number {
     const received = receiveMessages(count)
     const replies: ThreadReply[] = []
@@ -74,7 +80,10 @@ class Transactions {
     return this.#pages
   }
 
-  /** A single write is a transaction by itself. So is each read if there are no writes: a backup must not take the lock of the coordinator. */
+  /**
+   * A single write is a transaction by itself. So is each read if there are no writes: a backup must not take the lock
+   * of the coordinator.
+   */
   #commit(count: number, received: readonly ThreadMessage[], replies: ThreadReply[]): void {
     const onlyReads =
       received.length === count && received.every(({ kind }) => kind === 'getMany' || kind === 'firstKey')
@@ -118,8 +127,8 @@ class Transactions {
   }
 
   /**
-   * Makes durable what the transaction wrote and read. Other processes flush their own commits, but a value that is returned here must be durable even
-   * if the other process dies before its flush.
+   * Makes durable what the transaction wrote and read. Other processes flush their own commits, but a value that is
+   * returned here must be durable even if the other process dies before its flush.
    */
   #flush(): void {
     if (this.#pages > 0) this.#checkpoints.flushWrite()

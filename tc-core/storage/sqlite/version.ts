@@ -1,4 +1,5 @@
-// Detects versions of SQLite that can damage a database when several processes write to it: https://sqlite.org/wal.html#walresetbug.
+// Detects versions of SQLite that can damage a database when several processes write to it:
+// https://sqlite.org/wal.html#walresetbug.
 
 /** The first fixed patch release by minor version. All minor versions from FIRST_MINOR on are fixed. */
 const REPAIRED: Readonly<Record<string, number>> = { '3.44': 6, '3.50': 7, '3.51': 3 }

@@ -2,11 +2,13 @@
 
 /**
  * @import { TransactionSummary } from '../../../../tc-core/link/operator.ts'
- * @typedef {{ key: string, count: number, first: TransactionSummary }} Group transactions with the same trouble; `first` is the oldest
+ * @typedef {{ key: string, count: number, first: TransactionSummary }} Group transactions with the same trouble;
+ * `first` is the oldest
  */
 
 /**
- * One line for a thousand transactions with the same trouble. Numbers in messages differ from one to the next, so they do not count.
+ * One line for a thousand transactions with the same trouble. Numbers in messages differ from one to the next, so they
+ * do not count.
  * @param {readonly TransactionSummary[]} transactions the oldest first
  * @returns {Group[]}
  */

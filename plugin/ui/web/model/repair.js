@@ -25,7 +25,8 @@ function literal(text, database) {
 }
 
 /**
- * MySQL's clients and our Node client report the plain name, which may be a reserved word. All others report what the application wrote in its SQL.
+ * MySQL's clients and our Node client report the plain name, which may be a reserved word. All others report what the
+ * application wrote in its SQL.
  * @param {string} table
  * @param {string} database
  * @param {boolean} isNode
@@ -60,8 +61,8 @@ export function dirtyBranches({ stage, status, branchList }) {
 }
 
 /**
- * The undo log as a table, in MySQL from 8 and MariaDB from 10.6 on. Java clients write each list with its type before it; undo logs of other serializers
- * have no rows here.
+ * The undo log as a table, in MySQL from 8 and MariaDB from 10.6 on. Java clients write each list with its type before
+ * it; undo logs of other serializers have no rows here.
  */
 const IMAGES = `SELECT n AS statement, t AS \`table\`, IF(b IS NULL, 'afterImage', 'beforeImage') AS image, COALESCE(b, a) AS \`column\`, COALESCE(x, y) AS value
 FROM undo_log, JSON_TABLE(CONVERT(rollback_info USING utf8mb4), '$.sqlUndoLogs[1][*]' COLUMNS (n FOR ORDINALITY, t TEXT PATH '$.tableName',
@@ -96,8 +97,8 @@ function nodeDatabaseOf(applicationData = '') {
 }
 
 /**
- * `images` is empty if the database has no such command. `missing` counts the rows that are not in the command `current`. `isEncoded`: some types
- * have other texts in the images than in the database.
+ * `images` is empty if the database has no such command. `missing` counts the rows that are not in the command
+ * `current`. `isEncoded`: some types have other texts in the images than in the database.
  * @param {string} xid
  * @param {BranchDetail} branch
  */

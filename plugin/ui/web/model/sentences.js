@@ -4,7 +4,8 @@ import { named, rich, t, visible } from '../texts/text.js'
 
 /**
  * @import { TransactionDetail, TransactionSummary } from '../../../../tc-core/link/operator.ts'
- * @typedef {{ xid: (xid: string) => unknown, branch: (id: string) => unknown, text: (text: string) => unknown }} Marks how parts of a sentence are shown
+ * @typedef {{ xid: (xid: string) => unknown, branch: (id: string) => unknown, text: (text: string) => unknown }} Marks
+ * how parts of a sentence are shown
  */
 
 /** @type {Marks} */

@@ -36,8 +36,8 @@ export function notable(spans, total) {
 }
 
 /**
- * @typedef {{ span: SpanRow, isOpen: boolean | null, critical: SpanRow['critical'][number][] }} Row isOpen: null if nothing is below it. critical: with
- * that of the spans folded into it
+ * @typedef {{ span: SpanRow, isOpen: boolean | null, critical: SpanRow['critical'][number][] }} Row isOpen: null if
+ * nothing is below it. critical: with that of the spans folded into it
  * @param {readonly SpanRow[]} spans
  * @param {(id: string) => boolean} isOpen
  * @param {((span: SpanRow) => boolean) | null} fits

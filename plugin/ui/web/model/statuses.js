@@ -1,4 +1,5 @@
-// Seata's names of the statuses that a transaction can have, for the filter. A test compares them with the coordinator's own table.
+// Seata's names of the statuses that a transaction can have, for the filter. A test compares them with the
+// coordinator's own table.
 
 /** `ended`: the transaction is in the history. */
 export const STATUSES = [

@@ -6,8 +6,8 @@ import { grouped } from './groups.js'
 
 /**
  * @import { BranchDetail, FragmentOverview, TransactionDetail } from '../../../../tc-core/link/operator.ts'
- * @typedef {{ resource: string, isMissing: boolean, services: string[], last: BranchDetail['lastAnswer'] }} Troubled `services`: those that are called for
- * its unfinished branches. `last`: the newest error
+ * @typedef {{ resource: string, isMissing: boolean, services: string[], last: BranchDetail['lastAnswer'] }} Troubled
+ * `services`: those that are called for its unfinished branches. `last`: the newest error
  */
 
 /** For this many groups of stuck transactions, the page asks what they wait for. */

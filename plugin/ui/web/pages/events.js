@@ -10,7 +10,8 @@ import { fromServer, listFromServer } from '../texts/server-text.js'
 import { named, t, visible } from '../texts/text.js'
 
 /**
- * The types of GET /api/v1/events. They repeat plugin/admin/events/event-log.ts, which would bring the types of the whole server here.
+ * The types of GET /api/v1/events. They repeat plugin/admin/events/event-log.ts, which would bring the types of the
+ * whole server here.
  * @typedef {{ at: number, gateway: string, kind: string, event: string, subject: string, text: string, by: string }} RecentEvent
  * @typedef {{ items: readonly RecentEvent[], unavailable: readonly string[] }} Answer
  */

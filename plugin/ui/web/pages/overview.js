@@ -107,7 +107,9 @@ export function OverviewPage() {
   `
 }
 
-/** @param {{ title: string, of: readonly TransactionSummary[], total?: number, stage?: Stage, until?: number }} props */
+/**
+ * @param {{ title: string, of: readonly TransactionSummary[], total?: number, stage?: Stage, until?: number }} props
+ */
 function Groups({ title, of, total = of.length, stage, until }) {
   if (of.length === 0) return null
   const queryOf = (/** @type {TransactionSummary} */ { name, application, stage, status }) => ({

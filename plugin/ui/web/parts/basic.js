@@ -78,7 +78,8 @@ export function Copy({ text, label }) {
 }
 
 /**
- * Browsers offer the clipboard only over HTTPS; a selected field works everywhere. False if the clipboard still has something else.
+ * Browsers offer the clipboard only over HTTPS; a selected field works everywhere. False if the clipboard still has
+ * something else.
  * @param {string} text
  */
 async function copyText(text) {

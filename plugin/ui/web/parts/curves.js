@@ -18,8 +18,8 @@ import { html } from './html.js'
 const HEIGHT = 150
 
 /**
- * The possible distances between two labels of the time axis, in seconds. uPlot's own go from one minute to five, and so
- * leave four minutes of data without any label.
+ * The possible distances between two labels of the time axis, in seconds. uPlot's own go from one minute to five, and
+ * so leave four minutes of data without any label.
  */
 const TIME_STEPS = [
   ...[1, 2, 5, 10, 15, 30].flatMap((count) => [count, count * 60]),
@@ -77,7 +77,8 @@ const short = (value) =>
 
 /**
  * @param {{ title: string, points: readonly ({ at: number } & Record<string, number | null>)[], series: readonly Series[],
- *   figures?: Record<string, number | null>, height?: number }} props figures: for the legend, instead of the last point
+ *   figures?: Record<string, number | null>, height?: number }} props figures: for the legend, instead of the last
+ *   point
  */
 export function Chart({ title, points, series, figures, height = HEIGHT }) {
   const place = useRef(/** @type {HTMLElement | null} */ (null))

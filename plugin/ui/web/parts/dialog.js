@@ -3,7 +3,9 @@ import { useEffect, useId, useRef } from 'preact/hooks'
 import { t } from '../texts/text.js'
 import { html } from './html.js'
 
-/** @param {{ title: unknown, onClose: () => void, onSubmit?: () => void, children?: unknown, buttons?: unknown, close?: string }} props */
+/**
+ * @param {{ title: unknown, onClose: () => void, onSubmit?: () => void, children?: unknown, buttons?: unknown, close?: string }} props
+ */
 export function Dialog({ title, onClose, onSubmit, children, buttons, close = t('cancel') }) {
   const id = useId()
   const element = useRef(/** @type {HTMLDialogElement | null} */ (null))

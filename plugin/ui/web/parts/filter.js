@@ -55,7 +55,9 @@ function Field({ name, value }) {
   return html`<label class="field">${t(`filter.${name}`)} <input type="search" name=${name} value=${value} spellcheck=${false} autocomplete="off" /></label>`
 }
 
-/** @param {{ name: 'stage' | 'status' | 'olderThan', value: string, options: readonly (readonly [string, string])[], onChange: (event: Event) => void }} props */
+/**
+ * @param {{ name: 'stage' | 'status' | 'olderThan', value: string, options: readonly (readonly [string, string])[], onChange: (event: Event) => void }} props
+ */
 function Choice({ name, value, options, onChange }) {
   return html`<label class="field">
     ${t(`filter.${name}`)}

@@ -13,7 +13,9 @@ import { useRequest } from './use-request.js'
  * @typedef {'drain' | 'leave' | 'promote'} MemberAction
  */
 
-/** @param {{ wanted: { node: MemberView, action: MemberAction }, members: readonly MemberView[], onClose: () => void, onDone: (text: string) => void }} props */
+/**
+ * @param {{ wanted: { node: MemberView, action: MemberAction }, members: readonly MemberView[], onClose: () => void, onDone: (text: string) => void }} props
+ */
 export function MemberDialog({ wanted: { node, action }, members, onClose, onDone }) {
   const { busy, error, ask } = useRequest()
   const { by, field, keep } = useName()

@@ -16,7 +16,9 @@ import { Table } from './table.js'
 
 const MAX_SHOWN = 5
 
-/** @param {{ of: import('../server/live.js').Live<Answer>, span: string }} props span: the time that it covers, in words */
+/**
+ * @param {{ of: import('../server/live.js').Live<Answer>, span: string }} props span: the time that it covers, in words
+ */
 export function Ranking({ of: { data, error }, span }) {
   const missing = error?.code ? [error.message] : (data?.reasons ?? [])
   return html`<section>

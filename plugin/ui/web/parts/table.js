@@ -8,12 +8,13 @@ import { html } from './html.js'
  * @property {string} key
  * @property {string} label
  * @property {(row: T) => unknown} cell
- * @property {'number' | 'wide' | 'tight' | 'id'} [kind] number: right-aligned. wide: takes the room that is left. tight: only as wide as needed. id: an XID
+ * @property {'number' | 'wide' | 'tight' | 'id'} [kind] number: right-aligned. wide: takes the room that is left.
+ * tight: only as wide as needed. id: an XID
  */
 
 /**
- * `rows` are null while nobody knows whether there are any. The roles are written out, because browsers drop those of elements that are not displayed as
- * a table.
+ * `rows` are null while nobody knows whether there are any. The roles are written out, because browsers drop those of
+ * elements that are not displayed as a table.
  * @template T
  * @param {{ label: string, columns: readonly Column<T>[], rows: readonly T[] | null, keyOf: (row: T) => string, empty?: string, busy?: boolean,
  *   toneOf?: (row: T) => string, kind?: 'log' }} props

@@ -1,4 +1,5 @@
-// The timeline of a transaction: its cause in a sentence, and one lane for each service, until its caller had the answer.
+// The timeline of a transaction: its cause in a sentence, and one lane for each service, until its caller had the
+// answer.
 import { causeText, exact, percent, ticksOf } from '../model/traces.js'
 import { count } from '../texts/format.js'
 import { t, visible } from '../texts/text.js'

@@ -40,7 +40,8 @@ export function useRequest() {
     setBusy(false)
   }
   /**
-   * Repeats a request that changes nothing until there is an answer, and shows meanwhile why there is none. Returns a function that ends this.
+   * Repeats a request that changes nothing until there is an answer, and shows meanwhile why there is none. Returns a
+   * function that ends this.
    * @template T
    * @param {() => Promise<T>} request
    * @param {(answer: T) => void} take

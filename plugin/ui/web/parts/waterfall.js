@@ -128,7 +128,10 @@ function placeOf(from, to, [start, end]) {
   return { left: percent(share(from)), width: percent(share(to) - share(from)) }
 }
 
-/** One shape for each colour, because there may be thousands of periods. @param {{ periods: SpanRow['critical'], view: Period }} props */
+/**
+ * One shape for each colour, because there may be thousands of periods.
+ * @param {{ periods: SpanRow['critical'], view: Period }} props
+ */
 function Path({ periods, view: [start, end] }) {
   const x = (/** @type {number} */ at) => Math.min(1000, Math.max(0, ((at - start) / (end - start)) * 1000)).toFixed(2)
   return html`<svg class="critical" viewBox="0 0 1000 1" preserveAspectRatio="none">

@@ -1,4 +1,5 @@
-// Requests to the HTTP API of this server. All addresses are relative, because a proxy may serve everything below another path.
+// Requests to the HTTP API of this server. All addresses are relative, because a proxy may serve everything below
+// another path.
 import { signal } from '@preact/signals'
 import { noteServerTime, serverTime } from '../state/state.js'
 import { loginWanted, PAGE_HEADERS } from './login.js'
@@ -20,7 +21,8 @@ export class Failure extends Error {
 }
 
 /**
- * Colons stay as they are: nginx can turn `%3A` into them on the way, and then the signature of the path would be wrong.
+ * Colons stay as they are: nginx can turn `%3A` into them on the way, and then the signature of the path would be
+ * wrong.
  * @param {string} xid
  */
 export function transactionPath(xid) {
@@ -121,7 +123,8 @@ function askKey(wasWrong) {
  * Signs the request if the cluster has a key, and asks for the key if it is needed. The key stays in this tab.
  * @param {string} path
  * @param {unknown} [body]
- * @param {{ signed?: string, good?: readonly number[], timeoutMs?: number }} [options] signed: the path that the checking server sees.
+ * @param {{ signed?: string, good?: readonly number[], timeoutMs?: number }} [options] signed: the path that the
+ * checking server sees.
  * good: further status codes with a normal body. timeoutMs: how long the whole answer may take (ms)
  */
 export async function post(

@@ -1,4 +1,5 @@
-// Data that stay up to date while a page shows them: sent by the server when they change, or else read from time to time.
+// Data that stay up to date while a page shows them: sent by the server when they change, or else read from time to
+// time.
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
 import { serverTime } from '../state/state.js'
 import { Failure, get } from './http.js'
@@ -9,7 +10,8 @@ const TRUSTED_MS = 15_000
 /**
  * @template T
  * @typedef {{ data: T | null, error: Failure | null, at: number, until: number | undefined, busy: boolean, reload: () => void }} Live
- * busy: the data are those of an earlier path. until: when they were last known to hold; undefined while changes are streamed
+ * busy: the data are those of an earlier path. until: when they were last known to hold; undefined while changes are
+ * streamed
  */
 
 /**
@@ -17,7 +19,8 @@ const TRUSTED_MS = 15_000
  * @param {string | null} path null: nothing to read
  * @param {{ every?: number, skips?: (data: T) => number, hold?: () => boolean, event?: string, stream?: string }} [options]
  * every: time between two reads in ms. skips: how many reads are left out after these data. hold: tells that the user
- * is reading what would change. event: the name under which the server sends the same data, on the stream with this query
+ * is reading what would change. event: the name under which the server sends the same data, on the stream with this
+ * query
  * @returns {Live<T>}
  */
 export function useData(path, { every = 5_000, skips, hold, event, stream = '' } = {}) {
@@ -88,7 +91,8 @@ export function useData(path, { every = 5_000, skips, hold, event, stream = '' }
 }
 
 /**
- * Takes the data of an event from the stream. A hidden tab has no stream, because browsers allow only six connections to a server for all tabs together.
+ * Takes the data of an event from the stream. A hidden tab has no stream, because browsers allow only six connections
+ * to a server for all tabs together.
  * @template T
  * @param {string | undefined} event undefined: no stream
  * @param {string} query

@@ -44,7 +44,8 @@ function ask(method, path, body) {
  * Everything on the page is read again afterwards.
  * @param {string} username
  * @param {string} password
- * @returns {Promise<{ status: number, wait: number }>} the status 200 if it has worked. wait: how long nothing more is accepted (s)
+ * @returns {Promise<{ status: number, wait: number }>} the status 200 if it has worked. wait: how long nothing more is
+ * accepted (s)
  */
 export async function logIn(username, password) {
   const { status, headers } = await ask('POST', 'session', { username, password })

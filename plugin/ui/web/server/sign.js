@@ -1,4 +1,5 @@
-// Signs requests with the cluster's key, as gateway/http/signature.ts checks them. Browsers offer their own HMAC only over HTTPS, so a library computes it.
+// Signs requests with the cluster's key, as gateway/http/signature.ts checks them. Browsers offer their own HMAC only
+// over HTTPS, so a library computes it.
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'

@@ -1,4 +1,5 @@
-// The address of the page: `#/transactions?stage=failed`. It is behind the `#`, so it works below every path and behind every proxy.
+// The address of the page: `#/transactions?stage=failed`. It is behind the `#`, so it works below every path and behind
+// every proxy.
 import { signal } from '@preact/signals'
 
 /** @typedef {{ page: string, id: string, query: URLSearchParams }} Route */

@@ -37,7 +37,10 @@ export const theme = signal(/** @type {Theme} */ (saved.get('theme') ?? 'auto'))
 /** What the system wants, for `auto`. */
 export const isSystemDark = signal(false)
 
-/** The server's clock minus ours (ms). Clocks of laptops are often wrong, and all times on the pages are those of the server. */
+/**
+ * The server's clock minus ours (ms). Clocks of laptops are often wrong, and all times on the pages are those of the
+ * server.
+ */
 let skew = 0
 /** The header has whole seconds, so smaller differences mean nothing. */
 const MIN_SKEW = 3_000

@@ -57,7 +57,8 @@ const HIDDEN = /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u200b-\u200f\u2028-\u202
 const SHORT = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
 
 /**
- * A text of a client in one line, with its invisible characters written out: nobody can make one transaction look like another.
+ * A text of a client in one line, with its invisible characters written out: nobody can make one transaction look like
+ * another.
  * @param {string} text
  */
 export function visible(text) {
