@@ -72,8 +72,8 @@ export function Shell() {
 }
 
 /**
- * After an upgrade the server may answer in a way that a page of the earlier version does not understand. @param {{
- * page: string, id: string }} props
+ * After an upgrade the server may answer in a way that a page of the earlier version does not understand.
+ * @param {{ page: string, id: string }} props
  */
 function Content({ page, id }) {
   const [problem] = useErrorBoundary((error) => console.error(error))
