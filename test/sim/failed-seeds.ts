@@ -26,5 +26,6 @@ export const FAILED_SEEDS: Readonly<Record<number, string>> = {
     'a replaced leader told a retried begin of a timeout that was in no log, so the begin was carried out twice',
   297695077:
     'a joining node rightly refused a gap that a late write had left after a loss, and that counted as a crash',
-  3000980: 'the history was read through a gateway that had just started, and was still connecting'
+  3000980: 'the history was read through a gateway that had just started, and was still connecting',
+  9100041: 'a leader wrote a whole snapshot into an emptied store, and the judge did not look beyond the lost manifests'
 }

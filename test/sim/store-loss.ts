@@ -1,7 +1,7 @@
 // A store that goes back in time under a running cluster: it returns with an older copy of its data, or empty. What it has lost cannot be saved, but
 // nothing may be acknowledged that a restart would not find. The run ends with that, because only an operator can go on.
-import { Keys } from '../../tc-core/replication/keys.ts'
-import { manifestAt } from '../../tc-core/replication/snapshots.ts'
+import { Keys, numberIn } from '../../tc-core/replication/keys.ts'
+import { chunksOf, manifestAt } from '../../tc-core/replication/snapshots.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import type { Judges } from './judges.ts'
 import type { Stage } from './stage.ts'
@@ -101,6 +101,13 @@ export class StoreLoss {
     let index = 0
     for (let k = 1, bytes: Buffer | undefined; (bytes = values.get(keys.manifest(k))); k++)
       index = manifestAt(keys, k, bytes).index
+    // A process also finds a whole snapshot that was written after the store had lost the earlier manifests.
+    for (const [key, bytes] of values) {
+      if (key !== keys.manifest(numberIn(key))) continue
+      const manifest = manifestAt(keys, numberIn(key), bytes)
+      const chunks = Array.from({ length: chunksOf(manifest) }, (_, n) => keys.chunk(manifest.index, n))
+      if (!manifest.delta && chunks.every((chunk) => values.has(chunk))) index = Math.max(index, manifest.index)
+    }
     while (values.has(keys.entry(index + 1))) index++
     return index
   }
