@@ -51,6 +51,11 @@ export class Waits {
     for (const waiting of this.#waiting) waiting.transfers++
   }
 
+  /** A leader takes no requests while it reports that its store fails, so the present waits say nothing. */
+  storeFailed(): void {
+    this.#waiting.clear()
+  }
+
   /** @param clock the time of the new leader (Unix ms) */
   leads(fragment: number, clock: number): void {
     const offset = clock - this.#now()

@@ -262,6 +262,7 @@ class World implements Stage {
       if (text === 'transfers the leadership of the fragment') this.judges.waits.transferred()
       if (text === 'leads the fragment')
         this.judges.waits.leads((fields as { fragment: number }).fragment, machine.now())
+      if (/^the store (fails|is back)/.test(text)) this.judges.waits.storeFailed()
       if (text === CHANGED) {
         const { event } = fields as { event: string }
         this.#changes.set(event, (this.#changes.get(event) ?? 0) + 1)
@@ -372,7 +373,9 @@ class World implements Stage {
     const { faults, without, aim = without } = this.#options
     const kinds = (this.#loss && FAULTS_BESIDE_LOSS) ?? (aim && FAULTS_OF[aim]) ?? this.#repairs?.faults
     judges.isCalm = (faults === false || kinds?.length === 0) && !this.#situation.unstable
-    if (judges.isCalm && !this.#situation.growing && !this.#situation.operated) judges.waits.lockWait = LOCK_WAIT_MS
+    // A large run pauses all nodes for its crowd.
+    const { growing, operated, large } = this.#situation
+    if (judges.isCalm && !growing && !operated && !large) judges.waits.lockWait = LOCK_WAIT_MS
     judges.waits.network = this.network
     judges.waits.store = this.kv
     if (judges.isCalm || kinds?.every((kind) => QUICK.includes(kind))) judges.patience = QUICK_MS
