@@ -61,6 +61,7 @@ export abstract class Scope implements ManagedTransaction {
   #phase: 'working' | 'waiting' | 'ended' = 'working'
   readonly #activity = new Activity()
   #onWait: Set<() => void> | undefined
+  #ended: PromiseWithResolvers<void> | undefined
   #stopWaiting: (() => void) | undefined
   #awaitedLocals: Set<object> | undefined
   #hasBranches = false
@@ -135,6 +136,11 @@ export abstract class Scope implements ManagedTransaction {
     if (this.#phase !== 'working') listener()
     const listeners = (this.#onWait ??= new Set()).add(listener)
     return () => void listeners.delete(listener)
+  }
+
+  async whenEnded(): Promise<void> {
+    const { outermost } = this
+    if (!outermost.isEnded) await (outermost.#ended ??= Promise.withResolvers()).promise
   }
 
   /** Rolls back when the signal is aborted, also if it is already. */
@@ -273,6 +279,7 @@ export abstract class Scope implements ManagedTransaction {
     this.#stopListening?.()
     this.beforeDecision()
     this.#phase = 'ended'
+    this.#ended?.resolve()
     const branches = this.#openBranches && [...this.#openBranches.values()]
     if (branches && !this.#doom) await Promise.all(branches.map((branch) => this.#prepare(branch)))
     const doom = this.#doom

@@ -111,6 +111,8 @@ export interface ManagedTransaction extends Transaction {
   onAbort(listener: (reason: unknown) => void): () => void
   /** Calls `listener` when the work has returned, and the decision waits for what is tracked. Returns a function that removes it. */
   onWait(listener: () => void): () => void
+  /** Resolves when the outermost transaction around this one has `isEnded`, which may be before its outcome is known. */
+  whenEnded(): Promise<void>
   /** The work may have added a branch that a commit would make final, here or in a callee. */
   noteBranch(): void
   /** Sets `hasWorked`. Unlike `noteBranch`, it has no effect on what a caller with mayFail may commit. */

@@ -1,5 +1,6 @@
 // What a wrapped pool asks of its mode, AT or XA, whatever its driver.
 import { SeataError } from '../common/errors.ts'
+import type { Dialect } from '../databases/database.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 
 /** Sends a statement of the user. */
@@ -53,6 +54,13 @@ export interface Mode {
 
 export function unsupported(message: string, transaction?: { readonly xid: string }): SeataError {
   return new SeataError('SEATA_STATEMENT_UNSUPPORTED', message, { xid: transaction?.xid })
+}
+
+/** What the driver would return for a statement such as BEGIN, which we answer without sending it. */
+export function resultOf(dialect: Dialect, command: string): unknown {
+  return dialect === 'postgres'
+    ? { command, rowCount: null, oid: null, rows: [], fields: [] }
+    : [{ fieldCount: 0, affectedRows: 0, insertId: 0, info: '', serverStatus: 2, warningStatus: 0, changedRows: 0 }]
 }
 
 const REFUSALS = ['SEATA_STATEMENT_UNSUPPORTED', 'SEATA_TRANSACTION_ENDED', 'SEATA_LOCAL_TRANSACTION_LOST']

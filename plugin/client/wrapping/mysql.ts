@@ -3,6 +3,7 @@ import { READ_ONLY } from '../databases/mysql.ts'
 import type { Callback, ConnectionConfig, Pool } from '../databases/mysql-driver.ts'
 import { ownUse, PLAIN_POOL } from '../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
+import { Loan } from './loan.ts'
 import type { Interceptor, Mode, Send } from './mode.ts'
 import { type Arguments, type Command, callbackOf, callPlainly, Statement, withCallback } from './mysql-statement.ts'
 import type { PausableConnection } from './row-flow.ts'
@@ -75,8 +76,11 @@ export function mysqlMembers(given: object, pool: Pool, mode: Mode): Record<stri
 
   const members = {
     getConnection(callback: Callback) {
-      const bound = inCallerContext(callback)
-      getConnection((error, wrapped) => bound(error, wrapped?.wrapper))
+      const lend = (error: unknown, wrapped?: WrappedConnection) => {
+        wrapped?.interceptor.lend()
+        callback(error, wrapped?.wrapper)
+      }
+      getConnection(inCallerContext(lend))
     },
     releaseConnection: (connection: Connection) => connection.release(),
     query: (...args: Arguments) => send('query', args),
@@ -94,7 +98,7 @@ export function mysqlMembers(given: object, pool: Pool, mode: Mode): Record<stri
 class WrappedConnection {
   readonly connection: Connection
   readonly wrapper: Connection
-  interceptor: Interceptor
+  interceptor: Loan
   readonly #pool: Pool
   readonly #mode: Mode
 
@@ -102,7 +106,7 @@ class WrappedConnection {
     this.connection = connection
     this.#pool = pool
     this.#mode = mode
-    this.interceptor = borrowed ?? mode.intercept(connection)
+    this.interceptor = this.#intercept(borrowed)
     const send = (method: Method, ...args: Arguments) =>
       this.#send(sqlOf(connection, method, args), args, (on, ...args) => on[method](...args))
     const members = {
@@ -123,15 +127,20 @@ class WrappedConnection {
     this.wrapper = withMembers(connection, members, borrowed !== undefined)
   }
 
+  #intercept(inner = this.#mode.intercept(this.connection)): Loan {
+    return new Loan(inner, this.#mode, 'mysql', () => this.connection.destroy())
+  }
+
   end(callback: unknown): void {
-    this.release(() => this.connection.end(callback))
+    if (this.interceptor.isTakenBack) void deliver(Promise.resolve(), callback)
+    else this.release(() => this.connection.end(callback))
   }
 
   release(release = () => this.connection.release()): void {
     this.interceptor.release((mustClose) => {
       if (mustClose) this.connection.destroy()
       // The pool then ends a local transaction without a statement.
-      if (this.#pool.config.resetOnRelease) this.interceptor = this.#mode.intercept(this.connection)
+      if (this.#pool.config.resetOnRelease) this.interceptor = this.#intercept()
       release()
     })
   }

@@ -2,6 +2,7 @@
 import type { EventEmitter } from 'node:events'
 import { ownUse } from '../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
+import { Loan } from './loan.ts'
 import { type Interceptor, type Mode, type Send, unsupported } from './mode.ts'
 
 interface Config {
@@ -34,7 +35,7 @@ export interface Pool {
 
 interface Wrapped {
   readonly client: Client
-  readonly interceptor: Interceptor
+  readonly interceptor: Loan
   readonly wrapper: Client
 }
 
@@ -46,26 +47,26 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
   const known = new WeakMap<Client, Wrapped>()
 
   function wrapped(client: Client): Wrapped {
-    if (!known.has(client)) known.set(client, wrap(client, mode.intercept(client)))
+    if (!known.has(client)) known.set(client, wrap(client, mode, mode.intercept(client)))
     return known.get(client)!
   }
 
   // Late work takes its connection only after the outcome, because the caller may need one before it can decide.
   const borrow = (): Promise<Wrapped> | undefined =>
     mode.current()?.pendingOutcome()?.then(take) ??
-    mode.borrow?.()?.then(({ connection, interceptor }) => wrap(connection as Client, interceptor, true))
+    mode.borrow?.()?.then(({ connection, interceptor }) => wrap(connection as Client, mode, interceptor, true))
   const take = () => borrow() ?? ownUse(() => pool.connect()).then(wrapped)
 
   return {
     connect(callback?: Connected) {
-      if (!callback) return take().then(({ wrapper }) => wrapper)
+      if (!callback) return take().then(lend)
       const borrowed = borrow()
       if (borrowed)
-        return deliver(borrowed, (error: unknown, one?: Wrapped) =>
-          callback(error ?? undefined, one?.wrapper, one?.wrapper.release ?? ignore)
+        return deliver(borrowed.then(lend), (error: unknown, wrapper?: Client) =>
+          callback(error ?? undefined, wrapper, wrapper?.release ?? ignore)
         )
       const connected: Connected = (error, client, release) => {
-        const wrapper = client && wrapped(client).wrapper
+        const wrapper = client && lend(wrapped(client))
         callback(error, wrapper, wrapper?.release ?? release)
       }
       return ownUse(() => pool.connect(inCallerContext(connected)))
@@ -98,7 +99,13 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
   }
 }
 
-function wrap(client: Client, interceptor: Interceptor, isShared = false): Wrapped {
+function lend({ interceptor, wrapper }: Wrapped): Client {
+  interceptor.lend()
+  return wrapper
+}
+
+function wrap(client: Client, mode: Mode, inner: Interceptor, isShared = false): Wrapped {
+  const interceptor = new Loan(inner, mode, 'postgres', () => client.release(true))
   return { client, interceptor, wrapper: withMembers(client, clientMembers(client, interceptor), isShared) }
 }
 

@@ -3,7 +3,7 @@ import type { LocalTransaction, LocalTransactions } from '../databases/local-tra
 import type { Effects } from '../databases/sql/effects.ts'
 import { type Kind, readSql, type Sql } from '../databases/sql/sql.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
-import { type Interceptor, isRefusal, type Send, unsupported } from '../wrapping/mode.ts'
+import { type Interceptor, isRefusal, resultOf, type Send, unsupported } from '../wrapping/mode.ts'
 import { Local, refuse, type XaBranch } from './branch.ts'
 import type { Catalog } from './catalog.ts'
 import { type Engine, type Link, levelIn } from './engine.ts'
@@ -45,12 +45,8 @@ export class XaConnection implements Interceptor {
   #letGo: (() => void) | undefined
   /** For a connection that the application has taken from the original pool. */
   #giveBack: (() => void) | undefined
-  /** The XID of the code that has taken the connection. */
-  readonly #borrower: string | undefined
   #isReleased = false
   #mustClose = false
-  /** It has let go after this failure, so the connection may close under any further statement. */
-  #failedCleanUp: unknown
   #open: OpenLocal | undefined
   /** A local transaction has begun outside of global transactions. */
   #isInPlainLocal = false
@@ -64,7 +60,6 @@ export class XaConnection implements Interceptor {
     this.#branches = branches
     this.#shared = borrowed
     this.#letGo = borrowed?.use()
-    this.#borrower = this.#branch?.transaction.xid
   }
 
   get owner(): ManagedTransaction | undefined {
@@ -84,7 +79,6 @@ export class XaConnection implements Interceptor {
   }
 
   passes(sql: string): boolean {
-    if (this.#failedCleanUp) return false
     if (this.#queued > 0 || this.#isReleased || this.#open || this.#isShared || this.#branches.transactions.current())
       return false
     this.#notePlain(this.#read(sql))
@@ -176,9 +170,8 @@ export class XaConnection implements Interceptor {
     const { engine, catalog, transactions } = this.#branches
     const transaction = transactions.current() ?? this.owner
     const kind = kindOf(sql)
-    if (this.#failedCleanUp && !(transaction && isEnd(kind))) throw this.#failedCleanUp
     if (!transaction || (this.#isInPlainLocal && isEnd(kind))) return this.#stepOutside(sql, send, isStream)
-    if (isEnd(kind)) return this.#end(kind === 'commit').then(() => engine.resultOf(kind.toUpperCase()))
+    if (isEnd(kind)) return this.#end(kind === 'commit').then(() => resultOf(engine.dialect, kind.toUpperCase()))
     if (transaction.isEnded && (await this.#isCleanUp(sql))) return send()
     this.#branches.assertInTime(transaction, sql.text)
     const branch = this.#branches.branchOf(transaction)
@@ -230,11 +223,6 @@ export class XaConnection implements Interceptor {
     const isCleanUp = isOver && (await this.#branches.catalog.effectsOf(sql)).settings.length > 0
     this.#mustClose ||= isCleanUp || isRefusal(error)
     if (this.#shared) this.#shared.mustClose ||= this.#mustClose
-    // Code whose clean-up fails often skips its release.
-    if (isCleanUp && this.#borrower === transaction.xid && !this.#isInPlainLocal) {
-      this.#failedCleanUp = error
-      this.#letGo!()
-    }
     throw error
   }
 
@@ -265,7 +253,7 @@ export class XaConnection implements Interceptor {
         open.isReadOnly ||= /read only/i.test(text)
       }
     }
-    return engine.resultOf(kind === 'begin' ? 'BEGIN' : 'SET')
+    return resultOf(engine.dialect, kind === 'begin' ? 'BEGIN' : 'SET')
   }
 
   async #end(isCommit: boolean): Promise<void> {

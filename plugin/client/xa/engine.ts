@@ -52,8 +52,6 @@ export interface Engine {
   begin(link: Link, key: BranchKey, level: Level | undefined, lockTimeout: number): Promise<Begun>
   /** Whether the branch can never commit after this error of a statement. */
   isFatal(error: unknown): boolean
-  /** What the driver would return for BEGIN, COMMIT or ROLLBACK. */
-  resultOf(command: string): unknown
   finishSql(key: BranchKey, direction: Direction): string
   /** Whether that statement has found no prepared branch. */
   isUnknown(error: unknown): boolean

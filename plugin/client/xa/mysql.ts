@@ -132,12 +132,6 @@ export class MysqlEngine implements Engine {
     return errnoOf(error) === DEADLOCK
   }
 
-  resultOf(): unknown {
-    return [
-      { fieldCount: 0, affectedRows: 0, insertId: 0, info: '', serverStatus: 2, warningStatus: 0, changedRows: 0 }
-    ]
-  }
-
   finishSql(key: BranchKey, direction: Direction): string {
     return `XA ${direction.toUpperCase()} ${idOf(key)}`
   }

@@ -108,10 +108,6 @@ export class PostgresEngine implements Engine {
     return codeOf(error) === SERIALIZATION_FAILURE
   }
 
-  resultOf(command: string): unknown {
-    return { command, rowCount: null, oid: null, rows: [], fields: [] }
-  }
-
   finishSql(key: BranchKey, direction: Direction): string {
     return `${direction.toUpperCase()} PREPARED '${gidOf(key)}'`
   }

@@ -17,6 +17,13 @@ import './split-locks-cases.ts'
 import './crashes/cases.ts'
 import './refused-commit-cases.ts'
 import { BUSY_HOUR, busyHour } from '../shop/shop-cases.ts'
-import { longAtTest } from './harness.ts'
+import { fullAtTest, longAtTest } from './harness.ts'
+import { LOAN_CASES } from './loan-cases.ts'
+
+for (const [title, run] of Object.entries(LOAN_CASES))
+  fullAtTest(title, async (t, database) => {
+    await database.migrate('CREATE TABLE entry (id INT PRIMARY KEY)')
+    await run(t, await database.service({ size: 1 }), database)
+  })
 
 longAtTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'at'))

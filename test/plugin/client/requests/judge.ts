@@ -13,9 +13,9 @@ import type { DatabaseServer } from '../../../support/databases.ts'
 import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 import { RELEASE_PATIENCE_MS } from '../released.ts'
 import { HOUR_MS } from '../routes/service.ts'
-import { connect, countsOf } from './pools.ts'
+import { connect, countsOf, firstValue } from './pools.ts'
 import type { Program } from './program.ts'
-import { DECLINED, firstValue, PROGRAM_PAUSE_MS, Run } from './run.ts'
+import { DECLINED, PROGRAM_PAUSE_MS, Run } from './run.ts'
 import { SPELLINGS } from './spellings.ts'
 
 /** For programs that may be refused, so that a refusal comes soon. */
@@ -115,8 +115,8 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
     return true
   }
 
-  async function resultOf({ body }: Program, path: string, pool: any) {
-    const run = new Run(wrapped.get(pool) ?? pool, dialect)
+  async function resultOf({ body, skipsRelease }: Program, path: string, pool: any) {
+    const run = new Run(wrapped.get(pool) ?? pool, dialect, skipsRelease && add === addClient)
     handle = async (reply) => {
       let hasReplied = false
       run.reply = () => (hasReplied = true) && reply.code(201).send('early')

@@ -27,6 +27,8 @@ export interface Program {
   readonly joins: boolean
   /** The manual promises that such a program works, so even a clear error is a fault. */
   readonly mustWork: boolean
+  /** Like Drizzle after a failed BEGIN, it skips a release after an error that a plain pool never gives. */
+  readonly skipsRelease: boolean
 }
 
 const PAUSE: Step = { type: 'pause' }
@@ -206,7 +208,7 @@ export function generate(seed: number, dialect: Dialect): Program {
   if (next() < 0.45) steps.push(earlyReply())
   // The request fails while its other work still runs.
   else if (!mustWork && next() < 0.2) steps.push(all(daring(), inTurn(pick([PAUSE, audit()]), THROW)))
-  return { body: inTurn(...steps), joins: next() < 0.5, mustWork }
+  return { body: inTurn(...steps), joins: next() < 0.5, mustWork, skipsRelease: next() < 0.5 }
 }
 
 export function show(step: Step): string {

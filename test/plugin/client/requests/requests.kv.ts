@@ -1,8 +1,9 @@
 // Generated requests get from XA what a plain pool gives, or a clear error. SEED and PROGRAMS choose others.
 //
 // This generates the work inside one request: parallel and nested local transactions, locks and settings in many
-// spellings, streams that fail, and early replies. Each program runs on a plain pool and with XA, on PostgreSQL and
-// MySQL. XA must give the same result, or a clear error with nothing committed. Programs that the manual allows must
+// spellings, streams that fail, early replies, and borrowers that skip their release. Each program runs on a plain
+// pool and with XA, on PostgreSQL and MySQL.
+// XA must give the same result, or a clear error with nothing committed. Programs that the manual allows must
 // succeed. Afterwards, every connection must be back and clean.
 //
 // If a case is refused, the judge also runs it with the clients in ../released.ts, which it takes from the git history.

@@ -5,9 +5,9 @@ import type { Dialect } from '../../../../plugin/client/databases/database.ts'
 import { realSleep } from '../../../support/eventually.ts'
 import { requireIn } from '../at/orms/orms.ts'
 import { install } from '../libraries/install.ts'
-import { connect } from './pools.ts'
+import { connect, firstValue } from './pools.ts'
 import type { Step, Stream } from './program.ts'
-import { type Query, SPELLINGS } from './spellings.ts'
+import { SPELLINGS } from './spellings.ts'
 
 /** Pauses only vary the order of the work. No verdict depends on their length. */
 export const PROGRAM_PAUSE_MS = 16
@@ -16,16 +16,11 @@ export const DECLINED = 'the program declines'
 const require = requireIn(await install('pg-query-stream', 'pg-copy-streams'))
 const [Cursor, QueryStream, copy] = ['pg-cursor', 'pg-query-stream', 'pg-copy-streams'].map((name) => require(name))
 
+const isOurs = ({ code }: any) => /^SEATA_/.test(code)
+
 interface Place {
   readonly on: any
   last?: string
-}
-
-/** The first value of the result, or an empty text. */
-export async function firstValue(on: any, query: Query): Promise<string> {
-  const [sql, ...values] = [query].flat()
-  const result = await on.query(sql, values)
-  return String(Object.values((result.rows ?? result[0])[0] ?? {})[0] ?? '')
 }
 
 export class Run {
@@ -35,8 +30,10 @@ export class Run {
   reply: () => unknown = () => {}
   readonly #pool: any
   readonly #dialect: Dialect
+  readonly #skipsRelease: boolean
 
-  constructor(pool: unknown, dialect: Dialect) {
+  constructor(pool: unknown, dialect: Dialect, skipsRelease: boolean) {
+    this.#skipsRelease = skipsRelease
     this.#pool = pool
     this.#dialect = dialect
   }
@@ -75,7 +72,9 @@ export class Run {
         return this.execute(step.steps, place).catch(() => this.seen.push('an error'))
       case 'held': {
         const on = await connect(this.#pool)
-        return this.execute(step.steps, { on }).finally(async () => {
+        const work = this.execute(step.steps, { on })
+        return work.finally(async () => {
+          if (this.#skipsRelease && (await work.then(() => false, isOurs))) return
           const cleaning = Promise.resolve(step.cleanUp && firstValue(on, step.cleanUp))
           await cleaning[step.isCareless ? 'then' : 'finally'](() => on.release())
         })

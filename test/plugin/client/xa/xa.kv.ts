@@ -12,7 +12,12 @@ import './queue-cases.ts'
 import './orm-cases.ts'
 import './bank-cases.ts'
 import { atTest } from '../at/harness.ts'
+import { LOAN_CASES } from '../at/loan-cases.ts'
 import { BUSY_HOUR, busyHour } from '../shop/shop-cases.ts'
+import { xaTest } from './harness.ts'
+
+for (const [title, run] of Object.entries(LOAN_CASES))
+  xaTest(title, async (t, database) => run(t, await database.service({ size: 1 }), database))
 
 atTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'xa'), 'postgres', longTest)
 atTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'xa'), 'MySQL', longTest)

@@ -1,0 +1,127 @@
+// Borrowers that skip their release after a statement that only we refuse. at.kv.ts and xa.kv.ts both run these cases.
+import type { ExecutionContext } from 'ava'
+import { SeataError } from '../../../../plugin/client/index.ts'
+import { eventually, turns } from '../../../support/eventually.ts'
+import { connect, countsOf, firstValue } from '../requests/pools.ts'
+import type { AtDatabase, Service } from './harness.ts'
+
+/** The pool has one connection, and the database has the table `entry`. */
+type LoanCase = (t: ExecutionContext, service: Service, database: Pick<AtDatabase, 'sql' | 'dialect'>) => Promise<void>
+
+const OURS = { instanceOf: SeataError }
+const HOUR_MS = 3_600_000
+const isBack = ({ plain }: Service) =>
+  eventually(() => countsOf(plain).all === countsOf(plain).idle, 'the return of the connection')
+
+/** Runs work that can end its transaction as a caller does by hanging up. Resolves when the work has ended. */
+async function withHangUp({ api }: Service, work: (hangUp: () => void) => Promise<unknown>): Promise<void> {
+  const caller = new AbortController()
+  let working: Promise<unknown> | undefined
+  const options = { signal: caller.signal, timeout: HOUR_MS }
+  await api.transaction(options, () => (working = work(() => caller.abort()))).catch(() => {})
+  await working
+}
+
+function withCallback({ pool }: Service): Promise<any> {
+  return new Promise((resolve, reject) => {
+    const done = (error: unknown, one: any) => (error ? reject(error) : resolve(one.promise?.() ?? one))
+    return pool.connect ? pool.connect(done) : pool.pool.getConnection(done)
+  })
+}
+
+export const LOAN_CASES: Record<string, LoanCase> = {
+  async 'a borrower that gives up after a hang-up costs no connection'(t, service) {
+    const scripts = [
+      ['', 'BEGIN'],
+      ['', 'SET TRANSACTION ISOLATION LEVEL READ COMMITTED'],
+      ['', 'SELECT 1'],
+      ['', 'INSERT INTO entry VALUES (1)', 'ROLLBACK'],
+      ['BEGIN', 'INSERT INTO entry VALUES (1)', '', 'INSERT INTO entry VALUES (2)'],
+      ['BEGIN', 'INSERT INTO entry VALUES (1)', '', 'COMMIT']
+    ]
+    for (const script of scripts)
+      for (const take of [() => connect(service.pool), () => withCallback(service)])
+        for (const isTakenLate of script[0] === '' ? [false, true] : [false]) {
+          await withHangUp(service, async (hangUp) => {
+            if (isTakenLate) hangUp()
+            const one = await take()
+            const at = script.indexOf('')
+            for (const sql of script.slice(0, at)) await one.query(sql)
+            hangUp()
+            await t.throwsAsync(one.query(script[at + 1]), OURS, `${script}`)
+            for (const sql of script.slice(at + 2)) await one.query(sql)
+          })
+          await isBack(service)
+        }
+    await service.commit(() => service.pool.query('INSERT INTO entry VALUES (3)'))
+    t.is(await firstValue(service.pool, 'SELECT SUM(id) FROM entry'), '3')
+  },
+
+  async 'a borrower that gives up in a running transaction keeps its connection until the end'(t, service) {
+    await withHangUp(service, async () => {
+      const one = await connect(service.pool)
+      await t.throwsAsync(one.query('BEGIN; COMMIT'), OURS)
+      await turns()
+      await t.notThrowsAsync(one.query('SELECT 1'))
+      await t.throwsAsync(one.query('BEGIN; COMMIT'), OURS)
+    })
+    await isBack(service)
+  },
+
+  async 'a former borrower reaches neither its connection nor the pool'(t, service, { sql }) {
+    let former: any
+    await withHangUp(service, async (hangUp) => {
+      former = await connect(service.pool)
+      hangUp()
+      await t.throwsAsync(former.query('BEGIN'), OURS)
+    })
+    await isBack(service)
+    const next = await connect(service.pool)
+    await next.query('BEGIN')
+    await next.query('INSERT INTO entry VALUES (1)')
+    for (const text of ['INSERT INTO entry VALUES (2)', 'COMMIT']) await t.throwsAsync(former.query(text), OURS)
+    await former.query('ROLLBACK')
+    for (let i = 0; i < 2; i++) former.release()
+    if (!service.pool.connect) await new Promise((ended) => former.connection.end(ended))
+    await turns()
+    t.deepEqual(countsOf(service.plain), { all: 1, idle: 0 })
+    await next.query('COMMIT').finally(() => next.release())
+    t.deepEqual(await sql('SELECT id FROM entry'), [{ id: 1 }])
+  },
+
+  async 'a connection that serves many transactions stays with its borrower'(t, service) {
+    for (const take of [() => connect(service.pool), () => service.api.transaction({}, () => connect(service.pool))]) {
+      const one = await take()
+      await withHangUp(service, async (hangUp) => {
+        hangUp()
+        await t.throwsAsync(one.query('BEGIN'), OURS)
+      })
+      await turns()
+      t.is(await firstValue(one, 'SELECT 7').finally(() => one.release()), '7')
+    }
+  },
+
+  async 'a borrower may record its refusal outside the transaction'(t, service, { sql }) {
+    await withHangUp(service, async (hangUp) => {
+      hangUp()
+      const one = await connect(service.pool)
+      await t.throwsAsync(one.query('BEGIN'), OURS)
+      await service.api.transaction({ propagation: 'notSupported' }, async () => {
+        for (const id of [1, 2]) await one.query(`INSERT INTO entry VALUES (${id})`).then(() => turns())
+      })
+      one.release()
+    })
+    t.is((await sql('SELECT id FROM entry')).length, 2)
+  },
+
+  async 'a borrower that has gone on after a refusal keeps its connection beyond the end'(t, service) {
+    let one: any
+    await withHangUp(service, async () => {
+      one = await connect(service.pool)
+      await t.throwsAsync(one.query('BEGIN; COMMIT'), OURS)
+      await one.query('SELECT 1')
+    })
+    await turns()
+    t.is(await firstValue(one, 'SELECT 7').finally(() => one.release()), '7')
+  }
+}
