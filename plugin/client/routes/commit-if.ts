@@ -35,7 +35,9 @@ export async function readBody(
 ): Promise<Buffer> {
   if (Buffer.isBuffer(payload)) return payload
   if (!payload || typeof payload === 'string') return Buffer.from(String(payload ?? ''))
-  const stream = isWebStream(payload) ? Readable.fromWeb(payload as never) : (payload as Readable)
+  // `fromWeb` refuses imitations of a web stream, such as that of GraphQL Yoga.
+  const convert = payload instanceof ReadableStream ? Readable.fromWeb : Readable.from
+  const stream = isWebStream(payload) ? convert(payload as never) : (payload as Readable)
   const chunks: Buffer[] = []
   let length = 0
   const stopListening = transaction?.onAbort(() => discard(stream))

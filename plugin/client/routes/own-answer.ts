@@ -1,13 +1,13 @@
 // What the handler of a route has answered, before hooks and wrappers of `reply.send` can change it.
 import type { FastifyReply } from 'fastify'
 import { withReason } from '../common/reasons.ts'
-import { bytesOf, statusOf } from './response.ts'
+import { bytesOf, isStreamed, statusOf } from './response.ts'
 
 /** `open`: the handler may still change its status. `failure`: an error, or a status of 400 or above. */
 type State =
   | { readonly kind: 'open'; readonly refusedWith?: number }
   | { readonly kind: 'success'; readonly status: number; readonly payload: unknown }
-  | { readonly kind: 'failure' }
+  | { readonly kind: 'failure'; readonly payload?: unknown }
 
 export class OwnAnswer {
   readonly #reply: FastifyReply
@@ -30,6 +30,10 @@ export class OwnAnswer {
     return this.#state.kind === 'success'
   }
 
+  get isStreamed(): boolean {
+    return this.#state.kind !== 'open' && isStreamed(this.#state.payload)
+  }
+
   get isNotModified(): boolean {
     return this.#state.kind === 'success' && this.#state.status === 304
   }
@@ -47,7 +51,7 @@ export class OwnAnswer {
   noteSend(payload: unknown): void {
     const status = statusOf(this.#reply, payload)
     if (this.#state.kind === 'open')
-      this.#state = status < 400 ? { kind: 'success', status, payload } : { kind: 'failure' }
+      this.#state = status < 400 ? { kind: 'success', status, payload } : { kind: 'failure', payload }
     this.noteStatus(status)
   }
 

@@ -2,13 +2,13 @@
 import { AsyncResource } from 'node:async_hooks'
 import { once } from 'node:events'
 import { connect as connectHttp2 } from 'node:http2'
-import { Readable } from 'node:stream'
+import { PassThrough, Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
 import proxy from '@fastify/http-proxy'
 import from from '@fastify/reply-from'
 import test from 'ava'
-import type { FastifyInstance } from 'fastify'
+import type { FastifyInstance, FastifyReply } from 'fastify'
 import type { UpstreamAnswer } from '../../../../plugin/client/index.ts'
 import { TcpProxy } from '../../../e2e/proxy.ts'
 import { connect } from '../../../support/app.ts'
@@ -38,6 +38,16 @@ function bindSend({ app }: Service): void {
   app.addHook('onRequest', async (_, reply: any) => void (reply.bound = reply.send.bind(reply)))
 }
 
+const commitOnError = ({ app }: Service) => app.addHook('onError', ({ transaction }) => transaction.commit())
+
+/** Writes all rows in the turn in which the decision begins. */
+function fill(reply: FastifyReply): void {
+  const rows = new PassThrough()
+  reply.send(rows)
+  for (let i = 0; i < 5 && !reply.sent; i++) rows.write(`${i}`)
+  rows.end()
+}
+
 const CASES: Record<string, Case> = {
   'a handler may change its status until it answers': answers(
     (_, reply) => reply.code(500).code(201).send('placed'),
@@ -59,20 +69,65 @@ const CASES: Record<string, Case> = {
     'rolled back',
     (service) => lower(service).addHook('preSerialization', async (_, reply) => void reply.code(402))
   ),
-  'a hook cannot call commit() after a refusal': answers(
+  'a hook may call commit() after a refusal': answers(
     (_, reply) => reply.code(402).send('no'),
     402,
     /no/,
-    'rolled back',
-    ({ app }) => app.addHook('onSend', ({ transaction }) => transaction.commit().catch(() => {}))
+    'committed',
+    ({ app }) => app.addHook('onSend', ({ transaction }) => transaction.commit())
   ),
-  'an error handler cannot call commit()': answers(
+  'an onError hook may call commit()': answers(
+    () => Promise.reject(errorWith(401)),
+    401,
+    /failed/,
+    'committed',
+    commitOnError
+  ),
+  'a 503 becomes 500 if an onError hook has called commit()': answers(
+    () => Promise.reject(errorWith(503)),
+    500,
+    /failed/,
+    'committed',
+    commitOnError
+  ),
+  'an error handler may call commit()': answers(
     () => Promise.reject(errorWith(402)),
-    200,
-    /SEATA_ROLLED_BACK/,
-    'rolled back',
-    ({ app }) => app.setErrorHandler((_, { transaction }) => transaction.commit().catch(({ code }) => code))
+    402,
+    /noted/,
+    'committed',
+    ({ app }) =>
+      app.setErrorHandler((_, { transaction }, reply) => transaction.commit().then(() => reply.code(402).send('noted')))
   ),
+  'a handler may fill a stream for as long as the reply is not sent': answers(
+    (_, reply) => fill(reply),
+    200,
+    /^01234$/,
+    'committed'
+  ),
+  'the same holds for a callback without the context of the request': answers(
+    (_, reply) => OUTSIDE.runInAsyncScope(fill, null, reply),
+    200,
+    /^01234$/,
+    'committed'
+  ),
+  'the same holds for the stream of a refusal': answers(
+    (_, reply) => fill(reply.code(402)),
+    402,
+    /^01234$/,
+    'rolled back'
+  ),
+  'commitIf reads the imitation of a web stream': async (t, server) => {
+    const service = await createService(t, server)
+    const imitation = (code: number) => ({
+      getReader() {},
+      [Symbol.asyncIterator]: () => Readable.from([Buffer.from(`{"code":${code}}`)])[Symbol.asyncIterator]()
+    })
+    service.app.post('/:code', { config: { transaction: { commitIf } } }, ({ params }: any) =>
+      service.work().then(() => imitation(params.code))
+    )
+    for (const code of [0, 1]) t.is((await service.app.inject().post(`/${code}`)).body, `{"code":${code}}`)
+    t.deepEqual(await Promise.all([0, 1].map(service.fate)), ['committed', 'rolled back'])
+  },
   'a wrapper that the handler installs cannot commit a refusal': answers(
     (_, reply) => {
       const { send } = reply
@@ -356,6 +411,19 @@ for (const [propagation, expected] of [
     t.deepEqual([await (await post(service)).text(), await fate(0), await fate(1)], ['placed', 'rolled back', expected])
   })
 }
+
+test('a handlerTimeout during the commit neither replaces a stream nor cuts it short', async (t) => {
+  const { app, work, fate } = await createService(t, server())
+  app.get('/', { ...TRANSACTIONAL, handlerTimeout: HOUR_MS }, async (request, reply) => {
+    await work()
+    const rows = new PassThrough()
+    reply.send(rows)
+    OUTSIDE.runInAsyncScope(timeOut, null, request)
+    rows.end(`sent: ${reply.sent}`)
+  })
+  const { statusCode, body } = await app.inject('/')
+  t.deepEqual([statusCode, body, await fate()], [200, 'sent: false', 'committed'])
+})
 
 test('a handlerTimeout after the commit of the handler is no 408', async (t) => {
   const { app } = await createService(t, server())

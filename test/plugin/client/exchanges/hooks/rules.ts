@@ -38,11 +38,12 @@ export function* brokenRules(one: Case, plain: Seen, seen: Seen): Iterable<strin
   const isCommitted = seen.fate === 'committed'
   const success = isSuccess(one, plain)
 
-  const mustCommit = commit === 'early' || (commit !== 'forbidden' && success)
+  const isChosen = commit === 'early' || seen.hookCommits
+  const mustCommit = commit !== 'forbidden' && (isChosen || success)
   if (isCommitted && mustCommit === false) yield 'rule 1: a refusal is committed'
   if (!isCommitted && mustCommit) yield 'rule 3: a success is rolled back'
 
-  const hasChosen = commit === 'early' && !['success', 'reported', 'broken'].includes(answer)
+  const hasChosen = isChosen && !['success', 'reported', 'broken'].includes(answer)
   const isForbidden = (status: number) => isCommitted && deniesCommit(status) && !(hasChosen && status !== 503)
   if (isForbidden(seen.status)) yield `rule 2: ${seen.status} after a commit`
 

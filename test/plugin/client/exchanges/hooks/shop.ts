@@ -16,6 +16,8 @@ import { createService, type Fate, HOUR_MS } from '../../routes/service.ts'
 import { type Case, type Hook, PLUGINS } from './case.ts'
 
 export interface Seen {
+  /** A hook has called `commit()` while the transaction could still commit. */
+  hookCommits?: true
   /** 0 without an answer. */
   status: number
   body: string
@@ -52,6 +54,11 @@ function respond(one: Case, reply: any): unknown {
   return way === 'return' ? payload : way === 'bound' ? reply.bound(payload) : reply.send(payload)
 }
 
+function commitIn({ transaction }: any, seen: Seen): void {
+  if (transaction && !transaction.isEnded && !transaction.isRollbackOnly) seen.hookCommits = true
+  transaction?.commit().catch(() => {})
+}
+
 function addHook(scope: any, hook: Hook, seen: Seen, maySwallow: boolean): ((reply: any) => void) | undefined {
   const { place, act, status, when, isSlow } = hook
   const calls = new WeakSet()
@@ -61,11 +68,11 @@ function addHook(scope: any, hook: Hook, seen: Seen, maySwallow: boolean): ((rep
     const isFirst = !calls.has(reply)
     calls.add(reply)
     if (when !== 'always' && isFirst !== (when === 'first')) return false
-    // The transaction is the handler's to commit. So a hook tries it only after a failure.
+    // A success commits anyway, so a hook tries it only after a failure.
     if (act === 'commit' && reply.statusCode < 400 && place !== 'onError' && place !== 'errorHandler') return false
     seen.acts.push({ place, act, status })
     if (act === 'throw') throw errorWith(status)
-    if (act === 'commit') reply.request.transaction?.commit().catch(() => {})
+    if (act === 'commit') commitIn(reply.request, seen)
     else if (act !== 'empty') reply.code(status)
     return true
   }
