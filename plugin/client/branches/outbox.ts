@@ -5,6 +5,8 @@ import { isDuplicateKey } from '../databases/own-tables.ts'
 import type { PendingMessage } from './definitions.ts'
 import { asciiJson, sqlFor } from './tables.ts'
 
+/** The longest pause between two attempts to send a message. */
+export const MAX_PAUSE_MS = 300_000
 const MAX_LISTED = 100
 const MAX_ERROR_LENGTH = 1_000
 const IS_OWN = 'application = ? AND name = ?'
@@ -45,15 +47,26 @@ export class Outbox {
     }
   }
 
-  /** Of several processes that find a message, only one can raise its count of attempts. */
+  /**
+   * Leases due messages. Of several processes that find a message, only one can raise its count of attempts.
+   *
+   * A due time beyond the longest lease or pause was written while the clock was ahead, and is brought forward. After a
+   * first attempt it stays that far ahead, because another process may still be sending the message.
+   */
   async lease(count: number, ms: number): Promise<Message[]> {
     const { table, now } = this.#sql
     const due = `SELECT id, input, attempts FROM ${table} WHERE ${IS_OWN} AND due <= ${now} ORDER BY due LIMIT ${count}`
+    const longestWait = Math.max(ms, MAX_PAUSE_MS)
+    const isTooLate = `${IS_OWN} AND due > ${now} + ${longestWait}`
+    const tooLate = `SELECT NULL, NULL, NULL FROM ${table} WHERE ${isTooLate} ORDER BY due LIMIT 1`
+    const shorten = `UPDATE ${table} SET due = ${now} + LEAST(attempts, 1) * ${longestWait} WHERE ${isTooLate}`
     const take = `UPDATE ${table} SET attempts = attempts + 1, due = ${now} + ? WHERE id = ? AND attempts = ? AND due <= ${now}`
     return this.#database.briefly(async (session) => {
       const messages: Message[] = []
-      for (const [id, input, attempts] of await session.query(due, this.#owner)) {
-        if (await session.change(take, [ms, String(id), Number(attempts)]))
+      const rows = await session.query(`(${due}) UNION ALL (${tooLate})`, [...this.#owner, ...this.#owner])
+      for (const [id, input, attempts] of rows) {
+        if (id === null) await session.change(shorten, this.#owner)
+        else if (await session.change(take, [ms, String(id), Number(attempts)]))
           messages.push({ key: String(id), input: JSON.parse(String(input)).input, attempts: Number(attempts) + 1 })
       }
       return messages

@@ -7,11 +7,10 @@ import { untraced } from '../../../tc-core/base/untraced.ts'
 import { NeedsOperator } from '../common/errors.ts'
 import { Running } from '../common/running.ts'
 import type { MessageContext } from './definitions.ts'
-import type { Message, Outbox } from './outbox.ts'
+import { MAX_PAUSE_MS, type Message, type Outbox } from './outbox.ts'
 
 const POLL_MS = 1_000
 const FIRST_PAUSE_MS = 1_000
-const MAX_PAUSE_MS = 300_000
 /** A lease is this much longer than the handler's timeout, to record the result. */
 const LEASE_MARGIN_MS = 5_000
 export const MAX_SENDING = 16

@@ -142,7 +142,7 @@ export class Fence {
    * Only its external effects count, because its work on the client was committed the first time.
    */
   async repeatEarlyRollback(branch: FencedBranch, rollback: Handler<unknown>): Promise<boolean> {
-    const status = await this.database.briefly((session) => this.#lock(session, branch))
+    const status = await this.database.briefly((session) => this.#statusOf(session, branch))
     if (status !== RolledBack && status !== Cancelled) return false
     await this.#phaseTwo(async (session) => {
       const client = session.client as { query(sql: string): Promise<unknown> }
@@ -281,7 +281,14 @@ export class Fence {
     return this.#lock(session, branch)
   }
 
+  /** For a local transaction, which keeps the row locked. So no other process can renew a lease while it is shortened. */
   async #lock(session: Session, branch: FencedBranch): Promise<number | undefined> {
+    const status = await this.#statusOf(session, branch)
+    if (status === LEASED) await session.query(this.#sql.shorten, keyOf(branch))
+    return status
+  }
+
+  async #statusOf(session: Session, branch: FencedBranch): Promise<number | undefined> {
     const [row] = await session.query(this.#sql.lock, keyOf(branch))
     return row && (Number(row[1]) ? LEASED : Number(row[0]))
   }

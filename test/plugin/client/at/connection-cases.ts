@@ -5,6 +5,7 @@ import Fastify from 'fastify'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { Fence } from '../../../../plugin/client/branches/fence/fence.ts'
+import { LEASE_SECONDS } from '../../../../plugin/client/branches/fence/statements.ts'
 import { Database } from '../../../../plugin/client/databases/database.ts'
 import { Databases } from '../../../../plugin/client/databases/databases.ts'
 import client, { migrate } from '../../../../plugin/client/index.ts'
@@ -141,6 +142,23 @@ fullAtTest(
     t.deepEqual(await database.sql('SELECT * FROM entry'), [])
   }
 )
+
+fullAtTest('a row from a clock that was ahead holds phase two back for one lease', async (t, database) => {
+  await prepare(database)
+  const databases = new Databases()
+  t.teardown(() => databases.close())
+  const fence = new Fence(databases.of(database.pool()), databases.holders)
+  const shift = (by: string) => database.sql(`UPDATE tcc_fence_log SET gmt_modified = gmt_modified + INTERVAL ${by}`)
+  for (const [index, decision] of (['commit', 'rollback', 'commit'] as const).entries()) {
+    const branch = { xid: 'a:1:1', branchId: BigInt(index), resourceId: 'charge' }
+    await fence.prepare(branch, () => {})
+    await shift(["'365' DAY", "'3' DAY", "'49' HOUR"][index]!)
+    t.false(await fence.finishExternal(branch, decision, () => t.fail()))
+    t.is(await fence[decision](branch, () => t.fail()), 'again')
+    await shift(`'-${LEASE_SECONDS + 1}' SECOND`)
+    t.is(await fence[decision](branch, () => {}), 'done')
+  }
+})
 
 fullAtTest(
   'a refund that has overtaken its payment is repeated, without its work on the client',

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
 import proxy from '@fastify/http-proxy'
 import type { ExecutionContext } from 'ava'
-import { Outbox } from '../../../../plugin/client/branches/outbox.ts'
+import { MAX_PAUSE_MS, Outbox } from '../../../../plugin/client/branches/outbox.ts'
 import { RequestKeys } from '../../../../plugin/client/branches/request-keys.ts'
 import { deleteExpired, sqlFor } from '../../../../plugin/client/branches/tables.ts'
 import { databaseOf } from '../../../../plugin/client/databases/databases.ts'
@@ -118,6 +118,22 @@ databaseTest(
     }
   }
 )
+
+databaseTest('a message from a clock that was ahead waits no longer than the longest pause', async (t, database) => {
+  const outbox = new Outbox(databaseOf((await start(t, database)).pool), 'shop', 'mail')
+  const shift = (ms: number) => database.sql(`UPDATE ${sqlFor(database.dialect, 'outbox').table} SET due = due + ${ms}`)
+  const due = async (lease = 1_000) => (await outbox.lease(5, lease)).map(({ key }) => key)
+  await outbox.add('new', 1)
+  await outbox.add('leased', 1, 1_000)
+  await shift(365 * 24 * HOUR_MS)
+  t.deepEqual([await due(), await due(2 * HOUR_MS)], [[], ['new']])
+  await shift(-MAX_PAUSE_MS)
+  t.deepEqual(await due(2 * HOUR_MS), ['leased'])
+  // A lease that is longer than that pause stays in force.
+  await due(2 * HOUR_MS)
+  await shift(-HOUR_MS)
+  t.deepEqual(await due(2 * HOUR_MS), [])
+})
 
 databaseTest('a missing outbox stops the start, and names its SQL', async (t, database) => {
   const { app, seata, pool } = await start(t, database)
