@@ -7,7 +7,7 @@ import { fieldsOf, type HttpAnswer, type HttpRequest, httpRequest } from '../../
 import type { Runtime } from '../../../tc-core/base/runtime.ts'
 import { backoff, pause } from '../../../tc-core/base/timing.ts'
 import { untracedHeaders } from '../../../tc-core/base/untraced.ts'
-import { SeataError } from '../common/errors.ts'
+import { hasCode, SeataError } from '../common/errors.ts'
 import type { Registry, Settings } from '../common/options.ts'
 import type { Cluster } from './servers.ts'
 
@@ -59,6 +59,7 @@ export class Discovery {
     const { signal } = this.#stop
     let url = this.#urls[this.#runtime.below(this.#urls.length)]!
     for (let failures = 0; !signal.aborted; ) {
+      const hadLogin = Boolean(this.#token)
       try {
         this.#token ??= await this.#login(url)
         const term = await this.#query(url)
@@ -66,10 +67,12 @@ export class Discovery {
         await this.#watch(url, term)
       } catch (error) {
         if (signal.aborted) return
+        this.#token = undefined
+        // Logins expire, so only the refusal of a new one is a failure.
+        if (hadLogin && hasCode(error, 'SEATA_REFUSED')) continue
         const reason = (error as Error).message
         if (failures++ < this.#urls.length) this.#settings.log.warn({ url, reason }, 'discovery failed, trying again')
         this.#listener.failed(error instanceof SeataError ? error : new Error(`discovery at ${url}: ${reason}`))
-        this.#token = undefined
         url = this.#urls[(this.#urls.indexOf(url) + 1) % this.#urls.length]!
       }
       const rounds = 1 + Math.floor(failures / this.#urls.length)

@@ -72,6 +72,26 @@ test('requests go to the leader, resources to all members, and changes are follo
   t.deepEqual(learner!.peers, [])
 })
 
+test('an expired login is renewed in silence, but the refusal of a new one is reported', async (t) => {
+  const app = Fastify({ forceCloseConnections: true })
+  t.teardown(() => app.close())
+  const nodes = [node(await startScripted(t, runtime), 'LEADER')]
+  let [issued, valid, accepted] = ['first', 'first', '']
+  app.addContentTypeParser('*', { parseAs: 'string' }, (_, body, done) => done(null, body))
+  app.post('/api/v1/auth/login', async () => ({ code: 200, data: issued }))
+  app.all('/metadata/v1/*', async ({ headers }, reply) =>
+    headers.authorization === valid ? { nodes, term: (accepted = valid).length } : reply.code(401).send()
+  )
+  const registry = { raft: [await app.listen({ host: '127.0.0.1', port: 0 })], username: 'me', password: 'mine' }
+  const { lines } = await startClient(t, undefined, { registry }, { runtime })
+  const isBlamed = () => lines.some(({ fields }) => /registry.password/.test(fields?.reason))
+  issued = valid = 'second'
+  await eventually(() => accepted === 'second')
+  t.false(isBlamed())
+  valid = 'none'
+  await eventually(isBlamed)
+})
+
 test('useless answers keep the known servers, and the other members are asked when the first one is gone', async (t) => {
   const [a, b] = await Promise.all([0, 1].map(() => startScripted(t, runtime)))
   const [first, second] = [await startRegistry(t), await startRegistry(t)]
