@@ -2,11 +2,13 @@
 
 import { randomUUID } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import type { ClientHttp2Stream } from 'node:http2'
 import { CREATE, headersOf, setHeaders, type UndiciRequest } from '../../../tc-core/base/undici-request.ts'
 import { Running } from '../common/running.ts'
 import type { Finding } from '../transactions/foreign-branches.ts'
 import type { Call } from './call.ts'
 import { HAS_WORKED_HEADER, headerIn, removeReport, WORK_HEADER, XID_SPELLINGS } from './headers.ts'
+import { watchStream } from './http2.ts'
 
 /** Names the call on its way through the dispatcher, and is removed before the request is sent. */
 export const CALL_HEADER = 'seata-call'
@@ -21,12 +23,16 @@ const LOGIN_STATUSES: readonly number[] = [401, 407]
 
 interface Message {
   readonly request: UndiciRequest
+  readonly socket?: { readonly alpnProtocol?: unknown }
+  readonly stream: ClientHttp2Stream
   readonly response: { readonly statusCode: number; readonly headers: readonly unknown[] | object }
 }
 
 const running = new Running<unknown, Attempts>()
 const byRequest = new WeakMap<UndiciRequest, Attempts>()
 const watchers = new Set<(request: UndiciRequest) => void>()
+/** The call whose request undici is sending over HTTP/2. Node.js announces the stream of that request next. */
+let opening: Attempts | undefined
 
 export class Attempts {
   readonly id = randomUUID()
@@ -36,6 +42,8 @@ export class Attempts {
   #last: 'sent' | 'refused' | undefined
   /** What the refused request has left. */
   #finding: Promise<Finding> | undefined
+  /** Only over HTTP/2: whether the server has declared that it will never process the last request. */
+  isUnread: (() => boolean) | undefined
   #isRedirected = false
   /** The requests that have changed data and then redirected. A retry may start over from one of them. */
   readonly #workedHops: string[] = []
@@ -56,6 +64,10 @@ export class Attempts {
 
   sent(request: UndiciRequest): void {
     this.#call.sentTo(String(request.origin))
+    // A request that takes the place of an unread one repeats nothing.
+    const wasUnread = this.isUnread?.()
+    this.isUnread = undefined
+    if (wasUnread) return
     if (this.#workedHops.includes(hopOf(request))) this.#finding = Promise.resolve('found')
     if (this.#last === 'sent') this.#call.repeatAfterFailure()
     if (this.#last === 'refused') this.#call.repeatAfterRefusal(this.#finding ?? this.#findBranches())
@@ -135,9 +147,21 @@ function onCreate(message: unknown): void {
   setHeaders(request, kept)
 }
 
+function onSend({ request, socket }: Message): void {
+  const attempts = byRequest.get(request)
+  attempts?.sent(request)
+  opening = socket?.alpnProtocol === 'h2' ? attempts : undefined
+}
+
+function onStream({ stream }: Message): void {
+  if (opening) opening.isUnread = watchStream(stream)
+  opening = undefined
+}
+
 const CHANNELS = Object.entries({
   [CREATE]: onCreate,
-  'undici:client:sendHeaders': ({ request }: Message) => byRequest.get(request)?.sent(request),
+  'undici:client:sendHeaders': onSend,
+  'http2.client.stream.created': onStream,
   'undici:request:headers': (message: Message) => byRequest.get(message.request)?.answered(message)
 }) as [string, (message: unknown) => void][]
 

@@ -1,17 +1,20 @@
 // The XID on calls of fetch and undici. Their diagnostics channel cannot find the transaction: for a queued request it fires in the context of another one.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { buffer } from 'node:stream/consumers'
 import { pairsOf } from '../../../tc-core/base/undici-request.ts'
 import { SeataError } from '../common/errors.ts'
 import { Attempts, CALL_HEADER, marksForward } from './attempts.ts'
 import type { Calls } from './calls.ts'
 import { callHeaders, traceHeaders, WORK_HEADER, XID_SPELLINGS } from './headers.ts'
+import { needsBuffer } from './http2.ts'
 
 interface DispatchOptions {
   readonly origin?: string | URL | undefined
   readonly method: string
   readonly path: string
   readonly headers?: unknown
+  readonly body?: unknown
 }
 type Dispatch = (options: DispatchOptions, handler: object) => boolean
 
@@ -75,9 +78,16 @@ export function createInterceptor(calls: Calls): Interceptor {
         ? { ...options, [carries]: true, headers: { ...headers, [CALL_HEADER]: attempts.id } }
         : options
       const observed = observe(handler, attempts)
+      // A socket keeps the context in which it was opened, and later serves other callers.
+      const send = (options: DispatchOptions) => calls.transactions.outside(() => dispatch(options, observed))
+      if (headers && needsBuffer(origin, headers, options.body)) {
+        buffer(options.body as AsyncIterable<Uint8Array>)
+          .then((body) => send({ ...sent, body }))
+          .catch((error) => reject(observed, error))
+        return true
+      }
       try {
-        // A socket keeps the context in which it was opened, and later serves other callers.
-        return calls.transactions.outside(() => dispatch(sent, observed))
+        return send(sent)
       } catch (error) {
         attempts?.end(error as Error)
         attempts?.close()
