@@ -30,7 +30,8 @@ export const RELEASES = {
   '0.8.0': '1959ea5',
   '0.9.0': 'e925023',
   '0.10.0': '15b2637',
-  '0.11.0': 'cc0edce'
+  '0.11.0': 'cc0edce',
+  '1.0.0-rc.1': '95e5467'
 } as const
 export const RELEASED = Object.values(RELEASES)
 /** The releases that the tests run: the last one, and all of them with LONG_TESTS=1. */
@@ -58,7 +59,8 @@ const MODULES = {
   '1959ea5': LAYERED,
   e925023: LAYERED,
   '15b2637': LAYERED,
-  cc0edce: LAYERED
+  cc0edce: LAYERED,
+  '95e5467': LAYERED
 }
 
 /** All exports of one part of a release. @param folder its checkout */

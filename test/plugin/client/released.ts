@@ -17,7 +17,8 @@ const COMMITS = {
   '0.8': '1959ea5',
   '0.9': 'e925023',
   '0.10': '15b2637',
-  '0.11': 'cc0edce'
+  '0.11': 'cc0edce',
+  '1.0-rc': '95e5467'
 }
 export type Version = keyof typeof COMMITS
 /** The last release, and all of them with LONG_TESTS=1. */

@@ -25,7 +25,8 @@ const LISTED: Record<Version, readonly RegExp[]> = {
   '0.8': [],
   '0.9': [],
   '0.10': [],
-  '0.11': []
+  '0.11': [],
+  '1.0-rc': []
 }
 
 /** Returns a function that finds the releases in which a refused program worked. */
