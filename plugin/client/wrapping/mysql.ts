@@ -3,7 +3,7 @@ import { READ_ONLY } from '../databases/mysql.ts'
 import type { Callback, ConnectionConfig, Pool } from '../databases/mysql-driver.ts'
 import { ownUse, PLAIN_POOL } from '../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
-import { Loan } from './loan.ts'
+import { Loan, watched } from './loan.ts'
 import type { Interceptor, Mode, Send } from './mode.ts'
 import { type Arguments, type Command, callbackOf, callPlainly, Statement, withCallback } from './mysql-statement.ts'
 import type { PausableConnection } from './row-flow.ts'
@@ -71,7 +71,7 @@ export function mysqlMembers(given: object, pool: Pool, mode: Mode): Record<stri
         wrapped.release()
       }
     })
-    return statement.report(outcome)
+    return statement.report(watched(mode.current(), outcome))
   }
 
   const members = {

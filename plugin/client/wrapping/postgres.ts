@@ -2,7 +2,7 @@
 import type { EventEmitter } from 'node:events'
 import { ownUse } from '../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
-import { Loan } from './loan.ts'
+import { Loan, watched } from './loan.ts'
 import { type Interceptor, type Mode, type Send, unsupported } from './mode.ts'
 
 interface Config {
@@ -94,7 +94,7 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
           client.off('error', ignore)
         }
       })
-      return deliver(result, callback)
+      return deliver(watched(mode.current(), result), callback)
     }
   }
 }

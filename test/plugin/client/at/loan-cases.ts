@@ -68,6 +68,15 @@ export const LOAN_CASES: Record<string, LoanCase> = {
     await isBack(service)
   },
 
+  async 'a borrower that gives up because the pool has refused a statement costs no connection'(t, service) {
+    await withHangUp(service, async (hangUp) => {
+      await (await connect(service.pool)).query('SELECT 1')
+      hangUp()
+      await t.throwsAsync(service.pool.query('SELECT 1'), OURS)
+    })
+    await isBack(service)
+  },
+
   async 'a former borrower reaches neither its connection nor the pool'(t, service, { sql }) {
     let former: any
     await withHangUp(service, async (hangUp) => {
@@ -107,8 +116,11 @@ export const LOAN_CASES: Record<string, LoanCase> = {
       const one = await connect(service.pool)
       await t.throwsAsync(one.query('BEGIN'), OURS)
       await service.api.transaction({ propagation: 'notSupported' }, async () => {
-        for (const id of [1, 2]) await one.query(`INSERT INTO entry VALUES (${id})`).then(() => turns())
+        await one.query('INSERT INTO entry VALUES (1)')
       })
+      await t.throwsAsync(one.query('BEGIN'), OURS)
+      await turns()
+      await service.transactions.outside(() => one.query('INSERT INTO entry VALUES (2)'))
       one.release()
     })
     t.is((await sql('SELECT id FROM entry')).length, 2)
