@@ -43,7 +43,7 @@ export function* brokenRules(one: Case, plain: Seen, seen: Seen): Iterable<strin
   if (isCommitted && mustCommit === false) yield 'rule 1: a refusal is committed'
   if (!isCommitted && mustCommit) yield 'rule 3: a success is rolled back'
 
-  const hasChosen = isChosen && !['success', 'reported', 'broken'].includes(answer)
+  const hasChosen = isChosen && !seen.isNotModified && !['success', 'reported', 'broken'].includes(answer)
   const isForbidden = (status: number) => isCommitted && deniesCommit(status) && !(hasChosen && status !== 503)
   if (isForbidden(seen.status)) yield `rule 2: ${seen.status} after a commit`
 

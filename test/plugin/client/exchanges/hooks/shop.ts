@@ -18,6 +18,8 @@ import { type Case, type Hook, PLUGINS } from './case.ts'
 export interface Seen {
   /** A hook has called `commit()` while the transaction could still commit. */
   hookCommits?: true
+  /** The upstream's hook has answered 304, so the route's own answer is no refusal. */
+  isNotModified?: true
   /** 0 without an answer. */
   status: number
   body: string
@@ -145,6 +147,9 @@ export async function startShop(t: TestContext, server: string, cases: readonly 
   const listen = (app: any): Promise<string> => app.listen({ host: '127.0.0.1', port: 0 })
   const [backend, workInBackend] = await startApp([])
   await backend.register(require('@fastify/etag'))
+  backend.addHook('onSend', async ({ params }: any, { statusCode }: any) => {
+    if (statusCode === 304) seenOf.get(cases.find(({ seed }) => seed === Number(params.seed))!)!.isNotModified = true
+  })
   backend.post('/:seed', { config: { transaction: true } }, async ({ params }: any, reply: any) => {
     const one = cases.find(({ seed }) => seed === Number(params.seed))!
     await workInBackend(one)
