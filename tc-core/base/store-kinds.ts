@@ -52,8 +52,8 @@ export const placeOf = (url: string) => url.replace(/^[^:]*:?/, '')
 /** A regular expression for the URLs of all kinds, or of those in one place. */
 export function storePattern(only?: StoreKind['place'], rest = '.+'): string {
   const patterns = STORE_KINDS.filter(({ place }) => place === (only ?? place)).map(({ schemes, place, file }) => {
-    // `etcd:HOST:PORT` has lost its slashes.
-    const folder = file ? rest : '(?!//)[^:]+'
+    // `etcd:HOST:PORT` has lost its slashes. Only the drive of a Windows path may have a colon.
+    const folder = file ? rest : '(?!//)(?:[^:]+|[A-Za-z]:[\\\\/][^:@]*)'
     return `(${schemes.join('|')}):${{ folder, servers: `//${rest}`, nothing: '' }[place]}`
   })
   return `(${patterns.join('|')})`

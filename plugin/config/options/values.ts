@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join, resolve, sep } from 'node:path'
 import { placeOf, STORE_KINDS, storeKindOf, withoutJdbc } from '../../../tc-core/base/store-kinds.ts'
 import { splitNames } from '../../../tc-core/base/transaction-names.ts'
 import type { Holds, Option } from './option.ts'
@@ -114,8 +114,14 @@ const PARSERS: Readonly<Record<Holds, (text: string) => string>> = {
   'secret-url': (text: string) => text
 }
 
+/** How a folder without a scheme begins, and how one in the home folder does. */
+const FOLDER_STARTS = {
+  '/': { bare: /^(~|\.{1,2})?(\/|$)/, home: /^~(?=\/|$)/ },
+  '\\': { bare: /^((~|\.{1,2})?([/\\]|$)|[a-z]:[/\\])/i, home: /^~(?=[/\\]|$)/ }
+}
+
 export function storeOf(text: string): string {
-  if (/^(~|\.{1,2})?(\/|$)/.test(text)) return storeOf(`sqlite:${text}`)
+  if (FOLDER_STARTS[sep].bare.test(text)) return storeOf(`sqlite:${text}`)
   if (/^:?memory:?\/*$/i.test(text)) return 'memory:'
   const [, scheme = '', rest = ''] = /^([a-z]+)(?::(.*))?$/is.exec(text) ?? []
   const engine = scheme.toLowerCase()
@@ -126,7 +132,7 @@ export function storeOf(text: string): string {
   // The path may be written as in a URL: `sqlite://./data`.
   const path = strip(rest)
     .replace(/^\/\/(?=[.~]|$)/, '')
-    .replace(/^~(?=\/|$)/, homedir())
+    .replace(FOLDER_STARTS[sep].home, homedir())
   return `${engine}:${path}`
 }
 

@@ -1,6 +1,6 @@
 // The directory of an embedded store. A new file or directory survives a crash only if its parent directory has been
 // flushed as well.
-import { chmodSync, closeSync, fsyncSync, mkdirSync, openSync, statSync } from 'node:fs'
+import { chmodSync, closeSync, existsSync, fsyncSync, mkdirSync, openSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 
 /**
@@ -21,8 +21,10 @@ const OTHERS = 0o007
  */
 export function makePrivateDirectory(directory: string, files: readonly string[]): void {
   // New parents stay open: the directory may be handed to the user of a service, as systemd does.
-  mkdirSync(dirname(resolve(directory)), { recursive: true })
-  mkdirSync(directory, { recursive: true, mode: PRIVATE_DIRECTORY })
+  const parent = dirname(resolve(directory))
+  // Windows refuses to create the root of a drive, even with `recursive`.
+  if (!existsSync(parent)) mkdirSync(parent, { recursive: true })
+  if (parent !== resolve(directory)) mkdirSync(directory, { recursive: true, mode: PRIVATE_DIRECTORY })
   for (const path of files.map((file) => join(directory, file))) {
     try {
       const { mode } = statSync(path)

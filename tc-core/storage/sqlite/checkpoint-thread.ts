@@ -3,6 +3,7 @@
 import { DatabaseSync } from 'node:sqlite'
 import { workerData } from 'node:worker_threads'
 import { Checkpoint, CheckpointSide, type SqliteThreadData } from './protocol.ts'
+import { FULL_FLUSH } from './tables.ts'
 
 const { path, shared } = workerData as Pick<SqliteThreadData, 'path' | 'shared'>
 const requests = new CheckpointSide(shared)
@@ -11,7 +12,7 @@ let db: DatabaseSync | null = null
 function open(): DatabaseSync {
   const opened = new DatabaseSync(path)
   // A checkpoint flushes what it needs to in every mode, and this connection commits nothing, so NORMAL is enough.
-  opened.exec('PRAGMA synchronous = NORMAL')
+  opened.exec(`PRAGMA synchronous = NORMAL; ${FULL_FLUSH}`)
   return opened
 }
 

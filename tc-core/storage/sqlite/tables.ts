@@ -23,10 +23,13 @@ interface Value {
   readonly v: Uint8Array
 }
 
+/** For each connection that runs checkpoints. On macOS, a plain fsync leaves the data in the drive's cache. */
+export const FULL_FLUSH = 'PRAGMA checkpoint_fullfsync = ON'
+
 /** Opens or creates the database at `path`. */
 export function openDatabase(path: string): DatabaseSync {
   const db = new DatabaseSync(path)
-  db.exec(`PRAGMA busy_timeout = ${BUSY_MS}`)
+  db.exec(`PRAGMA busy_timeout = ${BUSY_MS}; ${FULL_FLUSH}`)
   // With NORMAL, SQLite flushes checkpoints but not commits; flush.ts flushes those. Checkpoints are started by
   // checkpoints.ts, so that they run beside the writes.
   db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA wal_autocheckpoint = 0')

@@ -70,6 +70,7 @@ const MEANS: readonly (readonly [Command, string, unknown, readonly string[]])[]
   ['start', 'kv', 'sqlite:..', ['sqlite:..', '..']],
   ['start', 'kv', 'sqlite:/var/lib/seata', ['sqlite:/var/lib/seata', '/var/lib/seata']],
   ['start', 'kv', `sqlite:${homedir()}/data`, ['sqlite:~/data', '~/data', 'sqlite://~/data']],
+  ['start', 'kv', 'sqlite:D:\\data', ['sqlite:D:\\data']],
   ['start', 'kv', 'memory:', ['memory:', 'memory', 'memory://', 'Memory:', ':memory:']],
   ['start', 'kv', 'redis://me:Secret@a:6379', ['redis://me:Secret@a:6379', 'Redis://me:Secret@a:6379']],
   ['start', 'kv', 'etcd://a:1,b:2', ['etcd://a:1,b:2', 'etcd://a:1, b:2', 'etcd://a:1;b:2', 'etcd://a:1,etcd://b:2']],

@@ -157,3 +157,9 @@ test('a database with a newer layout is refused', async (t) => {
   db.close()
   await t.throwsAsync(openSqlite(folder), { code: 'SEATA_STORE_OPEN_FAILED', message: /created by a later version/ })
 })
+
+test('checkpoints are flushed fully, which matters on macOS', (t) => {
+  const db = openDatabase(newPath())
+  t.teardown(() => db.close())
+  t.like(db.prepare('PRAGMA checkpoint_fullfsync').get(), { checkpoint_fullfsync: 1 })
+})
