@@ -1,10 +1,21 @@
 // `npm run release`: builds the files of a release from a fresh clone of HEAD. It needs only git, tar and npm.
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync
+} from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join, relative, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { NPM } from './npm.js'
 import { disagreementsIn } from './release-checks.js'
 
 const USAGE = `npm run release -- [options]
@@ -13,9 +24,12 @@ const USAGE = `npm run release -- [options]
   --repository URL  name this repository in both packages, as npm's provenance demands
   --image NAME      make this image the chart's default`
 
-const env = { ...process.env, TZ: 'UTC' }
+// Without COPYFILE_DISABLE, the tar of macOS adds `._` files, which Helm refuses.
+const env = { ...process.env, TZ: 'UTC', COPYFILE_DISABLE: '1' }
 const run = (cwd, command, ...args) =>
   execFileSync(command, args, { cwd, env, encoding: 'utf8', maxBuffer: 2 ** 26, stdio: ['ignore', 'pipe', 'inherit'] })
+// The tar of Git Bash would take the drive of an absolute path for a host.
+const tar = (cwd, flags, file, ...args) => run(cwd, 'tar', flags, relative(cwd, file), ...args)
 // Standard output has only the paths of the files, for scripts.
 const announce = (step) => console.error(`${step} ...`)
 const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'))
@@ -31,24 +45,24 @@ function check({ out, tag }) {
 /** A packaged chart is an archive of its folder, so Helm need not be installed. */
 function packChart(clone, work, file, image) {
   const chart = join(work, 'fastify-seata')
-  cpSync(join(clone, 'examples/helm'), chart, { recursive: true })
+  renameSync(join(clone, 'examples/helm'), chart)
   const values = readFileSync(join(chart, 'values.yaml'), 'utf8')
   if (image)
     writeFileSync(join(chart, 'values.yaml'), values.replace(/#.*\n +repository: ""/, `repository: "${image}"`))
-  run(work, 'tar', '-czf', file, 'fastify-seata')
+  tar(work, '-czf', file, 'fastify-seata')
 }
 
 /** Lists the dependencies of a package file in the versions of our lock file, and the libraries that it has built in. */
 function sbomOf(clone, work, file) {
   const folder = mkdtempSync(join(work, 'sbom-'))
-  run(folder, 'tar', '-xzf', file, '--strip-components=1')
+  tar(folder, '-xzf', file, '--strip-components=1')
   const manifest = { ...readJson(folder, 'package.json'), devDependencies: {}, scripts: {} }
   // An optional peer is the choice of the app.
   for (const name of Object.keys(manifest.peerDependenciesMeta ?? {})) delete manifest.peerDependencies[name]
   writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest))
-  cpSync(join(clone, 'package-lock.json'), join(folder, 'package-lock.json'))
-  run(folder, 'npm', 'install', '--package-lock-only', '--omit-lockfile-registry-resolved', '--no-audit')
-  const sbom = JSON.parse(run(folder, 'npm', 'sbom', '--package-lock-only', '--sbom-format=cyclonedx'))
+  copyFileSync(join(clone, 'package-lock.json'), join(folder, 'package-lock.json'))
+  run(folder, ...NPM, 'install', '--package-lock-only', '--omit-lockfile-registry-resolved', '--no-audit')
+  const sbom = JSON.parse(run(folder, ...NPM, 'sbom', '--package-lock-only', '--sbom-format=cyclonedx'))
   sbom.metadata.component.name = manifest.name
   const licenses = join(folder, 'dist/THIRD-PARTY-LICENSES.txt')
   const builtIn = existsSync(licenses) ? readFileSync(licenses, 'utf8').matchAll(/^=== (\S+) (\S+)$/gm) : []
@@ -70,13 +84,13 @@ function build(work, { repository, image }) {
   mkdirSync(files)
   announce('Cloning the last commit')
   run('.', 'git', '-c', 'advice.detachedHead=false', 'clone', '--quiet', '.', clone)
-  if (repository) run(clone, 'npm', 'pkg', 'set', 'repository.type=git', `repository.url=git+${repository}`)
+  if (repository) run(clone, ...NPM, 'pkg', 'set', 'repository.type=git', `repository.url=git+${repository}`)
   announce('Installing the dependencies and building')
-  run(clone, 'npm', 'ci', '--no-audit')
+  run(clone, ...NPM, 'ci', '--no-audit')
   announce('Packing fastify-seata')
-  run(clone, 'npm', 'pack', '--pack-destination', files)
+  run(clone, ...NPM, 'pack', '--pack-destination', files)
   announce('Packing fastify-seata-client')
-  run(clone, 'npm', 'run', 'pack:client', files)
+  run(clone, ...NPM, 'run', 'pack:client', files)
   announce('Writing the SBOMs, the Helm chart and the checksums')
   for (const name of readdirSync(files))
     writeFileSync(join(files, name.replace(/tgz$/, 'cdx.json')), sbomOf(clone, work, join(files, name)))
@@ -106,8 +120,13 @@ try {
   if (values.help) console.log(USAGE)
   else {
     check(values)
-    cpSync(build(work, values), values.out, { recursive: true })
-    for (const name of readdirSync(values.out)) console.log(resolve(values.out, name))
+    const files = build(work, values)
+    // Not with `cpSync`, which crashes Node.js 22 on Windows if a path has Chinese characters.
+    if (!existsSync(values.out)) mkdirSync(values.out, { recursive: true })
+    for (const name of readdirSync(files)) {
+      copyFileSync(join(files, name), join(values.out, name))
+      console.log(resolve(values.out, name))
+    }
   }
 } catch (error) {
   console.error(`${error.stdout ?? ''}No release was built:\n${error.message}`)

@@ -64,8 +64,11 @@ lint_packages() {
 
 # The oldest Node.js of `engines`. It runs TypeScript only with a flag.
 on_oldest_node() { # arguments of ava
-  npm install --no-audit --no-fund --ignore-scripts --prefix "$work/node" "node-linux-$(node -p process.arch)@$(node -p "require('./package.json').engines.node.slice(2)").0" || return 1
-  PATH=$(echo "$work"/node/node_modules/node-*/bin):$PATH NODE_OPTIONS='--experimental-strip-types --disable-warning=ExperimentalWarning' node_modules/.bin/ava "$@"
+  NODE_OPTIONS='--experimental-strip-types --disable-warning=ExperimentalWarning' on_node "$(node -p "require('./package.json').engines.node.slice(2)").0" "$@"
+}
+on_node() { # version, arguments of ava
+  NODE_OPTIONS='' npm install --no-audit --no-fund --ignore-scripts --prefix "$work/node-$1" "node-linux-$(node -p process.arch)@$1" || return 1
+  PATH=$(echo "$work/node-$1"/node_modules/node-*/bin):$PATH node_modules/.bin/ava "${@:2}"
 }
 
 # Debian's etcd is old, so others are built from their Go module.
@@ -80,7 +83,7 @@ as_test() { "$@" && echo '1 passed, 0 failed'; }
 
 # Stages run in a shell of their own.
 export work
-export -f as_test from_conda install_{tools,consul,helm,kubernetes,compose,actionlint,mysql} lint_packages on_oldest_node build_etcd
+export -f as_test from_conda install_{tools,consul,helm,kubernetes,compose,actionlint,mysql} lint_packages on_oldest_node on_node build_etcd
 
 # The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".
 counted() { # result log

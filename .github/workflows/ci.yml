@@ -41,6 +41,23 @@ jobs:
         env:
           LONG_TESTS: '1'
 
+  # The README's way to the package, and its first program.
+  platforms:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-latest, macos-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: npm run release
+      - run: node .ci/first-program.js
+
   full:
     needs: quick
     uses: ./.github/workflows/script.yml

@@ -4,14 +4,15 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { NPM } from '../../.ci/npm.js'
 import { buildClientPackage } from './client-package.ts'
 
 const [destination = '.'] = parseArgs({ allowPositionals: true }).positionals
 const folder = mkdtempSync(join(tmpdir(), 'seata-client-'))
 try {
   buildClientPackage(folder)
-  const args = ['pack', '--loglevel', 'error', '--pack-destination', resolve(destination)]
-  execFileSync('npm', args, { cwd: folder, stdio: 'inherit' })
+  const [npm, ...args] = [...NPM, 'pack', '--loglevel', 'error', '--pack-destination', resolve(destination)]
+  execFileSync(npm, args, { cwd: folder, stdio: 'inherit' })
 } finally {
   rmSync(folder, { recursive: true, force: true })
 }

@@ -1,0 +1,1 @@
+export const NPM: readonly [program: string, ...args: string[]]
