@@ -15,15 +15,15 @@ export class LockQueries {
   readonly #resources: Resources
   readonly #resourceId: string
   /** The errors of checks that have not waited for the coordinator. */
-  readonly #impatient = new WeakSet<object>()
+  readonly #failedFast = new WeakSet<object>()
   /** How many more callers may wait for it. One that holds rows would make others wait in the database. */
-  readonly #room: Record<Held, number>
+  readonly #freeSlots: Record<Held, number>
   #isAway = false
 
   constructor(resources: Resources, resourceId: string, poolSize: number) {
     this.#resources = resources
     this.#resourceId = resourceId
-    this.#room = { nothing: Infinity, connection: Math.floor(poolSize / 2), rows: 0 }
+    this.#freeSlots = { nothing: Infinity, connection: Math.floor(poolSize / 2), rows: 0 }
   }
 
   /** @param xid its own rows count as free. It may be empty */
@@ -48,7 +48,7 @@ export class LockQueries {
     if (answer !== undefined) return answer
     if (!this.#isAway) void this.#watchOutage()
     const error = new SeataError('SEATA_UNAVAILABLE', 'global locks cannot be checked: no coordinator answers')
-    this.#impatient.add(error)
+    this.#failedFast.add(error)
     throw error
   }
 
@@ -57,9 +57,9 @@ export class LockQueries {
     try {
       return await work()
     } catch (error) {
-      if (!this.#impatient.has(error as object) || this.#room[held] === 0) throw error
-      this.#room[held]--
-      await this.#probe().finally(() => this.#room[held]++)
+      if (!this.#failedFast.has(error as object) || this.#freeSlots[held] === 0) throw error
+      this.#freeSlots[held]--
+      await this.#probe().finally(() => this.#freeSlots[held]++)
       return work()
     }
   }

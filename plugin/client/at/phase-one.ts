@@ -37,9 +37,9 @@ export interface AtParts {
 export class PhaseOne implements Branches {
   readonly #parts: AtParts
   /** The transactions for which a check of locks has failed. */
-  readonly #blocked = new WeakSet<ManagedTransaction>()
+  readonly #failedCheck = new WeakSet<ManagedTransaction>()
   /** Those that have called `waitForRows`. */
-  readonly #careful = new WeakSet<ManagedTransaction>()
+  readonly #usesWaitForRows = new WeakSet<ManagedTransaction>()
   readonly #waits: RowWaits
   readonly #locks: LockQueries
   #hasWarned = false
@@ -68,7 +68,7 @@ export class PhaseOne implements Branches {
 
   /** Changing the rows checks their locks. Which rows a query has read is not known, so its tables must do. */
   noteLockingRead(transaction: ManagedTransaction, sql: string, captured: readonly Captured[]): void {
-    if (this.#hasWarned || this.#careful.has(transaction)) return
+    if (this.#hasWarned || this.#usesWaitForRows.has(transaction)) return
     const [changes, tables] = [captured.flatMap((one) => one.changes), captured.flatMap((one) => one.tables)]
     const words = sql.toLowerCase().split(/[^\p{L}\w$]+/u)
     const named = tables.filter(({ lockName }) => words.includes(lockName.toLowerCase().split('.').at(-1)!))
@@ -165,10 +165,10 @@ export class PhaseOne implements Branches {
     locks: ConstraintLocks
   ): Promise<Registered> {
     const checking = this.#check(branch.xid, locks.checked, 'a unique value or a parent row that this change needs')
-    if (this.#blocked.has(transaction) || this.#parts.resources.mayRollBackOldestFirst) await checking
+    if (this.#failedCheck.has(transaction) || this.#parts.resources.mayRollBackOldestFirst) await checking
     const registering = this.#registerWith(transaction, branch, locks)
     const [checked] = await Promise.allSettled([checking, registering])
-    if (checked.status === 'rejected') this.#blocked.add(transaction)
+    if (checked.status === 'rejected') this.#failedCheck.add(transaction)
     return registering.then((registered) => checking.then(() => registered))
   }
 
@@ -255,7 +255,7 @@ export class PhaseOne implements Branches {
       throw invalidOption('keys', 'an array of at most maxRows keys')
     const table = (await schema.installation()).tables.find((one) => one.lockName === name || one.name === name)
     if (!table) throw invalidOption(String(name), 'the name of a table with the triggers for automatic rollback')
-    this.#careful.add(transaction ?? this.#parts.transactions.standingLockCheck)
+    this.#usesWaitForRows.add(transaction ?? this.#parts.transactions.standingLockCheck)
     if (keys.length === 0) return
     const lockKeys = lockKeysOf([[table, keys.map((key) => rowOf(table, key))]], settings.sharedWithJava)
     await this.retry(transaction, 'rows', () => this.#check(transaction?.xid ?? '', lockKeys, `a row of ${name}`))

@@ -45,8 +45,8 @@ export class Relay {
 
   /** Stores a message. Unless older ones are due, this process leases it in the same statement. */
   async add(key: string, input: unknown): Promise<void> {
-    const hasRoom = this.#timer && !this.#isDue && !this.#leasing && this.#sending.size < MAX_SENDING
-    if (!hasRoom) return this.#outbox.add(key, input).then(() => this.wake())
+    const maySendNow = this.#timer && !this.#isDue && !this.#leasing && this.#sending.size < MAX_SENDING
+    if (!maySendNow) return this.#outbox.add(key, input).then(() => this.wake())
     const adding = this.#outbox.add(key, input, this.#options.timeout + LEASE_MARGIN_MS)
     this.#outside(() =>
       this.#track(
@@ -74,10 +74,10 @@ export class Relay {
   }
 
   #leaseIfDue(): void {
-    const room = MAX_SENDING - this.#sending.size
-    if (!this.#isDue || !this.#timer || this.#leasing || room === 0) return
+    const capacity = MAX_SENDING - this.#sending.size
+    if (!this.#isDue || !this.#timer || this.#leasing || capacity === 0) return
     this.#isDue = false
-    this.#leasing = this.#outside(() => this.#lease(room))
+    this.#leasing = this.#outside(() => this.#lease(capacity))
       .catch((err) => this.#warn({ err }, 'the outbox cannot be read'))
       .finally(() => {
         this.#leasing = undefined
@@ -85,9 +85,9 @@ export class Relay {
       })
   }
 
-  async #lease(room: number): Promise<void> {
-    const messages = await untraced(() => this.#outbox.lease(room, this.#options.timeout + LEASE_MARGIN_MS))
-    this.#isDue ||= messages.length === room
+  async #lease(capacity: number): Promise<void> {
+    const messages = await untraced(() => this.#outbox.lease(capacity, this.#options.timeout + LEASE_MARGIN_MS))
+    this.#isDue ||= messages.length === capacity
     for (const message of messages) this.#track(message.key, this.#send(message))
   }
 

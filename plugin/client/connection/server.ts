@@ -58,11 +58,11 @@ export class Server {
   #failures = 0
   #readyAt = 0
   /** It was ready once, or has been found while another server was worth waiting for. */
-  #isAwaited: boolean
+  #isWorthWaitingFor: boolean
   #isClosed = false
 
-  constructor(address: Address, owner: ServerOwner, isAwaited = false) {
-    this.#isAwaited = isAwaited
+  constructor(address: Address, owner: ServerOwner, isWorthWaitingFor = false) {
+    this.#isWorthWaitingFor = isWorthWaitingFor
     this.name = formatAddress(address)
     this.address = address
     this.#owner = owner
@@ -71,7 +71,7 @@ export class Server {
 
   /** The address may be that of a load balancer which has not noticed yet that its server is lost. */
   get mayFailOver(): boolean {
-    return this.#isAwaited && !REFUSALS.includes((this.failure as NodeJS.ErrnoException | undefined)?.code)
+    return this.#isWorthWaitingFor && !REFUSALS.includes((this.failure as NodeJS.ErrnoException | undefined)?.code)
   }
 
   #connect(): void {
@@ -138,7 +138,7 @@ export class Server {
     this.mayRollBackOldestFirst = this.version === V2_0_0 || version.endsWith(OLDEST_FIRST)
     this.failure = undefined
     this.#readyAt = runtime.steady()
-    this.#isAwaited = true
+    this.#isWorthWaitingFor = true
     settings.log.info({ server: this.name, role: role.name }, 'registered at the coordinator')
     this.#owner.changed()
   }

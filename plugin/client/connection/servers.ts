@@ -86,8 +86,8 @@ export class Servers implements ServerOwner {
     const before = new Map(this.#servers.map((server) => [server.name, server]))
     const wanted = new Map(addresses.map((address) => [formatAddress(address), address]))
     // Requests that wait for a failover must not fail just when discovery names the successor.
-    const isAwaited = this.#servers.some((server) => server.mayFailOver)
-    this.#servers = [...wanted].map(([name, address]) => before.get(name) ?? new Server(address, this, isAwaited))
+    const awaitsFailover = this.#servers.some((server) => server.mayFailOver)
+    this.#servers = [...wanted].map(([name, address]) => before.get(name) ?? new Server(address, this, awaitsFailover))
     for (const [name, server] of before) if (!wanted.has(name)) this.#retire(server)
     const next = leader && this.#servers.find(({ name }) => name === formatAddress(leader))
     if (next && next !== this.#leader) next.avoidedUntil = 0

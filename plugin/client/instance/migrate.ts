@@ -24,7 +24,7 @@ export interface MigrateOptions {
 /** A statement that waits for a table makes all later queries of that table wait too. */
 const TABLE_WAIT_SECONDS = 10
 /** For another process that migrates the same database. */
-const TURN_WAIT_SECONDS = 600
+const MIGRATION_LOCK_SECONDS = 600
 
 /** The statements that `migrate` would send, without semicolons. This only reads the database. */
 export async function migrationSql(pool: DatabasePool, options: MigrateOptions = {}): Promise<string[]> {
@@ -54,17 +54,17 @@ export async function migrate(pool: DatabasePool, options: MigrateOptions = {}):
 /** Each statement is a transaction. One for all would lock several tables, and could deadlock with the application. */
 async function applyToPostgres(connection: Connection, statements: () => Promise<string[]>): Promise<void> {
   const client = connection.client as { query(sql: string): Promise<unknown> }
-  const inTurn = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '${TURN_WAIT_SECONDS}s';
+  const takeLock = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '${MIGRATION_LOCK_SECONDS}s';
     SELECT pg_advisory_xact_lock(hashtext('fastify-seata migrate')); SET LOCAL lock_timeout = '${TABLE_WAIT_SECONDS}s'`
-  for (const sql of await statements()) await client.query(`${inTurn}; ${sql}`)
+  for (const sql of await statements()) await client.query(`${takeLock}; ${sql}`)
 }
 
 async function applyToMysql(connection: Connection, statements: () => Promise<string[]>): Promise<void> {
   const send = (sql: string) => query(queryableOf(connection), sql)
-  const [[hasTurn] = []] = await send(
-    `SELECT GET_LOCK(LEFT(CONCAT_WS(' ', 'seata migrate', DATABASE()), 64), ${TURN_WAIT_SECONDS})`
+  const [[hasLock] = []] = await send(
+    `SELECT GET_LOCK(LEFT(CONCAT_WS(' ', 'seata migrate', DATABASE()), 64), ${MIGRATION_LOCK_SECONDS})`
   )
-  if (hasTurn !== '1') throw new Error(`another migration has not ended within ${TURN_WAIT_SECONDS} s`)
+  if (hasLock !== '1') throw new Error(`another migration has not ended within ${MIGRATION_LOCK_SECONDS} s`)
   await send(`SET lock_wait_timeout = ${TABLE_WAIT_SECONDS}`)
   for (const sql of await statements()) await send(sql)
 }

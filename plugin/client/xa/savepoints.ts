@@ -96,8 +96,8 @@ export class Savepoints {
     this.#locals.delete(sender)
     // Both fail on PostgreSQL if the application has ignored an error.
     const release = isNewest ? `RELEASE SAVEPOINT ${savepoint}` : 'SELECT 1'
-    const isOthers = this.#changes.length > mark && !this.#changes.includes(sender, mark)
-    if (isCommit || isOthers) await this.#send(release)
+    const onlyOthersWrote = this.#changes.length > mark && !this.#changes.includes(sender, mark)
+    if (isCommit || onlyOthersWrote) await this.#send(release)
     else {
       this.#checkUndo(sender, mark)
       this.#changes.length = Math.min(mark, this.#changes.length)
