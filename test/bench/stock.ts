@@ -1,10 +1,11 @@
 // `npm run bench -- stock`: the experiment that Seata published for its raft mode. Its Java client deducts random stock.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { findTool } from '../interop/processes.ts'
-import { buildJavaClient, Dialogue } from '../java/java-client.ts'
+import { Dialogue } from '../java/java-client.ts'
 import { warmServer } from './compare.ts'
 import { startRelay } from './hot-row/coordinators.ts'
 import { startInventory } from './hot-row/inventory.ts'
+import { buildJavaCallers } from './java-callers.ts'
 import { sampleProcesses } from './proc.ts'
 import { cell, formatted, spread } from './report.ts'
 import { DATA, makeDir, type Server, started, stop } from './servers.ts'
@@ -17,16 +18,15 @@ const ROWS = 3_000_000
 const ROUNDS = 3
 const PERIOD_MS = 4_000
 const RECONNECT_MS = 500
-/** The client's own SQL parser, Druid 1.2.25, searches the class path several times for each statement. */
-const PARSER = 'com.alibaba:druid:1.2.23'
 
 export async function measureStock(args: string[]): Promise<void> {
   const { seconds, maxWarmup, save } = tablePart('stock', args)
+  const classPath = await buildJavaCallers()
   const [relay, inventory] = [await startRelay(), await startInventory(makeDir(DATA, 'mariadb'), true, ROWS)]
   const [seata, cluster] = [await SIDES['seata-raft']().start(), await SIDES.cluster().start()]
   const warmUps = [await warmServer(seata, 'at', maxWarmup), await warmServer(cluster, 'at', maxWarmup)]
   relay.use([cluster])
-  const program = ['-cp', await buildJavaClient(makeDir(DATA, 'java'), [PARSER]), 'RandomStock', relay.addresses[0]!]
+  const program = ['-cp', classPath, 'RandomStock', relay.addresses[0]!]
   const callers = new Dialogue(findTool('java'), [...program, inventory.url, String(CALLERS), String(ROWS)])
   started.add(callers.child.pid!)
 
