@@ -17,15 +17,20 @@ export interface AtOptions {
   readonly versionColumns?: readonly string[] | undefined
   /** Also lock the unique values and parent rows on which a rollback depends. Default: true. */
   readonly lockConstraints?: boolean | undefined
-  /** How long a single statement waits for a row, in ms. Default: 10,000, or 0 if one of the next two is set. */
+  /**
+   * How long a single statement waits for a row, in ms. Default: 10,000, or 0 if `lockRetries` or `lockRetryInterval`
+   * is set.
+   */
   readonly lockTimeout?: number | undefined
-  /** How often a conflict is retried where that wait is 0 or not possible. Default: 30. */
+  /**
+   * How often a conflict is retried if `lockTimeout` is 0 or does not apply, as between BEGIN and COMMIT. Default: 30.
+   */
   readonly lockRetries?: number | undefined
   /** The pause before each retry, in ms. Default: 10. */
   readonly lockRetryInterval?: number | undefined
   /** The most row changes of one local transaction. Default: 10,000. */
   readonly maxRows?: number | undefined
-  /** The most bytes of its undo log. Default: 8 MiB. */
+  /** The most bytes in the undo log of one local transaction. Default: 8 MiB. */
   readonly maxBytes?: number | undefined
   /** The age at which undo logs of ended transactions are deleted if phase two has left them, in ms. Default: 7 days. */
   readonly retention?: number | undefined
@@ -36,7 +41,10 @@ type KeyValue = string | number | bigint
 export type RowKey = KeyValue | Readonly<Record<string, KeyValue>>
 
 export interface AtApi {
-  /** Returns the pool with automatic rollback: its changes in a global transaction are undone with that. The given pool does not take part. */
+  /**
+   * Returns the pool with automatic rollback: its changes in a global transaction are undone if that transaction rolls
+   * back. The given pool does not take part.
+   */
   at<Pool extends DatabasePool>(pool: Pool, options?: AtOptions): Pool
   /**
    * Resolves when no other global transaction holds one of these rows, so that their values are final. Select them FOR UPDATE first. Rejects with

@@ -1,4 +1,5 @@
-// Asks the coordinator whether rows are free. While it is away, plain writers must not use up the pool waiting for it.
+// Asks the coordinator whether rows are free. While the coordinator is unreachable, writers outside global transactions
+// must not use up the pool by waiting for it.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
@@ -7,7 +8,7 @@ import { hasCode, SeataError } from '../common/errors.ts'
 import type { Resources } from '../connection/resource.ts'
 import type { Held } from './common/connection.ts'
 
-/** A coordinator that takes longer counts as away (ms). */
+/** A coordinator that takes longer to answer counts as unreachable (ms). */
 const SLOW_MS = 2_000
 const PROBE_PAUSE_MS = 100
 
@@ -16,7 +17,10 @@ export class LockQueries {
   readonly #resourceId: string
   /** The errors of checks that have not waited for the coordinator. */
   readonly #failedFast = new WeakSet<object>()
-  /** How many more callers may wait for it. One that holds rows would make others wait in the database. */
+  /**
+   * How many more callers may wait for the coordinator to return, by what they hold. A caller that holds rows never
+   * may, because it would make others wait in the database.
+   */
   readonly #freeSlots: Record<Held, number>
   #isAway = false
 
@@ -26,7 +30,7 @@ export class LockQueries {
     this.#freeSlots = { nothing: Infinity, connection: Math.floor(poolSize / 2), rows: 0 }
   }
 
-  /** @param xid its own rows count as free. It may be empty */
+  /** @param xid the rows that this transaction holds count as free. It may be empty */
   async areFree(xid: string, lockKeys: string): Promise<boolean> {
     try {
       const query = { xid, branchType: BranchType.AT, resourceId: this.#resourceId, lockKeys }
@@ -42,7 +46,10 @@ export class LockQueries {
     }
   }
 
-  /** Like `areFree`, for a writer outside global transactions. It does not wait for a coordinator that is away. */
+  /**
+   * Like `areFree`, for a writer outside global transactions. It fails at once if the coordinator is known to be
+   * unreachable.
+   */
   async areFreeNow(xid: string, lockKeys: string): Promise<boolean> {
     const answer = this.#isAway ? undefined : await withDeadline(systemRuntime, SLOW_MS, this.areFree(xid, lockKeys))
     if (answer !== undefined) return answer
@@ -52,7 +59,10 @@ export class LockQueries {
     throw error
   }
 
-  /** Repeats work that `areFreeNow` has failed, if the coordinator returns within the client's timeouts. */
+  /**
+   * Runs the work. If `areFreeNow` makes it fail, it is repeated once the coordinator returns within the client's
+   * timeouts.
+   */
   async afterOutage<T>(held: Held, work: () => Promise<T>): Promise<T> {
     try {
       return await work()

@@ -23,7 +23,10 @@ export async function atSql(
   return driverOf(pool).migration(tables, options)
 }
 
-/** The statements that remove all of that, except `undo_log`. Apply them only when no global transaction is open. */
+/**
+ * The statements that remove all that `atSql` has created, except `undo_log`. Apply them only when no global
+ * transaction is open.
+ */
 export async function atRemovalSql(pool: DatabasePool): Promise<string[]> {
   return driverOf(pool).removal()
 }
@@ -31,7 +34,7 @@ export async function atRemovalSql(pool: DatabasePool): Promise<string[]> {
 export interface Findings extends Pick<Installation, 'warnings'> {
   /** Each table, and why the user of the pool cannot write it in global transactions. */
   readonly tables: readonly Pick<Table, 'name' | 'problem'>[]
-  /** The names of those that have our triggers. */
+  /** The names of the tables that have our triggers. */
   readonly withTriggers: readonly string[]
 }
 

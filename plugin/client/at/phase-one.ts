@@ -36,9 +36,8 @@ export interface AtParts {
 
 export class PhaseOne implements Branches {
   readonly #parts: AtParts
-  /** The transactions for which a check of locks has failed. */
+  /** The transactions for which a check of constraint locks has failed. */
   readonly #failedCheck = new WeakSet<ManagedTransaction>()
-  /** Those that have called `waitForRows`. */
   readonly #usesWaitForRows = new WeakSet<ManagedTransaction>()
   readonly #waits: RowWaits
   readonly #locks: LockQueries
@@ -66,7 +65,10 @@ export class PhaseOne implements Branches {
     return mayWriteRows || kinds.includes('begin') ? transactions.standingLockCheck : undefined
   }
 
-  /** Changing the rows checks their locks. Which rows a query has read is not known, so its tables must do. */
+  /**
+   * Warns once of a locking read that commits without a check of global locks. Changing the rows checks their locks. We
+   * do not know which rows the query has read, so an update or delete in one of its tables counts as that check.
+   */
   noteLockingRead(transaction: ManagedTransaction, sql: string, captured: readonly Captured[]): void {
     if (this.#hasWarned || this.#usesWaitForRows.has(transaction)) return
     const [changes, tables] = [captured.flatMap((one) => one.changes), captured.flatMap((one) => one.tables)]
@@ -100,7 +102,8 @@ export class PhaseOne implements Branches {
     if (isLockCheck(transaction)) return this.#checkForWait(lockKeys, joinKeys(lockKeys, checked), what)
     const needed = joinKeys(lockKeys, checked, held)
     if (this.#parts.resources.mayRollBackOldestFirst) return this.#checkForWait(lockKeys, needed, what, xid)
-    // Only a registration fails fast if the holder is rolling back. If it succeeds, its branch has nothing to undo.
+    // Unlike a query, a registration fails fast if the holder of the row is rolling back. If the registration succeeds,
+    // it leaves a branch with nothing to undo.
     if (!(await this.#areFree(xid, needed))) await this.register(transaction, captured, true)
   }
 
@@ -118,8 +121,8 @@ export class PhaseOne implements Branches {
     const locks = await this.#constraintLocksOf(captured)
     try {
       const changes = this.#encode(captured)
-      // With `autoCommit: false` the coordinator fails fast if the holder of a row is rolling back, for which it needs our database locks.
-      // The console chooses the SQL of its repair guide by `undoLog`.
+      // With `autoCommit: false`, the coordinator fails fast if the holder of a row is rolling back, because that
+      // rollback needs our database locks. The console chooses the SQL of its repair guide by `undoLog`.
       const { id: database } = await schema.installation()
       const applicationData = JSON.stringify({
         autoCommit: !holdsRows,
@@ -150,7 +153,10 @@ export class PhaseOne implements Branches {
     await this.#checkForWait(lockKeys, lockKeys, `a row of ${table.name}, which lacks current triggers`)
   }
 
-  /** @param lockKeys name the queue in which the caller may wait */
+  /**
+   * Checks the keys in `needed`, and prepares a conflict for a long wait in RowWaits.
+   * @param lockKeys name the queue in which the caller may wait
+   */
   #checkForWait(lockKeys: string, needed: string, what: string, xid = ''): Promise<void> {
     return this.#check(xid, needed, what).catch((error) => {
       this.#waits.note(error, { lockKeys, areFree: () => this.#areFree(xid, needed) })
@@ -158,7 +164,10 @@ export class PhaseOne implements Branches {
     })
   }
 
-  /** Both requests share a round trip. If the check fails, the branch stays without an undo log, so the retries check first. */
+  /**
+   * The check of the constraint locks and the registration share a round trip. A failed check can leave a branch
+   * without an undo log, so later attempts of that transaction check first.
+   */
   async #checkAndRegister(
     transaction: ManagedTransaction,
     branch: NewBranch,
@@ -208,7 +217,8 @@ export class PhaseOne implements Branches {
     const named = Array.from(net.values(), (change) => ({ ...change, table: byName.get(change.table)!.lockName }))
     const locks = constraintLocksOf(named, (await schema.installation()).constraints)
     if (locks.removed.length === 0) return locks
-    // The database lets a parent go only after the removal of its children is committed, with their undo logs.
+    // The database lets a parent be deleted only after the removal of its children is committed, so their undo logs are
+    // visible by now.
     return { ...locks, checked: joinKeys(locks.checked, spell(keysAbout(locks.removed, await schema.ownParentKeys()))) }
   }
 
@@ -217,7 +227,7 @@ export class PhaseOne implements Branches {
     transaction.noteBranch()
     transaction.setRollbackOnly(error)
     const applicationData = JSON.stringify({ stayed: error.message })
-    // If this fails too, only the caller learns of it.
+    // If this registration fails too, only the caller learns that the change has stayed.
     await resources
       .register({ xid: transaction.xid, branchType: BranchType.AT, resourceId, applicationData })
       .catch(() => {})
@@ -262,7 +272,7 @@ export class PhaseOne implements Branches {
   }
 }
 
-/** Leaves out further keys that would make a bulk change too large. */
+/** Joins lists of lock keys. A further list is left out if it would exceed MAX_LOCK_BYTES, as in a bulk change. */
 function joinKeys(rows: string, ...further: string[]): string {
   return further.reduce(
     (all, keys) => (keys && Buffer.byteLength(all + keys) < MAX_LOCK_BYTES ? `${all};${keys}` : all),

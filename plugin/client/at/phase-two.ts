@@ -15,7 +15,7 @@ import type { AtParts } from './phase-one.ts'
 import { undo } from './undo.ts'
 import { type Raise, withRaised } from './versions.ts'
 
-/** A log line names no more rows. */
+/** The most rows that one log line names. */
 const MAX_NAMED = 20
 
 export class PhaseTwo implements Resource {
@@ -24,7 +24,7 @@ export class PhaseTwo implements Resource {
   readonly #parts: AtParts
   readonly #engine: Engine
   readonly #log: Logger
-  /** Commits that wait for the deletion before theirs. They share one statement. */
+  /** The commits that wait for the running deletion to end. Their undo logs are then deleted in one statement. */
   #batch: { readonly branches: LoggedBranch[]; readonly deleted: Promise<void> } | undefined
   #lastDeletion: Promise<unknown> = Promise.resolve()
   /** The tables about whose version column the log has warned. */
@@ -77,7 +77,8 @@ export class PhaseTwo implements Resource {
         await this.#checkSameLog(branch, await undoLog.id(session))
         return 'done'
       }
-      // A Java service or a later release has written it, and gets the call when it is back.
+      // A Java service or a later release has written this undo log. The coordinator repeats the call until it reaches
+      // that service.
       if (row?.context !== UNDO_CONTEXT) return 'again'
       const kept = await undo(restorer, decodeChanges(row.changes).changes, {
         ...this.#parts.settings,
@@ -112,11 +113,14 @@ export class PhaseTwo implements Resource {
     }
   }
 
-  /** A missing record proves that nothing is left to undo only in the log to which the branch would have written. */
+  /**
+   * A missing record proves that nothing is left to undo only if this is the undo log to which the branch would have
+   * written. Otherwise this rejects.
+   */
   async #checkSameLog(branch: Branch, logId: string): Promise<void> {
     const { schema } = this.#parts
     const { id } = await schema.installation()
-    // The branches of Java name neither, and those of 0.3.0 name no log.
+    // Java's branches name neither a database nor a log, and those of 0.3.0 name no log.
     const { database = id, log } = fieldsOf(branch.applicationData)
     if (log === logId) return
     if (log !== undefined && (database === id || schema.hadLog(log)))
@@ -130,7 +134,10 @@ export class PhaseTwo implements Resource {
       )
   }
 
-  /** Deletes old guards, and old undo logs whose transactions have ended. Without its log, the rollback of a stuck one would change nothing. */
+  /**
+   * Deletes old guard rows, and old undo logs whose transactions have ended. A stuck transaction keeps its logs, or its
+   * rollback would change nothing.
+   */
   async deleteOld(isClosed: () => boolean): Promise<void> {
     const { settings, transactions, schema } = this.#parts
     for (let after = ''; !isClosed(); ) {
@@ -154,7 +161,10 @@ export class PhaseTwo implements Resource {
   }
 }
 
-/** Earlier branches compare the rows with their own images, so those get the new versions too. Java's logs cannot. */
+/**
+ * Writes the raised versions into the undo logs of the transaction's earlier branches, which will compare the rows with
+ * their own images. Resolves with false if one of the logs has a foreign format, such as Java's.
+ */
 async function passOn(undoLog: UndoLog, session: Session, branch: Branch, raises: readonly Raise[]): Promise<boolean> {
   const others = await undoLog.lockOthers(session, branch)
   if (others.some(({ context }) => context !== UNDO_CONTEXT)) return false

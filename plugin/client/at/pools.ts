@@ -1,4 +1,4 @@
-// `at` of a client: makes a resource of each pool, and looks after it in the background.
+// Implements `seata.at`: declares a resource for each pool, and maintains it in the background.
 
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { untraced } from '../../../tc-core/base/untraced.ts'

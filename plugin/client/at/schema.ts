@@ -10,7 +10,7 @@ import { UndoLog } from './common/undo-log.ts'
 
 /** How many ids of replaced undo logs are remembered. */
 const MAX_LOG_IDS = 100
-/** A log line names no more tables. */
+/** The most tables that one log line names. */
 const MAX_NAMED = 20
 
 export class Schema {
@@ -49,7 +49,7 @@ export class Schema {
     if (this.#logIds.length > 0) await this.#readLogId()
   }
 
-  /** As it was last read. An outdated one can only make a rollback ask for a person. */
+  /** The id of the undo log as it was last read. At worst, an outdated id makes a rollback ask for an operator. */
   async logId(): Promise<string> {
     return this.#logIds[0] ?? this.#readLogId()
   }
@@ -64,14 +64,17 @@ export class Schema {
     return this.#engine.transaction((session) => work(log, session), this.#engine.pools[pool])
   }
 
-  /** The keys that branches hold in place of a stripe. The caller holds rows, so it must not wait for phase two. */
+  /**
+   * The keys that branches hold in place of a stripe (see constraint-locks.ts). The caller holds rows, so this uses the
+   * reserve connection, which never waits for phase two.
+   */
   async ownParentKeys(): Promise<Key[]> {
     const log = new UndoLog((await this.installation()).undoLog, this.dialect)
     const rows = await this.#engine.pools.reserve.briefly((session) => log.withNeeds(session))
     return rows.flatMap(({ changes }) => decodeChanges(changes).needs ?? [])
   }
 
-  /** The changes of a table that a rollback may still undo. The caller holds rows here too. */
+  /** The changes of a table that a rollback may still undo. This uses the reserve connection too. */
   async loggedChanges(table: string): Promise<Change[]> {
     const log = new UndoLog((await this.installation()).undoLog, this.dialect)
     const rows = await this.#engine.pools.reserve.briefly((session) => log.about(session, table))

@@ -7,7 +7,10 @@ import { type Raise, raisesOf, withRaised } from './versions.ts'
 
 export interface UndoOptions extends Pick<AtSettings, 'sharedColumns' | 'versionColumns' | 'guessesVersions'> {
   readonly constraints: Constraints
-  /** Tells the earlier branches of the transaction which versions they will find. False if one cannot be told. */
+  /**
+   * Tells the earlier branches of the transaction which versions they will find. Resolves with false if that is not
+   * possible.
+   */
   passOn(raises: readonly Raise[]): Promise<boolean>
 }
 
@@ -39,7 +42,7 @@ export async function undo(restorer: Restorer, changes: readonly Change[], optio
   function merged(name: string, image: Row | null): Row | null {
     if (!image || !altered.has(name)) return image
     const table = tables.get(name)!
-    // What the database computes from restored and later values is in no image.
+    // Generated columns are left out: their values for a mix of restored and later values are in no image.
     const computed = computedColumns(table)
     const values = Object.entries({ ...image, ...kept.get(idOf(name, image, () => table.key)) })
     return Object.fromEntries(values.filter(([column]) => !computed.includes(column)))
@@ -103,7 +106,10 @@ async function lockRows(
   return kept
 }
 
-/** Undefined if the row is dirty. That includes an old value that is back: somebody may have spent what the branch had added. */
+/**
+ * The values that other writers have put into the row since the branch. Undefined if they conflict with the undo. That
+ * includes a column that is back at its old value: another writer may have spent what the branch had added.
+ */
 function laterValues(
   { before, after }: NetChange,
   row: Row | undefined,

@@ -5,14 +5,20 @@ import { AMBIGUOUS_COLUMN } from './common/assigned-versions.ts'
 import { type Change, idOf, netOf, type Row } from './common/changes.ts'
 import type { Constraints, Table } from './common/engine.ts'
 
-/** In the rows of one table, by their ids: the version that the rollback would restore, and the one that it writes. */
+/**
+ * A raise of one version column. `rows` has, by the id of each row, the version that the rollback would restore, and
+ * the version that it writes instead.
+ */
 export interface Raise {
   readonly table: Table
   readonly column: string
   readonly rows: ReadonlyMap<string, { readonly old: string; readonly next: string }>
 }
 
-/** A column in a key or a reference is data, whatever its name. So is one that the branch has not counted up by one. */
+/**
+ * Finds the versions to raise. A column in a key or a foreign key is data, whatever its name. So is a column that the
+ * branch has not counted up by one.
+ */
 export function raisesOf(
   table: Table,
   changes: readonly Change[],
@@ -39,7 +45,10 @@ export function raisesOf(
   })
 }
 
-/** The changes with the new versions in place of the old ones. A change without an old one stays the same object. */
+/**
+ * Returns the changes with the new versions in place of the old ones. A change that has no old version stays the same
+ * object.
+ */
 export function withRaised(changes: readonly Change[], raises: readonly Raise[]): Change[] {
   return changes.map((change) => raises.reduce(raise, change))
 }

@@ -9,7 +9,7 @@ const MENTIONS = /(?<![:@])\bversion\b/g
 const NO_READS = /\breturning\b[^=']*$|\bexcluded"?\."?version\b|\bvalues\(`?version\b/g
 const WRITE = /\b(update|into)\s+([^\s(]+)/
 
-/** Of one local transaction. */
+/** Tracks the statements of one local transaction. */
 export class AssignedVersions {
   /** By table: whether all writes that name the column only assign it. */
   readonly #isAssigned = new Map<string, boolean>()

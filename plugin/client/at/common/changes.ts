@@ -36,8 +36,8 @@ export type NetChange = Omit<Change, 'statement'>
 export type KeyOf = (table: string) => readonly string[]
 
 /**
- * The column `context`. Java's client does not know this serializer, so it leaves such a branch to us. Another format needs another name, and every
- * later release has to read this one.
+ * The value of the column `context`. Java's client does not know this serializer, so it leaves such a branch to us.
+ * Another format needs another name, and every later release has to read this one.
  */
 export const UNDO_CONTEXT = 'serializer=fastify-seata-1&compressorType=NONE'
 
@@ -67,15 +67,16 @@ export function idOf(table: string, row: Row, keyOf: KeyOf): string {
   return JSON.stringify([table, valuesOf(row, keyOf(table))])
 }
 
-/** Compares the columns of `image`. The table may have got further ones since. */
+/** Compares only the columns of `image`, because the table may have gained columns since the image was taken. */
 export function isSameRow(image: Row | null, row: Row | null): boolean {
   if (!image || !row) return image === row
   return Object.entries(image).every(([column, value]) => row[column] === value)
 }
 
 /**
- * The first and the last version of each row that has changed, by its id. A version that one change wrote and another one replaced cancels out. So
- * the order does not matter, which nested triggers do not keep.
+ * The first and the last version of each row that has changed, by its id. A version that one change wrote and another
+ * one replaced cancels out. So the result does not depend on the order of the changes, which nested triggers do not
+ * keep.
  */
 export function netOf(changes: readonly NetChange[], keyOf: KeyOf): Map<string, NetChange> {
   const versions = new Map<string, { table: string; row: Row; count: number }>()

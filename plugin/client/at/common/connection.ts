@@ -16,15 +16,22 @@ export type Held = 'nothing' | 'connection' | 'rows'
 export interface Branches {
   readonly locals: LocalTransactions
   current(): ManagedTransaction | undefined
-  /** Outside global transactions: their stand-in, if this statement has to respect their locks. */
+  /**
+   * Returns the stand-in for a transaction (see `isLockCheck`) if this statement has to respect global locks although
+   * it runs outside global transactions.
+   */
   lockCheckFor(sql: string): ManagedTransaction | undefined
   /** A local transaction with this locking read is about to commit these changes. */
   noteLockingRead(transaction: ManagedTransaction, sql: string, captured: readonly Captured[]): void
-  /** The calling code sends this outside of any global transaction. */
+  /** Notes a statement that the calling code sends outside of any global transaction. */
   noteOutside(sql: unknown): void
   /** Resolves when the migration is known to be there. */
   ready(): Promise<void>
-  /** Locks the rows at the coordinator. Undefined if nothing has changed. @param holdsRows the caller keeps its database locks while it retries */
+  /**
+   * Registers a branch that locks the changed rows at the coordinator, and resolves with its undo log. Resolves with
+   * undefined if nothing has changed, and for a lock check.
+   * @param holdsRows the caller keeps its database locks while it retries
+   */
   register(transaction: ManagedTransaction, captured: Captured, holdsRows: boolean): Promise<UndoRecord | undefined>
   /** Rejects if another global transaction holds what these changes need. */
   check(transaction: ManagedTransaction, captured: Captured): Promise<void>
@@ -44,12 +51,12 @@ class AtConnection implements Interceptor {
   readonly #dialect: Dialect
   /** The open local transaction. A `plain` one is not recorded. */
   #local: LocalTransaction | 'plain' | undefined
-  /** Its first one. */
+  /** The first locking read of the open local transaction. */
   #lockingRead: string | undefined
-  /** Final changes after that read, which `take` no longer returns. */
+  /** In a lock check: the changes after that read that were checked already, which `take` no longer returns. */
   #checked: Captured[] = []
   #versions = new AssignedVersions()
-  /** A statement takes several steps, and those of the next one must not come between them. */
+  /** The end of the queue. A statement takes several round trips, and the next statement must not come between them. */
   #last: Promise<unknown> = Promise.resolve()
   #queued = 0
   #hasRefused = false
@@ -60,7 +67,6 @@ class AtConnection implements Interceptor {
     this.#dialect = dialect
   }
 
-  /** The global transaction of the open local one. */
   get owner(): ManagedTransaction | undefined {
     return this.#local === 'plain' ? undefined : this.#local?.owner
   }
@@ -78,7 +84,10 @@ class AtConnection implements Interceptor {
     return !this.owner && this.#branches.current()?.pendingOutcome() !== undefined
   }
 
-  /** Throws unless a cursor or a stream may be sent now. Its end is not known, so it cannot get a local transaction of its own. */
+  /**
+   * Throws unless a cursor or a stream may be sent now. We cannot tell when a stream ends, so we cannot give it a local
+   * transaction of its own.
+   */
   stream(sql: string, start: () => void): Promise<unknown> {
     if (this.isBehindCommit) return this.run(sql, async () => start())
     const transaction = this.#branches.current() ?? this.owner
@@ -91,14 +100,15 @@ class AtConnection implements Interceptor {
     return Promise.resolve(start())
   }
 
-  /** Runs a statement for the transaction of the calling code. */
   run(sql: string, send: Send): Promise<unknown> {
-    // A lock check is chosen only at the statement's turn, when the open local transaction may have ended.
+    // An owner that is only a lock check is not taken here. `#step` looks for one when the statement leaves the queue,
+    // by which time the open local transaction may have ended.
     const transaction = this.#branches.current() ?? (this.owner?.xid ? this.owner : undefined)
     const kind = this.#kindOf(sql)
     const run = () => this.#runStep(transaction, sql, send, kind)
     if (!transaction || kind === 'rollback') return run()
-    // A clean-up does not wait for a caller's decision, because it would keep the connection from other requests.
+    // A statement that only resets settings does not wait for the decision of the route's caller, because it would keep
+    // the connection from other requests.
     const isCalledRoute = transaction.handler && !transaction.isLauncher
     if (isCalledRoute && transaction.isEnded && !this.owner && onlySets(readSql(sql, this.#dialect)))
       return this.#runStep(undefined, sql, send, kind)
@@ -112,7 +122,7 @@ class AtConnection implements Interceptor {
     // Noted at once, because the application may release the connection without awaiting its clean-up.
     this.#hasRefused ||= transaction.isEnded && kind !== 'commit'
     if (kind !== 'commit' || !transaction.isEnded) return transaction.track(run)
-    // Whoever gets an error for a COMMIT takes the local transaction for ended.
+    // An application whose COMMIT fails assumes that the local transaction has ended, so roll it back.
     return this.#enqueue(async () => {
       if (!this.owner) return this.#step(undefined, sql, send, kind)
       await this.#rollback()
@@ -120,7 +130,10 @@ class AtConnection implements Interceptor {
     })
   }
 
-  /** For a statement of the pool. Its transaction waits for it already, and the caller repeats it after a conflict. */
+  /**
+   * Runs a statement of `pool.query`. `Mode.statement` already makes the transaction wait for it, and repeats it after
+   * a conflict.
+   */
   runOnce(transaction: ManagedTransaction | undefined, sql: string, send: Send): Promise<unknown> {
     const kind = this.#kindOf(sql)
     if (kind === 'begin' && transaction && isLockCheck(transaction))
@@ -226,14 +239,18 @@ class AtConnection implements Interceptor {
     this.#versions.note(sql)
     if (!read.mayWriteRows) return this.#capture.send(send, sql)
     if (!isLockCheck(owner)) (this.#local as LocalTransaction).delayCommit(LATE_COMMIT_MS)
-    // Libraries expect a conflict here, and not at the COMMIT. The database's locks then keep the rows free until that.
+    // Libraries expect a conflict at the statement, and not at the COMMIT. Once the check has passed, the database's
+    // row locks keep other transactions from taking the rows before the COMMIT.
     return this.#capture.sendChecked(send, sql, (captured) => {
       if (this.#lockingRead && isLockCheck(owner)) this.#checked.push(captured)
       return this.#branches.retry(owner, 'rows', () => this.#branches.check(owner, captured))
     })
   }
 
-  /** After a conflict the statement is rolled back and repeated, so it holds no row that a rollback of the other transaction would need. */
+  /**
+   * Runs a single statement in a local transaction of its own. After a conflict the statement is rolled back and
+   * repeated, so it holds no row that a rollback of the other transaction would need.
+   */
   #alone(transaction: ManagedTransaction, sql: string, send: Send): Promise<unknown> {
     return this.#orRollback(async () => {
       const read = readSql(sql, this.#dialect).isPlainRead && (await this.#capture.read(send, sql))
@@ -250,7 +267,7 @@ class AtConnection implements Interceptor {
   }
 
   #commitExplicit(transaction: ManagedTransaction): Promise<unknown> {
-    // Statements that arrive from now on are no part of it.
+    // Statements that arrive from now on are not part of this local transaction.
     const [local, lockingRead] = [this.#local as LocalTransaction, this.#lockingRead]
     this.#local = this.#lockingRead = undefined
     let isCommitted = false
@@ -275,7 +292,7 @@ class AtConnection implements Interceptor {
     try {
       return await this.#capture.commit(record)
     } catch (error) {
-      // The caller takes the work for failed, so it must not stay.
+      // The COMMIT may have succeeded although the caller sees a failure, so a global rollback has to undo it.
       const isCertain = hasCode(error, 'SEATA_TRANSACTION_ENDED') || this.#capture.isRolledBack(error)
       if (record && !isCertain) transaction.setRollbackOnly(error)
       throw error
@@ -334,7 +351,7 @@ export function atMode(branches: Branches, dialect: Dialect, captureOf: (connect
   }
 }
 
-/** Any other function might write. */
+/** Whether the statement only changes settings. Any function other than `set_config` might write. */
 function onlySets({ effects }: Sql): boolean {
   return effects.onlySets && [...effects.calls].every((name) => name === 'set_config')
 }

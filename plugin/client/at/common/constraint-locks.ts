@@ -1,4 +1,5 @@
-// Lock keys for what a rollback needs beside its rows. A branch holds them, and a change that would break that rollback checks them first.
+// Lock keys for the unique values and parent rows that a rollback depends on, besides the changed rows themselves. A
+// branch holds these keys, and a change that would break its rollback checks them first.
 //
 //   a branch that has          holds     checked by a change that
 //   freed a unique value       `value`   takes that value
@@ -12,11 +13,12 @@ import type { Columns, Constraints } from './engine.ts'
 import { tableInLockKeys } from './lock-keys.ts'
 
 /**
- * Many branches may need one parent, but locks are exclusive. So each holds one of these keys, and whoever removes the
- * parent checks all. A branch whose stripe is taken holds a key of its own instead, and names that in its undo log.
+ * Many branches may need one parent, but locks are exclusive. So each parent has this many keys (stripes): a branch
+ * holds one of them, and a change that removes the parent checks all. A branch whose stripe is taken holds a key of its
+ * own instead, and names that key in its undo log.
  */
 const STRIPES = 32
-/** For each list of keys. Further values of a bulk change are not protected. */
+/** The limit for each list of keys. Further values of a bulk change are not protected. */
 const MAX_KEYS = 10_000
 
 export type Key = readonly [table: string, key: string]
@@ -29,7 +31,7 @@ export interface ConstraintLocks {
   needed(xid: string): { readonly striped: readonly Key[]; readonly own: readonly Key[] }
 }
 
-/** @param net with the `lockName` of each table */
+/** @param net the net changes, with each table named by its `lockName` */
 export function constraintLocksOf(net: readonly NetChange[], { uniques, foreignKeys }: Constraints): ConstraintLocks {
   const byTable = Map.groupBy(net, ({ table }) => table)
   const held: Key[] = []
@@ -37,7 +39,10 @@ export function constraintLocksOf(net: readonly NetChange[], { uniques, foreignK
   const needed: Key[] = []
   const removed: Key[] = []
 
-  /** Adds a key for each value that rows of `side` have lost or got. @param owner the columns that name the key */
+  /**
+   * Adds a key for each value that rows of `side` have lost or gained.
+   * @param owner the columns that name the key
+   */
   function add(
     to: Key[],
     kind: string,
@@ -81,19 +86,22 @@ export function constraintLocksOf(net: readonly NetChange[], { uniques, foreignK
   }
 }
 
-/** Null is never a duplicate, and refers to nothing. */
+/** Undefined if a value is null, because null is never a duplicate, and refers to nothing. */
 function valuesIn(row: Row, columns: readonly string[], isLoose = false): string[] | undefined {
   const values = columns.map((name) => row[name])
   if (!values.every((value) => typeof value === 'string')) return undefined
   return isLoose ? values.map((text) => text.normalize('NFKD').replace(/\p{M}/gu, '').toUpperCase().trim()) : values
 }
 
-/** It looks like an escaped key, which the console does not take for a row. Java's db mode ignores the case of keys. */
+/**
+ * The digest looks like an escaped key, so the console does not show it as a row. It is in lower case, because Java's
+ * db mode ignores the case of keys.
+ */
 function digestOf(parts: unknown): string {
   return `%00${hash('sha1', JSON.stringify(parts)).slice(0, 12)}`
 }
 
-/** Those of the branches' own keys that are about one of the removed parents. */
+/** Selects the keys in `ownKeys` that protect one of the removed parents. */
 export function keysAbout(removed: readonly Key[], ownKeys: readonly Key[]): Key[] {
   const parents = new Set(removed.map(String))
   return ownKeys.filter(([table, key]) => parents.has(String([table, key.split('-')[0]])))

@@ -32,7 +32,7 @@ export interface Columns {
 }
 
 export interface Constraints {
-  /** `condition` has the columns on which it depends whether a row is in a partial index. */
+  /** `condition` lists the columns that decide whether a row is in a partial index. */
   readonly uniques: readonly (Columns & { readonly condition: readonly string[] })[]
   readonly foreignKeys: readonly { readonly child: Columns; readonly parent: Columns }[]
 }
@@ -52,7 +52,10 @@ export interface Captured {
   readonly changes: readonly Change[]
   /** All tables that may have been written. */
   readonly tables: readonly Table[]
-  /** Only for changes that are final: written tables whose triggers are outdated or missing, so no rows are known. */
+  /**
+   * Set only for final changes, which are never undone: the written tables whose triggers are outdated or missing, so
+   * that their changed rows are not known.
+   */
   readonly unrecorded?: readonly Table[]
   /** The largest undo log that the database accepts, if it has a limit. */
   readonly maxBytes?: number
@@ -70,30 +73,39 @@ export type Check = (captured: Captured) => Promise<void>
 export interface Capture {
   /**
    * Begins a local transaction whose changes are recorded.
-   * @param isFinal they are never undone, so those that cannot be recorded are left out instead of refused
-   * @param sql the user's own statement for that, if there is one
+   * @param isFinal the changes are never undone, so any that cannot be recorded are left out instead of refused
+   * @param sql the user's own BEGIN statement, if there is one
    */
   begin(isFinal: boolean, sql?: string): Promise<unknown>
-  /** Sends a query in fewer round trips. Undefined if it turns out to write: nothing of it has stayed then. */
+  /**
+   * Sends a read-only query in fewer round trips. Resolves with undefined if the caller must send it in the ordinary
+   * way, as when it turns out to write. The query has then left no change.
+   */
   read(send: Send, sql: string): Promise<{ result: unknown } | undefined>
-  /** Sends a statement in that transaction, and explains the errors of our triggers. */
+  /** Sends a statement in the open local transaction, and explains the errors of our triggers. */
   send(send: Send, sql: string): Promise<unknown>
   /**
-   * The same, but the statement fails like one that the database refuses if `check` rejects its changes.
-   * Final changes that have passed are left out of `take`.
+   * Like `send`, but if `check` rejects the statement's changes, the statement fails as if the database had refused it.
+   * Final changes that have passed the check are left out of `take`.
    */
   sendChecked(send: Send, sql: string, check: Check): Promise<unknown>
-  /** Returns the changes, and removes them from the database. Rejects if the transaction cannot be committed. */
+  /**
+   * Returns the recorded changes, and removes their images from the database. Rejects if the transaction cannot be
+   * committed.
+   */
   take(): Promise<Captured>
   commit(record?: UndoRecord): Promise<unknown>
   /** Whether the local transaction is certainly not committed after this error of `commit`. */
   isRolledBack(error: unknown): boolean
-  /** Closes the connection if it fails. Rejects with SEATA_NEEDS_OPERATOR if a change has stayed. */
+  /**
+   * Closes the connection if the rollback fails. Rejects with SEATA_NEEDS_OPERATOR if a change could not be rolled
+   * back.
+   */
   rollback(): Promise<unknown>
 }
 
 export interface Installation {
-  /** Made by the migration. It tells databases apart that have the same resource id by mistake. */
+  /** The id that the migration has generated. It tells databases apart that have the same resource id by mistake. */
   readonly id: string
   /** The name of `undo_log` in SQL. */
   readonly undoLog: string
@@ -101,7 +113,7 @@ export interface Installation {
   readonly warnings: readonly string[]
   /** The tables that have our triggers. */
   readonly tables: readonly Table[]
-  /** The others, each with its problem. */
+  /** The tables without our triggers, each with its problem. */
   readonly otherTables: readonly Pick<Table, 'name' | 'problem'>[]
   readonly constraints: Constraints
 }
@@ -110,7 +122,7 @@ export interface Installation {
 export interface Restorer {
   /** Null if there is no such table. */
   describe(table: string): Promise<Table | null>
-  /** Locks and returns the rows that have the keys of these. */
+  /** Locks and returns the current rows that have the same keys as `rows`. */
   lock(table: string, rows: readonly Row[]): Promise<Row[]>
   /** The columns that the application's triggers may compute, or compute from. */
   triggerColumns(table: string, sharedColumns: ReadonlySet<string>): Promise<string[]>
@@ -119,7 +131,7 @@ export interface Restorer {
 }
 
 export interface Engine {
-  /** @param connection one of the driver */
+  /** @param connection the driver's own connection object */
   capture(connection: object, limits: Limits): Capture
   readonly pools: Pools
   /** Runs a local transaction with READ COMMITTED, and without a role that the application sets on its connections. */
@@ -131,9 +143,9 @@ export interface Engine {
 }
 
 export interface Limits {
-  /** Row changes of one local transaction. */
+  /** The most row changes of one local transaction. */
   readonly maxRows: number
-  /** Bytes of their images. */
+  /** The most bytes that the images of these changes may take. */
   readonly maxBytes: number
 }
 

@@ -4,7 +4,7 @@ import { cannotUndo, type Table } from './engine.ts'
 
 export type KeyedTable = Pick<Table, 'lockName' | 'key' | 'hasJavaKey'>
 
-/** They separate keys and tables. A coordinator also skips a key that is blank. */
+/** Commas and semicolons separate keys and tables. A coordinator also skips a key that is blank. */
 const AMBIGUOUS_KEY = /[,;]|^\s*$/g
 /** In an image of MySQL, a text that begins like this is stored in hexadecimal digits. */
 const ENCODED = /^\\x/

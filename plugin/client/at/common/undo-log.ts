@@ -7,7 +7,7 @@ import { UNDO_CONTEXT, WITH_NEEDS } from './changes.ts'
 
 export const UndoStatus = {
   Changes: 0,
-  /** The rollback came first. The row makes a late local commit fail on the unique key. */
+  /** A marker that says that the rollback came first. It makes a late local commit fail on the unique key. */
   Guard: 1
 } as const
 
@@ -37,7 +37,10 @@ export function rollbackCameFirst(xid: string, cause: unknown): SeataError {
 export class UndoLog {
   readonly #table: string
   readonly #isMysql: boolean
-  /** MySQL may compare a text with a number as floating-point numbers, which cannot tell neighbouring ids apart. */
+  /**
+   * The SQL for a branch id as a parameter. Without the cast, MySQL may compare a text with a number as floating-point
+   * numbers, which cannot tell neighbouring ids apart.
+   */
   readonly #id: string
 
   constructor(table: string, dialect: Dialect) {
@@ -46,7 +49,7 @@ export class UndoLog {
     this.#id = `CAST(? AS ${this.#isMysql ? 'SIGNED' : 'BIGINT'})`
   }
 
-  /** Changes nothing. */
+  /** Tries each kind of write, without changing a row. */
   async checkPrivileges(session: Session): Promise<void> {
     const table = this.#table
     try {
@@ -65,7 +68,7 @@ export class UndoLog {
     }
   }
 
-  /** A table that was emptied or created again gets another id. */
+  /** Reads the id of the undo log, or creates one. A table that was emptied or created again gets another id. */
   async id(session: Session): Promise<string> {
     const select = `SELECT context FROM ${this.#table} WHERE xid = ? AND branch_id = ${this.#id}`
     const read = async () => (await session.query(select, keyOf(ID_ROW)))[0]?.[0]
@@ -83,7 +86,10 @@ export class UndoLog {
     )
   }
 
-  /** Inserts a guard before it locks: that waits for a local commit that is under way, and locks no gap in MySQL. */
+  /**
+   * Inserts a guard row if the branch has no row, and then locks the row. The insert waits for a local commit that is
+   * under way, and keeps MySQL from locking a gap.
+   */
   async lockOrGuard(session: Session, branch: LoggedBranch): Promise<UndoRow | undefined> {
     await this.#insertGuard(session, branch, UNDO_CONTEXT, 'LOCALTIMESTAMP')
     return (await this.#read(session, `xid = ? AND branch_id = ${this.#id} FOR UPDATE`, keyOf(branch)))[0]
@@ -98,7 +104,10 @@ export class UndoLog {
     )
   }
 
-  /** One round trip. On PostgreSQL, both statements share a transaction, in which no role hides records. */
+  /**
+   * Reads the records that have `needs`, in one round trip. On PostgreSQL, it drops the session's role in the same
+   * transaction, because a role might hide records.
+   */
   withNeeds(session: Session): Promise<UndoRow[]> {
     const condition = `log_status = ${UndoStatus.Changes} AND SUBSTR(rollback_info, 1, ${WITH_NEEDS.length}) = '${WITH_NEEDS}'`
     return this.#read(session, condition, [], this.#isMysql ? '' : 'SET LOCAL ROLE NONE; ')
@@ -135,7 +144,7 @@ export class UndoLog {
     await session.query(`DELETE FROM ${this.#table} WHERE ${rows} ${ending}`, branches.flatMap(keyOf))
   }
 
-  /** Some of our rows that are older than `age` ms, in the order of their XIDs, from behind `after`. */
+  /** Lists a batch of our rows that are older than `age` ms, ordered by XID, beginning after the XID `after`. */
   async old(session: Session, age: number, after: string): Promise<(LoggedBranch & { status: number })[]> {
     const interval = this.#isMysql ? 'INTERVAL ? SECOND' : 'make_interval(secs => ?)'
     const rows = await session.query(

@@ -4,7 +4,7 @@ import { type Pool, query, quoted } from '../../databases/mysql-driver.ts'
 import { cannotUndo } from '../common/engine.ts'
 import { asText, digestOf, UNDOING } from './objects.ts'
 
-/** Up to the body. Names may contain any word. */
+/** Matches a trigger's definition up to its body. Quoted names are skipped, because they may contain any keyword. */
 const HEAD = /^(?:`[^`]*`|"[^"]*"|[^`"])*?\bFOR\s+EACH\s+ROW\b\s*(?:(?:FOLLOWS|PRECEDES)\s+(?:`[^`]*`|\S+)\s*)?/i
 
 /**
@@ -23,7 +23,7 @@ export async function adaptTrigger(pool: Pool, name: string): Promise<string[]> 
     string,
     string
   ]
-  // Only this text has the body's escapes.
+  // Only SHOW CREATE TRIGGER keeps the escapes in the body.
   const [[, mode, original]] = (await query(pool, `SHOW CREATE TRIGGER ${quoted(name)}`)) as [[string, string, string]]
   if (!HEAD.test(original)) throw cannotUndo(quoted(table), `the definition of its trigger ${name} cannot be read`)
   const body = original.replace(HEAD, '').replace(/;\s*$/, '')

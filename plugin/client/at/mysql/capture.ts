@@ -25,7 +25,7 @@ import { rowOf } from './values.ts'
 import type { CatalogWatch } from './watch.ts'
 
 export interface CapturedConnection extends Queryable {
-  /** After its last statement. Older versions of the driver lack it. */
+  /** The status flags after the last statement. Older versions of the driver lack this field. */
   readonly serverStatus?: number
   destroy(): void
 }
@@ -53,18 +53,18 @@ const TRANSACTION_IN_PROGRESS = 1568
 const READ_ONLY_TRANSACTION = 1792
 /** XA_RBROLLBACK, XA_RBTIMEOUT and XA_RBDEADLOCK. */
 const XA_ROLLED_BACK = [1402, 1613, 1614]
-/** Room in a packet for the SQL around the images. */
+/** The bytes of a packet that are reserved for the SQL around the images. */
 const PACKET_RESERVE = 65_536
 
 interface Local {
   /** A random number. It names the XA transaction, and its rows in seata_images. */
   readonly id: string
   readonly isFinal: boolean
-  /** Those of all its statements. */
+  /** The names that occur in its statements so far. */
   readonly names: Names
   /** How many of its images need no further check. */
   checked: number
-  /** Of its last statement, if our check has overwritten them. */
+  /** The diagnostics of its last statement, if our check has overwritten them in the session. */
   diagnostics?: Diagnostics | undefined
   /** The error with which the server has rolled it back. */
   lostBy?: unknown
@@ -97,14 +97,17 @@ export class MysqlCapture implements Capture {
       throw unsupported('the connection has a local transaction or table locks from outside this global transaction')
     })
     this.#statusAtBegin = header.serverStatus
-    // Each statement would be committed at once, although the application expects to decide that.
+    // Without BEGIN, we would commit each statement at once, although the application expects to commit them itself.
     if (!sql && !(header.serverStatus & AUTOCOMMIT))
       throw unsupported('with autocommit = 0, begin each local transaction explicitly')
     if (/\bconsistent\s+snapshot\b/i.test(sql)) await this.#run('SELECT 1 FROM undo_log LIMIT 1')
     return [header]
   }
 
-  /** The server refuses a write before it runs. START TRANSACTION would commit one that is open from outside. */
+  /**
+   * In a read-only transaction, the server refuses a write before it runs. START TRANSACTION is avoided, because it
+   * would commit a local transaction that began outside the global one.
+   */
   async read(send: Send): Promise<{ result: unknown } | undefined> {
     const header = await this.#run('SET TRANSACTION READ ONLY').catch((error) => {
       if (errnoOf(error) !== TRANSACTION_IN_PROGRESS) throw error
@@ -237,7 +240,7 @@ export class MysqlCapture implements Capture {
   }
 
   async #abort(xa: string): Promise<{ header: Header; hasWarned: boolean }> {
-    // It fails if the server has rolled the transaction back already.
+    // XA END fails if the server has rolled the transaction back already.
     await this.#run(`XA END ${xa}`).catch(() => {})
     const rolledBack = await this.#run(`XA ROLLBACK ${xa}`).catch((error) => {
       if (![NO_SUCH_XA, ...XA_ROLLED_BACK].includes(errnoOf(error))) throw error
@@ -246,8 +249,8 @@ export class MysqlCapture implements Capture {
   }
 
   /**
-   * The server warns if it could not roll a table back. That is a temporary one, or one whose engine has changed since the catalog was last read.
-   * Reading the catalog before each statement would cost another round trip.
+   * The server warns if it could not roll a table back. Such a table is temporary, or its engine has changed since the
+   * catalog was last read. Reading the catalog before each statement would cost another round trip.
    */
   async #checkNothingStays(names: Names): Promise<void> {
     const catalog = await this.#watch.current()
@@ -259,7 +262,7 @@ export class MysqlCapture implements Capture {
     }
   }
 
-  /** MariaDB runs several statements in one round trip. Resolves with the header of the last. */
+  /** Sends the statements, on MariaDB in one round trip. Resolves with the header of the last. */
   async #run(...steps: string[]): Promise<Header> {
     const isBlock = steps.length > 1 && this.#watch.last.isMariaDb
     let header: unknown
@@ -273,14 +276,17 @@ export class MysqlCapture implements Capture {
     return Math.min(this.#limits.maxBytes, (this.#watch.last.maxPacket - PACKET_RESERVE) >> 1)
   }
 
-  /** @param word the one with which a trigger has reported its failure */
+  /** @param word the word with which a trigger has reported its failure: `failed`, `maxRows` or `maxBytes` */
   #causeOf(word: string): string {
     if (word === 'failed') return 'a row could not be recorded, and that error was ignored'
     const isLowered = word === 'maxBytes' && this.#maxBytes < this.#limits.maxBytes
     return `the local transaction exceeds the limit ${word}${isLowered ? ', which is at most half of max_allowed_packet' : ''}`
   }
 
-  /** A table of another engine would keep a write that is refused only at the commit. */
+  /**
+   * Checks a statement's tables before it is sent. A refusal at the commit would come too late for a table whose engine
+   * has no transactions.
+   */
   async #checkBefore(sql: string, names: Names): Promise<void> {
     const catalog = namesKnownTable(this.#watch.last, sql, names) ? this.#watch.last : await this.#watch.current()
     try {
@@ -364,7 +370,7 @@ function capturedOf(images: Rows, { signed, database }: Catalog): Captured {
     const table = signed.get(signature!)
     if (!table) throw cannotUndo(quoted(database), `no table has the triggers seata_${signature}_*`)
     if (table.problem) throw cannotUndo(table.name, table.problem)
-    // An outdated trigger that was left beside the current one.
+    // This image comes from an outdated trigger that was left beside the current one.
     if (table.signature !== signature) continue
     tables.add(table)
     const read = (image: string | null | undefined) => (typeof image === 'string' ? rowOf(table.columns, image) : null)

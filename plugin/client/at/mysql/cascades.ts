@@ -13,7 +13,10 @@ export function cascadesOf({ foreignKeys }: Catalog, table: MysqlTable): Foreign
   return keys.sort((a, b) => (a.name + a.child.table < b.name + b.child.table ? -1 : 1))
 }
 
-/** Undefined if a delete with children is refused: a trigger cannot write its own table, and would fire those of the application. */
+/**
+ * The child table whose rows our trigger may change. Undefined if a delete with children is refused instead, for
+ * example because a trigger cannot write its own table, or would fire the application's triggers.
+ */
 function childOf({ tables }: Catalog, { child, parent, onDelete }: ForeignKey): MysqlTable | undefined {
   const table = tables.get(child.table)
   return table && !table.defect && !table.hasUserTriggers && child.table !== parent.table && onDelete !== 'SET DEFAULT'
@@ -21,14 +24,20 @@ function childOf({ tables }: Catalog, { child, parent, onDelete }: ForeignKey): 
     : undefined
 }
 
-/** The SQL condition that no trigger of the application runs between ours and the delete. It would find the children gone. New triggers run last. */
+/**
+ * The SQL condition that no trigger of the application runs between ours and the delete. Such a trigger would find the
+ * children gone. New triggers run last.
+ */
 export function cascadesLast({ lockName }: MysqlTable): string {
   return `(SELECT INSTR(action_statement, ${textLiteral(WHILE_CASCADING)}) > 0 FROM information_schema.triggers
     WHERE event_object_schema = DATABASE() AND event_object_table = ${textLiteral(lockName)}
     AND action_timing = 'BEFORE' AND event_manipulation = 'DELETE' ORDER BY action_order DESC LIMIT 1)`
 }
 
-/** The trigger asks by itself, because the procedure of 0.3.0 that reads the catalog does not tell the order. */
+/**
+ * The trigger checks the order of triggers itself, because the procedure of 0.3.0 that reads the catalog does not
+ * report it.
+ */
 function orderCheckOf(table: MysqlTable): string {
   const message = 'a newer trigger would not see the children of the deleted row: apply the SQL from at-sql again'
   return `  IF ${cascadesLast(table)} IS NOT TRUE THEN\n    ${refusal(message)};\n  END IF;\n`
@@ -38,7 +47,10 @@ function refusal(message: string): string {
   return `SIGNAL SQLSTATE '${REFUSED}' SET MESSAGE_TEXT = ${textLiteral(message.slice(0, MAX_MESSAGE))}`
 }
 
-/** Its name changes with its text. To 0.3.0, it looks like an outdated trigger that records changes. */
+/**
+ * The trigger that carries out the table's ON DELETE actions, if it has any. Its name changes with its text. To 0.3.0,
+ * it looks like an outdated trigger that records changes.
+ */
 export function cascadeTriggerOf(catalog: Catalog, table: MysqlTable): { name: string; sql: string } | undefined {
   const steps = cascadesOf(catalog, table).map((key) => {
     const { child, parent } = key

@@ -59,14 +59,14 @@ export interface Catalog {
   readonly database: string
   readonly isMariaDb: boolean
   readonly maxPacket: number
-  /** By their names in SQL. */
+  /** The tables, by their names in SQL. */
   readonly tables: ReadonlyMap<string, MysqlTable>
-  /** By the signatures of the triggers that they have. */
+  /** The tables, by the signatures of their triggers. */
   readonly signed: ReadonlyMap<string, MysqlTable>
   readonly foreignKeys: readonly ForeignKey[]
-  /** The names of the triggers of 0.3.0 on MySQL, which can take a plain write for one of ours: see `asText`. */
+  /** The names of the triggers of 0.3.0 on MySQL, which can mistake a plain write for a recorded one: see `asText`. */
   readonly unsafeTriggers: ReadonlySet<string>
-  /** Of the tables and views of all databases. */
+  /** The `pathOf` of each table and view in all databases. */
   readonly paths: ReadonlySet<string>
   /** The tables of all databases that must not be written, by `pathOf`. */
   readonly refused: ReadonlyMap<string, Pick<Table, 'name' | 'problem'>>
@@ -85,9 +85,9 @@ export function pathOf(schema: string, name: string): string {
 }
 
 /**
- * @param results those of CATALOG_QUERIES
- * @param indexes that of UNIQUE_INDEXES
- * @param reachable that of REACHABLE
+ * @param results the results of CATALOG_QUERIES
+ * @param indexes the result of UNIQUE_INDEXES
+ * @param reachable the result of REACHABLE
  */
 export function catalogOf(results: readonly Rows[], indexes: Rows, reachable: Rows = []): Catalog {
   const [server, own, listed, columns, keys, rules, triggers, routines, views] = results as Texts[]
@@ -228,7 +228,7 @@ function tableOf(
     ),
     signature,
     index,
-    // The lock of a row covers its key, unless that has several spellings.
+    // The lock of a row already covers its key, unless different texts can count as the same key.
     uniques: indexes
       .filter((one) => one.index !== index || one.isLoose)
       .map(({ columns, isLoose }) => ({ table: name!, columns, isLoose, condition: [] })),

@@ -1,5 +1,5 @@
-// Our check of a statement overwrites what the session remembers about it, and no SQL can set that again.
-// So if the next statement asks for it, the answers are written into its text.
+// Our check of a statement overwrites the session's ROW_COUNT(), FOUND_ROWS() and warnings, and no SQL can restore
+// them. So if the next statement asks for them, the saved values are written into its text.
 import { type Queryable, query, type Rows, textLiteral } from '../../databases/mysql-driver.ts'
 
 export interface Diagnostics {
@@ -19,7 +19,10 @@ export function asksForDiagnostics(sql: string): boolean {
   return /\b(row_count|found_rows)\s*\(/i.test(sql) || SHOW_WARNINGS.test(sql)
 }
 
-/** Also counts the images, to save a round trip. @param result of the statement that has just run */
+/**
+ * Also counts the images, to save a round trip.
+ * @param result the result of the statement that has just run
+ */
 export async function readDiagnostics(connection: Queryable, result: unknown): Promise<[Diagnostics, images: number]> {
   const { affectedRows = -1, warningStatus } = [(result as Header[])[0]].flat().at(-1) ?? {}
   // The driver does not tell whether a statement that returns rows had warnings.

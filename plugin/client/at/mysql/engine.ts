@@ -12,7 +12,7 @@ import { type Catalog, constraintsOf } from './catalog.ts'
 import { END_UNDO, MysqlRestorer } from './restorer.ts'
 import { CatalogWatch } from './watch.ts'
 
-/** It names the tables, because `at-sql` without names leaves out those that cannot be undone. */
+/** The warning names the tables, because `at-sql` without names leaves out tables that cannot be undone. */
 function warningsOf({ tables, unsafeTriggers }: Catalog): string[] {
   const unsafe = [...tables.values()].filter(({ triggers }) => triggers.some((name) => unsafeTriggers.has(name)))
   if (unsafe.length === 0) return []
@@ -23,7 +23,7 @@ function warningsOf({ tables, unsafeTriggers }: Catalog): string[] {
 
 export class MysqlEngine implements Engine {
   readonly pools: Pools
-  /** Those whose settings a rollback has changed. */
+  /** The sessions whose settings a rollback has changed. */
   readonly #restoring = new WeakSet<Session>()
   readonly #watch: CatalogWatch
 

@@ -20,7 +20,8 @@ import {
 } from './objects.ts'
 
 /**
- * Current triggers of this version are never dropped, so applying this again leaves no gap. While a table has outdated or missing ones, its writes are refused.
+ * Current triggers of this version are never dropped, so applying the migration again leaves no gap. While a table has
+ * outdated or missing triggers, its writes are refused.
  * @param names default: all tables that can be undone
  */
 export async function mysqlMigration(
@@ -53,7 +54,7 @@ export async function mysqlMigration(
   const dropped = [...new Set([...outdated, ...(await overtakenCascades(pool, chosen))])]
   const triggers = chosen.flatMap((table) =>
     [...wantedOn(catalog, table)].flatMap(([name, sql]) => {
-      // The first one changes nothing, but fails if the account could not create the trigger again.
+      // The first CREATE changes nothing, but fails before the DROP if the account could not create the trigger again.
       if (catalog.unsafeTriggers.has(name) && !dropped.includes(name)) return [sql, dropTrigger(name), sql]
       return options.changedOnly && presentOn(table).includes(name) && !dropped.includes(name) ? [] : sql
     })

@@ -4,15 +4,18 @@
 export interface Names {
   /** In lower case, as `name` or `qualifier.name`. */
   readonly all: Set<string>
-  /** Those that may be written. */
+  /** The names that may be written. */
   readonly targets: Set<string>
-  /** The forms of statements in it whose changes the triggers may not report correctly. */
+  /** The kinds of statements in the text whose changes the triggers may not report correctly. */
   readonly forms: Set<Form>
 }
 
 export type Form = 'EXECUTE' | 'UPDATE IGNORE' | 'DELETE IGNORE' | 'FOR PORTION OF'
 
-/** How texts are quoted: a backslash escapes a quote, or it does not, or their ends are not known and they are read as SQL. */
+/**
+ * How string literals are quoted. `backslash`: a backslash escapes a quote. `standard`: it does not. `unknown`: the
+ * ends of literals cannot be found, so their content is read as SQL.
+ */
 export type Quoting = 'backslash' | 'standard' | 'unknown'
 
 const TOKENS: Readonly<Record<Quoting, RegExp>> = {
@@ -41,7 +44,7 @@ const END_OF_TARGETS: ReadonlyMap<string, readonly string[]> = new Map([
 /** In a stored program, a statement may follow these. */
 const BEFORE_STATEMENT = [';', 'begin', 'atomic', 'then', 'else', 'do', 'loop', 'repeat', 'for']
 
-/** @param names gets those of `sql` added */
+/** @param names the names in `sql` are added to this object, which is returned */
 export function namesIn(sql: string, quoting: Quoting = 'backslash', names = noNames()): Names {
   const tokens = Array.from(sql.matchAll(TOKENS[quoting])).flatMap(([, token]) => token?.toLowerCase() ?? [])
   let verb: string | undefined

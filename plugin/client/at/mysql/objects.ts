@@ -16,13 +16,17 @@ export const REFUSED = 'SE001'
 export const UNDOING = '@seata_undoing'
 
 /**
- * MySQL shares compiled triggers between sessions. Without a binary log, a numeric variable that a session has never set is not NULL there, if it
- * was not NULL for the session before. Texts are read correctly. So triggers read their switches as texts, and we also set them to texts, for the triggers
- * of 0.3.0 and of the application.
+ * MySQL shares compiled triggers between sessions. Without a binary log, a trigger can read a numeric variable that its
+ * session has never set as not NULL, if it was not NULL in the previous session. Texts are read correctly. So our
+ * triggers read their switches as texts. We also set the switches to texts, for the triggers of 0.3.0 and of the
+ * application.
  */
 export const asText = (sql: string) => `CONCAT(${sql})`
 
-/** The group is the signature. A `u` hides the triggers of a table without a primary key from 0.3.0, which would not start. */
+/**
+ * Matches the names of our triggers, and captures the signature. The `u` marks a table without a primary key, and hides
+ * its triggers from 0.3.0, which would otherwise not start.
+ */
 export const OWN_TRIGGER = /^seata_u?([0-9a-f]{16})_(?:insert|update|delete)$/
 
 /** The triggers of 0.3.0 lack this in their text. */
@@ -58,7 +62,10 @@ export const REACHABLE = `SELECT table_schema, table_name, IF(table_type = 'VIEW
   UNION ALL SELECT routine_schema, routine_name, 'routine' FROM information_schema.routines
     WHERE routine_schema NOT IN ${SYSTEM} AND routine_schema <> DATABASE()`
 
-/** Not among CATALOG_QUERIES, because the procedure of 0.3.0 does not have it. The last column rules an index out as the key: FORCE INDEX fails for an invisible one. */
+/**
+ * This is not among CATALOG_QUERIES, because the procedure of 0.3.0 does not have it. The last column tells whether an
+ * index is unfit as the key. That includes an invisible index, for which FORCE INDEX fails.
+ */
 export const UNIQUE_INDEXES = `SELECT table_name, index_name, column_name, nullable = 'YES' OR sub_part IS NOT NULL OR index_type <> 'BTREE'
     /*!80000 OR is_visible = 'NO' */ /*M!100600 OR ignored = 'YES' */
   FROM information_schema.statistics WHERE table_schema = DATABASE() AND non_unique = 0 ORDER BY index_name <> 'PRIMARY', index_name, seq_in_index`
@@ -78,7 +85,10 @@ const UNDO_LOG = `CREATE TABLE IF NOT EXISTS undo_log (
   PRIMARY KEY (xid, branch_id)
 ) ENGINE = InnoDB DEFAULT CHARSET = utf8mb4`
 
-/** No row of it is ever committed. A savepoint or a failed statement removes its images together with its changes. */
+/**
+ * No row of this table is ever committed. A rollback to a savepoint, or a failed statement, removes the images together
+ * with the changes.
+ */
 const IMAGES = `CREATE TABLE IF NOT EXISTS seata_images (
   local_transaction BIGINT NOT NULL,
   place             INT NOT NULL,
@@ -88,7 +98,10 @@ const IMAGES = `CREATE TABLE IF NOT EXISTS seata_images (
   PRIMARY KEY (local_transaction, place)
 ) ENGINE = InnoDB`
 
-/** It deletes by the full key, because a range would lock the gap into which other transactions insert. */
+/**
+ * Returns and deletes the images of a local transaction. It deletes by the full key, because a range would lock the gap
+ * into which other transactions insert.
+ */
 const TAKE_IMAGES = `CREATE PROCEDURE IF NOT EXISTS ${TAKE}(own BIGINT, expected VARCHAR(64) CHARSET utf8mb4)
 BEGIN
   DECLARE remaining INT DEFAULT @seata_rows;
@@ -115,7 +128,10 @@ BEGIN
   IF LAST_INSERT_ID() <> last_id THEN DO LAST_INSERT_ID(last_id); END IF;
 END`
 
-/** It has the privileges of whoever applied the migration. The application may not be allowed to see all triggers and foreign keys. */
+/**
+ * The procedure runs with the privileges of the account that applied the migration, because the application may not be
+ * allowed to see all triggers and foreign keys.
+ */
 const DESCRIBE_SCHEMA = `CREATE PROCEDURE IF NOT EXISTS ${DESCRIBE}()
 BEGIN
   SELECT id FROM seata_installation;
@@ -148,7 +164,10 @@ export interface Recorded {
   readonly index: string
 }
 
-/** It is in the names of a table's triggers and in their images, and changes whenever the triggers would have to. */
+/**
+ * The signature is part of the names of a table's triggers and of their images. It changes whenever the triggers would
+ * have to.
+ */
 export function signatureOf(table: Recorded): string {
   const known = { ...table, columns: table.columns.filter(({ codec }) => codec) }
   const parts = [VERSION, table.name, imageStatement(known, 'update', 'new')]

@@ -6,7 +6,10 @@ import type { Catalog } from './catalog.ts'
 const DENIED = [1142, 1143]
 const FULL_GRANT = /^GRANT (?:ALL PRIVILEGES|SELECT, INSERT, UPDATE, DELETE\b.*?) ON (\S+)\.\* TO /
 
-/** Resolves with the reason for each such table, by its name in SQL. Roles and patterns make grants hard to read, so in doubt they are tried. */
+/**
+ * Resolves with the reason for each such table, by its name in SQL. Roles and patterns make grants hard to read, so in
+ * doubt the privileges are tried with EXPLAIN.
+ */
 export async function deniedTables(pool: Queryable, catalog: Catalog): Promise<Map<string, string>> {
   const scopes = (await query(pool, 'SHOW GRANTS')).map(([grant]) => FULL_GRANT.exec(grant!)?.[1])
   const denied = new Map<string, string>()

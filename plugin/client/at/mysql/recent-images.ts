@@ -31,7 +31,10 @@ export async function imagesBetween(
   }
 }
 
-/** For a user who may only call the procedure, which also deletes them. */
+/**
+ * For a user who may not read seata_images, but only call the procedure. The procedure deletes the images, so a
+ * savepoint brings them back.
+ */
 async function allImages(connection: Queryable, id: string, database: string): Promise<Rows> {
   await query(connection, 'SAVEPOINT seata_images')
   const [images] = await query<Rows[]>(connection, `CALL ${TAKE}(${id}, ${textLiteral(database)})`)

@@ -36,7 +36,7 @@ const NO_SUCH_TABLE = 1146
 const PERMANENT_STATE = /^(22|23|45)/
 const CHECK_VIOLATED = 3819
 
-/** A row as it must be after the undo, and any version of it for its key. */
+/** `before` is the row as it must be after the undo. `key` is any version of the row, and only supplies its key. */
 interface Expected {
   readonly key: Row
   readonly before: Row | null
@@ -102,8 +102,8 @@ export class MysqlRestorer implements Restorer {
   }
 
   /**
-   * Only UTC has a time for each TIMESTAMP. But a generated column such as DATE(created) was computed in the time zone of the pool, so that is
-   * tried next.
+   * The undo runs in UTC, where no TIMESTAMP is ambiguous. But a generated column such as DATE(created) was computed in
+   * the time zone of the pool, so after a failure that zone is tried.
    */
   async restore(changes: readonly Change[]): Promise<void> {
     const hasGenerated = ({ table }: Change) => this.#table(table).columns.some(({ isGenerated }) => isGenerated)
@@ -189,7 +189,7 @@ export class MysqlRestorer implements Restorer {
     }
   }
 
-  /** Rejects if a restored row has lost its parent, or a row of somebody else has. */
+  /** Rejects if the undo has left a row without its parent: either a restored row, or a row of another writer. */
   async #checkForeignKeys(table: MysqlTable, net: readonly NetChange[]): Promise<void> {
     for (const { name, child, parent } of this.#catalog.foreignKeys) {
       const conditions = (side: KeySide, image: 'before' | 'after') => {

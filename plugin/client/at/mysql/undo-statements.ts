@@ -8,7 +8,10 @@ import { type Column, literalOf } from './values.ts'
 const MAX_BATCH_ROWS = 200
 const MAX_BATCH_LENGTH = 500_000
 
-/** A condition on the table `target`. @param names those of its columns, if they are other ones */
+/**
+ * A condition that the table `target` has the row's values in these columns.
+ * @param names the names of the columns in `target`, if they differ
+ */
 export function matching(
   columns: readonly Column[],
   row: Row,
@@ -32,7 +35,10 @@ export function* batchesOf(parts: Iterable<string>): Generator<string[]> {
   if (batch.length > 0) yield batch
 }
 
-/** The server checks unique keys row by row. So each state on the way back is one that the table has been in, and is valid. */
+/**
+ * Undoes the changes in reverse order. The server checks unique keys row by row, and in this order each intermediate
+ * state is one that the table has been in, and so is valid.
+ */
 export function* undoStatements(table: MysqlTable, changes: readonly Change[]): Generator<string> {
   const key = columnsNamed(table, table.key)
   const image = (changes[0]!.before ?? changes[0]!.after)!

@@ -17,13 +17,13 @@ interface Codec {
   read(value: string): string
   /** The SQL for the value of an image, in a session whose time zone is UTC. */
   write(text: string): string
-  /** Its bytes are not UTF-8, even if they look like it. */
+  /** The bytes are not UTF-8, even if they look like it. */
   readonly isBinary?: boolean
 }
 
 /** In an image, this begins the hexadecimal digits of bytes that are not text. */
 const BYTES = '\\x'
-/** No text begins with the byte FF, so it marks the values that their text does not describe. */
+/** No UTF-8 text begins with the byte FF, so that byte marks a value which its text does not describe exactly. */
 const MARKED = `${BYTES}ff`
 
 const literal = (text: string) => (text.startsWith(BYTES) ? `X'${hexOf(text)}'` : textLiteral(text))

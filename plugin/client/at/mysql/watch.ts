@@ -31,12 +31,12 @@ export class CatalogWatch {
   #running: Promise<unknown> = Promise.resolve()
   #next: Promise<InstalledCatalog> | undefined
 
-  /** @param database one that never waits for rows, because the callers hold some */
+  /** @param database a pool that never waits for rows, because the callers hold row locks */
   constructor(database: Database) {
     this.#database = database
   }
 
-  /** It may be outdated, and is there only after `current` has resolved once. */
+  /** The catalog as it was last read. It may be outdated, and exists only after `current` has resolved once. */
   get last(): InstalledCatalog {
     return this.#catalog!
   }
@@ -54,7 +54,10 @@ export class CatalogWatch {
     return this.current()
   }
 
-  /** Describes each table that was used before this call as it was then, or later. Callers that wait at the same time share one query. */
+  /**
+   * Resolves with a catalog that is at least as new as the last use of each table before this call. Callers that wait
+   * at the same time share one query.
+   */
   current(): Promise<InstalledCatalog> {
     if (!this.#next) {
       this.#next = this.#running.then(() => {

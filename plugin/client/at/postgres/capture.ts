@@ -66,7 +66,10 @@ export class PgCapture implements Capture {
   readonly #options: CaptureOptions
   #hasSentDdl = false
   #isFinal = false
-  /** The name under which the current role may write the undo log. The application may change roles in each local transaction. */
+  /**
+   * The name under which the current role may write the undo log. The application may change roles in each local
+   * transaction.
+   */
   #undoLog = ''
 
   constructor(client: CapturedClient, options: CaptureOptions) {
@@ -79,7 +82,7 @@ export class PgCapture implements Capture {
     this.#hasSentDdl = false
     this.#isFinal = isFinal
     const unguarded = isFinal ? '; SET LOCAL seata.committing = on' : ''
-    // The line break ends a comment.
+    // The line break ends any comment at the end of the user's statement.
     return [await this.#client.query(`${sql}\n; ${startCapture(maxRows, maxBytes)}${unguarded}`)].flat()[0]
   }
 
@@ -159,7 +162,7 @@ export class PgCapture implements Capture {
   }
 }
 
-/** A migration may have dropped a table, or its key, after it has written to it. */
+/** Leaves out the tables that a migration has dropped after writing to them, or whose key it has dropped. */
 function recordedIn(described: readonly (PgTable | null)[], images: readonly Image[]): Captured {
   const tables = described.flatMap((table) => (table?.key.length ? tableOf(table) : []))
   const relations = new Set(tables.map(({ relation }) => relation))

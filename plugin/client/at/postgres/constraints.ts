@@ -20,7 +20,10 @@ const columnsOf = (relation: string, numbers: string, hasExpression = 'false') =
 const usedBy = (expression: string) =>
   `ARRAY(SELECT DISTINCT found[1]::int2 FROM regexp_matches(${expression}::text, ':varattno ([0-9]+)', 'g') found ORDER BY 1)`
 
-/** The lock of a row covers its primary key, unless that has several spellings. */
+/**
+ * Primary keys are left out, because the lock of a row already covers them, unless different texts can count as the
+ * same key.
+ */
 export const CONSTRAINTS = `SELECT json_build_object(
   'uniques', ARRAY(
     SELECT DISTINCT ${columnsOf('indrelid', 'numbers', 'indexprs IS NOT NULL')} || jsonb_build_object('condition', ${namesOf('indrelid', usedBy('indpred'))})

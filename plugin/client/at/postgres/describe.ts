@@ -4,7 +4,7 @@ import { NO_KEY } from '../common/engine.ts'
 export const TRIGGER = 'seata_capture'
 /** This setting is on during a rollback. Triggers of the application test it in their condition. */
 export const UNDOING = 'seata.undoing'
-/** For a row of `pg_trigger`. */
+/** The SQL condition that a row of `pg_trigger` is an application's trigger that would fire in a rollback. */
 export const FIRES_IN_UNDO = `tgname <> '${TRIGGER}' AND tgenabled = 'O' AND (NOT tgisinternal OR tgconstraint = 0) AND tgtype & 28 <> 0
   AND (tgqual IS NULL OR strpos(pg_get_triggerdef(pg_trigger.oid), '''${UNDOING}''') = 0)`
 

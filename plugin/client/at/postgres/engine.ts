@@ -70,7 +70,7 @@ export class PostgresEngine implements Engine {
       if (!undoLog || !installation) throw notInstalled('the database is not prepared for automatic rollback')
       const [[id, version] = []] = await readId(client)
       if (Number(version) !== VERSION) throw notInstalled(`the triggers have version ${version}, and not ${VERSION}`)
-      // Hosted databases have their own rules for this privilege, so it is tried.
+      // Hosted databases have their own rules for who may turn off triggers, so we simply try it.
       await client.query('SAVEPOINT trial')
       const trial = client.query('SET LOCAL ROLE NONE; SET LOCAL session_replication_role = replica')
       this.#mayTurnOffTriggers = await trial.then(Boolean, () => false)

@@ -1,4 +1,4 @@
-// Checks foreign keys after an undo during which PostgreSQL did not, because triggers were turned off.
+// Checks foreign keys after an undo with triggers turned off, during which PostgreSQL has not checked them.
 import { type NetChange, valuesOf } from '../common/changes.ts'
 import { cannotUndo } from '../common/engine.ts'
 import { type PgClient, select, selectJson } from './images.ts'
@@ -38,7 +38,10 @@ function onlyIn(version: 'before' | 'after', changes: readonly NetChange[] = [],
   return [...valuesAt(version)].filter((list) => !others.has(list))
 }
 
-/** Rejects with SEATA_CANNOT_UNDO if a restored row has lost its parent, or a row of somebody else has. */
+/**
+ * Rejects with SEATA_CANNOT_UNDO if the undo has left a row without its parent: either a restored row, or a row of
+ * another writer.
+ */
 export async function checkForeignKeys(client: PgClient, undone: readonly NetChange[]): Promise<void> {
   const byTable = Map.groupBy(undone, ({ table }) => table)
   type ForeignKeys = { name: string; child: Side; parent: Side }[] | null

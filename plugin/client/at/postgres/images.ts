@@ -19,9 +19,9 @@ export interface PgColumn {
   readonly generated: string
   /** `a`: GENERATED ALWAYS, `d`: BY DEFAULT, or empty. */
   readonly identity: string
-  /** A unique index or an exclusion constraint depends on it. */
+  /** A unique index or an exclusion constraint depends on the column. */
   readonly isUnique: boolean | null
-  /** By a foreign key. */
+  /** A foreign key refers to the column. */
   readonly isReferenced: boolean | null
 }
 
@@ -33,7 +33,7 @@ export interface PgTable extends Table {
   /** Triggers or rules of the user that would fire in a rollback. */
   readonly hasTriggers: boolean | null
   readonly hasDeferrableKey: boolean | null
-  /** Existing rows may violate it, because it is NOT VALID or reads the clock. */
+  /** Existing rows may violate one of its constraints, which is NOT VALID or reads the clock. */
   readonly hasUnprovenConstraint: boolean | null
   /** A table that it cascades to has statement triggers or rules, which also fire if no row matches. */
   readonly hasChildTriggers: boolean | null
@@ -58,7 +58,10 @@ export async function selectJson<T>(client: PgClient, text: string, values?: rea
   return JSON.parse((await select(client, text, values))[0]![0] ?? 'null')
 }
 
-/** For 0.3.0, the database's `hasTriggers` counts adapted triggers too. Its own function has no `firesInUndo`. */
+/**
+ * For the sake of 0.3.0, the `hasTriggers` of `seata.describe` also counts adapted triggers, so `firesInUndo` replaces
+ * it. The function that 0.3.0 installs has no `firesInUndo`.
+ */
 export function tableOf(described: Omit<PgTable, 'hasJavaKey'> & { firesInUndo?: boolean }): PgTable {
   const { key, columns } = described
   return {

@@ -21,7 +21,7 @@ export const TABLES = `SELECT c.oid, format('%I.%I', nspname, relname) AS name,
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
   ORDER BY name`
 
-/** Those of the tables in $1 and of their partitions. */
+/** The application's triggers that would fire in a rollback, on the tables in $1 and on their partitions. */
 const OWN_TRIGGERS = `SELECT pg_get_triggerdef(oid), format('%I ON %s', tgname, tgrelid::regclass), quote_literal(format('%I.undo_log', current_schema()))
   FROM pg_trigger WHERE ${FIRES_IN_UNDO} AND tgparentid = 0 AND coalesce(pg_partition_root(tgrelid), tgrelid)::oid = ANY ($1::oid[]) ORDER BY 2`
 
@@ -56,7 +56,11 @@ export async function postgresRemoval(): Promise<string[]> {
   return [...REMOVAL]
 }
 
-/** Any session can change the setting. So it counts only for a user who may also rewrite the undo log, and has taken no other role. */
+/**
+ * Returns the trigger with a condition that keeps it from firing in a rollback. Any session can turn on
+ * `seata.undoing`, so the setting counts only for a user who may also rewrite the undo log, and has taken no other
+ * role.
+ */
 function adapted([definition, name, undoLog]: string[]): string {
   const mayUndo = ["'seata.undo_log'", undoLog]
     .map((log) => `has_table_privilege(to_regclass(${log}), 'DELETE')`)

@@ -20,7 +20,9 @@ export const TEXT_SETTINGS = [
 /** The text of a `regclass` or `regtype` names its schema only if that is not in the search path. */
 const WITH_TEXT_SETTINGS = [...TEXT_SETTINGS, 'search_path = pg_catalog'].map((setting) => `SET ${setting}`).join(' ')
 
-/** It has the columns of Java's table. The view shows a record only to those who may read all rows of its tables. */
+/**
+ * The table has the columns of Java's. The view shows a record only to users who may read all rows of the tables in it.
+ */
 const UNDO_LOG = ownTableSql({
   name: 'undo_log',
   columns: `
@@ -39,7 +41,7 @@ const UNDO_LOG = ownTableSql({
       WHERE row_security_active(root) OR NOT has_table_privilege(root, 'SELECT'))`
 })
 
-/** Java's client names it in its statements, and the table of 0.3.0 takes its ids from it. */
+/** Java's client names this sequence in its statements, and the table of 0.3.0 takes its ids from it. */
 const LOG_SEQUENCE = `DO $$ BEGIN
   CREATE SEQUENCE IF NOT EXISTS undo_log_id_seq;
   GRANT USAGE ON SEQUENCE undo_log_id_seq TO PUBLIC;
@@ -50,8 +52,8 @@ END $$`
 export const NEW_ID = `INSERT INTO seata.installation SELECT gen_random_uuid(), ${VERSION} WHERE NOT EXISTS (SELECT FROM seata.installation)`
 
 /**
- * No row of it is ever committed. The rows of a transaction form a linked list, which begins at the setting `seata.last_image`. Reading them through
- * an index would make unrelated serializable transactions fail each other.
+ * No row of this table is ever committed. The rows of a transaction form a linked list, which begins at the setting
+ * `seata.last_image`. Reading them through an index would make unrelated serializable transactions fail each other.
  */
 const IMAGES = `CREATE UNLOGGED TABLE IF NOT EXISTS seata.images (
   previous  tid,
@@ -61,7 +63,9 @@ const IMAGES = `CREATE UNLOGGED TABLE IF NOT EXISTS seata.images (
   new_row   text
 )`
 
-/** Its state is in settings, because a rollback to a savepoint restores those together with the rows. */
+/**
+ * The trigger keeps its state in settings, because a rollback to a savepoint restores settings together with the rows.
+ */
 const CAPTURE = `CREATE OR REPLACE FUNCTION seata.capture() RETURNS trigger LANGUAGE plpgsql
 ${WITH_TEXT_SETTINGS}
 AS $$
@@ -117,7 +121,10 @@ BEGIN
   RETURN to_json(images);
 END $$`
 
-/** Triggers miss TRUNCATE, DDL and tables that lack them, so it looks at the locks. Writing to a foreign table takes no transaction id. */
+/**
+ * Returns the written tables and the images. Triggers miss TRUNCATE, DDL and tables that lack them, so the function
+ * finds these by the transaction's locks. Writing to a foreign table takes no transaction id.
+ */
 const TAKE = `CREATE OR REPLACE FUNCTION seata.take() RETURNS json LANGUAGE plpgsql AS $$
 DECLARE
   tables json;

@@ -1,4 +1,5 @@
-// Finds statements that take PostgreSQL back through the changes of a branch. Our triggers record these too, and both have to cancel out exactly.
+// Finds statements that undo the changes of a branch in PostgreSQL. Our triggers record the undo too, and the two sets
+// of changes have to cancel out exactly.
 import { hasCode } from '../../common/errors.ts'
 import { type Change, idOf, type KeyOf, type NetChange, netOf, type Row } from '../common/changes.ts'
 import { cannotUndo } from '../common/engine.ts'
@@ -8,7 +9,7 @@ import { undoStatement } from './undo-statement.ts'
 
 /** Bad values, violated constraints, or a cascade beyond the limit. The same statement would fail again. */
 const PERMANENT = new RegExp(`^(22|23|${REFUSED})`)
-/** A cascade may move rows that were just restored, and so may the correction of those. */
+/** A cascade may change rows that were just restored, and correcting these rows may cascade again. */
 const MAX_PASSES = 8
 
 export function isPermanent(error: unknown): boolean {
@@ -26,9 +27,9 @@ export class Replay {
   readonly #options: ReplayOptions
   readonly #changes: readonly Change[]
   readonly #keyOf: KeyOf
-  /** Of all rows that the branch has touched. */
+  /** The ids of all rows that the branch has touched. */
   readonly #ids = new Set<string>()
-  /** Those of the images, by table. Columns that were added later are left alone. */
+  /** The columns of the images, by table. Columns that were added later are left alone. */
   readonly #columns = new Map<string, string[]>()
   /** The changes that are being undone, and those of the undo. Their net effect is what remains to be done. */
   #history: readonly NetChange[] = []
@@ -44,8 +45,9 @@ export class Replay {
   }
 
   /**
-   * One statement for the net effect needs no order for foreign keys, because they are checked at its end. Unique keys are checked row by row, so rows
-   * that have swapped or shifted their values go back statement by statement, or row by row.
+   * First tries one statement for the net effect, which needs no order for foreign keys, because they are checked at
+   * its end. Unique keys are checked row by row, so rows that have swapped or shifted their values are restored
+   * statement by statement, or row by row.
    */
   async run(): Promise<void> {
     this.#history = this.#changes
@@ -85,7 +87,7 @@ export class Replay {
     const { client, tables, take } = this.#options
     const statement = undoStatement(changes, tables)
     if (!statement) return []
-    // Far more rows than those of the branch can only be those of others.
+    // Limits the undo: if it changes far more rows than the branch did, it has cascaded to rows of other writers.
     await client.query(startCapture(4 * this.#changes.length, Number.MAX_SAFE_INTEGER))
     await select(client, statement.text, statement.values)
     return (await take()).map(({ table, before, after }) => {

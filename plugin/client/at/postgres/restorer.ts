@@ -41,9 +41,9 @@ const REPLACES_ROW = /\bnew\s*:=|\breturn\s+[\w.]+\s*\(/
 
 export class PgRestorer implements Restorer {
   readonly #client: PgClient
-  /** Roots, by name. */
+  /** The tables by name, without partitions. */
   readonly #tables = new Map<string, PgTable>()
-  /** Also partitions, by oid. */
+  /** The tables and their partitions, by oid. */
   readonly #relations = new Map<string, PgTable>()
   readonly #keyOf: KeyOf = (table) => this.#tables.get(table)?.key ?? []
 

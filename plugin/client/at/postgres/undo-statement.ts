@@ -15,7 +15,7 @@ export function valuesIn(parameter: number): string {
   return `jsonb_array_elements($${parameter}) AS given (list)`
 }
 
-/** A table that inherits has its own images. */
+/** ONLY leaves out tables that inherit from this one, because they have their own images. */
 function target({ name, isPartitioned }: PgTable): string {
   return `${isPartitioned ? '' : 'ONLY '}${name} AS target`
 }
@@ -68,7 +68,8 @@ export function undoStatement(changes: readonly NetChange[], tables: ReadonlyMap
       )
     }
   }
-  // The steps run in the order in which they are counted. This one frees unique values before they are needed.
+  // The steps run in the order in which the final SELECT counts them. This order frees unique values before they are
+  // needed.
   const steps = [...deletes, ...updates, ...inserts]
   if (steps.length === 0) return null
   const named = steps.map((step, i) => `step${i} AS (${step} RETURNING 1)`).join(', ')
