@@ -1,4 +1,4 @@
-// `tcc`, `step` and `afterCommit` of a client: checks what users declare, and makes resources of it.
+// Implements `seata.tcc`, `seata.step` and `seata.afterCommit`: checks what users declare, and makes resources of it.
 
 import { invalidOption } from '../common/errors.ts'
 import { checkKeys, checkNested, checkPositive, type Settings } from '../common/options.ts'
@@ -65,7 +65,10 @@ export class Actions {
     afterCommit: (name, definition) => this.#afterCommit(name, definition)
   }
 
-  /** The coordinator keeps the input until the commit, which only stores it: a broker that is down would hold up all later branches. */
+  /**
+   * The coordinator keeps the input until the commit. The branch's commit only stores it in the outbox, because sending
+   * it to a broker that is down would hold up all later branches.
+   */
   #afterCommit<Input>(name: string, definition: AfterCommitDefinition<Input>): AfterCommit<Input> {
     check(name, definition, ['run'], ['outbox', 'timeout', 'retention'])
     const { log, applicationId } = this.#settings
@@ -150,7 +153,7 @@ export class Actions {
     })
     this.#resources.declare(action)
     this.#actions.push(action)
-    // Rows of other actions may belong to other services.
+    // Only this action's rows are cleaned, because rows of other actions may belong to other services.
     if (fence) this.#fences.keepClean(name, () => fence.clean(name, options.retention ?? DEFAULT_RETENTION_MS))
     const call = async (input: Input) => {
       const transaction = this.#transactions.required(name)
@@ -160,7 +163,7 @@ export class Actions {
   }
 }
 
-/** A handler of the user, which gets only its input and context. */
+/** Binds a handler of the user, so that it gets only its input and context, and not the session. */
 function bound(definition: object, handler: string): (input: unknown, context: object) => unknown {
   return (input, context) => Reflect.get(definition, handler).call(definition, input, context)
 }

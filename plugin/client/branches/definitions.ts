@@ -27,7 +27,7 @@ export interface BranchContext<Client> {
 }
 
 export interface PrepareContext<Client> extends BranchContext<Client> {
-  /** That of the transaction. */
+  /** The transaction's signal, which is aborted when the transaction is rolled back. */
   readonly signal: AbortSignal
 }
 
@@ -54,11 +54,14 @@ type PhaseOne<Input, Result, Pool> = (
   input: Input,
   context: PrepareContext<ClientOf<Pool>>
 ) => Result | PromiseLike<Result>
-/** One that throws is called again, unless it throws NeedsOperator. */
+/** A handler of phase two. If it throws, it is called again, unless it throws NeedsOperator. */
 type PhaseTwo<Input, Result, Pool> = (
   input: AfterJson<NoInfer<Input>>,
   context: BranchContext<ClientOf<Pool>> & {
-    /** With `keepResult`, unless phase one has failed or ran without that option. */
+    /**
+     * What phase one has returned. Set only with `keepResult`, and not if phase one has failed or ran without that
+     * option.
+     */
     readonly result?: AfterJson<NoInfer<Result>>
   }
 ) => unknown
@@ -85,18 +88,21 @@ export interface MessageContext {
   /** The same in each attempt. Receivers can use it to drop duplicates. */
   readonly key: string
   readonly xid: string
-  /** From 1 on. */
+  /** The number of this attempt, counted from 1. */
   readonly attempt: number
-  /** Aborted at the timeout. */
+  /** Aborted when the attempt reaches its `timeout`. */
   readonly signal: AbortSignal
 }
 
 export interface AfterCommitDefinition<Input> {
   /** A database that `migrate --mode tcc` has prepared. Default: the client's `pool`. */
   readonly outbox?: DatabasePool | undefined
-  /** Gets the input after JSON. If it throws, it is called again later, unless it throws NeedsOperator. */
+  /**
+   * Gets the input as it is after a round trip through JSON. If it throws, it is called again later, unless it throws
+   * NeedsOperator.
+   */
   readonly run: (input: Input, context: MessageContext) => unknown
-  /** For each attempt, in ms. Default: 30,000. */
+  /** The time limit for each attempt, in ms. Default: 30,000. */
   readonly timeout?: number | undefined
   /** How long sent messages are kept, in ms. Default: 7 days. */
   readonly retention?: number | undefined
@@ -107,9 +113,9 @@ export interface PendingMessage<Input> {
   readonly input: Input
   readonly committedAt: Date
   readonly attempts: number
-  /** Of the last attempt that failed. */
+  /** The error message of the last attempt that failed. */
   readonly error: string | undefined
-  /** Undefined if it waits for `retry`. */
+  /** Undefined if the message waits for a call of `retry`. */
   readonly nextAttemptAt: Date | undefined
 }
 

@@ -2,7 +2,7 @@
 import { fieldsOf } from '../../../tc-core/base/http-client.ts'
 import { SeataError } from '../common/errors.ts'
 
-/** What both coordinators accept by default. */
+/** The size of application data that our coordinator and Java's both accept by default. */
 export const MAX_DATA_BYTES = 64_000
 
 type Omitted = undefined | symbol | ((...args: never[]) => unknown)
@@ -52,9 +52,12 @@ export function encode(what: string, value: object, xid: string): string {
   return text
 }
 
-/** What the coordinator knows of phase one, beside the input. Java's server may lose an update, so only `true` proves something. */
+/**
+ * What the coordinator knows of phase one, beside the input. Java's server may lose an update, so only `true` proves
+ * something.
+ */
 export interface Progress {
-  /** The row of the fence is committed. Undefined if nobody would report that, as in the branches of 0.3.0. */
+  /** The row of the fence is committed. Undefined if phase one would not report that, as in the branches of 0.3.0. */
   readonly fenced?: boolean | undefined
   /** The transaction commits only if phase one has succeeded, so a commit must find the row. */
   readonly required?: boolean | undefined
@@ -62,7 +65,10 @@ export interface Progress {
   readonly failed?: boolean | undefined
 }
 
-/** Undefined if the input leaves no room. @param encoded a result of `encodeInput` */
+/**
+ * Adds the progress to the application data. Undefined if the result would exceed MAX_DATA_BYTES.
+ * @param encoded a result of `encodeInput`
+ */
 export function withProgress(encoded: string, progress: Progress): string | undefined {
   const text = JSON.stringify({ ...JSON.parse(encoded), ...progress })
   return Buffer.byteLength(text) <= MAX_DATA_BYTES ? text : undefined

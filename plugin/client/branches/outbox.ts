@@ -14,7 +14,7 @@ const IS_OWN = 'application = ? AND name = ?'
 export interface Message {
   readonly key: string
   readonly input: unknown
-  /** Including the running one. */
+  /** The number of attempts, including the running one. */
   readonly attempts: number
 }
 
@@ -30,8 +30,8 @@ export class Outbox {
   }
 
   /**
-   * A repeated commit adds nothing, because sent messages are kept for a while.
-   * @param lease in ms. With one, it resolves with the new message, which the caller must send
+   * Stores a message. A repeated commit adds nothing, because sent messages are kept for a while.
+   * @param lease in ms. If it is given, a new message is stored as leased and returned, and the caller must send it
    */
   async add(key: string, input: unknown, lease = 0): Promise<Message | undefined> {
     const { table, now } = this.#sql
@@ -73,14 +73,20 @@ export class Outbox {
     })
   }
 
-  /** A crash of the database can undo this, and the message is sent again, as after a crash just before. */
+  /**
+   * The commit does not wait for the disk. If a crash of the database undoes it, the message is sent again, as it would
+   * be after a crash just before this statement.
+   */
   async markSent({ key }: Message, retention: number): Promise<void> {
     const { table, now } = this.#sql
     const sql = `UPDATE ${table} SET due = NULL, error = NULL, expires = ${now} + ? WHERE id = ?`
     await this.#database.query(`${sql} ${unflushed(this.#database.dialect)}`, [retention, key])
   }
 
-  /** Does nothing if another process has taken over. @param pause before the next attempt, in ms. Without it, the message waits for `retry` */
+  /**
+   * Does nothing if another process has taken the message over.
+   * @param pause before the next attempt, in ms. Without it, the message waits for `retry`
+   */
   async markFailed({ key, attempts }: Message, error: string, pause: number | undefined): Promise<void> {
     const { table, now } = this.#sql
     const text = asciiJson(JSON.stringify(error.slice(0, MAX_ERROR_LENGTH)))

@@ -28,7 +28,7 @@ export class Relay {
   readonly #options: RelayOptions
   readonly #sending = new Running<object>()
   readonly #warnings = new RateLimited()
-  /** Handlers must not run in the transaction of whoever has woken the relay. */
+  /** Handlers must not run in the transaction of the code that has woken the relay. */
   readonly #outside = AsyncLocalStorage.snapshot()
   #timer: NodeJS.Timeout | undefined
   #leasing: Promise<void> | undefined

@@ -16,7 +16,7 @@ export interface Claim {
 export interface KeyRow {
   readonly xid: string
   readonly fingerprint: string
-  /** JSON. */
+  /** The stored response, as JSON. */
   readonly response: string | undefined
   readonly isCommitted: boolean
 }

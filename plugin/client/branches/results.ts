@@ -1,4 +1,5 @@
-// `keepResult`: the result of phase one is stored before its branch counts as prepared, until that has ended.
+// Implements `keepResult`: stores the result of phase one before its branch counts as prepared, and deletes it when the
+// branch has ended.
 import type { Database } from '../databases/database.ts'
 import { encode } from './input.ts'
 import { asciiJson, checkTable, sqlFor } from './tables.ts'

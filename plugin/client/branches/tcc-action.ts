@@ -11,7 +11,7 @@ import type { BranchContext, PrepareContext } from './definitions.ts'
 import type { Fence } from './fence/fence.ts'
 import { decodeInput, encodeInput, type Progress, progressOf, withProgress } from './input.ts'
 
-/** With a fence, they also get its local transaction, for the client's own tables. */
+/** With a fence, each handler also gets `session`, for statements on our own tables. */
 export interface Handlers {
   prepare(input: unknown, context: PrepareContext<unknown>, session?: Queries): unknown
   commit(input: unknown, context: BranchContext<unknown>, session?: Queries): unknown
@@ -48,7 +48,10 @@ interface Attempt {
   hasNested: boolean
   hasRun: boolean
   readonly ended: PromiseWithResolvers<void>
-  /** Set when a handler without external effects has written beside its client. */
+  /**
+   * Set when a handler that declares no external effects has written through a wrapped pool instead of its `client`. It
+   * settles when that has been reported.
+   */
   strayWrite?: Promise<unknown>
 }
 
@@ -56,7 +59,7 @@ export class TccAction implements Resource {
   readonly id: string
   readonly branchTypes = [BranchType.TCC]
   readonly #parts: TccParts
-  /** The coordinator repeats each call every second. */
+  /** Limits the warnings about waiting branches, because the coordinator repeats each call every second. */
   readonly #waitLog = new RateLimited()
   readonly #attempts = new Running<string, Attempt>()
   #hasWarned = false
@@ -67,7 +70,7 @@ export class TccAction implements Resource {
     this.#parts = parts
   }
 
-  /** A check that failed is repeated by the next call. */
+  /** Checks the action's tables once. A check that failed is repeated by the next call. */
   async ready(): Promise<void> {
     const { fence, handlers } = this.#parts
     this.#checked ??= Promise.all([handlers.check?.(), fence?.check()]).catch((error: unknown) => {
@@ -173,7 +176,10 @@ export class TccAction implements Resource {
     return transactions.inPhaseOne(xid, onNested, run)
   }
 
-  /** The coordinator may have forgotten the branch, so nobody else would try again. */
+  /**
+   * Repeats a rollback that has overtaken phase one. The coordinator may have forgotten the branch by now, so it would
+   * not call again.
+   */
   async #repeatEarlyRollback(fence: Fence, branch: Branch): Promise<void> {
     const { handlers, transactions, log } = this.#parts
     const about = { xid: branch.xid, key: keyOf(branch), action: this.id }
@@ -187,7 +193,10 @@ export class TccAction implements Resource {
     }
   }
 
-  /** The write stays if the handler fails. So the branch reports a row at once, and phase two asks for a person if it finds none. */
+  /**
+   * A write outside the fence's local transaction stays if the handler fails. So the branch reports a row at once, and
+   * phase two asks for an operator if it finds none.
+   */
   #noteStrayWrite(attempt: Attempt): void {
     const { fence, isExternal } = this.#parts
     if (!fence || isExternal || !this.#attempts.get(keyOf(attempt.branch))) return
@@ -203,7 +212,10 @@ export class TccAction implements Resource {
     this.#hasWarned = true
   }
 
-  /** The caller may catch the error and go on, and a launcher in another process may never hear of it. */
+  /**
+   * Keeps a branch whose prepare has failed from being committed. The caller may catch the error and go on, and a
+   * launcher in another process may never hear of it.
+   */
   async #preventCommit(attempt: Attempt, error: unknown): Promise<void> {
     const { transaction, branch } = attempt
     await attempt.strayWrite
@@ -214,7 +226,7 @@ export class TccAction implements Resource {
     if (!(await this.#report(attempt, { failed: true }))) transaction.noteBranch()
   }
 
-  /** Resolves with whether the coordinator has confirmed it. */
+  /** Reports the progress of phase one. Resolves with whether the coordinator has confirmed it. */
   async #report(attempt: Attempt, progress: Progress): Promise<boolean> {
     const { fence, resources, log } = this.#parts
     const { branch } = attempt
@@ -302,7 +314,7 @@ export class TccAction implements Resource {
     }
     if (!fence) return rollback().then(() => 'done')
     const result = await fence.rollback(branch, rollback, progressOf(branch.applicationData).fenced)
-    // The fence skips the handler if somebody has deleted its row.
+    // The fence skips the handler if its row was deleted, so run it here. A precondition's rollback may be repeated.
     if (result === 'done' && this.#parts.handlers.isPrecondition) await rollback(undefined, fence.database)
     return result
   }

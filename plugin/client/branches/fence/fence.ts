@@ -1,4 +1,32 @@
-// The fence: a row for each branch, written in the local transaction of its handlers. It makes repeated, early and late calls harmless.
+// The fence: a row for each branch, written in the local transaction of its handlers. It makes repeated, early and late
+// calls harmless.
+//
+// The coordinator repeats a call of phase two until it gets an answer, and may send it to any replica. A rollback can
+// overtake its prepare, and a launcher that tolerates a failed call can commit a branch whose prepare has failed. So
+// every call first inserts or locks the branch's row, and changes its status in the same local transaction as the
+// handler's work. Either both are committed, or neither.
+//
+//   the row is   prepare      commit              rollback            cancel
+//   missing      run, Tried   go on to cancel     Suspended (1)       Suspended (1, 2)
+//   Started      refused      go on to cancel     run, RolledBack     run the rollback, Cancelled
+//   Tried        refused      run, Committed      run, RolledBack     again
+//   Committed    refused      done                needs an operator   again
+//   RolledBack   refused      needs an operator   done                again
+//   Suspended    refused      go on to cancel     done (1)            done (1)
+//   Cancelled    refused      done                done                again
+//   leased       refused      again               again               again
+//
+// "run" calls the handler, and a status is the one that the row gets. With "again", the coordinator repeats the call.
+// `cancel` is the second half of a commit that has found no successful prepare (see tcc-action.ts).
+// 1. If phase one is known to have written a row (`hadRow`), that row was lost, and the branch needs an operator.
+// 2. If phase one would not have reported its row, a missing row proves nothing, and the answer is "again".
+//
+// The database cannot undo a handler with external effects, and no connection should be held while such a handler runs.
+// So `prepareExternal` first commits the row as Started, with a lease (lease.ts), and sets Tried when the handler has
+// succeeded. `finishExternal` takes a lease for phase two in the same way. If a process dies, its lease runs out.
+//
+// Committed, RolledBack, Suspended and Cancelled are final, and only such rows are deleted after their retention. XA
+// branches use the same table in their own way (xa/branch.ts).
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { RecentMap } from '../../../../tc-core/base/collections.ts'
@@ -18,9 +46,12 @@ import { FENCE_TABLE, FenceStatus } from './table.ts'
 const { Tried, Committed, RolledBack, Suspended, Started, Cancelled } = FenceStatus
 
 export type FencedBranch = Pick<Branch, 'xid' | 'branchId' | 'resourceId'>
-/** In place of the status of a row whose handler is running. */
+/** Stands in for the status of a row that has a lease, because a handler with external effects may be running. */
 const LEASED = -1
-/** Phase two may never come to this process. A step that is forgotten only takes a statement of its own. */
+/**
+ * Bounds `#steps`, because phase two may never come to this process. A forgotten step only costs a statement of its
+ * own.
+ */
 const REMEMBERED_TRANSACTIONS = 1_000
 
 const inPhaseOne = new AsyncLocalStorage<true>()
@@ -34,7 +65,10 @@ export class Fence {
   readonly #steps = new RecentMap<string, Map<string, number>>(REMEMBERED_TRANSACTIONS)
   #sql: Statements
 
-  /** Handlers never get all connections of a pool: they may query it themselves, and others need it meanwhile. */
+  /**
+   * The slots keep handlers from taking all connections of a pool: they may query the pool themselves, and other code
+   * needs it meanwhile.
+   */
   constructor(pools: Pools, holders: RowHolders) {
     this.#holders = holders
     this.#pools = pools
@@ -43,7 +77,7 @@ export class Fence {
     this.#sql = statementsOf(pools.own.dialect, FENCE_TABLE)
   }
 
-  /** The connections that requests cannot use up. */
+  /** The client's own connections, which requests cannot use up. */
   get database(): Database {
     return this.#pools.own
   }
@@ -66,7 +100,7 @@ export class Fence {
     }
   }
 
-  /** Runs the handler, unless the rollback came first. If it fails, neither its work nor the row remains. */
+  /** Runs the handler, unless the rollback came first. If the handler fails, neither its work nor the row remains. */
   prepare<T>(branch: FencedBranch, handler: Handler<T>): Promise<T> {
     return this.#phaseOne(branch, async (session) => {
       await this.#insert(session, this.#sql.insert, branch, Tried)
@@ -86,7 +120,10 @@ export class Fence {
     })
   }
 
-  /** Phase two for such a handler. False if the row is not in the usual state, so `commit` or `rollback` must judge. */
+  /**
+   * Phase two for a handler with external effects. Resolves with false if the row is missing or leased, or has another
+   * status than expected. The caller must then use `commit` or `rollback`.
+   */
   async finishExternal(
     branch: FencedBranch,
     decision: 'commit' | 'rollback',
@@ -103,15 +140,18 @@ export class Fence {
     return leased !== undefined
   }
 
-  /** A branch whose commit does nothing has succeeded, so its row may be marked along with an earlier branch's. */
+  /**
+   * Notes the successful prepare of a branch whose commit does nothing. On PostgreSQL, its row can then be marked as
+   * committed together with that of another branch of the transaction.
+   */
   noteStep({ xid, branchId }: FencedBranch): void {
     if (this.database.dialect !== 'postgres') return
     this.#steps.set(xid, (this.#steps.get(xid) ?? new Map()).set(String(branchId), Tried))
   }
 
   /**
-   * Commits a branch that needs no handler. False if the row is not in the usual state.
-   * @param work runs in any case
+   * Commits a branch that needs no handler. Resolves with false if the row's status was not Tried.
+   * @param work a repeatable statement, which runs whatever the status is
    */
   async markCommitted(branch: FencedBranch, work?: Statement): Promise<boolean> {
     const { database } = this
@@ -121,7 +161,10 @@ export class Fence {
     return (await database.change(this.#sql.update, values).catch(explainMissingTable)) > 0
   }
 
-  /** One statement, and so one flush. MySQL might choose another index for it, and wait for the rows of others. */
+  /**
+   * Marks the branch and all noted steps of its transaction in one statement, and so with one flush to disk. MySQL
+   * might choose another index for this statement, and wait for the rows of other transactions.
+   */
   async #markWithSteps({ xid, branchId }: FencedBranch, work: Statement | undefined): Promise<boolean> {
     const id = String(branchId)
     const steps = this.#steps.get(xid) ?? new Map<string, number>()
@@ -138,8 +181,9 @@ export class Fence {
   }
 
   /**
-   * Runs the rollback again if it has overtaken phase one, which it can if the lease has run out, or in version 0.4.
-   * Only its external effects count, because its work on the client was committed the first time.
+   * Runs the rollback again if it has overtaken phase one. That can happen if the lease has run out, or if version 0.4
+   * ran the rollback. Only the external effects of the second run count, because the handler's work in the database was
+   * committed the first time.
    */
   async repeatEarlyRollback(branch: FencedBranch, rollback: Handler<unknown>): Promise<boolean> {
     const status = await this.database.briefly((session) => this.#statusOf(session, branch))
@@ -153,7 +197,10 @@ export class Fence {
     return true
   }
 
-  /** After a failed prepare: true if it has certainly left nothing, and never will. An error alone does not show that, because a COMMIT may lose only its answer. */
+  /**
+   * After a failed prepare: resolves with true if the prepare has certainly left nothing, and never will. Its error
+   * alone does not show that, because a COMMIT may have lost only its answer.
+   */
   suspend(branch: FencedBranch): Promise<boolean> {
     return this.database.transaction(async (session) => (await this.#lockOrSuspend(session, branch)) === Suspended)
   }
@@ -173,7 +220,7 @@ export class Fence {
 
   /**
    * Ends an unprepared branch of a committed transaction, and keeps a late prepare out.
-   * @param hadRow whether phase one has reported its row. Undefined if it would not have
+   * @param hadRow whether phase one is known to have written its row. Undefined if it would not have reported that
    */
   cancel(branch: FencedBranch, rollback: Handler<unknown>, hadRow: boolean | undefined): Promise<PhaseTwoResult> {
     return this.#phaseTwo(async (session) => {
@@ -212,14 +259,18 @@ export class Fence {
     })
   }
 
-  /** An action that a handler calls must not wait for the slot of that handler. */
+  /**
+   * Runs the local transaction of a prepare. A nested action takes no slot, because it must not wait for the slot of
+   * the handler that calls it.
+   */
   #phaseOne<T>(
     { xid }: FencedBranch,
     work: (session: Session) => Promise<T>,
     isNested = inPhaseOne.getStore() === true
   ): Promise<T> {
     const lockTimeout = this.#holders.lockTimeoutOf(xid)
-    // The handler may want a row of its own transaction, and the database cannot see that deadlock.
+    // The global transaction holds rows in an XA branch. The handler may want one of them, and the database cannot see
+    // that deadlock, so the wait is limited.
     if (lockTimeout !== undefined)
       return this.#pools.spare
         .transaction(async (session) => {
@@ -281,7 +332,10 @@ export class Fence {
     return this.#lock(session, branch)
   }
 
-  /** For a local transaction, which keeps the row locked. So no other process can renew a lease while it is shortened. */
+  /**
+   * Locks the row until the end of the local transaction, and returns its status. The lock keeps other processes from
+   * renewing a lease while it is shortened.
+   */
   async #lock(session: Session, branch: FencedBranch): Promise<number | undefined> {
     const status = await this.#statusOf(session, branch)
     if (status === LEASED) await session.query(this.#sql.shorten, keyOf(branch))

@@ -22,7 +22,7 @@ export class Fences {
     this.#log = log
   }
 
-  /** Connects to nothing yet. */
+  /** Returns the fence of this pool, without connecting to the database. */
   of(pool: unknown, option?: string): Fence {
     const pools = this.#databases.of(pool, option)
     if (!this.#byPool.has(pools)) this.#byPool.set(pools, new Fence(pools, this.#databases.holders))

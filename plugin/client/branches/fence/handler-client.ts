@@ -1,4 +1,5 @@
-// The connection that a handler gets. All its statements are in the local transaction of the fence, which would otherwise count half of the work as done.
+// The connection that a handler gets. All its statements must stay in the local transaction of the fence, or the fence
+// could count half of the work as done.
 import { Activity } from '../../common/activity.ts'
 import { SeataError } from '../../common/errors.ts'
 
@@ -6,13 +7,13 @@ import type { Dialect, Queries } from '../../databases/database.ts'
 import { readSql } from '../../databases/sql/sql.ts'
 import { deliver, inCallerContext, withMembers } from '../../databases/wrap.ts'
 
-/** Gets the connection of its local transaction, and a way to the client's own tables. */
+/** Gets the connection of its local transaction, and `queries` for our own tables. */
 export type Handler<T> = (client: unknown, queries: Queries) => T | PromiseLike<T>
 
 type Statement = string | { readonly text?: string; readonly sql?: string } | undefined
 type Method = (...args: unknown[]) => unknown
 
-/** The `transaction` function of an ORM would do this. */
+/** Refuses BEGIN, COMMIT and ROLLBACK, which the `transaction` function of an ORM would send. */
 function refuse(): never {
   throw new SeataError(
     'SEATA_STATEMENT_UNSUPPORTED',

@@ -36,7 +36,8 @@ export function lazyClient(sample: object, connect: () => Promise<object>): obje
       const value = Reflect.get(connected ?? sample, name)
       if (name === 'connection' && value && !connected)
         return lazyClient(value, async () => Reflect.get(await connect(), name))
-      // A method of the class stays one if the application has replaced it on each connection, as for a log.
+      // A method of the class counts as a method even if the application has replaced it on each connection, for
+      // example to log queries.
       const isMethod = typeof value === 'function' && name in assigned && !(name in Object.prototype)
       if (!isMethod) return value
       if (connected || HELPERS.test(String(name))) return (value as Method).bind(connected ?? sample)

@@ -20,14 +20,14 @@ export interface LeaseParts {
   /** See `lazyClient`. */
   readonly sample: unknown
   transaction(work: (session: Session) => Promise<void>): Promise<void>
-  /** The error for a row whose status somebody else has changed. */
+  /** The error for a row whose status another call has changed meanwhile. */
   overtaken(): Error
 }
 
 export class Lease {
   readonly #parts: LeaseParts
   readonly #timer: NodeJS.Timeout
-  /** Decides the local transaction. */
+  /** Settles when the handler has ended, and so commits or rolls back the local transaction. */
   readonly #handled = Promise.withResolvers<void>()
   #renewing: Promise<unknown> | undefined
   #session: Promise<Session> | undefined
@@ -88,7 +88,10 @@ export class Lease {
     if ((await queries.change(sql.update, [status, ...key, from])) === 0) throw overtaken()
   }
 
-  /** A renewal would wait for the lock of our own local transaction. One that fails is repeated in time. */
+  /**
+   * Skips the renewal while our own local transaction locks the row, because it would wait for that lock. After a
+   * failed renewal, the next one still comes before the lease ends.
+   */
   #renew(): void {
     const { pools, sql, key, from } = this.#parts
     if (this.#isLocked) return

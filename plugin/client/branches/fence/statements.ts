@@ -34,7 +34,10 @@ export function statementsOf(dialect: Dialect, table: string) {
     insertLeased: insertAt(leaseEnd),
     lease: `${renew} AND ${isFree}`,
     renew,
-    /** A later time was written while the clock was ahead. It may still be a live lease, so it must run out first. */
+    /**
+     * Cuts a lease that ends too late, because it was written while the clock was ahead. Its handler may still be
+     * running, so it keeps one full period.
+     */
     shorten: `UPDATE ${table} SET gmt_modified = ${leaseEnd} WHERE ${row} AND gmt_modified > ${leaseEnd}`,
     lock: `SELECT status, CASE WHEN ${isFree} THEN 0 ELSE 1 END FROM ${table} WHERE ${row} FOR UPDATE`,
     /** Also ends a lease. */

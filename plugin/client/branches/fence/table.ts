@@ -13,7 +13,10 @@ export const FenceStatus = {
   Suspended: 4,
   /** Not one of Java's: a prepare with external effects has begun, and has not succeeded yet. */
   Started: 5,
-  /** Not one of Java's: that prepare never succeeded, so the branch was rolled back although its transaction committed. */
+  /**
+   * Not one of Java's: a prepare with external effects never succeeded, so the branch was rolled back although its
+   * transaction committed.
+   */
   Cancelled: 6
 } as const
 
