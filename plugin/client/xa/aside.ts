@@ -7,12 +7,18 @@ import type { ManagedTransaction } from '../transactions/transaction.ts'
 import type { Send } from '../wrapping/mode.ts'
 import type { Engine, Link } from './engine.ts'
 
-/** In place of a result: the statement has done nothing, and must wait for the request's own connection. */
+/** Returned in place of a result: the statement has done nothing, and must wait for the request's own connection. */
 export const NEEDS_BRANCH = Symbol('needs the branch')
 
-/** The branch itself may have locked the table, and it keeps that lock until the decision. */
+/**
+ * Limits the read's wait for a lock. The branch itself may have locked the table, and keeps that lock until the
+ * decision.
+ */
 const LOCK_WAIT_MS = 1_000
-/** It writes after all, or names a table, column or function that the local transaction may have created. */
+/**
+ * The errors of a read that writes after all, or names a table, column or function that the local transaction may have
+ * created.
+ */
 const BRANCH_CODES: readonly unknown[] = ['25006', '42P01', '42703', '42883']
 const SESSION_CALLS = /^((next|set|curr|last)val|last_insert_id|row_count|found_rows|pg_notify)$/
 
@@ -23,13 +29,16 @@ export function isSelfContained(sql: Sql, { onlyReads, reads, calls }: Effects):
   return sql.has(/^[\s(]*(select|with|table)\b/i) && !sql.has(/\b(into|sql_calc_found_rows)\b/i)
 }
 
-/** Functions and groups are ruled out, because an aggregate has a result even without a row. */
+/**
+ * Whether the statement selects one row by its primary key. Functions and groups are ruled out, because an aggregate
+ * has a result even without a row.
+ */
 export function isLookUpByKey(sql: Sql, { reads, findRow }: Effects): boolean {
   const isSimple = sql.has(/^[^(]*\bwhere\b/i) && !sql.has(/\b(group|having|window)\b|\border\b.*\(/is)
   return isSimple && reads.size === 1 && findRow?.() !== undefined
 }
 
-/** @param result of `pg`, or the rows and fields of `mysql2` */
+/** @param result a result of `pg`, or the rows and fields of `mysql2` */
 export function hasRow(result: unknown): boolean {
   const rows = Array.isArray(result) ? result[0] : (result as { rows?: unknown }).rows
   return Array.isArray(rows) && rows.length > 0
@@ -49,7 +58,7 @@ export function readAside(
       destroy()
       aborted.reject(reason)
     })
-    // On MySQL, a branch can neither lock tables nor define anything.
+    // MySQL needs no guard, because a branch there can neither lock tables nor define anything.
     const reading = engine.dialect === 'mysql' ? read() : readGuarded(link, read, destroy)
     return Promise.race([reading, aborted.promise]).finally(stopListening)
   })

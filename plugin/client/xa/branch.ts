@@ -1,4 +1,35 @@
-// The work of one request in one database. It becomes a branch with its first write, lock or local transaction.
+// The work of one request in one database. It becomes an XA branch with its first write, lock or local transaction.
+//
+// All connections that the request takes are one real connection (shared-connection.ts), on which statements run one at
+// a time (turns.ts). Only some reads go to a second connection (aside.ts). The application's BEGIN, COMMIT and ROLLBACK
+// become savepoints (savepoints.ts).
+//
+// A branch goes through these steps:
+// 1. It registers at the coordinator. This comes first, so the coordinator knows every branch that can be prepared.
+// 2. It begins its database transaction, and inserts its fence row as the first write. If a rollback has come first,
+//    the row exists already, and the branch fails.
+// 3. It runs the request's statements. After a deadlock on MySQL, a serialization failure on PostgreSQL, or a local
+//    rollback that would undo other work, the branch is *lost*: it rolls back, refuses further statements, and makes
+//    the transaction rollback-only, even if the application catches the error.
+// 4. When the request's work has succeeded, it prepares, and gives up its connection. A launcher sends its commit only
+//    after that, and a participant answers its caller only after that.
+// 5. It is committed or rolled back on another connection, by whichever comes first: this process when it learns the
+//    outcome, a call of phase two to any replica (resource.ts), or the periodic scan (recovery.ts).
+//
+// Until step 4 sets `mayBePrepared`, the branch may be rolled back at any time, if necessary by closing its connection.
+// From then on, phase two must always ask the database, because a PREPARE that reports a failure may have succeeded.
+//
+// If the database has no such prepared branch in phase two, the fence row tells why:
+//
+//   the row is   so the branch                a commit answers   a rollback answers
+//   locked       is still open                again              again
+//   visible      has committed                done               needs an operator
+//   missing      was undone, or never began   see below          done
+//
+// A missing row is inserted as Suspended, which keeps the branch from beginning later, and still counts as missing. A
+// commit then needs an operator if the branch is known to have prepared (REQUIRED in resource.ts). Otherwise it is the
+// branch of a failed call that the launcher has tolerated, and the commit is done.
+
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import { type Outcome, SeataError } from '../common/errors.ts'
 import type { Branch } from '../connection/resource.ts'
@@ -29,14 +60,14 @@ export interface Home {
   readonly secondCalls: SecondCalls
   warnOfLongWait(transaction: ManagedTransaction): void
   register(branch: XaBranch): Promise<Branch>
-  /** These two never reject. */
+  /** Neither `reportPrepared` nor `settle` rejects. */
   reportPrepared(registered: Branch): Promise<void>
   settle(registered: Branch, outcome: Outcome): Promise<void>
 }
 
-/** A local transaction of the application. */
+/** One of the application's local transactions, which is only a savepoint inside the branch. */
 export class Local {
-  /** Undefined for the default. */
+  /** The isolation level. Undefined for the default. */
   level: Level | undefined
   hasSnapshot = false
   isAbandoned = false
@@ -51,7 +82,7 @@ export interface Statement {
   readonly user: object
   readonly local: Local | undefined
   readonly sql: Sql
-  /** Also those that the text hides. */
+  /** The statement's effects, including those of views, routines and triggers, which its text hides. */
   readonly effects: Effects
   readonly isStream: boolean
   readonly send: Send
@@ -63,10 +94,13 @@ interface Open {
   readonly initial: InitialSettings
 }
 
-/** Deferred constraints are checked only then, so it can take long. */
+/** Deferred constraints are checked only at the prepare, so it can take long. */
 const PREPARE_TIMEOUT_MS = 60_000
 
-/** On a plain pool the statement would have run. Code that catches all errors must not commit without it. */
+/**
+ * Returns the error for a refused statement, and makes the transaction rollback-only. On a plain pool the statement
+ * would have run, so code that catches all errors must not commit without it.
+ */
 export function refuse(reason: string, transaction: ManagedTransaction | undefined): SeataError {
   const error = unsupported(reason, transaction)
   if (!transaction?.isEnded) transaction?.setRollbackOnly(error)
@@ -76,7 +110,7 @@ export function refuse(reason: string, transaction: ManagedTransaction | undefin
 export class XaBranch implements OpenBranch {
   readonly transaction: ManagedTransaction
   readonly lockTimeout: number
-  /** The database may have prepared it, so only a decision ends it. */
+  /** The database may have prepared the branch, so only a decision ends it. Never reset. */
   mayBePrepared = false
   readonly #home: Home
   readonly #turns: Turns
@@ -86,7 +120,7 @@ export class XaBranch implements OpenBranch {
   #link: Link | undefined
   #registered: Branch | undefined
   #open: Open | undefined
-  /** Why it takes no more statements. */
+  /** Why the branch takes no more statements. */
   #failure: SeataError | undefined
   #interrupt: ((error: unknown) => void) | undefined
   #ending: Promise<void> | undefined
@@ -99,7 +133,7 @@ export class XaBranch implements OpenBranch {
     this.#turns = new Turns(home.engine.dialect, home.clock, this.lockTimeout, this.#refuse)
   }
 
-  /** Until it has begun, it has one only while the application uses it. */
+  /** Until the branch has begun, it has a connection only while the application uses one. */
   get connection(): SharedConnection | undefined {
     return this.#connection?.users ? this.#connection : undefined
   }
@@ -133,7 +167,10 @@ export class XaBranch implements OpenBranch {
     }
   }
 
-  /** A connection of the application is released, and statements may have waited for its settings. */
+  /**
+   * Checks the waiting statements again after the application has released a connection, whose settings they may have
+   * waited for.
+   */
   wake(): void {
     this.#turns.wake()
   }
@@ -149,7 +186,8 @@ export class XaBranch implements OpenBranch {
     const running = this.#inTurn({ ...turn, mayGoAside, isLookUpByKey: () => isLookUpByKey(sql, effects) }, work).then(
       (result) => (result === NEEDS_BRANCH ? this.#inTurn(turn, work) : result)
     )
-    // The reader of a stream may wait for the decision, which waits for the stream. An empty turn limits that wait.
+    // The reader of a stream may wait for the decision, which waits for the stream. Queuing an empty statement behind
+    // the stream puts a time limit on that deadlock.
     const limitWait = () => void this.#inTurn({ sender }, async () => {}).catch((error) => this.lose(error))
     return isStream ? running.finally(this.transaction.onWait(limitWait)) : running
   }
@@ -177,7 +215,10 @@ export class XaBranch implements OpenBranch {
     local.hasSnapshot = isStronger(local.level ?? defaultLevel, 'READ COMMITTED')
   }
 
-  /** For code that has taken several connections in the branch, and still uses them afterwards. */
+  /**
+   * Runs a statement after the branch has ended, for code that took several connections in the branch and still uses
+   * them. They remain one connection, so their statements are still ordered.
+   */
   runAfterEnd(statement: Statement): Promise<unknown> {
     const { user, effects, isStream, send } = statement
     const mustWait = (hasPaused: boolean) => this.#connection!.session.mustWait(user, effects, hasPaused)
@@ -187,7 +228,10 @@ export class XaBranch implements OpenBranch {
     })
   }
 
-  /** The settings of other connections that the statement runs without. It must change or save none itself. */
+  /**
+   * The settings of other connections that are put back to their initial values while the statement runs. That is
+   * possible only if the statement itself changes no setting and uses no savepoint.
+   */
   #hiddenFrom({ user, sql, effects, isStream }: Statement): string[] {
     if (isStream || effects.isUnknown || effects.settings.length + sql.savepoints.length > 0) return []
     return this.#connection!.session.namesBeside(user).filter((name) => this.#open?.initial.appliesTo(user, name))
@@ -227,7 +271,7 @@ export class XaBranch implements OpenBranch {
     secondCalls.noteStatement(this.transaction, this.#open !== undefined && effects.writes)
     const hidden = this.#hiddenFrom(statement)
     if (hidden.length === 0) return send()
-    // ROW_COUNT() would tell of our statement.
+    // ROW_COUNT() would describe our own SET statement afterwards.
     if (engine.dialect === 'mysql') this.#connection!.session.loseDiagnostics(user)
     return this.#open!.initial.during(hidden, send)
   }
@@ -273,13 +317,13 @@ export class XaBranch implements OpenBranch {
     }
   }
 
-  /** The work cannot be committed as a whole, whatever the application does with the error. */
+  /** Rolls the branch back, and makes the transaction rollback-only, whatever the application does with the error. */
   lose(cause: unknown): void {
     this.#markLost(cause)
     void this.abort()
   }
 
-  /** The same for the running statement, whose caller must get this error. */
+  /** Like `lose`, but throws the error to the running statement's caller. `#inTurn` then rolls back. */
   readonly #fail = (cause: unknown): never => {
     this.#markLost(cause)
     throw cause
@@ -350,7 +394,8 @@ export class XaBranch implements OpenBranch {
 
   #rollback(): Promise<unknown> {
     const link = this.#link!
-    // PostgreSQL undoes settings that an ORM makes once for each connection. MySQL keeps those that nobody has reset.
+    // A rollback on PostgreSQL also undoes settings that an ORM makes once for each connection, and MySQL keeps
+    // settings that were not reset. So a session with settings is not reused.
     this.#connection!.mustClose ||= this.#connection!.session.hasSettings
     return answeredWithin(WAIT_TIMEOUT_MS, link, this.#open!.begun.rollback()).catch(link.destroy)
   }

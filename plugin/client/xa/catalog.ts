@@ -15,11 +15,11 @@ type Occasion = 'exists' | 'key' | 'call' | 'alias' | 'use' | 'insert' | 'change
 /** The SQL is null if it cannot be read. */
 export type Definition = readonly [occasion: Occasion, name: string, sql: string | null]
 
-/** The caller holds a connection, and behind a proxy that may be the last one. */
+/** The lookup needs a second connection while the caller holds one, and behind a proxy there may be no other. */
 const LOOKUP_TIMEOUT_MS = 5_000
 export const MAX_ABSENT_NAMES = 1_000
 const UNKNOWN = Object.assign(new Effects(), { isUnknown: true })
-/** It may set any custom setting or user variable. */
+/** The effects of a routine that cannot be read. It may also set any custom setting or user variable. */
 const UNKNOWN_ROUTINE = effectsOfBody('SET @? = ?', 'mysql').add(UNKNOWN)
 
 export class Catalog {
@@ -43,7 +43,8 @@ export class Catalog {
   }
 
   /**
-   * Never rejects. A name that is new may come from a migration, so the definitions are then read again.
+   * The statement's effects, including the hidden ones. Never rejects. A new name may come from a migration, so the
+   * definitions are then read again.
    * @param values the statement's parameters
    */
   async effectsOf(sql: Sql, values?: unknown): Promise<Effects> {

@@ -16,9 +16,12 @@ export interface Branches {
   readonly transactions: Transactions
   readonly locals: LocalTransactions
   branchOf(transaction: ManagedTransaction): XaBranch
-  /** The calling code sends this outside of any global transaction. */
+  /** Notes a statement that the calling code sends outside of any global transaction. */
   noteOutside(sql: string): void
-  /** A connection is kept until the decision, so further calls may need spare ones. Returns what ends that. */
+  /**
+   * Notes that a connection is kept until the decision, so further calls in the transaction may need spare ones.
+   * Returns a function that ends this.
+   */
   holdFor(transaction: ManagedTransaction): () => void
   assertInTime(transaction: ManagedTransaction, sql: string): void
 }
@@ -43,7 +46,7 @@ export class XaConnection implements Interceptor {
   readonly #link: Link
   #shared: SharedConnection | undefined
   #letGo: (() => void) | undefined
-  /** For a connection that the application has taken from the original pool. */
+  /** Releases the connection to the original pool, if the application took it from there. */
   #giveBack: (() => void) | undefined
   #isReleased = false
   #mustClose = false
@@ -107,7 +110,10 @@ export class XaConnection implements Interceptor {
     return result
   }
 
-  /** A clean-up does not wait for a caller's decision, because it would keep the connection from other requests. */
+  /**
+   * Lets a late statement wait for the outcome. In a participant, a clean-up or the end of a local transaction does not
+   * wait, because it would keep the connection from other requests.
+   */
   async #awaitOutcome(transaction: ManagedTransaction, sql: Sql): Promise<void> {
     const needsOutcome = transaction.isLauncher || !(isEnd(kindOf(sql)) || (await this.#isCleanUp(sql)))
     const pending = needsOutcome && transaction.pendingOutcome()
@@ -125,7 +131,10 @@ export class XaConnection implements Interceptor {
     return this.run(sql, send, isStream)
   }
 
-  /** The driver sends the next statement when the stream has ended, and that fails if the stream has. */
+  /**
+   * A probe query shows when the stream has ended: the driver sends it only then, and it fails if the stream has
+   * failed.
+   */
   stream(sql: string, start: () => void): Promise<unknown> {
     const send = () => {
       start()
@@ -177,7 +186,8 @@ export class XaConnection implements Interceptor {
     const branch = this.#branches.branchOf(transaction)
     const refusal = this.#refusalOf(sql, kind, branch)
     if (refusal) throw refuse(refusal, transaction)
-    // These two achieve nothing on a plain pool either, so the application may go on.
+    // These two refusals do not make the transaction rollback-only, because the statements achieve nothing on a plain
+    // pool either.
     if (!this.#open && sql.savepoints.length > 0)
       throw unsupported('a savepoint needs a local transaction', transaction)
     if (this.#open?.isReadOnly && sql.isWriting) throw unsupported('this local transaction is read-only', transaction)
@@ -211,7 +221,10 @@ export class XaConnection implements Interceptor {
     return branch.runAfterEnd({ user: this, local: undefined, sql, effects, send, isStream })
   }
 
-  /** A `finally` block resets its settings after the reply, or after a failure. That is no work of the transaction. */
+  /**
+   * Whether the statement only resets settings, as a `finally` block does after the reply or after a failure. That is
+   * not work of the transaction.
+   */
   async #isCleanUp(sql: Sql): Promise<boolean> {
     if (sql.effects.tables.length > 0 || !(await this.#branches.catalog.effectsOf(sql)).onlySets) return false
     await this.#branch?.ended()
@@ -262,7 +275,10 @@ export class XaConnection implements Interceptor {
     await open?.branch.endLocal(open.local, isCommit).finally(() => open.tracked.end(isCommit))
   }
 
-  /** A connection from before the transaction becomes that of its branch, so that its session's settings apply. */
+  /**
+   * A connection that was taken before the transaction becomes the connection of its branch, so that its session's
+   * settings apply.
+   */
   #share(): SharedConnection {
     if (!this.#shared) {
       this.#shared = new SharedConnection((use) => use(this.#link).then(() => this.#giveBack!()))
@@ -281,7 +297,10 @@ export class XaConnection implements Interceptor {
   }
 }
 
-/** A routine that releases its own lock does that before the commit on a plain pool too. */
+/**
+ * Whether the statement takes a session-level lock. A routine that also releases its lock is allowed, because it does
+ * that before the commit on a plain pool too.
+ */
 function locksSession(sql: Sql, withHidden: Effects): boolean {
   const calls = (effects: Effects, names: RegExp) => [...effects.calls].some((name) => names.test(name))
   return calls(sql.effects, SESSION_LOCK) || (calls(withHidden, SESSION_LOCK) && !calls(withHidden, SESSION_UNLOCK))

@@ -34,9 +34,12 @@ export interface Link {
 export interface Begun {
   /** The level of statements that ask for none. */
   readonly defaultLevel: Level
-  /** Why the statement cannot run at this transaction's level. @param level of its local transaction, if it has one */
+  /**
+   * Why the statement cannot run at this transaction's isolation level. Undefined if it can.
+   * @param level the level of its local transaction, if it has one
+   */
   conflictOf(sql: Sql, level: Level | undefined): string | undefined
-  /** Why the statement can run in no branch. */
+  /** Why the statement cannot run in any branch. Undefined if it can. */
   refusalOf?(sql: Sql): string | undefined
   prepare(): Promise<unknown>
   rollback(): Promise<unknown>
@@ -44,7 +47,7 @@ export interface Begun {
 
 export interface Engine {
   readonly dialect: Dialect
-  /** @param connection of the driver, with callbacks or promises */
+  /** @param connection the driver's own object, with callbacks or promises */
   link(connection: object): Link
   /** To be called first. Rejects if the database is not fit, and resolves with warnings. Each names its remedy. */
   check(session: Session): Promise<string[]>
@@ -53,11 +56,14 @@ export interface Engine {
   /** Whether the branch can never commit after this error of a statement. */
   isFatal(error: unknown): boolean
   finishSql(key: BranchKey, direction: Direction): string
-  /** Whether that statement has found no prepared branch. */
+  /** Whether this error of `finishSql` means that the database has no such prepared branch. */
   isUnknown(error: unknown): boolean
-  /** Keeps the branch from beginning. Resolves with the status of its row, or times out on it if the branch is open. */
+  /**
+   * Inserts a Suspended row if the branch has none, which keeps the branch from beginning. Resolves with the status of
+   * the row, or rejects with a lock timeout if the branch is open.
+   */
   fence(link: Link, key: BranchKey): Promise<number>
-  /** Those of all Seata clients. Undefined if the user may not list them. */
+  /** Lists the prepared branches of all Seata clients. Undefined if the user may not list them. */
   listPrepared(link: Link): Promise<BranchKey[] | undefined>
 }
 
@@ -80,7 +86,9 @@ export function keysIn(name: string): BranchKey[] {
   return isXid(xid) ? [{ xid, branchId: BigInt(branchId!) }] : []
 }
 
-/** These have no parameters, so that they can share a round trip. A valid XID needs no escaping. */
+/**
+ * These statements have no parameters, so that they can share a round trip with others. A valid XID needs no escaping.
+ */
 export function fenceStatements(table: string, { xid, branchId }: BranchKey) {
   const insert = (status: number) =>
     `INSERT INTO ${table} (xid, branch_id, action_name, status, gmt_create, gmt_modified)

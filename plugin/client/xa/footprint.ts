@@ -20,7 +20,7 @@ export class Footprint {
   readonly #sender: Sender
   readonly #done = new Effects()
   readonly #written = new UsedRows()
-  /** With or without a lock. */
+  /** The rows that were read, with or without a lock. */
   readonly #read = new UsedRows()
   /** What others have done since the snapshot. */
   readonly #since = new Effects()
@@ -79,7 +79,7 @@ export class Footprint {
     return !this.#done.isUnknown && !meets(reads, this.#done.changes)
   }
 
-  /** Whether the statement would be excluded if whole tables counted, instead of rows. */
+  /** Like `excludes`, but as if the statement used whole tables instead of single rows. */
   excludesTableOf(other: Effects): boolean {
     return this.excludes(other.findRow ? new Effects().add(other) : other)
   }
@@ -89,7 +89,7 @@ export class Footprint {
     return this.#done.isUnknown || meets(this.#done.tables, inserts, changes)
   }
 
-  /** Whether its own statement would read changes that its snapshot should hide. */
+  /** Whether a statement of this local transaction would read changes that its snapshot should hide. */
   isOutdatedFor({ reads, isUnknown }: Effects): boolean {
     const { inserts, changes, writes } = this.#since
     return isUnknown ? writes : meets(reads, inserts, changes)

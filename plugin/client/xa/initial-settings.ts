@@ -1,5 +1,6 @@
-// A connection that has changed its time zone or schema may await a statement of another, such as an audit row.
-// On a plain pool, that statement would have the values with which connections start. So it gets those here too.
+// Keeps one connection's settings from the statements of the request's other connections. Code that has changed its
+// time zone or schema may await a statement on another connection, such as the insert of an audit row. On a plain pool,
+// that statement would have the values with which connections start, so it gets those values here too.
 import type { Dialect } from '../databases/database.ts'
 import { codeOf } from '../databases/lock-waits.ts'
 import type { Effects } from '../databases/sql/effects.ts'
@@ -7,7 +8,7 @@ import { words } from '../databases/sql/tokens.ts'
 import type { Send } from '../wrapping/mode.ts'
 import type { Link } from './engine.ts'
 
-/** They can be changed and put back at any time, without a side effect. */
+/** The settings that can be changed and put back at any time, without a side effect. */
 const RESTORABLE = {
   postgres: words('timezone search_path role datestyle intervalstyle row_security'),
   mysql: words('time_zone sql_mode foreign_key_checks unique_checks group_concat_max_len lc_time_names')
@@ -18,7 +19,9 @@ export class InitialSettings {
   readonly #link: Link
   readonly #dialect: Dialect
   readonly #lose: (error: unknown) => never
-  /** The value before the first change, as an SQL literal, and the connections that have changed it since. */
+  /**
+   * By setting: the value before the first change, as an SQL literal, and the connections that have changed it since.
+   */
   readonly #changed = new Map<string, { readonly value: string; readonly users: WeakSet<object> }>()
 
   /** @param lose called when the session's settings are no longer known */

@@ -27,7 +27,7 @@ export class KeptWrites {
   }
 }
 
-/** @param result of `pg`, or the header and fields of `mysql2` */
+/** @param result a result of `pg`, or the header and fields of `mysql2` */
 function countsWrittenRows(result: unknown): boolean {
   const { affectedRows, command, rowCount } = (Array.isArray(result) ? result[0] : result) ?? {}
   return affectedRows > 0 || (rowCount > 0 && ['INSERT', 'UPDATE', 'DELETE', 'MERGE'].includes(command))

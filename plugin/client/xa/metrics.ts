@@ -9,7 +9,7 @@ const GAUGES: readonly (readonly [name: string, help: string, measure: (ages: re
   ]
 ]
 
-/** @param resources their ids, with the ages of their prepared branches in ms */
+/** @param resources the id of each resource, with the ages of its prepared branches in ms */
 export function metricsOf(resources: readonly (readonly [string, readonly number[]])[]): string {
   const escaped = (id: string) => id.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')
   return GAUGES.flatMap(([name, help, measure]) => [

@@ -55,7 +55,10 @@ export class XaMode implements Mode, Branches {
     return this.#parts.databases.holders.add(xid, this.#resource.lockTimeout)
   }
 
-  /** The caller has been told of a success, and may have committed. So not even a caught refusal may be silent. */
+  /**
+   * Throws if the transaction has ended. A participant's caller has been told of a success by then, and may have
+   * committed. So a late write is also logged, in case the application catches the error.
+   */
   assertInTime(transaction: ManagedTransaction, sql: string): void {
     if (!transaction.isEnded) return
     const { xid, route, isLauncher, isRollbackOnly, outcome } = transaction
@@ -97,7 +100,10 @@ export class XaMode implements Mode, Branches {
     if (this.#needsOverflow()) return this.#lend(this.#take(app, overflow))
   }
 
-  /** A transaction that holds rows also waits for its steps, and for work that has suspended it. */
+  /**
+   * Whether the full pool must be bypassed, because a transaction that holds rows waits for this work. That may be the
+   * transaction `xid`, one whose action is running, or one that the work has suspended.
+   */
   #needsSpare(xid = ''): boolean {
     if (!this.#resource.pools.app.isExhausted) return false
     const { servedXid, suspendedXids } = this.transactions
@@ -113,7 +119,10 @@ export class XaMode implements Mode, Branches {
     return this.#resource.listPrepared().then((keys) => (keys?.some((key) => key.xid === xid) ? spare : app))
   }
 
-  /** The branches may be waiting for this very work, as when a service that they call asks for something. */
+  /**
+   * Whether branches have filled the pool. They may be waiting for this very work, as when a service that they call
+   * calls back.
+   */
   #needsOverflow(): boolean {
     return this.#takenByBranches > 0 && this.#resource.pools.app.isExhausted
   }
@@ -123,7 +132,7 @@ export class XaMode implements Mode, Branches {
     return new SharedConnection(async (use) => {
       this.#takenByBranches++
       try {
-        // Without a pause, so that nobody else takes the last free connection first.
+        // Avoids an `await` if it can, so that no other caller takes the last free connection first.
         const database = pool instanceof Promise ? await pool : pool
         await database.withConnection(({ client }) => use(this.engine.link(client as object)))
       } finally {
@@ -132,7 +141,7 @@ export class XaMode implements Mode, Branches {
     })
   }
 
-  /** From the pool that has a connection first. */
+  /** Takes a connection from whichever pool has one first. */
   #take(...pools: Database[]): SharedConnection {
     let offers = 0
     return new SharedConnection(async (use) => {

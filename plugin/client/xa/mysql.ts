@@ -22,13 +22,13 @@ import {
   unavailable
 } from './engine.ts'
 
-/** Before it, a crash could lose a prepared branch, or leave it out of the binary log. */
+/** Before this version, a crash could lose a prepared branch, or leave it out of the binary log. */
 const OLDEST_VERSION = '8.0.30'
-/** Of each of the two parts of an XA id. */
+/** The most bytes in each of the two parts of an XA id. */
 const PART_LENGTH = 64
 const DEADLOCK = 1213
 const NO_SUCH_XA = 1397
-/** XA RECOVER answers with the second if the privilege is missing. */
+/** The errors for a missing privilege. XA RECOVER answers with the second. */
 const DENIED = [1227, 1401]
 
 export class MysqlEngine implements Engine {
@@ -170,7 +170,7 @@ export function checkVersion(version: string): void {
     )
 }
 
-/** That of Java's client. An XID that would be too long for it continues in the second part. */
+/** The XA id in the format of Java's client. An XID that is too long for the first part continues in the second. */
 function idOf({ xid, branchId }: BranchKey): string {
   return `'${xid.slice(0, PART_LENGTH)}', '${xid.slice(PART_LENGTH)}-${branchId}', ${FORMAT}`
 }

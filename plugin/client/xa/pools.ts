@@ -1,4 +1,4 @@
-// `xa` of a client: makes a resource of each pool, and looks after it in the background.
+// Implements `seata.xa`: declares a resource for each pool, and scans it in the background.
 import { untraced } from '../../../tc-core/base/untraced.ts'
 import { DEFAULT_RETENTION_MS, Fences } from '../branches/fence/fences.ts'
 import { plainPoolOf } from '../databases/plain-pool.ts'
@@ -12,7 +12,10 @@ import { Recovery } from './recovery.ts'
 import { type XaParts, XaResource } from './resource.ts'
 
 const SCAN_INTERVAL_MS = 10_000
-/** A migration may have added a trigger, or a table without transactions. */
+/**
+ * The database is checked again after this many scans, because a migration may have added a trigger, or a table without
+ * transactions.
+ */
 const SCANS_PER_CHECK = 6
 
 export class XaPools {

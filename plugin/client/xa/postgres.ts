@@ -25,7 +25,7 @@ import {
 type Result = { readonly rows: (string | null)[][] }
 
 interface Client {
-  /** The native client has none. */
+  /** The native client lacks this field. */
   readonly connection?: EventEmitter
   query(query: object): Promise<Result | Result[]>
   end(): Promise<void>
@@ -33,7 +33,7 @@ interface Client {
 
 /** The application may have replaced the driver's parsers. */
 const AS_TEXT = { getTypeParser: () => String }
-/** Without it, a statement whose connection we have closed runs on, and keeps the locks of its branch. */
+/** Without this setting, a statement whose connection we have closed runs on, and keeps the locks of its branch. */
 const NOTICE_CLOSE = 'SET LOCAL client_connection_check_interval = 1000'
 const FEATURE_NOT_SUPPORTED = '0A000'
 const SERIALIZATION_FAILURE = '40001'
@@ -43,7 +43,10 @@ const OUT_OF_MEMORY = '53200'
 export class PostgresEngine implements Engine {
   readonly dialect = 'postgres'
   #table = FENCE_TABLE
-  /** That of the connections for phase two. Only the role that has prepared a transaction may finish it. */
+  /**
+   * The role of the connections for phase two. Branches prepare under it, because only the role that has prepared a
+   * transaction may finish it.
+   */
   #role = ''
   #settings: string[] | undefined
 
@@ -69,7 +72,7 @@ export class PostgresEngine implements Engine {
     this.#role = role!
     this.#table = (await findOwnTable(session, FENCE_TABLE, 'current_user'))?.usable ?? FENCE_TABLE
     await checkFence(link, this.#table)
-    // Servers on Windows refuse it.
+    // Servers on Windows refuse this setting.
     this.#settings ??= await link.send(NOTICE_CLOSE, 'SELECT 1').then(
       () => [NOTICE_CLOSE],
       () => []
@@ -103,7 +106,7 @@ export class PostgresEngine implements Engine {
     }
   }
 
-  /** A retry would have the same snapshot, and fail for ever. */
+  /** After a serialization failure, a retry inside the branch would have the same snapshot, and fail for ever. */
   isFatal(error: unknown): boolean {
     return codeOf(error) === SERIALIZATION_FAILURE
   }
@@ -130,21 +133,25 @@ export class PostgresEngine implements Engine {
   }
 }
 
-/** A cursor closes only when the server is ready again. Its reader would hang, and never release the connection. */
+/**
+ * Closes the connection, and fakes `readyForQuery`. A cursor closes only at that event, so its reader would otherwise
+ * hang, and never release the connection.
+ */
 async function close(client: Client): Promise<void> {
   await client.end()
   client.connection?.on('newListener', (event, listener) => event === 'readyForQuery' && setImmediate(listener, {}))
   client.connection?.emit('readyForQuery', {})
 }
 
-/** As Java's driver spells it. */
+/** The id of the prepared transaction, as Java's driver spells it. */
 function gidOf({ xid, branchId }: BranchKey): string {
   return `${FORMAT}_${btoa(xid)}_${btoa(`-${branchId}`)}`
 }
 
 /**
- * A level with a snapshot is not simply stronger than READ COMMITTED, where code can take a lock and then read what
- * the last holder has committed. A single statement cannot rely on that.
+ * Why a statement cannot run at the branch's level. A level with a snapshot cannot stand in for READ COMMITTED, where a
+ * local transaction can take a lock and then read what the last holder has committed. A single statement cannot rely on
+ * that, so it may run at a stronger level.
  */
 function conflictOf(sql: Sql, actual: Level, ofLocal: Level | undefined, defaultLevel: Level): string | undefined {
   const hasSnapshot = (level: Level) => isStronger(level, 'READ COMMITTED')

@@ -25,7 +25,10 @@ export class Savepoints {
   /** The sender of each change since the oldest open local transaction began. */
   readonly #changes: (object | undefined)[] = []
   #count = 0
-  /** The release of the newest savepoint, or resets. They travel with the next statement of ours. */
+  /**
+   * Deferred statements: the release of the newest savepoint, or resets of settings. They are sent with our next
+   * statement.
+   */
   #unsent: string[] = []
 
   /** @param lose called when the branch no longer holds what the application was told */
@@ -35,7 +38,10 @@ export class Savepoints {
     this.#lose = lose
   }
 
-  /** For a statement outside of local transactions. Only PostgreSQL would let its failure end the whole branch. */
+  /**
+   * Runs a statement outside of local transactions. Only PostgreSQL needs a savepoint for it, because a failure would
+   * end the whole branch there.
+   */
   async alone(sql: Sql, effects: Effects, send: Send): Promise<unknown> {
     const savepoint = this.#dialect === 'postgres' && (await this.#set())
     let resets: string[] = []
@@ -63,7 +69,8 @@ export class Savepoints {
         lasting: []
       })
     }
-    // Later, it would also release the savepoints that the application sets meanwhile.
+    // A deferred RELEASE must be sent now. Later, it would also release the savepoints that the application sets
+    // meanwhile.
     if (this.#unsent.length > 0) await this.#send()
     const { marks, resets, lasting } = this.#locals.get(sender)!
     for (const { verb, name } of sql.savepoints) {
@@ -94,7 +101,7 @@ export class Savepoints {
     const isNewest = [...this.#locals.keys()].at(-1) === sender
     const mark = marks.get(savepoint)!
     this.#locals.delete(sender)
-    // Both fail on PostgreSQL if the application has ignored an error.
+    // Either statement fails on PostgreSQL if the application has ignored an error.
     const release = isNewest ? `RELEASE SAVEPOINT ${savepoint}` : 'SELECT 1'
     const onlyOthersWrote = this.#changes.length > mark && !this.#changes.includes(sender, mark)
     if (isCommit || onlyOthersWrote) await this.#send(release)
@@ -103,10 +110,10 @@ export class Savepoints {
       this.#changes.length = Math.min(mark, this.#changes.length)
       await this.#send(`ROLLBACK TO SAVEPOINT ${savepoint}`, release)
     }
-    // Not yet, because deferred triggers may need the settings if no further statement comes.
+    // The resets are deferred, because deferred triggers may need the settings if no further statement comes.
     if (isCommit) this.#unsent = local.resets
     if (isCommit) for (const name of local.lasting) this.lasting.add(name)
-    // The rollback of a newer local transaction would bring the settings back.
+    // The resets count as a change, because the rollback of a newer local transaction would bring the settings back.
     if (this.#unsent.length > 0) this.#changes.push(undefined)
     if (this.#locals.size === 0) this.#changes.length = 0
   }

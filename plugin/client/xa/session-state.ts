@@ -5,10 +5,10 @@ import type { Sql } from '../databases/sql/sql.ts'
 
 /** A connection of the application. */
 class User {
-  /** Another has sent a statement since its last INSERT. */
+  /** Another connection has sent a statement since this one's last INSERT. */
   isDisturbed = false
   hasLostDiagnostics = false
-  /** The tables that it has inserted into, with whether another has done so later. */
+  /** The tables that this connection has inserted into, each with whether another has done so later. */
   readonly inserted = new Map<string, boolean>()
   /** The values of its settings. */
   readonly settings = new Map<string, string | undefined>()
@@ -20,7 +20,7 @@ const LAST_RESULT =
   /\b((last_insert_id|row_count|found_rows|lastval)\s*\(\s*\)|currval\s*\()|@@(\w+\.)?(identity|last_insert_id)\b/i
 const DIAGNOSTICS =
   /\b(row_count|found_rows)\s*\(|^\s*(show|get)\b.*\b(warnings|errors|diagnostics)\b|@@(\w+\.)?(warning|error)_count\b/i
-/** These change no result. */
+/** Settings that change no result. */
 const HARMLESS = /^(\w+_timeout|application_name|client_min_messages|work_mem|enable_\w+|jit|synchronous_commit)$/
 const FOR_WRITES = /^(foreign_key|unique)_checks$/
 const SHARED = 'the connections of a request share a session, and'
@@ -41,14 +41,18 @@ export class SessionState {
   readonly #users = new Map<object, User>()
   #reservedFor: object | undefined
 
-  /** After the branch, a local transaction is a real one, so no other connection can get into it. */
+  /**
+   * Gives one connection the session to itself. After the branch, a local transaction is a real one, and no other
+   * connection's statements may get into it.
+   */
   reserveFor(user: object | undefined): void {
     this.#reservedFor = user
   }
 
   /**
    * Whether the statement must wait until another connection has reset its settings, or is released.
-   * @param hasPaused that one may await the statement. They can then share a value, although neither may change it
+   * @param hasPaused the other connection has paused, and may be awaiting this statement. The two can then share a
+   * value, although neither may change it
    * @param hidden the settings that can be kept from the statement
    */
   mustWait(sender: object, effects: Effects, hasPaused: boolean, hidden: readonly string[] = []): boolean {
@@ -72,7 +76,10 @@ export class SessionState {
     return this.isInherited || [...this.#changed, ...(this.#users.get(sender)?.resets ?? [])].some(matters)
   }
 
-  /** To be called just before the statement is sent. Returns why it must not be. */
+  /**
+   * To be called just before the statement is sent. Returns the reason if it must be refused, and otherwise notes its
+   * effects.
+   */
   admit(sender: object, sql: Sql, effects: Effects): string | undefined {
     const user = this.#userOf(sender)
     if ((user.isDisturbed || [...user.inserted.values()].includes(true)) && sql.has(LAST_RESULT))
@@ -122,7 +129,7 @@ export class SessionState {
     this.#userOf(sender).hasLostDiagnostics = true
   }
 
-  /** The settings that other connections have made. */
+  /** The names of the settings that other connections have made. */
   namesBeside(sender: object): string[] {
     return this.#settingsBeside(sender).map(([name]) => name)
   }

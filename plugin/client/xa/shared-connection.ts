@@ -10,9 +10,9 @@ export class SharedConnection {
   readonly session = new SessionState()
   /** The branch to which its statements belong. */
   owner: object | undefined
-  /** The branch that has left it. Users that are still there go on taking turns. */
+  /** The branch that has left the connection. It still orders the statements of the remaining users. */
   formerOwner: object | undefined
-  /** A user has asked for that, but others may still need it. */
+  /** The connection is closed when its last user has let go. Until then, others may still need it. */
   mustClose = false
   #users = 0
   readonly #unused = Promise.withResolvers<void>()

@@ -8,7 +8,7 @@ import { mayBeSame } from '../databases/sql/row.ts'
 
 type Finder = NonNullable<Effects['findRow']>
 
-/** For each table. With more statements, the whole table counts. */
+/** The limit for each table. With more statements, the whole table counts as used. */
 export const MAX_KEYED_STATEMENTS = 1_000
 
 export class UsedRows {
@@ -18,7 +18,7 @@ export class UsedRows {
     return this.#byTable.size === 0
   }
 
-  /** @param tables those of the statement that count */
+  /** @param tables the statement's tables that count as used */
   note(tables: Iterable<string>, { findRow }: Effects): void {
     for (const table of tables) this.#add(table, findRow ? [findRow] : 'all')
   }
