@@ -41,23 +41,30 @@ export interface Connection extends Session {
 export interface Connections {
   readonly dialect: Dialect
   readonly size: number
-  /** A further caller would have to wait. */
+  /** All connections are taken, so a further caller would have to wait. */
   readonly isExhausted: boolean
   take(): Promise<Connection>
   /**
-   * Opens a second pool with the settings of this one. Its logins have a deadline, and it commits each statement.
-   * @param isForApp the application uses its connections, so its hooks for their use and their reset apply
+   * Opens a second pool with the settings of this one. Its logins have a deadline, and its connections use autocommit.
+   * @param isForApp the application uses the connections, so its hooks for acquiring, releasing and resetting them
+   * apply
    */
   copy(size: number, isForApp: boolean): Connections
   close(): Promise<void>
 }
 
-/** For a login of the client's own connections, unless the application's pool has a limit (ms). */
+/** The time limit for a login of the client's own connections, unless the application's pool has one (ms). */
 export const LOGIN_TIMEOUT_MS = 10_000
-/** For a free connection among the client's own, and for a single statement on the client's tables (ms). */
+/**
+ * The time limit for getting one of the client's own connections, and for a single statement on the client's tables
+ * (ms).
+ */
 export const WAIT_TIMEOUT_MS = 30_000
 
-/** Ends a statement whose loss in a crash does no harm, so that its commit need not wait for the disk. */
+/**
+ * A suffix for a statement whose loss in a crash does no harm. On PostgreSQL, its commit then does not wait for the
+ * disk.
+ */
 export function unflushed(dialect: Dialect): string {
   return dialect === 'postgres' ? "RETURNING set_config('synchronous_commit', 'off', true)" : ''
 }
@@ -70,7 +77,7 @@ export function answeredWithin<T>(ms: number, connection: Pick<Connection, 'dest
   })
 }
 
-/** Its own `query` and `change` commit at once, in one round trip. */
+/** A pool of either driver. Its `query` and `change` commit at once, in one round trip. */
 export class Database implements Queries {
   readonly dialect: Dialect
   readonly size: number
@@ -100,7 +107,10 @@ export class Database implements Queries {
     return this.#slots ? this.#slots.run(run) : run()
   }
 
-  /** For work that waits for nothing but the database. */
+  /**
+   * Runs work that waits for nothing but the database. If it takes longer than WAIT_TIMEOUT_MS, its connection is
+   * closed.
+   */
   briefly<T>(work: (session: Session) => Promise<T>): Promise<T> {
     return this.withConnection((connection) => answeredWithin(WAIT_TIMEOUT_MS, connection, work(connection)))
   }
@@ -118,7 +128,10 @@ export class Database implements Queries {
     return this.briefly((session) => session.change(sql, values))
   }
 
-  /** Callers wait here and not in the driver, whose limits for its queue were chosen for a larger pool. */
+  /**
+   * Opens a second pool. Its callers queue in `Slots` and not in the driver, whose limits for its queue were chosen for
+   * a larger pool.
+   */
   copy(size: number, isForApp = false): Database {
     return new Database(this.#connections.copy(size, isForApp), new Slots(size, WAIT_TIMEOUT_MS))
   }

@@ -8,7 +8,7 @@ import { plainPoolOf } from './plain-pool.ts'
 import { isPgPool, PgConnections } from './postgres.ts'
 import { RowHolders } from './row-holders.ts'
 
-/** The ways to one database. */
+/** The pools through which the client reaches one database. All but `app` are copies that the client opens itself. */
 export interface Pools {
   /** The application's pool. Requests may hold all of it while they wait for phase two. */
   readonly app: Database
@@ -16,11 +16,17 @@ export interface Pools {
   readonly own: Database
   /** One connection that never waits for a row of the application, so callers that hold such rows may wait for it. */
   readonly reserve: Database
-  /** For transactions that hold rows in XA branches. Those that wait for these rows may have all of `app`. */
+  /** For transactions that hold rows in XA branches. Requests that wait for these rows may have taken all of `app`. */
   readonly spare: Database
-  /** For work outside of transactions while XA branches fill `app`. A branch may await that work, as in a call back. */
+  /**
+   * For work outside of transactions while XA branches fill `app`. A branch may be awaiting that work, for example if
+   * it has called a service that calls back.
+   */
   readonly overflow: Database
-  /** For reads beside a local transaction while `app` is full. The other pools' users may wait for its rows. */
+  /**
+   * For reads beside an open local transaction while `app` is full. The users of the other pools may be waiting for
+   * that transaction's rows.
+   */
   readonly readers: Database
 }
 
@@ -41,7 +47,7 @@ export class Databases {
   readonly holders = new RowHolders()
   readonly #byPool = new Map<unknown, Pools>()
 
-  /** The same for a pool and all its wrappers. Connects to nothing yet. */
+  /** Returns the same pools for a pool and all its wrappers, without connecting to the database. */
   of(pool: unknown, option?: string): Pools {
     const app = databaseOf(pool, option)
     const original = mysqlPoolOf(pool as object) ?? plainPoolOf(pool)
@@ -50,7 +56,7 @@ export class Databases {
         app,
         own: app.copy(ownSize(app.size)),
         reserve: app.copy(1),
-        // The step of each request may have one, and want another for a query of its own.
+        // Each request's step may hold one connection, and want another for a query of its own.
         spare: app.copy(app.size + 1, true),
         overflow: app.copy(ownSize(app.size), true),
         readers: app.copy(ownSize(app.size), true)
@@ -66,7 +72,10 @@ export class Databases {
   }
 }
 
-/** From a pool of 10 on, this and the reserve add half as many connections. */
+/**
+ * For a pool of 10 or more, `own` and `reserve` together have at most half as many connections as the application's
+ * pool.
+ */
 function ownSize(size: number): number {
   return Math.min(Math.max(2, Math.min(size, 4), Math.floor(size / 2) - 1), MAX_OWN_CONNECTIONS)
 }

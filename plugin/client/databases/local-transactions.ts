@@ -43,7 +43,10 @@ export class LocalTransaction {
     this.owner.awaitedLocals.add(this)
   }
 
-  /** A route may answer before its local COMMIT, which would then come too late. */
+  /**
+   * Makes the global commit wait for the end of this local transaction, because a route may answer before its local
+   * COMMIT. If the wait exceeds `maxMs`, the global transaction rolls back.
+   */
   delayCommit(maxMs: number): void {
     const { owner } = this
     if (owner.isEnded || this.#stopListening) return

@@ -1,5 +1,5 @@
-// Limits the waits for the database's own locks, and explains their errors. These keep their class and code, by which
-// applications recognize them.
+// Limits the waits for the database's own locks, and explains their errors. The errors keep their class and code, by
+// which applications recognize them.
 
 import { LOCK_TIMEOUTS } from '../../../tc-core/wire/own-client.ts'
 import type { Dialect } from './database.ts'
@@ -16,7 +16,10 @@ const MYSQL_LIMITS = ['innodb_lock_wait_timeout', 'lock_wait_timeout']
 /** Undoes `limitLockWaits` on MySQL. */
 export const RESTORE_LOCK_WAITS = `SET ${MYSQL_LIMITS.map((name) => `${name} = CAST(@seata_${name} AS UNSIGNED)`)}`
 
-/** For the transaction on PostgreSQL, and for the session on MySQL. A shorter limit of the application stays. */
+/**
+ * The SQL that limits lock waits: for the transaction on PostgreSQL, and for the session on MySQL. A shorter limit of
+ * the application stays.
+ */
 export function limitLockWaits(dialect: Dialect, ms: number): string {
   if (dialect === 'postgres') {
     const current = "nullif(extract(epoch FROM current_setting('lock_timeout')::interval) * 1000, 0)"
@@ -34,7 +37,7 @@ export function isLockTimeout(error: unknown): boolean {
   return LOCK_TIMEOUTS.includes(codeOf(error))
 }
 
-/** Returns the same error. */
+/** Marks the message of a lock timeout, deadlock or serialization failure as a conflict. Returns the same error. */
 export function explainConflict(error: unknown): unknown {
   if (!(error instanceof Error) || isConflict(error)) return error
   if (isLockTimeout(error)) error.message += `${MARK}. ${LIKELY_CAUSES}`
@@ -42,7 +45,10 @@ export function explainConflict(error: unknown): unknown {
   return error
 }
 
-/** Whether it is such an error, or a copy of one. Its request may be repeated. */
+/**
+ * Whether `explainConflict` has marked this error, or the error of which it is a copy. The failed request may be
+ * repeated.
+ */
 export function isConflict(error: object): boolean {
   const { code, message, originalCode = code, originalMessage = message } = error as Record<string, unknown>
   return [...LOCK_TIMEOUTS, ...COLLISIONS].includes(originalCode) && String(originalMessage).includes(MARK)

@@ -50,7 +50,7 @@ export class MysqlConnections implements Connections {
   readonly size: number
   readonly #pool: CallbackPool
   readonly #promises: ReturnType<CallbackPool['promise']>
-  /** Only in a copy: the connections that are set up. */
+  /** The connections that have been set to autocommit. Only a pool made by `copy` has this set. */
   #prepared: WeakSet<object> | undefined
 
   constructor(pool: CallbackPool) {

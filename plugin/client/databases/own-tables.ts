@@ -1,9 +1,10 @@
-// Where the undo log and the fence are in PostgreSQL. Migration tools drop what they do not know in the application's schema, so the tables are in
-// the schema `seata`. A view has the usual name, for Java, for 0.3.0, and for grants. A table that has this name already stays in use.
+// Where the undo log and the fence are in PostgreSQL. Migration tools drop what they do not know in the application's
+// schema, so the tables are in the schema `seata`. A view in the application's schema has the table's usual name, for
+// Java, for 0.3.0, and for grants. If a table has that name already, it stays in use.
 import type { Session } from './database.ts'
 
 /**
- * All our tables that can be beside those of the application, also the coordinator's. They get no triggers, and
+ * All our tables that can be in the application's database, including the coordinator's. They get no triggers, and
  * migration tools must ignore them.
  */
 export const OWN_TABLES: readonly string[] = [
@@ -25,7 +26,7 @@ interface OwnTable {
   readonly shown?: string
 }
 
-/** Names in SQL. */
+/** The names of one of our tables, as they are written in SQL. */
 export interface FoundTable {
   /** The table that holds the rows. */
   readonly stored: string
@@ -34,7 +35,10 @@ export interface FoundTable {
   readonly view: string | undefined
 }
 
-/** A schema with the user's name comes first in the default search path. New tables of the application would go there, and hide the old ones. */
+/**
+ * The SQL condition that creating the schema `seata` would do harm. A schema with the user's name comes first in the
+ * default search path, so new tables of the application would go there, and hide the old ones.
+ */
 export const SCHEMA_WOULD_HIDE_TABLES = `to_regnamespace('seata') IS NULL AND current_user = 'seata' AND current_setting('search_path') ~ '[$]user'`
 
 /** One statement, which may be repeated. A user who cannot use the schema `seata` gets a plain table. */

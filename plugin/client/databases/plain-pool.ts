@@ -1,4 +1,5 @@
-// The original of a pool with automatic rollback, and who uses it. A fence uses that one, because its handlers undo their changes themselves.
+// Finds the original pool behind a wrapped one, and watches who uses it. A fence uses the original, because its
+// handlers undo their changes themselves.
 
 export const PLAIN_POOL = Symbol('plain pool')
 

@@ -28,7 +28,7 @@ export class PgConnections implements Connections {
   readonly dialect = 'postgres'
   readonly size: number
   readonly #pool: PgPool
-  /** Only in a copy: the clients that have answered a first statement. */
+  /** The clients that have answered a first statement. Only a pool made by `copy` has this set. */
   #tested: WeakSet<object> | undefined
 
   constructor(pool: PgPool) {

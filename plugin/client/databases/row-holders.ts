@@ -3,7 +3,7 @@
 export class RowHolders {
   readonly #byXid = new Map<string, { branches: number; readonly lockTimeout: number }>()
 
-  /** Returns a function that undoes it, to be called once. */
+  /** Notes a branch of this transaction. Returns a function that removes it, and must be called only once. */
   add(xid: string, lockTimeout: number): () => void {
     const holder = this.#byXid.get(xid) ?? { branches: 0, lockTimeout }
     this.#byXid.set(xid, holder)
@@ -13,7 +13,7 @@ export class RowHolders {
     }
   }
 
-  /** How long it may wait for a further row, in ms. Undefined if it holds none. */
+  /** How long the transaction may wait for a further row, in ms. Undefined if it has no XA branch in this process. */
   lockTimeoutOf(xid: string): number | undefined {
     return this.#byXid.get(xid)?.lockTimeout
   }

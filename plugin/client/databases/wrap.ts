@@ -1,12 +1,14 @@
-// Wraps the pools and connections of drivers. ORMs test their classes, so the result has to be one of them.
+// Wraps the pools and connections of drivers. ORMs test the classes of these objects, so a wrapper has to be an
+// instance of the same class.
 import { AsyncResource } from 'node:async_hooks'
 
 type Callback = (error: unknown, ...results: unknown[]) => void
 
 /**
- * The same object with some members replaced. Its other methods run on the original, so they do not call the replacements.
- * @param isShared other wrappers have the same target, so this one remembers what is assigned to it. Sequelize would
- * not release a connection whose `uuid` another of its transactions has cleared
+ * Returns a proxy of `target` with some members replaced. The other methods run on the original, so they do not call
+ * the replacements.
+ * @param isShared other wrappers have the same target, so this one keeps assigned properties to itself. Otherwise
+ * Sequelize would not release a connection whose `uuid` another of its transactions has cleared
  */
 export function withMembers<T extends object>(target: T, members: Record<PropertyKey, unknown>, isShared = false): T {
   const assigned = new Map<PropertyKey, unknown>()
@@ -15,7 +17,8 @@ export function withMembers<T extends object>(target: T, members: Record<Propert
       const member = Object.getOwnPropertyDescriptor(members, name)
       const isKept = isShared || member?.writable
       if (isKept) assigned.set(name, value)
-      // A patch of `query` calls our member, which must not call the patch again.
+      // An assignment to a replaced member does not reach the target. A patch of `query` calls our member, which must
+      // not call the patch again.
       return (isKept && member !== undefined) || Reflect.set(target, name, value)
     },
     get(_, name) {
@@ -34,8 +37,8 @@ export function withMembers<T extends object>(target: T, members: Record<Propert
 }
 
 /**
- * Keeps a callback in the transaction of the calling code. Drivers call it from a socket or a queue, in the context of whichever request happened to
- * open that.
+ * Keeps a callback in the transaction of the calling code. Drivers call it from a socket or a queue, in the context of
+ * whichever request happened to open that socket or queue.
  */
 export function inCallerContext<T>(callback: T): T {
   return typeof callback === 'function' ? (AsyncResource.bind(callback as Callback) as T) : callback

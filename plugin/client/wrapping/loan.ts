@@ -115,7 +115,7 @@ export class Loan implements Interceptor {
   }
 }
 
-/** For a statement of the pool. */
+/** Watches a statement of `pool.query` for a refusal. */
 export function watched<T>(transaction: ManagedTransaction | undefined, result: Promise<T>): Promise<T> {
   return result.catch((error) => {
     noteFailure(transaction, error)

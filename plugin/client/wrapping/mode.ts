@@ -1,4 +1,4 @@
-// What a wrapped pool asks of its mode, AT or XA, whatever its driver.
+// What a wrapped pool asks of its mode, AT or XA, whatever its driver. wrappers.ts shows how the parts fit.
 import { SeataError } from '../common/errors.ts'
 import type { Dialect } from '../databases/database.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
@@ -6,11 +6,11 @@ import type { ManagedTransaction } from '../transactions/transaction.ts'
 /** Sends a statement of the user. */
 export interface Send {
   /**
-   * @param edit changes its text. Only a connection of mysql2 takes that
-   * @param on another connection of the driver
+   * @param edit changes the statement's text. Only a connection of mysql2 supports that
+   * @param on sends the statement on another connection of the driver
    */
   (edit?: (sql: string) => string, on?: object): Promise<unknown>
-  /** Its parameters. */
+  /** The statement's parameters. */
   readonly values?: unknown
 }
 
@@ -22,18 +22,21 @@ export interface Interceptor {
   passes(sql: string, isStream?: boolean): boolean
   /** Runs a statement for the transaction of the calling code. A stream ends only when the application has read it. */
   run(sql: string, send: Send, isStream?: boolean): Promise<unknown>
-  /** The same for a statement of the pool, inside `Mode.statement`. */
+  /** Like `run`, for a statement of `pool.query`. It is called inside `Mode.statement`. */
   runOnce(transaction: ManagedTransaction | undefined, sql: string, send: Send, isStream?: boolean): Promise<unknown>
-  /** The same for a cursor of pg, which does not tell its end. */
+  /** Like `run`, for a cursor of pg, which does not report its end. */
   stream(sql: string, start: () => void): Promise<unknown>
   /** The error for a command of the driver that is not sent. The connection is then closed at its release. */
   refuse(reason: string): Error
-  /** Calls `release` when the connection may go back to its pool. For a borrowed one, the mode does that itself. */
+  /**
+   * Calls `release` when the connection may go back to its pool. The mode itself returns a connection from
+   * `Mode.borrow`.
+   */
   release(release: (mustClose: boolean) => void, isClosing?: boolean): void
 }
 
 export interface Borrowed {
-  /** Of the driver. */
+  /** The driver's own connection object. */
   readonly connection: object
   readonly interceptor: Interceptor
 }
@@ -46,7 +49,7 @@ export interface Mode {
   passes(sql: string, isStream?: boolean): boolean
   /** Runs any other statement of the pool: in the current transaction, or outside if that commits meanwhile. */
   statement<T>(sql: string, run: (transaction?: ManagedTransaction) => Promise<T>): Promise<T>
-  /** @param connection one that the original pool has handed out */
+  /** @param connection a connection that the original pool has handed out */
   intercept(connection: object): Interceptor
   /** A connection for the calling code. Undefined if it must take one from the original pool. */
   borrow?(): Promise<Borrowed> | undefined

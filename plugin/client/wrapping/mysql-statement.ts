@@ -1,4 +1,5 @@
-// One call of `query` or `execute` inside a global transaction. Its caller learns the result only after the local commit, if the statement has its own.
+// One call of mysql2's `query` or `execute` inside a global transaction. If the statement has a local transaction of
+// its own, the caller learns the result only after the local commit.
 import type { EventEmitter } from 'node:events'
 import type { Callback } from '../databases/mysql-driver.ts'
 import { inCallerContext } from '../databases/wrap.ts'
@@ -42,7 +43,7 @@ export function callPlainly(call: (...args: Arguments) => Command, [sql, values,
 }
 
 export class Statement {
-  /** For the caller. It is never sent, so it emits only what is passed on to it. */
+  /** The command that the caller gets. It is never sent, so it emits only what is passed on to it. */
   readonly command: Command
   readonly #callback: Callback | undefined
   readonly #emit: (event: string, ...args: unknown[]) => boolean
@@ -96,8 +97,8 @@ export class Statement {
   }
 
   /**
-   * Reports the outcome outside of the promise, so that an error of the caller's code is thrown as the driver would. An error for which nobody
-   * listens makes the transaction roll back.
+   * Reports the outcome outside of the promise, so that an error of the caller's code is thrown as the driver would. An
+   * error without a listener makes the transaction roll back.
    */
   report(outcome: Promise<unknown>): Command {
     const transaction = this.#transaction

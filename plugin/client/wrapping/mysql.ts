@@ -139,7 +139,7 @@ class WrappedConnection {
   release(release = () => this.connection.release()): void {
     this.interceptor.release((mustClose) => {
       if (mustClose) this.connection.destroy()
-      // The pool then ends a local transaction without a statement.
+      // With this option, the pool ends a local transaction without a statement that the interceptor could see.
       if (this.#pool.config.resetOnRelease) this.interceptor = this.#intercept()
       release()
     })
@@ -175,7 +175,7 @@ class WrappedConnection {
   }
 }
 
-/** Others may still use it, so it must not be closed. */
+/** A connection from `Mode.borrow`. Other code may still use it, so `end` must not close it. */
 class BorrowedConnection extends WrappedConnection {
   override end(callback: unknown): void {
     this.release()
@@ -217,7 +217,10 @@ function hasRawSql(value: unknown, depth = 4): boolean {
   return depth > 0 && parts.some((part) => hasRawSql(part, depth - 1))
 }
 
-/** A command of the driver's own class, which has `stream`. The pool makes it, and never gets a connection to send it on. */
+/**
+ * Creates a command of the driver's own class, which has `stream`. A stub of the pool makes it, and never gets a
+ * connection to send it on.
+ */
 function commandOf(pool: Pool, [sql, values]: Arguments): Command {
   if ((sql as Command)._queryOptions) return sql as Command
   const idle = { config: pool.config, getConnection() {} }

@@ -11,10 +11,10 @@ interface Config {
   readonly callback?: unknown
   readonly submit?: unknown
   handleError?(error: unknown, connection: unknown): void
-  /** Of pg-query-stream. */
+  /** Set by pg-query-stream. */
   readonly cursor?: Config
   readonly destroyed?: boolean
-  /** Of pg-cursor. */
+  /** Set by pg-cursor. */
   close?(...args: unknown[]): unknown
   on?(event: string, listener: () => void): unknown
 }
@@ -122,7 +122,8 @@ function clientMembers(client: Client, interceptor: Interceptor) {
         isStarted = true
         if (!isUnwanted()) void client.query(...bound)
       }
-      // The driver reports the errors of a stream that it has. A rollback must not crash a program that only pipes it.
+      // Once the driver has the stream, it reports the errors itself. A rollback must not crash a program that only
+      // pipes the stream.
       interceptor
         .stream(sql, start)
         .catch((error) => (isStarted ? stream.on?.('error', ignore) : stream.handleError?.(error, client.connection)))
@@ -152,7 +153,10 @@ function queryOf([config, values, last]: Arguments) {
   return { sql, callback, send, isStream }
 }
 
-/** The text that the mode reads, and never sends. Parameters can name a setting. */
+/**
+ * The text that the mode analyzes, but never sends. Simple parameters of `set_config` are filled in, because they can
+ * name a setting.
+ */
 function sqlOf(text: string, values: unknown): string {
   if (!Array.isArray(values) || !/set_config/i.test(text)) return text
   return text.replace(/\$(\d+)/g, (parameter, number) => {
@@ -161,7 +165,10 @@ function sqlOf(text: string, values: unknown): string {
   })
 }
 
-/** Returns whether the reader has left while the stream waited for its turn. Nobody would close its cursor any more. */
+/**
+ * Returns a function that tells whether the reader has left while the stream was queued. Such a stream must not start,
+ * because its cursor would never be closed.
+ */
 function watchEarlyEnd(stream: Config): () => boolean {
   const { close } = stream
   let isClosed = false

@@ -1,4 +1,5 @@
-// Prisma collects the queries of one tick, and sends them all in the context of the first. They would join the transaction of another request.
+// Keeps Prisma's queries in the right transaction. Prisma collects the queries of one tick, and sends them all in the
+// context of the first, so they would join the transaction of another request.
 import type { EventEmitter } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { SeataError, type SeataErrorCode } from '../common/errors.ts'
@@ -11,7 +12,7 @@ export interface PrismaExtension {
 
 export class Prisma {
   readonly #transactions: Transactions
-  /** By global transaction. Its queries share a tick, so Prisma can still combine them. */
+  /** The next tick of each global transaction. Its queries share that tick, so Prisma can still combine them. */
   readonly #ticks = new Map<unknown, Promise<unknown>>()
   #isSeen = false
   #isExtended = false

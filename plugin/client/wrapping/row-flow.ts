@@ -1,4 +1,6 @@
-// Backpressure for the streamed rows of a statement. Their reader may wait for the decision, as a response does, while that waits for the statement.
+// Backpressure for the streamed rows of a statement. The decision waits for the statement, but a paused reader, such as
+// a response, may itself wait for the decision. So once the decision waits, rows are read ahead, or the two would
+// deadlock.
 import type { EventEmitter } from 'node:events'
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
@@ -57,7 +59,7 @@ export class RowFlow {
     if (this.#state === 'following') this.#connection.resume()
   }
 
-  /** The connection goes on to other statements. */
+  /** Ends the backpressure, because the connection goes on to other statements. */
   end(): void {
     this.#readAhead()
     this.#state = 'ended'

@@ -1,4 +1,28 @@
 // Wraps the pools of one client, and warns when a global transaction bypasses a wrapper.
+//
+// A wrapped pool is a proxy of the application's pool (databases/wrap.ts), because ORMs test its class. A statement
+// passes these layers:
+// 1. postgres.ts or mysql.ts replaces the driver's methods that send SQL or hand out connections. It turns callbacks,
+//    promises and streams into one form, a text with a `Send` function.
+// 2. For a statement of `pool.query`, the `Mode` (mode.ts) makes the transaction wait for it. Then the wrapper takes a
+//    connection for it.
+// 3. The connection's `Loan` (loan.ts) watches for refusals, and takes back a connection that its borrower abandons.
+// 4. The mode's `Interceptor` decides what reaches the database: at/common/connection.ts or xa/connection.ts.
+//
+// These rules hold for both drivers and both modes:
+// - A statement belongs to the transaction of the code that sends it. Drivers call back in the context of whichever
+//   request opened the socket, so every callback is bound to its caller's context.
+// - A statement that concerns no global transaction `passes`: it goes to the driver at once, and unchanged.
+// - Work that comes after the end of its transaction runs outside it after a commit, and is refused otherwise. While a
+//   commit is pending (`pendingOutcome`), the work waits. It takes no new connection meanwhile, because the decision
+//   may need one.
+// - A statement that the mode cannot follow is refused, and never sent outside the transaction. It may have been the
+//   clean-up of its session, so its connection is closed at the release.
+// - A connection goes back to its pool only after its intercepted statements have ended. If it is released in the
+//   middle of a local transaction that belongs to a global one, the global transaction rolls back.
+//
+// The original pool takes no part, so a rollback does not undo what is written through it.
+
 import type { EventEmitter } from 'node:events'
 import { formatAddress } from '../../../tc-core/base/address.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'

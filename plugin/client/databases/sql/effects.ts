@@ -17,11 +17,14 @@ export class Effects {
   readonly calls = new Set<string>()
   readonly settings: Setting[] = []
   mayDelete = false
-  /** It looks at custom settings or user variables. */
+  /** The text reads custom settings or user variables. */
   readsSettings = false
-  /** It may do anything, as DDL or dynamic SQL may. */
+  /** The text may do anything, as DDL or dynamic SQL may. */
   isUnknown = false
-  /** Finds the only row that one statement uses in that row's table. Few requests need it, and `add` leaves it out. */
+  /**
+   * Set only for a statement on a single table. Returns the only row that the statement uses there, if it names one.
+   * Few requests need that, so it is computed on demand. `add` does not copy it.
+   */
   findRow: (() => Row | undefined) | undefined
 
   get tables(): string[] {
@@ -40,7 +43,7 @@ export class Effects {
     return this.settings.length > 0 && !this.isUnknown && this.tables.length === 0
   }
 
-  /** @param reading how the tables count that the other one reads */
+  /** @param reading the kind of access under which the tables that `other` reads are added */
   add(other: Effects, reading: Access = 'reads'): this {
     for (const access of ACCESSES)
       for (const name of other[access]) this[access === 'reads' ? reading : access].add(name)
@@ -66,7 +69,7 @@ const MODIFIERS = {
 const UNKNOWN_CALLS = /^((query|table|cursor|schema|database)_to_xml|lo_|lo(read|write)$|crosstab|set_user$)/
 /** All advisory locks count as one table. */
 const ADVISORY = 'advisory locks'
-/** Of code in a literal in code in a literal, and so on. */
+/** How deep code may be nested in string literals, as in dynamic SQL that builds dynamic SQL. */
 const MAX_DEPTH = 4
 
 /** @param depth above 0 for the body of a routine, whose statements may begin with any word */

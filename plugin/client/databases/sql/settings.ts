@@ -6,7 +6,7 @@ export interface Setting {
   readonly name: string
   /** Empty for the default, and undefined if the text does not show it. */
   readonly value: string | undefined
-  /** It ends with the transaction. */
+  /** The setting ends with the transaction, as with SET LOCAL. */
   readonly isLocal: boolean
 }
 
@@ -62,11 +62,11 @@ function configured([given = [], value = [], scope = []]: readonly Token[][]): S
   const setting = { value: isConstant ? textOf(name, value.slice(0, 1)) : undefined, name }
   if (/^(true$|'(t|y|on|1))/i.test(flag)) return [{ ...setting, isLocal: true }]
   if (/^(false$|null$|')/.test(flag)) return [{ ...setting, isLocal: false }]
-  // Nobody knows whether the setting has to be undone.
+  // The text does not show whether the setting is local, so it counts as both, under an unknown name.
   return [true, false].map((isLocal) => ({ ...setting, name: `${name}?`, isLocal }))
 }
 
-/** It matters only to code that asks for it. */
+/** Whether this is a custom setting or a user variable, which affects only code that reads it. */
 export function isCustom(name: string): boolean {
   return /[.@]/.test(name)
 }

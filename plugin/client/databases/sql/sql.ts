@@ -4,7 +4,10 @@ import { type Effects, effectsOf } from './effects.ts'
 import { type Row, rowIn } from './row.ts'
 import { type Dialect, nameIn, type Scanned, scan, tokensOf } from './tokens.ts'
 
-/** `unsupported` controls transactions in a way that would get past the wrapper. A `setting` is for the next transaction, so it needs none of its own. */
+/**
+ * An `unsupported` statement controls transactions in a way that would get past the wrapper. A `setting` applies to the
+ * next transaction, so it needs no transaction of its own.
+ */
 export type Kind = 'begin' | 'commit' | 'rollback' | 'prepare' | 'setting' | 'unsupported' | 'other'
 
 export interface SavepointUse {
@@ -46,7 +49,10 @@ export const HARMLESS: ReadonlySet<string> = new Set(
   current_database current_schema last_insert_id found_rows row_count`.split(/\s+/)
 )
 
-/** Most statements outside of global transactions are only asked for their kinds, so the parts are made on demand. */
+/**
+ * The parts are computed on demand, because most statements outside of global transactions are only asked for their
+ * kinds.
+ */
 export class Sql {
   readonly text: string
   readonly dialect: Dialect
@@ -79,7 +85,7 @@ export class Sql {
     return (this.#kinds ??= this.statements.map((statement) => kindOf(statement) ?? 'other'))
   }
 
-  /** As far as the text shows them. */
+  /** The effects as far as the text shows them, without those of triggers, views and routines. */
   get effects(): Effects {
     return (this.#effects ??= effectsOf(tokensOf(this.#code), this.dialect))
   }
@@ -117,7 +123,10 @@ export class Sql {
     return /^(create|alter|drop|rename|truncate|grant|revoke)\b(?! temp)/i.test(this.statements[0] ?? '')
   }
 
-  /** By its text. In doubt it may, as with any unknown function. Only a view or an operator can hide a write. */
+  /**
+   * Whether the text may write rows. In doubt it may, as with any unknown function. Only a view or an operator can hide
+   * a write.
+   */
   get mayWriteRows(): boolean {
     // The body of a trigger or routine of MySQL has semicolons, and no quotes around it.
     if (this.dialect === 'mysql' && this.isDdl) return false
@@ -144,7 +153,7 @@ function mayWriteRows(statement: string): boolean {
 }
 
 const MAX_KEPT_LENGTH = 4_000
-/** A statement passes several layers as a text, and applications repeat their statements. */
+/** A cache, because a statement passes several layers as a text, and applications repeat their statements. */
 const recent = new RecentMap<string, Sql>(250)
 let lastLong: WeakRef<Sql> | undefined
 
