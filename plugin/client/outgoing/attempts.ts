@@ -10,11 +10,11 @@ import type { Call } from './call.ts'
 import { HAS_WORKED_HEADER, headerIn, removeReport, WORK_HEADER, XID_SPELLINGS } from './headers.ts'
 import { watchStream } from './http2.ts'
 
-/** Names the call on its way through the dispatcher, and is removed before the request is sent. */
+/** The header that identifies a call on its way through the dispatcher. It is removed before the request is sent. */
 export const CALL_HEADER = 'seata-call'
 /**
- * The same for a request of `reply.from`. Because of the capitals, that function does not send it over HTTP/2. An
- * upstream that gets this header can ignore it.
+ * Like CALL_HEADER, for a request of `reply.from`. Because of the capitals, that function does not send it over HTTP/2.
+ * An upstream that gets this header can ignore it.
  */
 export const FORWARD_HEADER = 'Seata-Forward'
 const ID_HEADERS: readonly string[] = [CALL_HEADER, FORWARD_HEADER.toLowerCase()]
@@ -40,7 +40,7 @@ export class Attempts {
   readonly #origins: ReadonlySet<string> | 'any'
   /** What has become of the last request. Undefined if it was redirected, or asked to log in. */
   #last: 'sent' | 'refused' | undefined
-  /** What the refused request has left. */
+  /** Whether the refused request has left a branch. */
   #finding: Promise<Finding> | undefined
   /** Only over HTTP/2: whether the server has declared that it will never process the last request. */
   isUnread: (() => boolean) | undefined
@@ -48,14 +48,17 @@ export class Attempts {
   /** The requests that have changed data and then redirected. A retry may start over from one of them. */
   readonly #workedHops: string[] = []
 
-  /** @param origins get the XID after a redirect */
+  /** @param origins the origins that may get the XID after a redirect */
   constructor(call: Call, origins: ReadonlySet<string> | 'any') {
     this.#call = call
     this.#origins = origins
     running.set(this.id, this)
   }
 
-  /** The first request goes to the listed origin, even if a proxy or a cache of addresses has changed that. */
+  /**
+   * Before any redirect, a request counts as going to the listed origin, even if a proxy or a DNS cache has rewritten
+   * its address.
+   */
   mayCarryXid({ origin, host }: UndiciRequest): boolean {
     if (!this.#isRedirected || this.#origins === 'any') return true
     const url = URL.parse(String(origin))
@@ -84,11 +87,11 @@ export class Attempts {
     if (isRedirect || LOGIN_STATUSES.includes(statusCode)) this.#last = undefined
     else if (statusCode >= 400 && statusCode < 500) this.#last = 'refused'
     if (this.#last === 'refused' && headerIn(headers, HAS_WORKED_HEADER)) this.#finding = Promise.resolve('found')
-    // A retry is likely, and its own branch must not overtake the question.
+    // A retry is likely, so ask the coordinator now, before the retry can register a branch of its own.
     if (statusCode === 429) this.#finding ??= this.#findBranches()
   }
 
-  /** The work before a redirect is meant to stand. */
+  /** After a redirect, a branch may be the work of an earlier hop, which is meant to stand. So it proves nothing. */
   #findBranches(): Promise<Finding> {
     const isRedirected = this.#isRedirected
     return this.#call.findBranches().then((finding) => (finding === 'found' && isRedirected ? 'unclear' : finding))
@@ -107,7 +110,10 @@ export class Attempts {
     return this.#call.kind === 'read'
   }
 
-  /** `reply.from` is going to repeat the request. Only with undici does `sent` hear of that. */
+  /**
+   * `reply.from` is going to repeat the request. With undici, `sent` notices that by itself; with other transports, it
+   * is noted here.
+   */
   willRepeat(): void {
     if (this.#last === undefined) this.#call.repeatAfterFailure()
   }
@@ -122,12 +128,15 @@ export class Attempts {
   }
 }
 
-/** Whether a header shows that its request has the XID and a guard already. A caller cannot guess such an id. */
+/**
+ * Whether this header shows that its request belongs to a running `Attempts`, and so has the XID already. An outside
+ * caller cannot guess such an id.
+ */
 export function marksForward(name: string, value: unknown): boolean {
   return name.toLowerCase() === FORWARD_HEADER.toLowerCase() && running.get(value) !== undefined
 }
 
-/** Without the origin, because a dispatcher may send the retry to another address. */
+/** Identifies a request without its origin, because a dispatcher may send the retry to another address. */
 const hopOf = ({ method, path }: UndiciRequest): string => `${method} ${path}`
 
 function onCreate(message: unknown): void {
@@ -165,7 +174,10 @@ const CHANNELS = Object.entries({
   'undici:request:headers': (message: Message) => byRequest.get(message.request)?.answered(message)
 }) as [string, (message: unknown) => void][]
 
-/** Returns a function that undoes it. @param withoutXid is told of each request that carries no XID */
+/**
+ * Subscribes to the diagnostics channels, until the returned function is called.
+ * @param withoutXid is told of each request that carries no XID
+ */
 export function watchAttempts(withoutXid: (request: UndiciRequest) => void): () => void {
   if (watchers.size === 0) for (const channel of CHANNELS) subscribe(...channel)
   watchers.add(withoutXid)

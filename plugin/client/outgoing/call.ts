@@ -13,7 +13,10 @@ import type { Finding } from '../transactions/foreign-branches.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { HAS_WORKED_HEADER, REASON_HEADER, ROLLBACK_ONLY_HEADER, WORK_HEADER } from './headers.ts'
 
-/** A `forward` is a request of `reply.from`. So is a `read`, which may fail or be repeated if it leaves no branch. */
+/**
+ * A `forward` is a request of `reply.from`. A `read` is such a request too, but may fail or be repeated as long as it
+ * leaves no branch.
+ */
 export type CallKind = 'call' | 'forward' | 'read'
 
 const IS_ROLLBACK_ONLY = 'has made the transaction rollback-only'
@@ -44,7 +47,7 @@ export class Call {
     this.#transaction = transaction
     this.#origin = origin
     this.#mayFail = mayFail
-    // A retry could forbid a commit that mayFail allows.
+    // A `read` is retried, and a retry could forbid a commit that mayFail allows.
     this.kind = kind === 'read' && (mayFail || !transaction.foreignBranches.canBeForbidden) ? 'forward' : kind
     transaction.foreignBranches.calls++
     this.#logged = transaction.callLog.begin(origin, mayFail)
@@ -73,8 +76,9 @@ export class Call {
   }
 
   /**
-   * A retry by the app or by a library such as got looks like a new call, so only its method and URL show what it is.
-   * After a status other than 429, such a call is as likely a new one, such as a payment with another card.
+   * Notes the call's method and URL. A retry by the app or by a library such as got looks like a new call, so only
+   * these show that it is one. They count only after a 429. After another status, the same URL is as likely a new call,
+   * such as a payment with another card.
    */
   setTarget(method: string, path: string): this {
     this.#target = `${method} ${this.#origin}${path}`
@@ -82,7 +86,10 @@ export class Call {
     return this
   }
 
-  /** Takes over what the callee says about its work. @param header reads one of its answer */
+  /**
+   * Takes over what the callee says about its work.
+   * @param header reads a header of the callee's answer
+   */
   checkAnswer(status: number, header: (name: string) => unknown): void {
     const work = header(WORK_HEADER)
     if (work) {
@@ -101,7 +108,10 @@ export class Call {
     return this.#logged.reason !== ''
   }
 
-  /** Makes the transaction roll back, even if the call may fail. @param reason follows the callee's origin */
+  /**
+   * Makes the transaction roll back, even inside `mayFail`.
+   * @param reason follows the callee's origin in the message
+   */
   #forbidCommit(reason: string, remedy?: string): void {
     this.#transaction.noteBranch()
     this.#transaction.setRollbackOnly(this.#error(reason, remedy && `: ${remedy}`))
@@ -111,17 +121,20 @@ export class Call {
     return this.#transaction.foreignBranches.find()
   }
 
-  /** The callee has ended its attempt with a 4xx, so the branches at that time tell whether it has worked. */
+  /**
+   * The request is repeated after a 4xx. The callee had ended that attempt, so the branches at that time tell whether
+   * it has done any work.
+   */
   repeatAfterRefusal(finding: Promise<Finding>): void {
     // The work before the 4xx of an ordinary call is meant to commit, so a doubt is no reason to refuse that.
     const judge = (one: Finding) => (this.kind === 'call' && one !== 'found' ? 'none' : one)
     this.#checkBeforeCommit(finding, () => finding.then(judge), IS_REPEATED, NO_RETRIES)
   }
 
-  /** After a 5xx or a lost answer. */
+  /** The request is repeated after a 5xx or a lost answer. */
   repeatAfterFailure(): void {
     if (this.kind === 'read') return this.#forbidBranches(IS_REPEATED)
-    // A streamed answer can break off while the decision is under way, when only this still has an effect.
+    // A streamed answer can break off while the decision is under way, when only this flag still has an effect.
     this.#transaction.foreignBranches.areForbidden = true
     this.#forbidCommit(IS_REPEATED, NO_RETRIES)
   }
@@ -133,7 +146,10 @@ export class Call {
     this.#checkBeforeCommit(foreignBranches, () => foreignBranches.find(), reason, `${NO_XID}, or let the request fail`)
   }
 
-  /** The check votes on the commit as a branch does. @param key equal checks run once */
+  /**
+   * Adds a check that can veto the commit, as the prepare of a branch can.
+   * @param key checks with the same key run only once
+   */
   #checkBeforeCommit(key: object, find: () => Promise<Finding>, reason: string, remedy: string): void {
     if (this.#transaction.isEnded) return this.#forbidCommit(reason, remedy)
     this.#transaction.openBranch(key, (owner) => ({

@@ -7,7 +7,10 @@ import { Call, type CallKind } from './call.ts'
 export class Calls {
   readonly transactions: Transactions
   readonly origins: ReadonlySet<string>
-  /** The transaction that survives failed calls of the running code. One that begins inside `mayFail` does not inherit this. */
+  /**
+   * The transaction that survives failed calls of the running code. A transaction that begins inside `mayFail` does not
+   * inherit this.
+   */
   readonly #tolerant = new AsyncLocalStorage<ManagedTransaction | undefined>()
 
   constructor(transactions: Transactions, propagateTo: readonly string[] = []) {

@@ -10,14 +10,20 @@ export const ROLLBACK_ONLY_HEADER = 'seata-rollback-only'
 /** In the answer of a participant that has changed data. The coordinator cannot tell which call a branch belongs to. */
 export const HAS_WORKED_HEADER = 'seata-has-worked'
 
-/** In a request, it asks for a report, and in the answer it has one: see tc-core/wire/work-report.ts. */
+/**
+ * In a request, this header asks for a work report. In the answer, it holds the report: see
+ * tc-core/wire/work-report.ts.
+ */
 export const WORK_HEADER = 'seata-work'
-/** In the same answer: who has refused, and with which code. */
+/** Accompanies the report of a failure: which service has refused, and with which code. */
 export const REASON_HEADER = 'seata-reason'
-/** The client removes them from an answer, because the app may relay that to an outside caller. */
+/** The client removes these headers from an answer, because the app may relay the answer to an outside caller. */
 export const REPORT_HEADERS: readonly string[] = [WORK_HEADER, REASON_HEADER]
 
-/** For a call whose answer the client reads. It asks with the XID, which an outsider before a proxy cannot know. */
+/**
+ * The headers for a call whose answer the client reads. The request for a report has the XID as its value, which an
+ * outside caller of a proxy cannot know.
+ */
 export function callHeaders(xid: string): Record<string, string> {
   return { ...xidHeaders(xid), [WORK_HEADER]: xid }
 }
@@ -33,7 +39,7 @@ export function traceHeaders(): Record<string, string> {
   return headers
 }
 
-/** @param headers by their names in lower case, or names and values in turn */
+/** @param headers an object with names in lower case, or a flat array of alternating names and values */
 export function headerIn(headers: object, name: string): unknown {
   if (!Array.isArray(headers)) return Reflect.get(headers, name)
   const at = indexOf(headers, name)

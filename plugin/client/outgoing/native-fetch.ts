@@ -1,4 +1,4 @@
-// The XID on calls of fetch in Bun and Deno. It is not undici's, so it passes no dispatcher.
+// Adds the XID to calls of fetch in Bun and Deno. Their fetch is not undici's, so it passes no dispatcher.
 import { OTHER_RUNTIME } from '../../../tc-core/base/node-version.ts'
 import type { UndiciRequest } from '../../../tc-core/base/undici-request.ts'
 import { SeataError } from '../common/errors.ts'
@@ -11,11 +11,11 @@ export const UNSEEN_ON_DENO =
   'on Deno, a fetch that was kept before the client was imported sends no XID, so a rollback does not undo its work: import the client first, or send seata.headers()'
 const watching = new Set<Calls>()
 
-// At the import, because libraries keep the function that they find when they are loaded.
+// Replaced at the import, because libraries keep the function that they find when they are loaded.
 if (OTHER_RUNTIME)
   globalThis.fetch = new Proxy(fetch, { apply: (native, _self, [input, init]) => send(native, input, init) })
 
-/** Returns a function that undoes it. */
+/** Adds the XID for this client, until the returned function is called. */
 export function watchNativeFetch(calls: Calls): () => void {
   watching.add(calls)
   return () => void watching.delete(calls)

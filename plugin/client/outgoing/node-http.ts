@@ -14,7 +14,7 @@ const AUTHORITY = 'kAuthority'
 /** The requests of `reply.from` that have the XID already. All clients of the process see each request. */
 const forwarded = new WeakSet<ClientRequest>()
 
-/** Returns a function that undoes it. */
+/** Adds the XID for this client, until the returned function is called. */
 export function watchNodeHttp(calls: Calls): () => void {
   const running = new WeakMap<ClientRequest, Call>()
 
@@ -61,7 +61,8 @@ export function watchNodeHttp(calls: Calls): () => void {
     const call = running.get(request)
     if (!call) return
     call.checkAnswer(response.statusCode!, (name) => response.headers[name])
-    // Node.js builds these from the raw headers at their first use, and relies on the original number of those.
+    // Node.js builds `headers` and `headersDistinct` from the raw headers at their first use, and relies on the
+    // original number of raw headers. So `rawHeaders` is changed last.
     if (response.headers[WORK_HEADER])
       for (const form of [response.headersDistinct ?? {}, response.headers, response.rawHeaders]) removeReport(form)
     call.end(response.statusCode!)
@@ -112,7 +113,10 @@ function statusOf(request: ClientRequest): number | undefined {
   return (request as { res?: IncomingMessage }).res?.statusCode
 }
 
-/** A request does not show its port. Newer versions of Node.js keep it under a symbol; otherwise it is in `Host`, unless the caller has set that. */
+/**
+ * The request's origin, if it is in `origins`. A request does not show its port. Newer versions of Node.js keep the
+ * port under a symbol; otherwise it is in `Host`, unless the caller has set that header.
+ */
 function listedOrigin(
   request: ClientRequest,
   transaction: ManagedTransaction,
@@ -148,7 +152,10 @@ function listedOrigin(
   return undefined
 }
 
-/** The socket of a tunnel has the port of the proxy, so only an agent that lists it under HOST:PORT of the target gives certainty. */
+/**
+ * Calls `check` with the real port, before anything is sent. The socket of a tunnel has the port of the proxy, so the
+ * port is certain only if the agent lists the socket under HOST:PORT of the target.
+ */
 function beforeSending(request: ClientRequest, check: (port: number | undefined, isCertain: boolean) => void): void {
   request.once('socket', (socket) => {
     // Agents of other packages keep other things in `sockets`.

@@ -66,7 +66,7 @@ export class Outgoing {
     return new Attempts(this.#calls.begin(transaction, UPSTREAM, kind), isProxy ? 'any' : this.#calls.origins)
   }
 
-  /** Only once, because callers may be able to choose the origin. */
+  /** Warns only once, and not once for each origin, because callers may be able to choose the origin. */
   warnOfUnlisted(origin: string): void {
     if (this.#hasWarnedOfUnlisted) return
     this.#hasWarnedOfUnlisted = true
@@ -76,7 +76,10 @@ export class Outgoing {
     )
   }
 
-  /** On Node.js only a warning, because undici may start a queued request in the context of another caller. */
+  /**
+   * Handles a request to a listed origin that carries no XID. On Node.js this only warns, because undici may start a
+   * queued request in the context of another caller.
+   */
   #checkMissed(request: UndiciRequest): void {
     const transaction = this.#calls.transactions.current()
     if (!transaction) return

@@ -1,4 +1,5 @@
-// The XID on calls of fetch and undici. Their diagnostics channel cannot find the transaction: for a queued request it fires in the context of another one.
+// Adds the XID to calls of fetch and undici, with an interceptor. Their diagnostics channel cannot find the
+// transaction: for a queued request, it fires in the context of another request.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { buffer } from 'node:stream/consumers'

@@ -21,7 +21,10 @@ export function inviteRetry(reply: FastifyReply): void {
   if (!reply.hasHeader('retry-after')) reply.header('retry-after', '1')
 }
 
-/** The limit on the depth ends cycles. */
+/**
+ * Whether the error, or one that it wraps, is a lock conflict or an unreachable coordinator. The limit on the depth
+ * ends cycles.
+ */
 export function isTemporary(error: unknown, depth = 5): boolean {
   if (typeof error !== 'object' || error === null || depth < 0) return false
   const { code, outcome } = error as { code?: unknown; outcome?: unknown }

@@ -33,7 +33,9 @@ export class Checkpoint {
     this.afterHooks()
   }
 
-  /** An `onSend` hook has stored the handler's session before the commit. Never rejects. */
+  /**
+   * Undoes the handler's changes to the session, which an `onSend` hook has stored before the commit. Never rejects.
+   */
   async restoreSession(): Promise<void> {
     const session = storedSessionOf(this.#reply)
     if (!session || this.#session === undefined || dataOf(session) === this.#session) return
@@ -47,12 +49,14 @@ export class Checkpoint {
     }
   }
 
-  /** An error handler may add cookies. */
+  /** Keeps the cookies that an error handler has added. */
   beforeHooks(): void {
     this.#allowed &&= cookiesOf(this.#reply)
   }
 
-  /** `onSend` hooks may not, because they would write the handler's session to a cookie again. */
+  /**
+   * Drops the cookies that `onSend` hooks have added, because they would write the handler's session to a cookie again.
+   */
   afterHooks(): void {
     if (!this.#allowed) return
     removeHeader(this.#reply, 'set-cookie')
@@ -60,7 +64,7 @@ export class Checkpoint {
   }
 }
 
-/** @fastify/cookie keeps them here until its `onSend` hook. */
+/** The cookies that @fastify/cookie keeps back until its `onSend` hook. */
 function pendingCookiesOf(reply: FastifyReply): PendingCookies | undefined {
   const key = Object.getOwnPropertySymbols(reply).find(({ description }) => description === 'fastify.reply.setCookies')
   return key && Reflect.get(reply, key)
@@ -79,7 +83,7 @@ function storedSessionOf({ request }: FastifyReply): StoredSession | undefined {
   return sessionStore && typeof session?.save === 'function' ? session : undefined
 }
 
-/** Undefined if it is no JSON, which a store in memory allows. */
+/** Undefined if the session cannot be written as JSON, which a store in memory allows. */
 function dataOf(session: StoredSession | undefined): string | undefined {
   try {
     return session && JSON.stringify({ ...session, cookie: undefined })

@@ -5,7 +5,7 @@ import { invalidOption } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { discard, isWebStream } from './response.ts'
 
-/** That of a proxy's upstream, or of the route's own handler. */
+/** The answer of a proxy's upstream, or of the route's own handler. */
 export interface UpstreamAnswer {
   readonly statusCode: number
   readonly headers: Record<string, string | string[] | undefined>
@@ -13,7 +13,10 @@ export interface UpstreamAnswer {
 }
 
 export interface AnswerOptions {
-  /** Asked for an answer with a status below 400. Unless it returns true, the transaction is rolled back. The caller gets the answer in both cases. */
+  /**
+   * Called for an answer with a status below 400. Unless it returns true, the transaction is rolled back. The caller
+   * gets the answer in both cases.
+   */
   readonly commitIf?: ((answer: UpstreamAnswer, request: FastifyRequest) => boolean | Promise<boolean>) | undefined
   /** The longest stream that is read before the commit, in bytes. Default: 1 MiB. */
   readonly bufferLimit?: number | undefined

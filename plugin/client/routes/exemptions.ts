@@ -45,8 +45,9 @@ function isPreflight({ method, headers }: FastifyRequest): boolean {
 }
 
 /**
- * The header alone is only an offer, and Java's HTTP client offers h2c with ordinary requests. Node.js ignores an offer
- * unless a plugin listens for upgrades. A proxy then forwards none of these requests, but other handlers still run.
+ * The Upgrade header alone is only an offer, and Java's HTTP client offers h2c with ordinary requests. Node.js ignores
+ * an offer unless a plugin listens for upgrades. A proxy then forwards none of these requests, but other handlers still
+ * run.
  */
 function isUpgrade({ raw, method, server }: FastifyRequest, isProxy: boolean): boolean {
   const { upgrade } = raw.headers

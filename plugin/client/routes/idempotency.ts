@@ -34,7 +34,7 @@ const ABOUT_TRANSPORT = ['connection', 'keep-alive', 'transfer-encoding', 'conte
 const NOT_STORED = ['set-cookie', 'date', HAS_WORKED_HEADER, ...ABOUT_TRANSPORT]
 const ABOUT_BODY = ['content-type', 'content-length', 'content-encoding', 'etag']
 
-/** Of one route. */
+/** Handles the Idempotency-Key of one route. */
 export class Idempotency {
   readonly #options: IdempotencyOptions
   readonly #keys: RequestKeys
@@ -52,7 +52,10 @@ export class Idempotency {
     this.#applicationId = applicationId
   }
 
-  /** Validators and hooks may add what differs in each attempt, such as an id or the time. A stream is read only after authentication. */
+  /**
+   * Takes the fingerprint before validators and hooks can add what differs in each attempt, such as an id or the time.
+   * A stream is read later, after authentication.
+   */
   readonly noteBody: preValidationHookHandler = (request, _reply, done) => {
     if (request.headers['idempotency-key'] === undefined || request.body instanceof Readable) return done()
     fingerprintOf(request).then((fingerprint) => {
@@ -82,7 +85,10 @@ export class Idempotency {
     return { id, fingerprint: this.#fingerprints.get(request) ?? (await fingerprintOf(request)), retention }
   }
 
-  /** Answers with the first response, or resolves with false if the key is new. @param xid of the caller, which may repeat a call in its transaction */
+  /**
+   * Answers with the first response, or resolves with false if the key is new.
+   * @param xid the caller's XID. A caller may repeat a call within its transaction
+   */
   async replay(reply: FastifyReply, { id, fingerprint }: Claim, xid: string | undefined): Promise<boolean> {
     const row = await this.#keys.find(id).catch((cause) => Promise.reject(unavailable(cause)))
     if (!row) return false
@@ -97,7 +103,7 @@ export class Idempotency {
     const stored: Stored = JSON.parse(row.response)
     this.#replays.set(reply, stored)
     reply.headers(stored.headers)
-    // Hooks expect a text where the handler gave them one. What they make of it is replaced.
+    // Hooks expect a text where the handler gave them one. `finishReplay` replaces whatever they make of it.
     reply.code(stored.statusCode).send(Buffer.from(stored.body, 'base64').toString() || undefined)
     return true
   }

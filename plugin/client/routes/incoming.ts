@@ -11,7 +11,10 @@ const NAMES = XID_HEADERS.map((name) => name.toLowerCase())
 const offers = new WeakMap<FastifyRequest, unknown[]>()
 const arrivals = new WeakMap<FastifyRequest, number>()
 
-/** After `hideXid`: notes when a request arrived that asks for a report. A proxy must not pass the question on. */
+/**
+ * Notes the arrival time of a request that asks for a work report, and removes the header, which a proxy must not pass
+ * on. To be called after `hideXid`.
+ */
 export function noteArrival(request: FastifyRequest): void {
   const { headers } = request.raw
   if (headers[WORK_HEADER] === undefined) return
@@ -25,7 +28,10 @@ export function msSinceArrival(request: FastifyRequest): number | undefined {
   return arrival === undefined ? undefined : performance.now() - arrival
 }
 
-/** A proxy forwards all headers, and Java services join any XID that they get. */
+/**
+ * Removes the XID headers from the request, because a proxy forwards all headers, and Java services join any XID that
+ * they get.
+ */
 export function hideXid(request: FastifyRequest): void {
   const { headers } = request.raw
   for (const name of XID_SPELLINGS) {

@@ -66,9 +66,9 @@ export class OwnAnswer {
   }
 
   /**
-   * A response has reached a hook of ours. If nobody saw it being sent, there are two possible senders. The handler may
-   * have used a `send` that a hook had bound earlier. Or a hook has answered before the begin, and has not stopped the
-   * request, so that the handler is in the middle of its work.
+   * A response has reached a hook of ours. If we did not see it being sent, there are two possible senders. The handler
+   * may have used a `send` that a hook had bound earlier. Or a hook has answered before the begin, and has not stopped
+   * the request, so that the handler is in the middle of its work.
    * @param isInside the response has come in the context of the transaction
    */
   noteArrival(payload: unknown, isInside: boolean): void {

@@ -16,7 +16,10 @@ declare module 'fastify' {
   }
 
   interface FastifyRequest {
-    /** From the handler on. Undefined if the route has no transaction. */
+    /**
+     * The request's transaction, available in the handler and in later hooks. Undefined if the route has no
+     * transaction.
+     */
     readonly transaction: Transaction
   }
 

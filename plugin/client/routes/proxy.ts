@@ -28,9 +28,11 @@ export function forwardInTransaction(route: ForwardingRoute, { transactions, out
   const { transaction } = exchange
 
   function send(from: From, given: FromOptions, unlisted?: string): void {
-    // The caller may have been told that nothing stands. An error would crash a handler that forwards in a callback.
+    // The caller may have been told that all work is rolled back. Throwing would crash a handler that forwards in a
+    // callback.
     if (exchange.isGivenUp) return
-    // The fallback of an error handler, for example. With the XID, its success would be rolled back.
+    // A request after a failure or after the decision, such as the fallback of an error handler, gets no XID. With the
+    // XID, its work would be rolled back.
     const isFallback = exchange.failure !== undefined || (!isProxy && transaction.outcome !== undefined)
     if (isFallback && isProxy && writes(reply, given)) refuseFallback(route)
     else if (isFallback) transactions.outside(() => sendUnguarded(route, from, given))
@@ -82,7 +84,7 @@ function sendUnguarded(
       if (cause instanceof Error) forbidRetryIfEscaped(reply, cause)
       return sent
     },
-    // This answer waits for the decision too, which an HTTP/2 stream would not survive.
+    // This answer waits for the decision too, and a bare HTTP/2 stream would not survive that wait.
     onResponse: (_request, _reply, answer) => passOn(reply, given, { ...answer, stream: new UpstreamBody(answer) })
   })
 }
@@ -96,7 +98,10 @@ function refuseFallback({ reply, exchange }: ForwardingRoute): void {
   reply.send(withStatus(new SeataError('SEATA_CALL_FAILED', message, { xid, cause: exchange.failure?.cause }), 502))
 }
 
-/** For an `onError` hook. The status 503 would promise that nothing stands. */
+/**
+ * For an `onError` hook. Turns 503 into 500 if a write was forwarded without the XID, because 503 would promise that
+ * all work is rolled back.
+ */
 export function forbidRetryIfEscaped(reply: FastifyReply, error: Error & { code?: string; statusCode?: number }): void {
   if (!escaped.has(reply) || error.statusCode !== 503) return
   if (!['SEATA_ROLLED_BACK', 'FST_ERR_HANDLER_TIMEOUT'].includes(error.code!) && !isTemporary(error)) return

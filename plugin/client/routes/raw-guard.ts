@@ -30,7 +30,7 @@ export function guardRaw({ raw }: FastifyReply, rules: RawRules): void {
     const guarded = (...args: unknown[]) => {
       if (state === 'guarded' && !rules.isHeld()) begin(name === 'writeHead' ? Number(args[0]) : raw.statusCode)
       if (state !== 'open') return name === 'write' ? true : raw
-      // The other three call writeHead if no head has been written.
+      // The other three methods call writeHead if no head has been written.
       if (name === 'writeHead') args[0] = rules.correct(Number(args[0]))
       return original?.apply(raw, args)
     }

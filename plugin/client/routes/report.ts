@@ -7,7 +7,7 @@ import { removeHeader } from './response.ts'
 
 /**
  * @param error what the route has thrown, if anything
- * @param refusal it is reported even if a hook has hidden it behind a successful status
+ * @param refusal a refusal is reported even if a hook has hidden it behind a successful status
  */
 export function setReport(
   reply: FastifyReply,

@@ -19,7 +19,7 @@ import { forbidRetryIfEscaped, forwardInTransaction, passXid } from './proxy.ts'
 import { hasReplyFrom } from './reply-from.ts'
 import { withStatus } from './response.ts'
 
-/** The name defaults to the route's method and URL. */
+/** The transaction options of a route. `name` defaults to the route's method and URL. */
 export type RouteTransaction = Omit<TransactionOptions, 'signal' | 'labels'> &
   AnswerOptions &
   MethodOptions & {
@@ -28,7 +28,7 @@ export type RouteTransaction = Omit<TransactionOptions, 'signal' | 'labels'> &
     readonly labels?: Labels | LabelsOf | undefined
   }
 
-/** As a method, it also accepts a function for the route's own type of request. */
+/** Declared as a method, so that it also accepts a function for the route's own type of request. */
 type LabelsOf = { of(request: FastifyRequest): Labels | undefined }['of']
 
 export interface RouteServices extends ClientParts {
@@ -42,7 +42,10 @@ interface RouteConfig {
 
 const HAS_HOOKS = Symbol('has the hooks of a transaction')
 const OPTIONS = ['name', 'timeout', 'propagation', 'methods', 'commitIf', 'bufferLimit', 'idempotency', 'labels']
-/** Errors before the handler that are the caller's fault. After all others the request may be repeated. */
+/**
+ * The statuses of errors before the handler that are the caller's fault. Our other errors get 503, so that the request
+ * may be repeated.
+ */
 const STATUSES: Partial<Record<SeataErrorCode, number>> = {
   SEATA_XID_INVALID: 400,
   SEATA_NO_TRANSACTION: 400,
@@ -95,7 +98,10 @@ function askedBy(config: RouteConfig | undefined): RouteTransaction | true | und
   return config?.transaction === false ? undefined : config?.transaction
 }
 
-/** Fastify tells a plugin only of the routes that come after it, and in its scope. The others must not run without their transaction. */
+/**
+ * Returns an error for a route that asks for a transaction, but lacks our hooks. Fastify tells a plugin only of the
+ * routes that come after it, and in its scope.
+ */
 function missedRoute(request: FastifyRequest): Error | undefined {
   const config: RouteConfig = request.routeOptions.config
   if (askedBy(config) === undefined || config[HAS_HOOKS]) return undefined
@@ -217,7 +223,10 @@ function addToLogs(reply: FastifyReply, xid: string): void {
   reply.log = isShared ? request.log : withXid(reply.log)
 }
 
-/** Released programs may write with GET, so only the user can exempt reads. */
+/**
+ * Warns once of a proxy that begins transactions for reads. They cannot be exempt by default, because existing programs
+ * may write with GET.
+ */
 function noticeReads(
   scope: FastifyInstance,
   route: RouteOptions,

@@ -5,7 +5,7 @@ import { arrayBuffer, blob, buffer, json, text } from 'node:stream/consumers'
 import type { UpstreamResponse } from './reply-from.ts'
 import { discard } from './response.ts'
 
-/** An `onResponse` hook finds these on a stream of node:http. Some are set only at the end of the body. */
+/** The fields that an `onResponse` hook expects on a stream of node:http. Some are set only at the end of the body. */
 const SOURCE_FIELDS = [
   'statusMessage',
   'httpVersion',
@@ -96,7 +96,7 @@ export class UpstreamBody extends Readable {
     done(error)
   }
 
-  // An `onResponse` hook finds these on a stream of undici.
+  // The methods that an `onResponse` hook expects on a stream of undici.
   readonly text = (): Promise<string> => text(this)
   readonly json = (): Promise<unknown> => json(this)
   readonly bytes = (): Promise<Uint8Array> => buffer(this)

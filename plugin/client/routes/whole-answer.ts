@@ -22,8 +22,8 @@ interface Reading {
 const refused = () => withReason(new Error('commitIf refused the answer'))
 
 /**
- * Resolves with the body, which takes the place of a stream, or with an error that replaces the response. At a rollback
- * it waits no longer.
+ * Resolves with the body, which takes the place of a stream, or with an error that replaces the response. A rollback
+ * ends the wait, with neither.
  */
 export async function readWholeAnswer(
   reading: Reading,
