@@ -19,7 +19,10 @@ export class Activity {
     }
   }
 
-  /** Resolves when nothing runs, and the code that waited for the last operation has not started another. For one caller. */
+  /**
+   * Resolves when nothing runs, and the code that waited for the last operation has not started another. Only one
+   * caller may wait at a time.
+   */
   async idle(): Promise<void> {
     while (this.isBusy) {
       await new Promise<void>((resolve) => (this.#onIdle = resolve))

@@ -24,7 +24,7 @@ export type SeataErrorCode =
   | 'SEATA_NO_ANSWER'
   /** The coordinator answered with an error. */
   | 'SEATA_REFUSED'
-  /** The input of an action is no JSON, or too large. */
+  /** The input of an action, or a result for `keepResult`, cannot be written as JSON, or is too large. */
   | 'SEATA_INPUT_INVALID'
   /** The table of the fence is missing, or its database cannot be reached. */
   | 'SEATA_FENCE_UNAVAILABLE'
@@ -42,9 +42,11 @@ export type SeataErrorCode =
   | 'SEATA_XA_UNAVAILABLE'
   /** A statement would control a local transaction in a way that a wrapped pool cannot follow. */
   | 'SEATA_STATEMENT_UNSUPPORTED'
-  /** An Idempotency-Key is missing or malformed, belongs to a request that is not finished, or to another request. */
+  /** The Idempotency-Key is missing or malformed. */
   | 'SEATA_KEY_INVALID'
+  /** An earlier request with this Idempotency-Key is not finished. */
   | 'SEATA_KEY_IN_USE'
+  /** The Idempotency-Key belongs to another request, or to a failed one whose caller has committed. */
   | 'SEATA_KEY_REUSED'
   | 'SEATA_CLIENT_CLOSED'
   | 'SEATA_XID_INVALID'

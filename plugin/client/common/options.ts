@@ -27,7 +27,7 @@ export interface ClientOptions {
   readonly applicationId: string
   /** Seata ports, as `host:port`. */
   readonly servers?: readonly string[] | undefined
-  /** Discovers the servers instead. */
+  /** Discovers the servers, as an alternative to `servers`. */
   readonly registry?: RegistryOptions | undefined
   /** Default: `default_tx_group`. */
   readonly transactionGroup?: string | undefined
@@ -37,7 +37,10 @@ export interface ClientOptions {
   readonly secretKey?: string | undefined
   /** The start fails if no server accepts the client. Default: true. */
   readonly failFast?: boolean | undefined
-  /** How long the start and a request wait for a server. Default: 5,000, but `requestTimeout` in a failover. */
+  /**
+   * How long the start and a request wait for a server. Default: 5,000. Unless it is set, begins and new branches wait
+   * up to `requestTimeout` in a failover.
+   */
   readonly connectTimeout?: number | undefined
   /** How long a request waits for its answer. Default: 30,000. */
   readonly requestTimeout?: number | undefined
@@ -45,9 +48,12 @@ export interface ClientOptions {
   readonly commitTimeout?: number | undefined
   /** How long `close` waits for running work. Default: 5,000. */
   readonly closeTimeout?: number | undefined
-  /** Unanswered requests of the TM, and of the RM, above which new work is refused. Default: 10,000. */
+  /**
+   * The number of unanswered requests at which new work is refused. The TM and the RM count separately. Default:
+   * 10,000.
+   */
   readonly maxRequests?: number | undefined
-  /** Phase-two handlers that run at once. Default: 1,000. */
+  /** The most phase-two handlers that run at once. Default: 1,000. */
   readonly maxPhaseTwo?: number | undefined
   /** The origins whose HTTP calls carry the XID, such as `http://payment:8080`. Default: none. */
   readonly propagateTo?: readonly string[] | undefined
@@ -55,7 +61,7 @@ export interface ClientOptions {
   readonly pool?: DatabasePool | undefined
   /** The default for the option `nested` of actions. */
   readonly nested?: Nested | undefined
-  /** Such as pino. Default: warnings and errors go to the console. */
+  /** A logger such as pino. Default: warnings and errors go to the console. */
   readonly logger?: Logger | undefined
 }
 
@@ -82,7 +88,10 @@ export interface Settings extends Readonly<typeof NUMBERS> {
   readonly tls: ConnectionOptions | undefined
   readonly key: { readonly name: string; readonly secret: string } | undefined
   readonly failFast: boolean
-  /** How long new work waits for a lost server's address to lead to another one. 0 if `connectTimeout` was set. */
+  /**
+   * How long new work waits in a failover, until the address of a lost server leads to another server. 0 if
+   * `connectTimeout` was set.
+   */
   readonly failoverTimeout: number
   readonly nested: Nested | undefined
   readonly pool: DatabasePool | undefined
@@ -152,7 +161,7 @@ export function checkNested(name: string, value: Nested | undefined): Nested | u
   throw invalidOption(name, 'outside or join')
 }
 
-/** A misspelled option would silently have no effect. */
+/** Refuses unknown keys, because a misspelled option would silently have no effect. */
 export function checkKeys(what: string, options: unknown, known: readonly string[]): void {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) throw invalidOption(what, 'an object')
   for (const key in options) {
@@ -172,7 +181,7 @@ function readAddress(text: string): Address | null {
   return address?.port ? address : null
 }
 
-/** Two texts that only make sense together. */
+/** Reads two options that must be given together. */
 function readPair(pair: Record<string, string | undefined>): [string, string] | undefined {
   const values = Object.values(pair)
   if (values.every((value) => value === undefined)) return undefined

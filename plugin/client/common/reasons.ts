@@ -8,11 +8,14 @@ const MAX_DEPTH = 4
 const MAX_MESSAGE = 500
 /** A code or the name of a class, as opposed to free text. */
 const IDENTIFIER = /^[\p{L}\w$][\p{L}\w$./-]{0,63}$/u
-/** These say nothing, or only that something else has failed. */
+/** Names that tell nothing, or only that something else has failed. */
 const VAGUE: readonly string[] = ['Error', 'Object', 'SEATA_ROLLBACK_ONLY', 'SEATA_TRANSACTION_ENDED']
 /** `fetch` and Drizzle throw these whatever has failed, so their cause says more. */
 const WRAPPERS: readonly string[] = ['TypeError', 'AggregateError', 'DrizzleQueryError']
-/** Drizzle quotes the statement with all its values, which may be personal and leave no room for the cause. */
+/**
+ * Drizzle quotes the statement with all its values, which may be personal, and would push the cause out of the
+ * shortened message.
+ */
 const QUOTED_QUERY = /(?<=Failed query): .*/s
 /** The driver pg has only the SQL state as its code, whereas mysql2 has a name. */
 const SQL_STATES: ReadonlyMap<unknown, string> = new Map([
@@ -51,7 +54,10 @@ type Thrown = Partial<AggregateError> & { code?: unknown; statusCode?: unknown }
 
 const reasons = new WeakMap<object, string>()
 
-/** For the client's own errors, whose texts hold no data of users. */
+/**
+ * Sets the reason that the coordinator is told for an error. Only for the client's own errors, whose texts hold no data
+ * of users.
+ */
 export function withReason<T extends Error>(error: T, reason = error.message): T {
   reasons.set(error, reason)
   return error
@@ -73,10 +79,10 @@ function namesOf(error: Thrown): string[] {
   const lockTimeout = lockTimeoutIn(error)
   const { statusCode } = error
   const code = lockTimeout ?? error.code
-  // The `name` of any other object may be that of a person.
+  // Only errors have a stack. The `name` of any other thrown object may be that of a person.
   const name = error.stack === undefined ? undefined : error.name
   const isName = (one: unknown): one is string => typeof one === 'string' && IDENTIFIER.test(one)
-  // An app's own codes may look the same.
+  // An app's own codes may look like SQL states, so the error must be known to come from the database.
   if ((lockTimeout || 'severity' in error) && SQL_STATES.has(code)) return [`${SQL_STATES.get(code)} (${code})`]
   if (isName(code)) return [code]
   const classes = [name, error.constructor?.name].filter(isName)

@@ -1,4 +1,4 @@
-// Things in progress, by key and oldest first. Somebody can wait until all have ended.
+// Operations in progress, by key and oldest first. Callers can wait until all have ended.
 
 const MIN_DELETIONS = 256
 

@@ -28,7 +28,9 @@ export function activeSpan(): Span | undefined {
   return ifValid(trace.getActiveSpan())
 }
 
-/** A child of the active span. Without an SDK, it stands for the span that `traceparent` names. */
+/**
+ * Starts a child of the active span. Without an SDK, returns a stand-in for the span that `traceparent` names, if any.
+ */
 export function startSpan(name: string, traceparent: string): Span | undefined {
   const span = ifValid(tracer().startSpan(name))
   const given = span ? null : parseTraceparent(traceparent)

@@ -1,7 +1,7 @@
 // The form of an XID that comes from outside, and the headers that carry one.
 import { SeataError } from './errors.ts'
 
-/** The first is Seata's. nginx drops names with an underscore by default, so the second is sent as well. */
+/** The first header is Seata's. nginx drops names with an underscore by default, so the second is sent as well. */
 export const XID_HEADERS = ['TX_XID', 'Seata-Xid'] as const
 
 /** The length of the column `xid` in Seata's tables. */

@@ -1,4 +1,5 @@
-// The spans of a branch's phase two. Calls carry no trace context, so that of the registration is kept.
+// The spans of a branch's phase two. The coordinator's calls carry no trace context, so the context of the branch's
+// registration is kept for them.
 
 import {
   type Attributes,
@@ -29,7 +30,7 @@ export interface Attempt {
 
 export class BranchTrace {
   readonly #parent: SpanContext
-  /** Not the whole context, which may keep a request in memory. */
+  /** Only the baggage is kept, because the whole context may keep a request in memory. */
   readonly #baggage = propagation.getActiveBaggage()
   #attempts = 0
 

@@ -20,7 +20,10 @@ const LIMITS: TransportLimits = {
   silentReason: 'the server is silent',
   maxUnsentBytes: MAX_UNSENT_BYTES
 }
-/** Ticks without the answer to a ping after which other servers are preferred, and after which they take over. */
+/**
+ * After this many ticks without the answer to a ping, other servers are preferred. After GIVE_UP_TICKS, the connection
+ * is closed if another server answers.
+ */
 const SUSPECT_TICKS = 2
 const GIVE_UP_TICKS = 20
 /** Leaves room for the header and a traceparent. */
@@ -39,7 +42,10 @@ export interface Result extends AnyMessage {
   readonly resultCode: number
   readonly msg: string
   readonly transactionExceptionCode: number
-  /** The name of that code, whose numbers depend on the server's version. Set only if the request has failed. */
+  /**
+   * The name of `transactionExceptionCode`, whose numbers depend on the server's version. Set only if the request has
+   * failed.
+   */
   exception?: ExceptionName
   /** The request was sent before, and may have been executed then. */
   isRepeated?: boolean
@@ -48,11 +54,11 @@ export interface Result extends AnyMessage {
 export interface ConnectionOwner {
   readonly runtime: Runtime
   readonly requestTimeout: number
-  /** A request of the server. */
+  /** The server has sent a request, such as a call of phase two. */
   called(connection: Connection, id: number, message: AnyMessage): void
   /** A frame was left out because its body cannot be read. */
   unreadable(error: unknown): void
-  /** The server stops. It still answers what it has got, and must get no further requests. */
+  /** The server is shutting down. It still answers the requests that it has received, and must get no further ones. */
   goodbye(connection: Connection): void
   /** Whether another server answers, so that waiting for a silent one is not worth it. */
   hasAlternative(): boolean
@@ -78,7 +84,8 @@ export class Connection {
   /** @param stream connected already */
   constructor(stream: ByteStream, owner: ConnectionOwner) {
     this.#owner = owner
-    // Java's server sends the answers for a lost connection to another one of the same application. They must not match a request there.
+    // Ids start at random. Java's server sends the answers for a lost connection to another connection of the same
+    // application, where they must not match a request.
     this.#lastId = owner.runtime.below(2 ** 31)
     this.#transport = new Transport(stream, LIMITS, {
       runtime: owner.runtime,

@@ -15,7 +15,7 @@ import type { Cluster } from './servers.ts'
 const WATCH_TIMEOUT_MS = 35_000
 /** Short enough that a second address is tried within the default of `connectTimeout`. */
 const QUERY_TIMEOUT_MS = 3_000
-/** Also passes between two good rounds, in case a server answers every watch at once. */
+/** This pause also separates two successful rounds, in case a server answers every watch at once. */
 const FIRST_PAUSE_MS = 100
 const MAX_PAUSE_MS = 5_000
 const MAX_ANSWER_BYTES = 1024 * 1024
@@ -41,7 +41,10 @@ export class Discovery {
   readonly #stop = new AbortController()
   /** The configured addresses, and those of the servers that were found. */
   #urls: readonly string[]
-  /** Each server may have its own tokens, so a change of the server drops it. Empty: no login is needed. */
+  /**
+   * The token of the login, or empty if no login is needed. It is dropped at a change of the server, because each
+   * server may have its own tokens.
+   */
   #token: string | undefined
 
   constructor(registry: Registry, settings: Settings, runtime: Runtime, listener: DiscoveryListener) {
@@ -68,7 +71,7 @@ export class Discovery {
       } catch (error) {
         if (signal.aborted) return
         this.#token = undefined
-        // Logins expire, so only the refusal of a new one is a failure.
+        // Tokens expire, so only the refusal of a fresh login counts as a failure.
         if (hadLogin && hasCode(error, 'SEATA_REFUSED')) continue
         const reason = (error as Error).message
         if (failures++ < this.#urls.length) this.#settings.log.warn({ url, reason }, 'discovery failed, trying again')

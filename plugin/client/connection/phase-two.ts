@@ -43,9 +43,12 @@ export class PhaseTwo {
   readonly #resources: ReadonlyMap<string, Resource>
   readonly #settings: Settings
   readonly #clock: Clock
-  /** By direction, branch and XID. */
+  /** The running handlers, by direction, branch and XID. */
   readonly #running = new Running<string, Caller>()
-  /** A socket inherits the context of whoever caused it to be opened. Handlers get that of the client's creation, which has no transaction. */
+  /**
+   * A socket inherits the async context of the code that caused it to be opened. Handlers instead get the context in
+   * which the client was created, which has no transaction.
+   */
   readonly #outside = AsyncLocalStorage.snapshot()
   readonly #logLimits = new Map<string, RateLimited>()
   /** By branch id. */
@@ -88,7 +91,7 @@ export class PhaseTwo {
     return this.#outcomes.get(xid) ?? 'unknown'
   }
 
-  /** Phase two of this branch belongs to that trace, if it comes to this process. */
+  /** Remembers the trace of a branch's registration, in case its phase two comes to this process. */
   trace(branchId: bigint, traceparent: string): void {
     const parent = parseTraceparent(traceparent)
     if (parent) this.#traces.set(branchId, new BranchTrace(parent))

@@ -16,7 +16,7 @@ import type { Branch, NewBranch, Resource, Resources } from './resource.ts'
 import { rmRole } from './roles.ts'
 import { type Cluster, isOfStore, type Network, type Policy, Servers } from './servers.ts'
 
-/** The length of the column `resource_id` in the database of Java's server. */
+/** 256 is the length of the column `resource_id` in the database of Java's server. */
 const RESOURCE_ID = /^[^,\0]{1,256}$/
 export const MAX_RESOURCES = 1_000
 

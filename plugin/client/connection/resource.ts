@@ -41,8 +41,9 @@ export interface NewBranch {
 
 export interface Resources {
   /**
-   * A bug of Seata's server 2.0.0. A row belongs to the first branch that has locked it, so the rollback of an empty
-   * branch would free the row before a later branch has restored it.
+   * Whether a server may roll back the oldest branch first, which is a bug of Seata's server 2.0.0. A row belongs to
+   * the first branch that has locked it, so the rollback of an empty branch would then free the row before a later
+   * branch has restored it.
    */
   readonly mayRollBackOldestFirst: boolean
   /** Announces the resource to all servers, now and after each reconnect. Throws SEATA_OPTION_INVALID for a bad or repeated id, and after `seal`. */

@@ -16,12 +16,12 @@ const FIRST_PAUSE_MS = 50
 const MAX_PAUSE_MS = 2_000
 /** A connection that ends sooner counts as a failed attempt, so that the pauses grow. */
 const STABLE_MS = 5_000
-/** The codes of failures which say that nobody at this address will serve the client. */
+/** The error codes which show that no server at this address will serve the client. */
 const REFUSALS: readonly unknown[] = ['ECONNREFUSED', 'ENOTFOUND', 'SEATA_REFUSED']
 
 export interface Role extends Pick<ConnectionOwner, 'called' | 'unreadable'> {
   readonly name: 'TM' | 'RM'
-  /** @param localAddress of the connection */
+  /** @param localAddress the local IP address of the connection */
   registration(localAddress: string): AnyMessage
 }
 
@@ -44,7 +44,7 @@ export class Server {
   failure: Error | undefined
   version = 0
   mayRollBackOldestFirst = false
-  /** The name with an IP address for the host, as XIDs usually have it. */
+  /** `name` with the IP address in place of the host name, as XIDs usually have it. */
   resolvedName = ''
   /** Other servers are preferred until then (ms). */
   avoidedUntil = 0
@@ -53,11 +53,14 @@ export class Server {
   /** Ends the pause, the attempt or the connection. */
   #cancel: (reason: Error) => void = () => {}
   #register: (() => void) | undefined
-  /** Its server has said goodbye, and still answers earlier requests. The address may already lead to another one. */
+  /**
+   * Connections whose server has said goodbye, and still answers earlier requests. The address may already lead to
+   * another server.
+   */
   readonly #ending = new Set<Connection>()
   #failures = 0
   #readyAt = 0
-  /** It was ready once, or has been found while another server was worth waiting for. */
+  /** The server was ready once, or was discovered while requests waited for the failover of another server. */
   #isWorthWaitingFor: boolean
   #isClosed = false
 
@@ -69,7 +72,10 @@ export class Server {
     this.#connect()
   }
 
-  /** The address may be that of a load balancer which has not noticed yet that its server is lost. */
+  /**
+   * Whether this address may soon lead to a server again. It may belong to a load balancer that has not noticed yet
+   * that its server is lost.
+   */
   get mayFailOver(): boolean {
     return this.#isWorthWaitingFor && !REFUSALS.includes((this.failure as NodeJS.ErrnoException | undefined)?.code)
   }

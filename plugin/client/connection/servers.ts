@@ -18,7 +18,7 @@ const FIRST_PAUSE_MS = 10
 const MAX_PAUSE_MS = 1_000
 /** How long other servers are preferred to one that could not serve a request. */
 const AVOID_MS = 10_000
-/** How often a request looks whether a silent connection answers again (ms). */
+/** How often a held request checks whether a silent connection answers again (ms). */
 const SILENCE_POLL_MS = 100
 
 export interface Cluster {
@@ -30,11 +30,11 @@ export interface Cluster {
 export interface Policy<Answer extends Result> {
   /** For how long new attempts are made (ms). */
   readonly patience: number
-  /** The same while no server answers, unless all refuse the client. It can only extend `patience`. */
+  /** Replaces `patience` while no server answers, unless all servers refuse the client. It can only extend the wait. */
   readonly failoverPatience?: number
   /** The request may be sent again although it may have been executed. */
   readonly isRepeatable: boolean
-  /** It starts new work, so it is refused above `maxRequests`. */
+  /** The request starts new work, so it is refused above `maxRequests`. */
   readonly isNewWork: boolean
   /** False: the answer says nothing yet, and the request is repeated. */
   isFinal(answer: Answer): boolean
@@ -47,7 +47,10 @@ export interface Network {
   readonly dial: Dial
   /** By the name of a server: the address in the XID that it has issued last. It differs from the name behind NAT, for example. */
   readonly xidAddresses: Map<string, string>
-  /** Those of the TM and of the RM, which add themselves. A silence that one of them notices counts for both. */
+  /**
+   * The server lists of the TM and of the RM, which add themselves. If one of them finds a server silent, that counts
+   * for both.
+   */
   roles?: Servers[]
 }
 
@@ -94,7 +97,7 @@ export class Servers implements ServerOwner {
     this.#leader = next
   }
 
-  /** What is in progress there gets time to end. */
+  /** Closes the connection to a server that has left the cluster, after its requests have had time to end. */
   #retire(server: Server): void {
     this.#xidAddresses.delete(server.name)
     if (!server.connection) return server.close()
@@ -114,7 +117,7 @@ export class Servers implements ServerOwner {
     for (const wake of [...this.#sleepers]) wake()
   }
 
-  /** While no server answers, a request waits for one whose version is not known yet. */
+  /** Also true while no server answers, because a request then waits for a server whose version is not known yet. */
   get mayRollBackOldestFirst(): boolean {
     return !this.hasAnswering() || this.#servers.some((server) => server.mayRollBackOldestFirst)
   }
@@ -221,14 +224,16 @@ export class Servers implements ServerOwner {
             cause = new Error(answer.msg || 'its answer decides nothing')
           } catch (error) {
             if (!hasCode(error, 'SEATA_NO_ANSWER')) throw error
-            // A lost connection is out of the choice anyway, and its server is preferred again as soon as it is back.
+            // Only a server that is still connected is avoided. One without a connection is not chosen anyway, and
+            // should be preferred again as soon as it is back.
             if (server.connection) server.avoidedUntil = runtime.steady() + AVOID_MS
             if (!policy.isRepeatable) throw error
             cause = error
           }
         }
         const waited = runtime.steady() - since
-        // A server that is cut off fails its requests just before it hangs up. A second answer shows that it stays.
+        // A server that is cut off fails its requests just before it hangs up. So the wait for a failover ends only
+        // when a second late answer shows that the server stays.
         lateAnswers = isAnswered && waited >= patience ? lateAnswers + 1 : 0
         const awaitsFailover = waited >= patience && lateAnswers < 2 && this.#servers.some((one) => one.mayFailOver)
         const left = (awaitsFailover ? failoverPatience : patience) - waited
@@ -266,7 +271,10 @@ export class Servers implements ServerOwner {
     return !(exception === 'NotRaftLeader' && answer.msg.includes('not a leader'))
   }
 
-  /** The leader, else the server that the XID names, else each in turn. An address is never dialled only because an XID names it. */
+  /**
+   * Chooses the leader, else the server that the XID names, else by round robin. An address is never dialled only
+   * because an XID names it.
+   */
   #choose(xid: string | undefined): Server | undefined {
     if (this.#servers.length === 1) return this.#servers[0]!.connection && this.#servers[0]
     const usable = this.#servers.filter((server) => this.#isUsable(server))

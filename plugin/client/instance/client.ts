@@ -32,8 +32,8 @@ type AlwaysInTransaction = TransactionOptions & {
 
 export interface Client extends Declarations, AtApi, XaApi, OutgoingApi {
   /**
-   * Runs the work in a transaction. If this call has begun it, it resolves after the commit. It rejects with the error of the work after a rollback,
-   * or with a SeataError whose `outcome` says what happened.
+   * Runs the work in a transaction. If this call has begun the transaction, it resolves after the commit. After a
+   * rollback it rejects with the error of the work, or with a SeataError whose `outcome` says what happened.
    */
   transaction<T>(options: AlwaysInTransaction, work: Work<T>): Promise<T>
   transaction<T>(options: TransactionOptions, work: Work<T, Transaction | undefined>): Promise<T>
@@ -41,7 +41,10 @@ export interface Client extends Declarations, AtApi, XaApi, OutgoingApi {
   join<T>(xid: string, work: Work<T>): Promise<T>
   /** The transaction of the calling code. */
   current(): Transaction | undefined
-  /** The headers that carry the current transaction to another service; none outside a transaction. Throws if it has ended, and is not committed. */
+  /**
+   * The headers that carry the current transaction to another service; none outside a transaction. Throws if the
+   * transaction has ended without being committed.
+   */
   headers(): Record<string, string>
   /** For `prisma.$extends`, after all other extensions. It keeps each query in the global transaction of its caller. */
   prismaExtension(): PrismaExtension

@@ -15,15 +15,18 @@ export interface MigrateOptions {
    * creates the same tables, and checks that the database is fit for XA.
    */
   readonly mode?: 'at' | 'xa' | 'tcc' | undefined
-  /** Those that get triggers. Default: all that can be undone. */
+  /** The tables that get triggers. Default: all that can be undone. */
   readonly tables?: readonly string[] | undefined
   /** Also change the application's own triggers, so that they do not fire in a rollback. */
   readonly adaptTriggers?: boolean | undefined
 }
 
-/** A statement that waits for a table makes all later queries of that table wait too. */
+/**
+ * The limit for waiting for a table's lock. A statement that waits for a table makes all later queries of that table
+ * wait too.
+ */
 const TABLE_WAIT_SECONDS = 10
-/** For another process that migrates the same database. */
+/** How long to wait for another process that migrates the same database. */
 const MIGRATION_LOCK_SECONDS = 600
 
 /** The statements that `migrate` would send, without semicolons. This only reads the database. */
@@ -51,7 +54,10 @@ export async function migrate(pool: DatabasePool, options: MigrateOptions = {}):
   }
 }
 
-/** Each statement is a transaction. One for all would lock several tables, and could deadlock with the application. */
+/**
+ * Each statement is a transaction of its own. A single transaction would lock several tables, and could deadlock with
+ * the application.
+ */
 async function applyToPostgres(connection: Connection, statements: () => Promise<string[]>): Promise<void> {
   const client = connection.client as { query(sql: string): Promise<unknown> }
   const takeLock = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '${MIGRATION_LOCK_SECONDS}s';

@@ -22,9 +22,9 @@ export interface LoggedCall {
   origin: string
   readonly mayFail: boolean
   readonly start: number
-  /** Infinite while it runs. */
+  /** Infinity while the call runs. */
   end: number
-  /** 0 without an answer. */
+  /** The HTTP status, or 0 without an answer. */
   status: number
   /** What the called service has reported. */
   work: string
@@ -36,9 +36,12 @@ export interface LoggedCall {
 type Wait = Pick<LoggedCall, 'origin' | 'start' | 'end' | 'work'>
 
 export class CallLog {
-  /** Then nobody knows whether the time between the calls was this service's own. */
+  /** Some calls are missing from the log, so the time between the logged ones may not be this service's own. */
   lacksCalls = false
-  /** The time before a report is the coordinator's, so even one without calls then tells something. */
+  /**
+   * The begin was slow. The time before a report counts as the coordinator's, so even a report without calls then tells
+   * something.
+   */
   hasSlowBegin = false
   readonly #service: string
   readonly #clock: Pick<Clock, 'steady'>
@@ -74,7 +77,10 @@ export class CallLog {
     return this.#calls.some(({ status, reason }) => status === 304 && reason !== '')
   }
 
-  /** Returns a function that ends the wait. The console has its own words for one that ends in a lock conflict. */
+  /**
+   * Begins a wait for the coordinator, and returns a function that ends it. A wait that ends in a lock conflict is
+   * dropped, because the console describes that itself.
+   */
   awaitCoordinator(): (isConflict: boolean) => void {
     const wait = { origin: COORDINATOR, start: this.#clock.steady(), end: Infinity, work: '' }
     if (this.#waits.length >= MAX_CALLS) {
@@ -88,7 +94,10 @@ export class CallLog {
     }
   }
 
-  /** The report on the last `ms`. It goes back in time: of parallel calls, the service waited for the last to end. */
+  /**
+   * The work report for the last `ms` milliseconds. It is built backwards from now: of parallel calls, the time goes to
+   * the one that ended last, because the service waited for that one.
+   */
   work(ms: number, namesOpenCalls = false): string {
     const own = { kind: this.lacksCalls ? 'unreported' : 'own', service: this.#service } as const
     const parts: WorkPart[] = []
@@ -111,9 +120,10 @@ export class CallLog {
   }
 
   /**
-   * Why the work has failed. The service may have tolerated a refusal, so its own reason stays unless it only repeats
-   * the result of a call that it needed, and after which it began no other.
-   * @param isSigned it goes to a caller, so it must name this service
+   * Why the work has failed. The service may have tolerated a callee's refusal, so its own reason stays. The callee's
+   * reason replaces it only if the service has merely repeated the result of a call that it needed, and has begun no
+   * other call after that.
+   * @param isSigned the reason goes to a caller, so it must name this service
    */
   reason(own: string, isSigned: boolean): string {
     const signed = isSigned ? `${own} in ${this.#service}` : own

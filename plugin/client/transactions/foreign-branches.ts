@@ -1,20 +1,25 @@
 // The branches that other services add to a transaction. Only the coordinator knows whether a failed call has left any.
 import { ONLY_BRANCHES } from '../../../tc-core/wire/own-client.ts'
 
-/** `found`: the call has left work. `unclear`: a branch exists, but may be empty or another's. `untold`: no answer. */
+/**
+ * Whether a call has left a branch. `found`: it has. `unclear`: a branch exists, but may be empty or belong to another
+ * call. `untold`: the coordinator has given no answer.
+ */
 export type Finding = 'none' | 'found' | 'unclear' | 'untold'
 
 interface Coordinator {
   findForeignBranch(xid: string, list: string): Promise<Finding>
 }
 
-/** So many ids fit into a request. Further branches count as foreign. */
+/** The most branch ids that a request lists. Further branches of our own count as foreign. */
 export const MAX_LISTED = 1_000
 
 export class ForeignBranches {
   /** How often the XID was passed on. */
   calls = 0
-  /** The commit must fail if there is one, however late it comes. Only a launcher can ask for that. */
+  /**
+   * The commit must fail if a foreign branch exists, however late it is registered. Only a launcher can ask for that.
+   */
   areForbidden = false
   /** The method and URL of each call that has changed data and then answered 429. */
   readonly unsafeToRepeat = new Set<string>()
@@ -32,7 +37,7 @@ export class ForeignBranches {
     return this.#owner.isLauncher
   }
 
-  /** For the commit. */
+  /** The `extraData` for the commit request. */
   get condition(): string {
     return this.areForbidden ? this.#list : ''
   }
@@ -41,7 +46,7 @@ export class ForeignBranches {
     return ONLY_BRANCHES + this.#own.slice(0, MAX_LISTED).join()
   }
 
-  /** The work itself registers this branch. */
+  /** Awaits the registration of one of our own branches, and notes that it is not foreign. */
   async except(registration: Promise<bigint>): Promise<bigint> {
     this.#registering++
     try {
@@ -53,7 +58,7 @@ export class ForeignBranches {
     }
   }
 
-  /** Never rejects. */
+  /** Asks the coordinator whether the transaction has a foreign branch. Never rejects. */
   async find(): Promise<Finding> {
     const { xid, isLauncher } = this.#owner
     const listed = Math.min(this.#own.length, MAX_LISTED)

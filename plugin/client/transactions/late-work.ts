@@ -1,4 +1,5 @@
-// Warns of work that outlasts its request. A job that a shared queue has started for another request looks like that.
+// Warns of work that outlasts its request. A job that a shared queue has started for another request looks like such
+// work.
 import type { Logger } from '../../../tc-core/base/logger.ts'
 
 const REMEDIES =

@@ -14,7 +14,10 @@ import type { Verdict } from './transaction.ts'
 const COMMITTED: Decision = { outcome: 'committed' }
 /** How long after the timeout the caller still waits for the rollback (ms). A phase one that hangs holds up the rollback of its branch. */
 const ROLLBACK_GRACE_MS = 1_000
-/** Our deadline is a little earlier than the coordinator's, which should record a timeout, and not our request (ms). */
+/**
+ * How long the rollback request waits after a timeout (ms). Our deadline is a little earlier than the coordinator's,
+ * which should record a timeout, and not a requested rollback.
+ */
 const COORDINATOR_LAG_MS = 150
 
 export class Launcher extends Scope {
@@ -26,7 +29,10 @@ export class Launcher extends Scope {
   readonly #workingSince: number
   readonly #stopTimer: () => void
 
-  /** @param startedAt before the begin was executed, so that the client gives up before the coordinator does */
+  /**
+   * @param startedAt a time before the coordinator executed the begin, so that the client gives up before the
+   * coordinator does
+   */
   constructor(xid: string, shared: Shared, span: Span | undefined, startedAt: number, timeout: number) {
     super(xid, shared, span)
     this.#timeout = timeout
@@ -57,7 +63,7 @@ export class Launcher extends Scope {
     return new SeataError('SEATA_TIMEOUT', `its timeout of ${this.#timeout} ms has passed${delay}`, { xid: this.xid })
   }
 
-  /** Work that commits early means to go on. */
+  /** Work that has called `commit()` itself is expected to go on afterwards. */
   override noteLateWork(): void {
     if (!this.isCommittedEarly) super.noteLateWork()
   }
@@ -118,7 +124,10 @@ export class Launcher extends Scope {
     return this.#awaitRollback(result, cause)
   }
 
-  /** The caller does not wait for this. Without it, a lost request would leave the rows locked until the timeout. */
+  /**
+   * Repeats a rollback request in the background. Without this, a lost request would leave the rows locked until the
+   * timeout.
+   */
   async #retryRollback(cause: unknown, extraData: string, labels: string): Promise<void> {
     const { requests, log } = this.shared
     const { xid } = this

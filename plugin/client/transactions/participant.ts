@@ -7,7 +7,10 @@ import { type Decision, Scope, type Shared } from './scope.ts'
 import type { ManagedTransaction, OpenBranch } from './transaction.ts'
 
 const UNDECIDED: Decision = { outcome: 'unknown' }
-/** A streamed response may itself await the late work, while the caller awaits the end of that response. */
+/**
+ * How long late work waits for the outcome while the response is still being sent. A streamed response may itself await
+ * that work, while the caller awaits the end of the response.
+ */
 export const MAX_SENDING_MS = 12_000
 
 export class Participant extends Scope {
@@ -16,8 +19,9 @@ export class Participant extends Scope {
   #pending: Promise<void> | undefined
 
   /**
-   * The caller commits what a handler has done before its answer, so the rest of that handler must run too. Work that
-   * comes only later starts no wait, because it may be another request's, which has merely inherited this context.
+   * Lets a handler that goes on after its answer wait for the outcome. The caller commits what the handler has done
+   * before its answer, so the rest of the handler must run too. Work that comes after the handler has ended starts no
+   * wait, because it may be another request's, which has merely inherited this context.
    */
   override pendingOutcome(): Promise<unknown> | undefined {
     if (this.#hasAsked || !this.isEnded || !this.handler?.isRunning || this.isRollbackOnly) return this.#pending
@@ -43,7 +47,7 @@ export class Participant extends Scope {
       this.outcome = outcome
     } finally {
       stopTimer()
-      // A client that is closing lets the work run.
+      // Stays among the open transactions until the handler ends, so that a closing client lets the late work run.
       const leave = () => open.delete(this)
       if (this.handler!.isRunning) this.handler!.onEnd = leave
       else setImmediate(leave)
@@ -59,7 +63,10 @@ export class Participant extends Scope {
     return UNDECIDED
   }
 
-  /** No rollback is sent: on Java's server, a Java launcher would take the answer to its commit for a success then. */
+  /**
+   * No rollback is sent. After one, Java's server would answer the launcher's commit in a way that a Java launcher
+   * takes for a success.
+   */
   protected async fail(cause: unknown): Promise<Decision> {
     const { xid } = this
     const text = `the transaction ${xid} must be rolled back${cause instanceof Error ? `: ${cause.message}` : ''}`
@@ -68,8 +75,9 @@ export class Participant extends Scope {
 }
 
 /**
- * It commits as a whole or not at all. So the outer work waits for it even without `await`, and is doomed by its failure even if the error is caught:
- * some of its branches may exist, and others not.
+ * Work that joins a transaction of this process. It commits as a whole or not at all. So the outer work waits for it
+ * even without `await`. Its failure makes the outer work rollback-only even if the error is caught, because only some
+ * of its branches may exist.
  */
 export class NestedParticipant extends Participant {
   override readonly isNested = true

@@ -28,7 +28,7 @@ export interface Shared {
   readonly log: Logger
   readonly lateWork: LateWork
   readonly warnOfLabel: WarnOfLabel
-  /** What the phase-two calls to this process have shown. */
+  /** The outcome that recent phase-two calls to this process have shown. */
   calledFor(xid: string): Outcome
 }
 
@@ -53,7 +53,7 @@ export abstract class Scope implements ManagedTransaction {
   /** Set when the transaction can no longer commit. */
   #doom: { readonly cause: unknown } | undefined
   #decision: Promise<Decision> | undefined
-  /** Creating a signal is expensive, and most transactions need none. */
+  /** Created on demand, because a signal is expensive, and most transactions need none. */
   #controller: AbortController | undefined
   #abortion: { readonly reason: unknown } | undefined
   #onAbort: Set<(reason: unknown) => void> | undefined
@@ -111,7 +111,7 @@ export abstract class Scope implements ManagedTransaction {
     return this.#isMarked && this.#hasBranches
   }
 
-  /** The scope for code that was started in this one. After a commit there is none. */
+  /** The scope that applies to code that was started in this one. After a commit there is none. */
   get effective(): Scope | undefined {
     return this.outcome === 'committed' && !this.#doom ? undefined : this
   }
@@ -143,7 +143,7 @@ export abstract class Scope implements ManagedTransaction {
     if (!outermost.isEnded) await (outermost.#ended ??= Promise.withResolvers()).promise
   }
 
-  /** Rolls back when the signal is aborted, also if it is already. */
+  /** Rolls back when the signal is aborted, or at once if it is aborted already. */
   follow(signal: AbortSignal): void {
     const abort = () => void this.rollback(signal.reason)
     if (signal.aborted) return abort()
@@ -158,7 +158,10 @@ export abstract class Scope implements ManagedTransaction {
     this.#doom ??= { cause }
   }
 
-  /** Work goes on in this context after its end. That is to be expected after a failure, as in a `Promise.all`. */
+  /**
+   * Warns of work that goes on in this context after its end. After a failure that is to be expected, as in a
+   * `Promise.all`.
+   */
   noteLateWork(): void {
     if (!this.#doom) this.shared.lateWork.warn(this.xid, this.route)
   }
@@ -167,7 +170,9 @@ export abstract class Scope implements ManagedTransaction {
     return (this.#callLog ??= new CallLog(this.shared.applicationId, this.shared.clock))
   }
 
-  /** Without calls and waits, there is nothing that the coordinator does not see itself. */
+  /**
+   * The work report since `start`. Empty without calls and waits, because the coordinator then sees everything itself.
+   */
   protected workSince(start: number, namesOpenCalls = false): string {
     const log = this.#callLog
     return log && !log.isEmpty ? log.work(this.shared.clock.steady() - start, namesOpenCalls) : ''
@@ -259,7 +264,10 @@ export abstract class Scope implements ManagedTransaction {
     return (await this.abandon(cause)).outcome
   }
 
-  /** Like `rollback`, with the whole decision. A commit that still waits for tracked work becomes a rollback as well. */
+  /**
+   * Like `rollback`, but resolves with the whole decision. A commit that still waits for tracked work becomes a
+   * rollback as well.
+   */
   abandon(cause: unknown): Promise<Decision> {
     if (this.#phase !== 'ended') this.#doom ??= { cause }
     this.#stopWaiting?.()
@@ -285,7 +293,7 @@ export abstract class Scope implements ManagedTransaction {
     const doom = this.#doom
     if (branches && doom) for (const branch of branches) void branch.abort()
     const deciding = doom ? this.fail(doom.cause) : this.succeed()
-    // Listeners may call this object, so they run only when the decision has been stored.
+    // Listeners may call this object, so they run only after `#decision` has been assigned.
     if (doom) queueMicrotask(() => this.#abort(doom.cause))
     const decision = await deciding
     if (branches) await this.settleBranches(decision.outcome)

@@ -24,7 +24,10 @@ import {
 } from './transaction.ts'
 
 const DEFAULT_TIMEOUT_MS = 60_000
-/** A begin that takes longer has waited for its turn or for a leader, which the coordinator does not count against the timeout (ms). */
+/**
+ * A begin that takes longer has waited in load control or for a leader, which the coordinator does not count against
+ * the timeout (ms).
+ */
 const BEGIN_MS = 100
 /** The length of the column `transaction_name` in the database of Java's server. */
 const MAX_NAME_LENGTH = 128
@@ -63,7 +66,7 @@ export class TransactionManager implements Transactions {
       },
       calledFor
     }
-    // Closing the client must not wait for it.
+    // It has its own `open` list, because it never ends, and closing the client must not wait for it.
     this.standingLockCheck = new LockCheck({ ...this.#shared, open: new Running() })
   }
 
@@ -146,7 +149,7 @@ export class TransactionManager implements Transactions {
     if (phaseOne?.xid === xid) phaseOne.onNested()
   }
 
-  /** For the requests of the calling code. */
+  /** The trace context for the requests of the calling code. */
   traceparent(): string {
     return traceparentOf(activeSpan() ?? this.current()?.span)
   }
@@ -267,7 +270,10 @@ export class TransactionManager implements Transactions {
   }
 }
 
-/** A begin may wait long for its turn. Its transaction follows the signal, so it is rolled back when it begins later. */
+/**
+ * Rejects as soon as the signal is aborted, because load control may delay a begin for long. The transaction follows
+ * the signal too, so it is rolled back if it begins later.
+ */
 function unlessAborted(begin: Promise<Scope>, signal: AbortSignal | undefined): Promise<Scope> {
   if (!signal) return begin
   return new Promise((resolve, reject) => {
@@ -304,7 +310,10 @@ function runToEnd<T>(scope: Scope, work: Work<T>): Promise<T> {
   })
 }
 
-/** The error of the work stands for a rollback. Any other outcome, and a rollback that is stuck, needs an error that says so. */
+/**
+ * Rolls back, and chooses the error for the caller. The work's own error implies a rollback. Any other outcome, and a
+ * rollback that is stuck, needs an error that says so.
+ */
 async function errorAfter(scope: Scope, thrown: unknown): Promise<unknown> {
   const { outcome, error } = await scope.abandon(thrown)
   if (!scope.isLauncher) return thrown

@@ -27,7 +27,10 @@ export interface Transaction {
   readonly isLauncher: boolean
   /** Aborted when the transaction is rolled back, for example at its timeout. */
   readonly signal: AbortSignal
-  /** The transaction will not commit. The first cause is kept. Operators see a string as the reason of the rollback. */
+  /**
+   * Keeps the transaction from committing. The first cause is kept. If it is a string, operators see it as the reason
+   * of the rollback.
+   */
   setRollbackOnly(cause?: unknown): void
   /**
    * `label(labels: Labels): void` adds labels, which reach the coordinator with the decision. It only works in the
@@ -65,7 +68,9 @@ export interface Handler {
   readonly isRunning: boolean
   /** The response has not left completely. */
   readonly isSending: boolean
-  /** What it waits for, and what to change if that takes too long. For the error of a timeout. */
+  /**
+   * What the handler waits for, and what to change if that takes too long. The text goes into the error of a timeout.
+   */
   readonly delay: string | undefined
   /** Called when `isRunning` ends. */
   onEnd: (() => void) | undefined
@@ -73,28 +78,36 @@ export interface Handler {
 
 /** The first call of `commit`, `complete` or `rollback` decides. A timeout or the signal of the options calls `rollback`. */
 export interface ManagedTransaction extends Transaction {
-  /** It is being decided, or has been. A participant's share has ended when its work has, and all that is tracked. */
+  /**
+   * The transaction is being decided, or has been. For a participant: its work has ended, including all tracked work.
+   */
   readonly isEnded: boolean
   /**
    * For work that comes after the end. If this returns a promise, which never rejects, the work waits for it, and then
    * asks for the current transaction again.
    */
   pendingOutcome(): Promise<unknown> | undefined
-  /** It was made rollback-only, and may have branches. The launcher must learn that, even if it tolerates a failed call. */
+  /**
+   * The transaction was made rollback-only, and may have branches. The launcher must learn that, even if it tolerates a
+   * failed call.
+   */
   readonly forbidsCommit: boolean
   readonly isRollbackOnly: boolean
   /** A branch of its own or of a callee is known to have changed a row, or prepared an action. */
   readonly hasWorked: boolean
-  /** Nested transactions share them. */
+  /** Nested transactions share this object, and `callLog`. */
   readonly foreignBranches: ForeignBranches
   readonly callLog: CallLog
-  /** Why the work has failed, for operators. @param status of the route's answer */
+  /**
+   * Why the work has failed, for operators.
+   * @param status the HTTP status of the route's answer
+   */
   reasonFor(error: unknown, status?: number): string
-  /** Until its timeout, in ms. Infinite if another process has begun it. */
+  /** The time until the timeout, in ms. Infinity if another process has begun the transaction. */
   readonly timeLeft: number
   /** Rejects at the timeout. For the `prepare` of an open branch, which nothing else interrupts. */
   withinTimeout<T>(work: Promise<T>): Promise<T>
-  /** It is inside another scope of this process. */
+  /** This transaction has joined an outer one of this process. */
   readonly isNested: boolean
   /** Set before `commit`, `complete` or `rollback` settle. */
   readonly outcome: Outcome | undefined
@@ -103,7 +116,10 @@ export interface ManagedTransaction extends Transaction {
   /** The method and URL pattern of the route in which the work runs, for warnings. */
   route: string | undefined
   handler: Handler | undefined
-  /** @param isThrown the app has not passed the cause on purpose, so a string stays in this process */
+  /**
+   * @param isThrown the cause was thrown, and not passed on purpose, so a string is not sent to the coordinator as the
+   * reason
+   */
   setRollbackOnly(cause?: unknown, isThrown?: boolean): void
   /** Throws SEATA_TRANSACTION_ENDED if `isEnded`. */
   assertOpen(): void
@@ -113,17 +129,26 @@ export interface ManagedTransaction extends Transaction {
   onWait(listener: () => void): () => void
   /** Resolves when the outermost transaction around this one has `isEnded`, which may be before its outcome is known. */
   whenEnded(): Promise<void>
-  /** The work may have added a branch that a commit would make final, here or in a callee. */
+  /** Notes that the work may have added a branch that a commit would make final, here or in a callee. */
   noteBranch(): void
   /** Sets `hasWorked`. Unlike `noteBranch`, it has no effect on what a caller with mayFail may commit. */
   noteWork(): void
-  /** The one branch with this key, which nested transactions share. `create` gets the outermost transaction. */
+  /**
+   * Returns the open branch with this key, and creates it at the first call. Nested transactions share it, and `create`
+   * gets the outermost transaction.
+   */
   openBranch<T extends OpenBranch>(key: object, create: (owner: ManagedTransaction) => T): T
-  /** The calling code waits for the decision. So the nested transactions in which it runs end now. */
+  /**
+   * Ends the nested transactions in which the calling code runs. That code is about to wait for the decision, which
+   * would otherwise wait for them.
+   */
   endNestedCallers(): void
   /** Makes the commit wait until the returned function is called. Throws like `assertOpen`. */
   hold(): () => void
-  /** Calls a function in the context of this transaction. Only `run` also awaits there, which starts an ORM's query. */
+  /**
+   * Calls a function in the context of this transaction. Unlike `run`, it does not await the result there, which an
+   * ORM's lazy query needs.
+   */
   enter<T>(callback: () => T): T
   /** Runs phase one of a branch, or a call that carries the XID. The commit waits for it. Rejects like `assertOpen` without running it. */
   track<T>(work: () => Promise<T>): Promise<T>
@@ -140,7 +165,10 @@ export interface ManagedTransaction extends Transaction {
   rollback(cause?: unknown): Promise<Outcome>
 }
 
-/** It only stands in for a transaction: its writes respect global locks, and are never undone. */
+/**
+ * Whether this is only a stand-in for a transaction, as in `respectLocks`: its writes respect global locks, and are
+ * never undone.
+ */
 export const isLockCheck = ({ xid }: Transaction): boolean => xid === ''
 
 /** What the coordinator says about a transaction. */
@@ -154,11 +182,14 @@ export interface Verdict {
   readonly status: number
 }
 
-/** The requests of a TM, without context or timers: for callers that keep no state. They repeat a request that got no usable answer. */
+/**
+ * The requests of a TM, without context or timers, for callers that keep no state. A request that gets no usable answer
+ * is repeated. If none comes, the call rejects, and the outcome is unknown.
+ */
 export interface TransactionRequests {
   /** Resolves with the XID. */
   begin(name: string, timeout: number, traceparent?: string): Promise<string>
-  /** The others reject without a usable answer; the outcome is then unknown. A decision never resolves with `open`. */
+  /** Neither `commit` nor `rollback` resolves with the outcome `open`. */
   commit(xid: string, traceparent?: string): Promise<Verdict>
   rollback(xid: string, traceparent?: string): Promise<Verdict>
   status(xid: string): Promise<Verdict>
@@ -168,7 +199,7 @@ export interface TransactionRequests {
 
 export interface Transactions {
   readonly requests: TransactionRequests
-  /** The transaction of the calling code, also if it has ended, unless by a commit. */
+  /** The transaction of the calling code. It may have ended, but a committed one is not returned. */
   current(): ManagedTransaction | undefined
   /** Like `current`, but throws SEATA_NO_TRANSACTION or SEATA_TRANSACTION_ENDED. */
   required(action?: string): ManagedTransaction
@@ -178,17 +209,19 @@ export interface Transactions {
    * @param traceparent a new transaction joins this trace if the process has no SDK
    */
   open(options: TransactionOptions, incomingXid?: string, traceparent?: string): Promise<ManagedTransaction | undefined>
-  /** Calls a function outside any transaction. */
   outside<T>(callback: () => T): T
   /** Runs work whose writes check global locks, unless it is in a transaction. */
   checkingLocks<T>(work: () => T | PromiseLike<T>): Promise<T>
-  /** Stands in for a transaction in such work. Its XID is empty. */
+  /** The stand-in for a transaction inside `checkingLocks`. Its XID is empty. */
   lockCheck(): ManagedTransaction | undefined
-  /** The same for pools that always respect locks. It never ends. */
+  /** The stand-in for pools that always respect locks. It never ends. */
   readonly standingLockCheck: ManagedTransaction
-  /** Calls a handler of this transaction. Its writes must not wait for the transaction's own rows. */
+  /**
+   * Calls an action's handler for the transaction `xid`. The handler's writes must not wait for that transaction's own
+   * rows.
+   */
   onBehalfOf<T>(xid: string, callback: () => T): T
-  /** That XID for the calling code, or an empty text. */
+  /** The XID that `onBehalfOf` has set for the calling code, or an empty text. */
   readonly servedXid: string
   /** The open transactions that the calling code has left with `requiresNew` or `notSupported`. */
   readonly suspendedXids: readonly string[]
@@ -197,12 +230,12 @@ export interface Transactions {
   readonly isInPhaseOne: boolean
   /** Like `outside`. The listener is told when the callback writes through a wrapped pool. */
   outsideWatched<T>(onWrite: () => void, callback: () => T): T
-  /** That listener for the calling code, or `noteLateWork` after a commit. */
+  /** The listener of `outsideWatched` for the calling code, or `noteLateWork` after a commit. */
   readonly onWrite: (() => void) | undefined
   /** The calling code was started in a transaction that has committed since. */
   readonly isAfterCommit: boolean
-  /** Such code does something that would have been a part of the transaction. */
+  /** Warns that code with `isAfterCommit` does something that would have been a part of the transaction. */
   noteLateWork(): void
-  /** The calling code adds a branch to this transaction, or passes its XID on. */
+  /** Notes that the calling code adds a branch to this transaction, or passes its XID on. See `inPhaseOne`. */
   extending(xid: string): void
 }
