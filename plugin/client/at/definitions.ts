@@ -5,13 +5,21 @@ import { checkKeys } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
 
 export interface AtOptions {
-  /** Equal in all services that write to this database, and different for each database. Default: its JDBC URL without parameters. */
+  /**
+   * Equal in all services that write to this database, and different for each database. Default: its JDBC URL without
+   * parameters.
+   */
   readonly resourceId?: string | undefined
   /** Writes outside global transactions also wait for undecided rows. Recommended. Default: false. */
   readonly respectLocks?: boolean | undefined
-  /** Java services write to the same tables. Keys that they would lock under another text are then refused. Default: false. */
+  /**
+   * Java services write to the same tables. Keys that they would lock under another text are then refused. Default:
+   * false.
+   */
   readonly sharedWithJava?: boolean | undefined
-  /** Columns that every writer sets. A rollback keeps a later value in them. Default: usual names such as `updated_at`. */
+  /**
+   * Columns that every writer sets. A rollback keeps a later value in them. Default: usual names such as `updated_at`.
+   */
   readonly sharedColumns?: readonly string[] | undefined
   /** Counters for optimistic locking, which a rollback raises. Default: usual names such as `version`. */
   readonly versionColumns?: readonly string[] | undefined
@@ -32,7 +40,9 @@ export interface AtOptions {
   readonly maxRows?: number | undefined
   /** The most bytes in the undo log of one local transaction. Default: 8 MiB. */
   readonly maxBytes?: number | undefined
-  /** The age at which undo logs of ended transactions are deleted if phase two has left them, in ms. Default: 7 days. */
+  /**
+   * The age at which undo logs of ended transactions are deleted if phase two has left them, in ms. Default: 7 days.
+   */
   readonly retention?: number | undefined
 }
 
@@ -47,14 +57,14 @@ export interface AtApi {
    */
   at<Pool extends DatabasePool>(pool: Pool, options?: AtOptions): Pool
   /**
-   * Resolves when no other global transaction holds one of these rows, so that their values are final. Select them FOR UPDATE first. Rejects with
-   * SEATA_LOCK_CONFLICT after the retries.
+   * Resolves when no other global transaction holds one of these rows, so that their values are final. Select them FOR
+   * UPDATE first. Rejects with SEATA_LOCK_CONFLICT after the retries.
    * @param pool a result of `at`
    */
   waitForRows(pool: DatabasePool, table: string, keys: readonly RowKey[]): Promise<void>
   /**
-   * Outside global transactions: writes of the work on wrapped pools wait for global locks, like Java's `@GlobalLock`, and fail with
-   * SEATA_LOCK_CONFLICT after the retries. They are never undone.
+   * Outside global transactions: writes of the work on wrapped pools wait for global locks, like Java's `@GlobalLock`,
+   * and fail with SEATA_LOCK_CONFLICT after the retries. They are never undone.
    */
   respectLocks<T>(work: () => T | PromiseLike<T>): Promise<T>
 }

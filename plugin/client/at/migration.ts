@@ -9,7 +9,8 @@ import { UndoLog } from './common/undo-log.ts'
 import { driverOf } from './engines.ts'
 
 /**
- * The statements that create `undo_log` and the triggers. They may be applied again, also under load. This only reads the database.
+ * The statements that create `undo_log` and the triggers. They may be applied again, also under load. This only reads
+ * the database.
  * @param tables default: all that can be undone
  */
 export async function atSql(

@@ -1,4 +1,5 @@
-// Phase one of a database with automatic rollback: turns the changes of a local transaction into a branch that locks their rows.
+// Phase one of a database with automatic rollback: turns the changes of a local transaction into a branch that locks
+// their rows.
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, invalidOption, SeataError } from '../common/errors.ts'

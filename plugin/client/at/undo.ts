@@ -83,7 +83,8 @@ async function lockRows(
   )
 
   const kept = new Map<string, Row>()
-  // A row that only `current` has is equal for the database, but has another text: the type of the key may have changed.
+  // A row that only `current` has is equal for the database, but has another text: the type of the key may have
+  // changed.
   for (const id of new Set([...current.keys(), ...net.keys()])) {
     const later = net.has(id) ? laterValues(net.get(id)!, current.get(id), mayDiffer) : undefined
     if (later && Object.keys(later).length === 0) continue

@@ -52,7 +52,8 @@ export class Actions {
         rollback: bound(definition, 'rollback')
       })
     },
-    // A step is registered as a TCC branch. For a saga branch Java's server sends no commit, and its row in the fence would never end.
+    // A step is registered as a TCC branch. For a saga branch Java's server sends no commit, and its row in the fence
+    // would never end.
     step: (name, definition) => {
       check(name, definition, ['run', 'compensate'])
       return this.#declare(name, definition, {

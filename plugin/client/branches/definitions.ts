@@ -18,7 +18,9 @@ export type ClientOf<Pool> = unknown extends Pool
 type PoolOfClient = any
 
 export interface BranchContext<Client> {
-  /** A connection in the local transaction of the fence. Do not commit it. It works only until the handler has ended. */
+  /**
+   * A connection in the local transaction of the fence. Do not commit it. It works only until the handler has ended.
+   */
   readonly client: Client
   readonly xid: string
   readonly branchId: bigint
@@ -40,8 +42,8 @@ export interface ActionOptions<Pool> {
   /** `external` if phase one changes anything outside the local transaction of `client`. Default: `local`. */
   readonly effects?: 'local' | 'external' | undefined
   /**
-   * With `outside`, this action alone undoes what its phase one does. With `join`, SQL on a wrapped pool, actions and calls become further branches,
-   * which undo themselves. Default: the client's option, or `join` with a warning.
+   * With `outside`, this action alone undoes what its phase one does. With `join`, SQL on a wrapped pool, actions and
+   * calls become further branches, which undo themselves. Default: the client's option, or `join` with a warning.
    */
   readonly nested?: Nested | undefined
   /** Gives phase two the result of phase one, as `result`. It needs a fence, and the tables of `tablesSql`. */
@@ -80,7 +82,10 @@ export interface StepDefinition<Input, Result, Pool> extends ActionOptions<Pool>
 /** Adds a branch to the current transaction, runs its phase one, and resolves with the result of that. */
 export interface Action<Input, Result> {
   (input: Input): Promise<Result>
-  /** Checks the table of the fence, and rejects with SEATA_FENCE_UNAVAILABLE. The Fastify plugin does this when the app starts. */
+  /**
+   * Checks the table of the fence, and rejects with SEATA_FENCE_UNAVAILABLE. The Fastify plugin does this when the app
+   * starts.
+   */
   ready(): Promise<void>
 }
 

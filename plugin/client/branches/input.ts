@@ -1,4 +1,5 @@
-// The input of an action on its way to phase two: the coordinator keeps it as JSON, in the application data of the branch.
+// The input of an action on its way to phase two: the coordinator keeps it as JSON, in the application data of the
+// branch.
 import { fieldsOf } from '../../../tc-core/base/http-client.ts'
 import { SeataError } from '../common/errors.ts'
 
@@ -83,7 +84,9 @@ export function decodeInput(applicationData: string): unknown {
   return JSON.parse(applicationData).actionContext.input
 }
 
-/** JSON would turn these into null or {} without an error, and phase two would undo something else than phase one did. */
+/**
+ * JSON would turn these into null or {} without an error, and phase two would undo something else than phase one did.
+ */
 function refuseLosses(key: string, value: unknown): unknown {
   if (typeof value === 'number' && !Number.isFinite(value)) throw new TypeError(`${key} is ${value}`)
   if (value instanceof Map || value instanceof Set) throw new TypeError(`${key} is a ${value.constructor.name}`)

@@ -1,4 +1,5 @@
-// The stored messages of one `afterCommit`. A process leases a message by moving its due time, so another takes it over after a crash.
+// The stored messages of one `afterCommit`. A process leases a message by moving its due time, so another takes it over
+// after a crash.
 
 import { type Database, unflushed } from '../databases/database.ts'
 import { isDuplicateKey } from '../databases/own-tables.ts'

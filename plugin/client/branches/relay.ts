@@ -1,4 +1,5 @@
-// Sends the messages of an outbox in the background. No transaction waits for it, and it holds no connection while a handler runs.
+// Sends the messages of an outbox in the background. No transaction waits for it, and it holds no connection while a
+// handler runs.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'

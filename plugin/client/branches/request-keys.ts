@@ -1,4 +1,5 @@
-// The table of idempotency keys. A key is the first branch of its transaction: it is kept if that commits, and freed last if that rolls back.
+// The table of idempotency keys. A key is the first branch of its transaction: it is kept if that commits, and freed
+// last if that rolls back.
 import { SeataError } from '../common/errors.ts'
 import type { Database, Statement } from '../databases/database.ts'
 import { isDuplicateKey } from '../databases/own-tables.ts'

@@ -1,4 +1,5 @@
-// The tables for messages, results and idempotency keys. On PostgreSQL they are in the schema `seata`, which migration tools leave alone.
+// The tables for messages, results and idempotency keys. On PostgreSQL they are in the schema `seata`, which migration
+// tools leave alone.
 import { SeataError } from '../common/errors.ts'
 import type { Database, Dialect } from '../databases/database.ts'
 import { isMissingTable, SCHEMA_WOULD_HIDE_TABLES } from '../databases/own-tables.ts'
@@ -41,7 +42,10 @@ END $$;`,
 
 export type TableName = keyof typeof TABLES
 
-/** The statements that create the fence, and the tables for `afterCommit`, `keepResult` and idempotency keys. They may be applied again. */
+/**
+ * The statements that create the fence, and the tables for `afterCommit`, `keepResult` and idempotency keys. They may
+ * be applied again.
+ */
 export function tablesSql(database: Dialect): string[] {
   const fence = fenceSql(database)
   const tables = Object.entries(TABLES).flatMap(([name, { columns, indexes }]) => {

@@ -138,7 +138,10 @@ export class TccAction implements Resource {
     }
   }
 
-  /** The coordinator learns that the fence has a row, so that phase two can tell a lost row from a prepare that never ran. */
+  /**
+   * The coordinator learns that the fence has a row, so that phase two can tell a lost row from a prepare that never
+   * ran.
+   */
   async #prepare(attempt: Attempt, input: unknown): Promise<unknown> {
     const { fence, isExternal } = this.#parts
     const run = (client?: unknown, session?: Queries) => this.#runPrepare(attempt, input, client, session)
@@ -246,7 +249,10 @@ export class TccAction implements Resource {
     }
   }
 
-  /** Takes a branch whose prepare has failed out of its transaction, if it certainly needs no rollback. Resolves with whether that was done. */
+  /**
+   * Takes a branch whose prepare has failed out of its transaction, if it certainly needs no rollback. Resolves with
+   * whether that was done.
+   */
   async #withdraw(branch: Branch): Promise<boolean> {
     const { fence, isExternal, resources, log } = this.#parts
     try {
@@ -287,7 +293,10 @@ export class TccAction implements Resource {
     }
   }
 
-  /** A launcher that tolerates a failed call commits whatever the callee has left. A branch whose phase one did not succeed is rolled back then. */
+  /**
+   * A launcher that tolerates a failed call commits whatever the callee has left. A branch whose phase one did not
+   * succeed is rolled back then.
+   */
   async #commit(branch: Branch): Promise<PhaseTwoResult> {
     const { fence, handlers, isExternal } = this.#parts
     if (this.#attempts.get(keyOf(branch))) return 'again'

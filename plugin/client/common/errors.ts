@@ -93,7 +93,10 @@ export function clientClosed(xid?: string): SeataError {
   return new SeataError('SEATA_CLIENT_CLOSED', 'the client is closed', { xid })
 }
 
-/** Thrown by a handler of phase two that can never succeed. The coordinator stops calling it, and the transaction waits for a person. */
+/**
+ * Thrown by a handler of phase two that can never succeed. The coordinator stops calling it, and the transaction waits
+ * for a person.
+ */
 export class NeedsOperator extends Error {
   override readonly name = 'NeedsOperator'
 }

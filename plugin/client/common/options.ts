@@ -13,7 +13,10 @@ export interface RegistryOptions {
   readonly password?: string | undefined
 }
 
-/** Whether SQL, actions and calls in phase one of an action run outside the global transaction, or join it as further branches. */
+/**
+ * Whether SQL, actions and calls in phase one of an action run outside the global transaction, or join it as further
+ * branches.
+ */
 export type Nested = 'outside' | 'join'
 
 /** A pool of `pg`, of `mysql2` or of `mysql2/promise`. The drivers are optional, so their types cannot be imported. */

@@ -26,8 +26,8 @@ export class Running<Key, Value = Key> {
 
   delete(key: Key): void {
     this.#items.delete(key)
-    // V8 links each outgrown table of a Map to the next. Once one is in the old generation, all later ones survive every scavenge with their
-    // contents, and the heap grows several times as large. A new Map ends that chain.
+    // V8 links each outgrown table of a Map to the next. Once one is in the old generation, all later ones survive
+    // every scavenge with their contents, and the heap grows several times as large. A new Map ends that chain.
     if (++this.#deletions > MIN_DELETIONS + 4 * this.#items.size) {
       this.#items = new Map(this.#items)
       this.#deletions = 0

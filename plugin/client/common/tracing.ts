@@ -1,4 +1,5 @@
-// The client's spans, and the W3C `traceparent` that links them to the coordinator's. Without an OpenTelemetry SDK in the process there are none.
+// The client's spans, and the W3C `traceparent` that links them to the coordinator's. Without an OpenTelemetry SDK in
+// the process there are none.
 
 import {
   type Attributes,

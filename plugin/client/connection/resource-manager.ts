@@ -32,7 +32,10 @@ const CERTAIN_FAILURES: Partial<Record<ExceptionName, SeataErrorCode>> = {
   FailedToAddBranch: 'SEATA_REFUSED'
 }
 
-/** Java's server sends FailedToAddBranch with this text when its store has thrown, which may have written the branch nevertheless. */
+/**
+ * Java's server sends FailedToAddBranch with this text when its store has thrown, which may have written the branch
+ * nevertheless.
+ */
 const STORE_FAILED = /Failed to store branch xid = \S+ branchId = /
 
 /** A coordinator answers the same for a transaction that has ended, and for one that it has never had. */

@@ -17,8 +17,8 @@ export type PhaseTwoResult = 'done' | 'again' | 'needsOperator'
 export type Explain = (why: unknown) => void
 
 /**
- * The handlers run outside any transaction. One that throws is logged and answered with `again`. A call that the coordinator repeats while the first
- * still runs in this process gets the result of the first.
+ * The handlers run outside any transaction. One that throws is logged and answered with `again`. A call that the
+ * coordinator repeats while the first still runs in this process gets the result of the first.
  */
 export interface Resource {
   /** Unique in a client, without commas. */
@@ -46,13 +46,17 @@ export interface Resources {
    * branch has restored it.
    */
   readonly mayRollBackOldestFirst: boolean
-  /** Announces the resource to all servers, now and after each reconnect. Throws SEATA_OPTION_INVALID for a bad or repeated id, and after `seal`. */
+  /**
+   * Announces the resource to all servers, now and after each reconnect. Throws SEATA_OPTION_INVALID for a bad or
+   * repeated id, and after `seal`.
+   */
   declare(resource: Resource): void
   /** Refuses further declarations. The Fastify plugin calls it when the app is ready. */
   seal(): void
   /**
-   * Resolves with the branch id. Only after SEATA_NO_ANSWER can the branch exist nevertheless: the caller must then make the transaction
-   * rollback-only. Other codes: SEATA_TRANSACTION_ENDED, SEATA_LOCK_CONFLICT, SEATA_UNAVAILABLE, SEATA_REFUSED, SEATA_CLIENT_CLOSED.
+   * Resolves with the branch id. Only after SEATA_NO_ANSWER can the branch exist nevertheless: the caller must then
+   * make the transaction rollback-only. Other codes: SEATA_TRANSACTION_ENDED, SEATA_LOCK_CONFLICT, SEATA_UNAVAILABLE,
+   * SEATA_REFUSED, SEATA_CLIENT_CLOSED.
    */
   register(branch: NewBranch, traceparent?: string): Promise<bigint>
   /**

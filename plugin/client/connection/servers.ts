@@ -45,7 +45,10 @@ export interface Network {
   readonly settings: Settings
   readonly runtime: Runtime
   readonly dial: Dial
-  /** By the name of a server: the address in the XID that it has issued last. It differs from the name behind NAT, for example. */
+  /**
+   * By the name of a server: the address in the XID that it has issued last. It differs from the name behind NAT, for
+   * example.
+   */
   readonly xidAddresses: Map<string, string>
   /**
    * The server lists of the TM and of the RM, which add themselves. If one of them finds a server silent, that counts
@@ -150,7 +153,10 @@ export class Servers implements ServerOwner {
     for (const server of this.#servers) server.register()
   }
 
-  /** Resolves when a server has accepted the client. Rejects with SEATA_REFUSED if all refuse it, or with SEATA_UNAVAILABLE. */
+  /**
+   * Resolves when a server has accepted the client. Rejects with SEATA_REFUSED if all refuse it, or with
+   * SEATA_UNAVAILABLE.
+   */
   async connected(): Promise<void> {
     const deadline = this.runtime.steady() + this.settings.connectTimeout
     while (!this.#servers.some(({ connection }) => connection)) {
@@ -178,8 +184,8 @@ export class Servers implements ServerOwner {
   }
 
   /**
-   * Resolves with a final answer, which may be a failed result. Rejects with SEATA_NO_ANSWER if a request that is not repeatable may have been
-   * executed, and with SEATA_UNAVAILABLE when the patience has run out.
+   * Resolves with a final answer, which may be a failed result. Rejects with SEATA_NO_ANSWER if a request that is not
+   * repeatable may have been executed, and with SEATA_UNAVAILABLE when the patience has run out.
    */
   request<Answer extends Result>(request: Request, policy: Policy<Answer>, traceparent: string): Promise<Answer> {
     // A client that waits for an outcome polls, which must not add a span each time.
@@ -256,7 +262,9 @@ export class Servers implements ServerOwner {
     }
   }
 
-  /** Notes what an answer says about its server. Returns false if that is a Raft follower, which has executed nothing. */
+  /**
+   * Notes what an answer says about its server. Returns false if that is a Raft follower, which has executed nothing.
+   */
   #isServed(server: Server, answer: Result): boolean {
     if (answer.resultCode === ResultCode.Success) {
       server.avoidedUntil = 0

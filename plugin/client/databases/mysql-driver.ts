@@ -37,7 +37,10 @@ const AS_TEXT = {
   typeCast: (field: { string(): string | null }) => field.string()
 }
 
-/** Resolves with rows of texts, with one such list for each result of a procedure, or with the header of a statement that has no rows. */
+/**
+ * Resolves with rows of texts, with one such list for each result of a procedure, or with the header of a statement
+ * that has no rows.
+ */
 export function query<T = Rows>(target: Queryable, sql: string): Promise<T> {
   return new Promise((resolve, reject) => {
     if ('getConnection' in target) {
@@ -47,7 +50,8 @@ export function query<T = Rows>(target: Queryable, sql: string): Promise<T> {
         resolve(query<T>(connection, sql).finally(() => connection.release()))
       })
     }
-    // No option of a query turns off the application's own placeholders. The driver replaces them before `query` returns.
+    // No option of a query turns off the application's own placeholders. The driver replaces them before `query`
+    // returns.
     const config = target.config as { queryFormat?: unknown }
     const { queryFormat } = config
     config.queryFormat = undefined

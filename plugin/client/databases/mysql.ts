@@ -1,4 +1,5 @@
-// Local transactions on a pool of `mysql2`, with callbacks or promises. The driver is never imported: these types describe the part of it that is used.
+// Local transactions on a pool of `mysql2`, with callbacks or promises. The driver is never imported: these types
+// describe the part of it that is used.
 import type { EventEmitter } from 'node:events'
 import { SeataError } from '../common/errors.ts'
 import { answeredWithin, type Connection, type Connections, LOGIN_TIMEOUT_MS, type Values } from './database.ts'
@@ -37,7 +38,10 @@ export function mysqlPoolOf(pool: object): CallbackPool | undefined {
 /** A bit of `serverStatus`. */
 const AUTOCOMMIT = 2
 const NO_SUCH_SAVEPOINT = 1305
-/** These override whatever the application has set for its own queries. Only a function replaces its `typeCast` function. */
+/**
+ * These override whatever the application has set for its own queries. Only a function replaces its `typeCast`
+ * function.
+ */
 const OWN_OPTIONS = { rowsAsArray: true, nestTables: false, typeCast: (_: unknown, next: () => unknown) => next() }
 
 /** Errors of a server that is no longer the primary. */

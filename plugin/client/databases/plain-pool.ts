@@ -20,8 +20,8 @@ export function ownUse<T>(connect: () => T): T {
 }
 
 /**
- * Calls the listener when the application asks the pool for a connection, as each query does. The pool's events are no use for that, because they come
- * in the context of other callers. Returns a function that undoes it.
+ * Calls the listener when the application asks the pool for a connection, as each query does. The pool's events are no
+ * use for that, because they come in the context of other callers. Returns a function that undoes it.
  */
 export function watchUse(pool: object, listener: () => void): () => void {
   const method = 'getConnection' in pool ? 'getConnection' : 'connect'

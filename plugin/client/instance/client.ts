@@ -95,7 +95,8 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   const dial = isLocal ? dialPlain({ connect: connectLocally! }) : tls ? dialTls(tls) : dialPlain(runtime)
   const network = { settings, runtime, dial, xidAddresses: new Map<string, string>() }
 
-  // As in Java, each role has its own connections: commits that a server reads slowly must not hold up the answers to phase two that they wait for.
+  // As in Java, each role has its own connections: commits that a server reads slowly must not hold up the answers to
+  // phase two that they wait for.
   const servers = new Servers(tmRole(settings), network)
   const transactions: TransactionManager = new TransactionManager(servers, (xid) => resources.phaseTwo.calledFor(xid))
   const resources = new ResourceManager(network, transactions)

@@ -1,4 +1,5 @@
-// Creates and updates all that the client needs in a database: its tables, and the triggers on those of the application.
+// Creates and updates all that the client needs in a database: its tables, and the triggers on those of the
+// application.
 
 import { atSql } from '../at/migration.ts'
 import { tablesSql } from '../branches/tables.ts'
@@ -41,7 +42,9 @@ export async function migrationSql(pool: DatabasePool, options: MigrateOptions =
   return mode !== 'at' ? own : [...own, ...(await atSql(pool, tables, { adaptTriggers }))]
 }
 
-/** Call it after the application's own migrations. It may be repeated, also under load and by several processes at once. */
+/**
+ * Call it after the application's own migrations. It may be repeated, also under load and by several processes at once.
+ */
 export async function migrate(pool: DatabasePool, options: MigrateOptions = {}): Promise<void> {
   // Locks and settings end with this connection, even after a failure.
   const database = databaseOf(pool).copy(1)

@@ -1,4 +1,5 @@
-// The requests that undici really sends for a call. A dispatcher may retry or redirect behind our interceptor, which sees only the last answer.
+// The requests that undici really sends for a call. A dispatcher may retry or redirect behind our interceptor, which
+// sees only the last answer.
 
 import { randomUUID } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'

@@ -6,7 +6,10 @@ interface Dispatcher {
   dispatch(options: object, handler: object): boolean
 }
 
-/** Where all copies of undici, including that of Node.js, keep the dispatcher. The number is the generation of its interface. */
+/**
+ * Where all copies of undici, including that of Node.js, keep the dispatcher. The number is the generation of its
+ * interface.
+ */
 const SLOTS = [Symbol.for('undici.globalDispatcher.1'), Symbol.for('undici.globalDispatcher.2')]
 /** Jest gives tests a global object of their own, while `fetch` keeps using the real one. */
 const REALMS = new Set<Record<symbol, Dispatcher | undefined> & { Headers?: unknown }>([

@@ -24,7 +24,10 @@ export type Interceptor = <D extends (options: never, handler: never) => boolean
 
 type Header = readonly [name: string, value: unknown]
 
-/** Undici has two generations of handlers. These are the methods of both that end a call, with the position of the status or error in their arguments. */
+/**
+ * Undici has two generations of handlers. These are the methods of both that end a call, with the position of the
+ * status or error in their arguments.
+ */
 const RESULT_AT: ReadonlyMap<string | symbol, number> = new Map([
   ['onHeaders', 0],
   ['onUpgrade', 0],
@@ -44,7 +47,8 @@ const LAST: readonly unknown[] = [
 ]
 
 export function createInterceptor(calls: Calls): Interceptor {
-  // Marks options that have the XID already: a call passes twice if the program has composed its dispatcher from the global one.
+  // Marks options that have the XID already: a call passes twice if the program has composed its dispatcher from the
+  // global one.
   const carries = Symbol('carries the XID')
 
   const intercept =
@@ -135,7 +139,10 @@ function toObject(headers: readonly Header[]): Record<string, unknown> {
   )
 }
 
-/** Reports the result of the call. The handler runs in the caller's context, because it may dispatch a redirect or a retry. */
+/**
+ * Reports the result of the call. The handler runs in the caller's context, because it may dispatch a redirect or a
+ * retry.
+ */
 function observe(handler: object, attempts: Attempts | undefined): object {
   const inContext = AsyncLocalStorage.snapshot()
   return new Proxy(handler, {

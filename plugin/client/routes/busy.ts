@@ -7,7 +7,9 @@ import { withStatus } from './response.ts'
 
 const TEMPORARY: readonly unknown[] = ['SEATA_LOCK_CONFLICT', 'SEATA_UNAVAILABLE']
 const REFUSALS: readonly unknown[] = ['SEATA_STATEMENT_UNSUPPORTED', 'SEATA_LOCAL_TRANSACTION_LOST']
-/** SQLSTATE of lost connections, standbys, timeouts, conflicts, exhausted resources, and MySQL's unclassified errors. */
+/**
+ * SQLSTATE of lost connections, standbys, timeouts, conflicts, exhausted resources, and MySQL's unclassified errors.
+ */
 const TRANSIENT_STATE = /^(08|25006|25P0[34]|40|5[3578]|70|HY|XA)/
 
 /** For an `onError` hook. A status that the application has chosen stays. */

@@ -1,4 +1,5 @@
-// The headers, cookies and session of a request before its handler. An error that replaces the handler's success starts from here.
+// The headers, cookies and session of a request before its handler. An error that replaces the handler's success starts
+// from here.
 import type { FastifyReply } from 'fastify'
 import { type Head, headOf, removeHeader, restoreHead } from './response.ts'
 

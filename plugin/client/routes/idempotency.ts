@@ -1,4 +1,5 @@
-// The header Idempotency-Key, with the statuses of its IETF draft: a repeated request is never committed twice, and gets the first response.
+// The header Idempotency-Key, with the statuses of its IETF draft: a repeated request is never committed twice, and
+// gets the first response.
 
 import { createHash, hash } from 'node:crypto'
 import { Readable } from 'node:stream'
@@ -17,7 +18,10 @@ import { discard, removeHeader, withStatus } from './response.ts'
 export interface IdempotencyOptions {
   /** A database that `migrate --mode tcc` has prepared, the same for all routes. Default: the client's `pool`. */
   readonly pool?: DatabasePool | undefined
-  /** Names the caller, such as the id of the user. Callers with the same scope can get each other's responses. It runs after all `preHandler` hooks. */
+  /**
+   * Names the caller, such as the id of the user. Callers with the same scope can get each other's responses. It runs
+   * after all `preHandler` hooks.
+   */
   readonly scope: (request: FastifyRequest) => string | number | bigint | Promise<string | number | bigint>
   /** Refuses requests without a key. Default: false. */
   readonly required?: boolean | undefined
@@ -108,7 +112,10 @@ export class Idempotency {
     return true
   }
 
-  /** For the last `onSend` hook. A stored response has passed the hooks before, so only their headers for this request count. */
+  /**
+   * For the last `onSend` hook. A stored response has passed the hooks before, so only their headers for this request
+   * count.
+   */
   finishReplay(reply: FastifyReply, payload: unknown): unknown {
     const stored = this.#replays.get(reply)
     if (!stored) return payload
@@ -119,7 +126,10 @@ export class Idempotency {
     return Buffer.from(stored.body, 'base64')
   }
 
-  /** Makes the key the first branch, or rolls back. Resolves with options that also store the response before the commit. */
+  /**
+   * Makes the key the first branch, or rolls back. Resolves with options that also store the response before the
+   * commit.
+   */
   async claim(
     reply: FastifyReply,
     transaction: ManagedTransaction,
@@ -170,7 +180,10 @@ function unavailable(cause: Error): SeataError {
   return new SeataError('SEATA_FENCE_UNAVAILABLE', 'the table of idempotency keys cannot be reached', { cause })
 }
 
-/** The body of a proxied request is a stream, which is read here and replaced. Uploads are not compared: their boundaries differ in each attempt. */
+/**
+ * The body of a proxied request is a stream, which is read here and replaced. Uploads are not compared: their
+ * boundaries differ in each attempt.
+ */
 async function fingerprintOf(request: FastifyRequest): Promise<string> {
   const digest = createHash('sha256').update(`${request.url}\n`)
   let { body } = request

@@ -56,7 +56,10 @@ const STATUSES: Partial<Record<SeataErrorCode, number>> = {
 }
 const MAX_NAME_LENGTH = 128
 
-/** The routes that have our hooks. HAS_HOOKS cannot tell here, because a plugin that copies a route also copies its config. */
+/**
+ * The routes that have our hooks. HAS_HOOKS cannot tell here, because a plugin that copies a route also copies its
+ * config.
+ */
 const served = new WeakSet<object>()
 /** The clients that have logged the notice about reads. */
 const noticed = new WeakSet<RouteServices>()
@@ -147,7 +150,8 @@ function addHooks(
   }
 
   async function begin(request: FastifyRequest, reply: FastifyReply, done: HookHandlerDoneFunction): Promise<void> {
-    // Node.js leaves the socket of an upgrade without a listener, so a caller that resets it during the begin would crash the process.
+    // Node.js leaves the socket of an upgrade without a listener, so a caller that resets it during the begin would
+    // crash the process.
     if (request.raw.headers.upgrade && request.raw.socket.listenerCount('error') === 0)
       request.raw.socket.on('error', () => {})
     const name = options.name ?? `${request.method} ${url}`.slice(0, MAX_NAME_LENGTH)
@@ -182,7 +186,8 @@ function addHooks(
     transaction.enter(done)
   }
 
-  // These hooks must be the route's last. Fastify reads them when the app gets ready, and later onRoute hooks may add theirs until then.
+  // These hooks must be the route's last. Fastify reads them when the app gets ready, and later onRoute hooks may add
+  // theirs until then.
   scope.after(async () => {
     isProxy = scope.hasReplyDecorator('fromParameters')
     if (idempotency) route.preValidation = [idempotency.noteBody, route.preValidation ?? []].flat()

@@ -12,7 +12,10 @@ import { type Decision, Scope, type Shared } from './scope.ts'
 import type { Verdict } from './transaction.ts'
 
 const COMMITTED: Decision = { outcome: 'committed' }
-/** How long after the timeout the caller still waits for the rollback (ms). A phase one that hangs holds up the rollback of its branch. */
+/**
+ * How long after the timeout the caller still waits for the rollback (ms). A phase one that hangs holds up the rollback
+ * of its branch.
+ */
 const ROLLBACK_GRACE_MS = 1_000
 /**
  * How long the rollback request waits after a timeout (ms). Our deadline is a little earlier than the coordinator's,

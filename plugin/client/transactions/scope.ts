@@ -1,4 +1,5 @@
-// What a launcher and a participant have in common: the context, the work in progress, and a decision that is made only once.
+// What a launcher and a participant have in common: the context, the work in progress, and a decision that is made only
+// once.
 
 import type { AsyncLocalStorage } from 'node:async_hooks'
 import type { Span } from '@opentelemetry/api'

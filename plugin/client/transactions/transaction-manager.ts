@@ -289,8 +289,8 @@ function abortedEarly({ reason }: AbortSignal): SeataError {
 }
 
 /**
- * Settles when the work has ended and the transaction is decided. If the transaction is rolled back meanwhile, as at its timeout, the caller does not
- * wait for the work, which may hang.
+ * Settles when the work has ended and the transaction is decided. If the transaction is rolled back meanwhile, as at
+ * its timeout, the caller does not wait for the work, which may hang.
  */
 function runToEnd<T>(scope: Scope, work: Work<T>): Promise<T> {
   return new Promise((resolve, reject) => {

@@ -76,7 +76,10 @@ export interface Handler {
   onEnd: (() => void) | undefined
 }
 
-/** The first call of `commit`, `complete` or `rollback` decides. A timeout or the signal of the options calls `rollback`. */
+/**
+ * The first call of `commit`, `complete` or `rollback` decides. A timeout or the signal of the options calls
+ * `rollback`.
+ */
 export interface ManagedTransaction extends Transaction {
   /**
    * The transaction is being decided, or has been. For a participant: its work has ended, including all tracked work.
@@ -125,9 +128,14 @@ export interface ManagedTransaction extends Transaction {
   assertOpen(): void
   /** Like a listener of `signal`, which is expensive to create. Returns a function that removes it. */
   onAbort(listener: (reason: unknown) => void): () => void
-  /** Calls `listener` when the work has returned, and the decision waits for what is tracked. Returns a function that removes it. */
+  /**
+   * Calls `listener` when the work has returned, and the decision waits for what is tracked. Returns a function that
+   * removes it.
+   */
   onWait(listener: () => void): () => void
-  /** Resolves when the outermost transaction around this one has `isEnded`, which may be before its outcome is known. */
+  /**
+   * Resolves when the outermost transaction around this one has `isEnded`, which may be before its outcome is known.
+   */
   whenEnded(): Promise<void>
   /** Notes that the work may have added a branch that a commit would make final, here or in a callee. */
   noteBranch(): void
@@ -150,17 +158,20 @@ export interface ManagedTransaction extends Transaction {
    * ORM's lazy query needs.
    */
   enter<T>(callback: () => T): T
-  /** Runs phase one of a branch, or a call that carries the XID. The commit waits for it. Rejects like `assertOpen` without running it. */
+  /**
+   * Runs phase one of a branch, or a call that carries the XID. The commit waits for it. Rejects like `assertOpen`
+   * without running it.
+   */
   track<T>(work: () => Promise<T>): Promise<T>
   /**
-   * The work has succeeded. Waits for what is tracked; then the launcher commits. If the transaction is rollback-only, it is rolled back instead.
-   * Rejects with SEATA_ROLLED_BACK, SEATA_OUTCOME_UNKNOWN or SEATA_NEEDS_OPERATOR; a participant with SEATA_ROLLBACK_ONLY. Every call gets the same
-   * result.
+   * The work has succeeded. Waits for what is tracked; then the launcher commits. If the transaction is rollback-only,
+   * it is rolled back instead. Rejects with SEATA_ROLLED_BACK, SEATA_OUTCOME_UNKNOWN or SEATA_NEEDS_OPERATOR; a
+   * participant with SEATA_ROLLBACK_ONLY. Every call gets the same result.
    */
   complete(): Promise<void>
   /**
-   * The work has failed. The launcher rolls back; a participant only ends its share. Never rejects, and resolves with the outcome of the first
-   * decision, which may be a commit. A participant gets `unknown`.
+   * The work has failed. The launcher rolls back; a participant only ends its share. Never rejects, and resolves with
+   * the outcome of the first decision, which may be a commit. A participant gets `unknown`.
    */
   rollback(cause?: unknown): Promise<Outcome>
 }
@@ -204,8 +215,9 @@ export interface Transactions {
   /** Like `current`, but throws SEATA_NO_TRANSACTION or SEATA_TRANSACTION_ENDED. */
   required(action?: string): ManagedTransaction
   /**
-   * Applies the propagation: begins a transaction, joins `incomingXid`, or resolves with undefined for work without a transaction. It ignores the
-   * context of the caller. The caller must end the result with `complete` or `rollback`, because closing the client waits for that.
+   * Applies the propagation: begins a transaction, joins `incomingXid`, or resolves with undefined for work without a
+   * transaction. It ignores the context of the caller. The caller must end the result with `complete` or `rollback`,
+   * because closing the client waits for that.
    * @param traceparent a new transaction joins this trace if the process has no SDK
    */
   open(options: TransactionOptions, incomingXid?: string, traceparent?: string): Promise<ManagedTransaction | undefined>
@@ -225,7 +237,10 @@ export interface Transactions {
   readonly servedXid: string
   /** The open transactions that the calling code has left with `requiresNew` or `notSupported`. */
   readonly suspendedXids: readonly string[]
-  /** Calls phase one of an action. The listener is told whenever that adds a further branch to the transaction, or passes its XID on. */
+  /**
+   * Calls phase one of an action. The listener is told whenever that adds a further branch to the transaction, or
+   * passes its XID on.
+   */
   inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T
   readonly isInPhaseOne: boolean
   /** Like `outside`. The listener is told when the callback writes through a wrapped pool. */

@@ -3,7 +3,8 @@
 // Drizzle and much hand-written code skip `release()` if a statement fails that never fails on a plain pool, such as
 // BEGIN. But any caller can make us refuse it, by hanging up. So we close a connection if all of this holds:
 // - It was borrowed and used only inside a global transaction, which has ended. Other connections may be long-lived.
-// - We have refused a statement of that transaction, and this connection has since got at most a ROLLBACK, SET or RESET.
+// - We have refused a statement of that transaction, and this connection has since got at most a ROLLBACK, SET or
+//   RESET.
 // - The borrower has had one turn of the event loop to react, and has no statement running.
 // From then on, nothing that the borrower does reaches the connection or the pool.
 import { setImmediate } from 'node:timers/promises'

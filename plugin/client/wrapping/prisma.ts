@@ -29,7 +29,10 @@ export class Prisma {
     }
   }
 
-  /** The method `on` for the wrapper of this pool. Prisma's adapter calls it when it connects, and gives no other sign of itself. */
+  /**
+   * The method `on` for the wrapper of this pool. Prisma's adapter calls it when it connects, and gives no other sign
+   * of itself.
+   */
   watch(pool: EventEmitter, wrapper: () => unknown) {
     return (event: string, listener: () => void) => {
       this.#isSeen ||= /PrismaPg|adapter-pg/.test(new Error().stack ?? '')

@@ -1,4 +1,5 @@
-// One connection of a wrapped pool. Each of its local transactions inside a global one becomes a branch when it commits.
+// One connection of a wrapped pool. Each of its local transactions inside a global one becomes a branch when it
+// commits.
 
 import { hasCode, SeataError } from '../../common/errors.ts'
 import type { Dialect } from '../../databases/database.ts'
@@ -79,7 +80,10 @@ class AtConnection implements Interceptor {
     return true
   }
 
-  /** The statement comes too late for its transaction, whose outcome is not known yet. `run` lets it wait for the outcome. */
+  /**
+   * The statement comes too late for its transaction, whose outcome is not known yet. `run` lets it wait for the
+   * outcome.
+   */
   get isBehindCommit(): boolean {
     return !this.owner && this.#branches.current()?.pendingOutcome() !== undefined
   }
@@ -168,7 +172,10 @@ class AtConnection implements Interceptor {
     return unsupported(reason, this.#branches.current())
   }
 
-  /** Calls `release` when all statements have ended. A connection with an unfinished branch must be closed, or its next user would continue that. */
+  /**
+   * Calls `release` when all statements have ended. A connection with an unfinished branch must be closed, or its next
+   * user would continue that.
+   */
   release(release: (mustClose: boolean) => void, isClosing = false): void {
     // Closing a connection is a way to end its statement.
     if (this.#queued > 0 && !isClosing) return void this.#last.then(() => this.release(release))

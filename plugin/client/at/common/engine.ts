@@ -118,7 +118,10 @@ export interface Installation {
   readonly constraints: Constraints
 }
 
-/** The steps of a rollback, in the local transaction of `session`. They reject with SEATA_CANNOT_UNDO if only a person can help. */
+/**
+ * The steps of a rollback, in the local transaction of `session`. They reject with SEATA_CANNOT_UNDO if only a person
+ * can help.
+ */
 export interface Restorer {
   /** Null if there is no such table. */
   describe(table: string): Promise<Table | null>

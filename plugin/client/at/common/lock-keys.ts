@@ -11,8 +11,8 @@ const ENCODED = /^\\x/
 const AMBIGUOUS_TABLE = /[,;:]|^[\d\s.+-]|\s$/g
 
 /**
- * Throws SEATA_CANNOT_UNDO for a key that Java's client would lock under another text, if Java services share the tables. Otherwise such a key is
- * escaped. Two keys may then get the same text, which only makes a transaction wait.
+ * Throws SEATA_CANNOT_UNDO for a key that Java's client would lock under another text, if Java services share the
+ * tables. Otherwise such a key is escaped. Two keys may then get the same text, which only makes a transaction wait.
  */
 export function lockKeysOf(rowsOf: Iterable<readonly [KeyedTable, readonly Row[]]>, isShared: boolean): string {
   return Array.from(rowsOf, ([{ lockName, key, hasJavaKey }, rows]) => {
@@ -42,7 +42,10 @@ function escaped(text: string): string {
   return `%${Buffer.from(text).toString('hex')}`
 }
 
-/** Java's client joins the parts of a key in the order of a HashMap of the column names. Within a bucket, that is the order of the primary key. */
+/**
+ * Java's client joins the parts of a key in the order of a HashMap of the column names. Within a bucket, that is the
+ * order of the primary key.
+ */
 function inJavaOrder(columns: readonly string[]): string[] {
   const buckets = columns.length > 24 ? 64 : columns.length > 12 ? 32 : 16
   function bucketOf(name: string): number {

@@ -8,8 +8,8 @@ import { asText, digestOf, UNDOING } from './objects.ts'
 const HEAD = /^(?:`[^`]*`|"[^"]*"|[^`"])*?\bFOR\s+EACH\s+ROW\b\s*(?:(?:FOLLOWS|PRECEDES)\s+(?:`[^`]*`|\S+)\s*)?/i
 
 /**
- * A trigger cannot be replaced in one step, so the table is locked meanwhile. A copy is created first: it keeps the trigger's place in the order, and
- * shows that the account may create it before the original is dropped.
+ * A trigger cannot be replaced in one step, so the table is locked meanwhile. A copy is created first: it keeps the
+ * trigger's place in the order, and shows that the account may create it before the original is dropped.
  */
 export async function adaptTrigger(pool: Pool, name: string): Promise<string[]> {
   const triggers = await query(

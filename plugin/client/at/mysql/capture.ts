@@ -1,4 +1,5 @@
-// Phase one on a connection of `mysql2`. The local transaction is an XA transaction with one phase, in which the server refuses all implicit commits.
+// Phase one on a connection of `mysql2`. The local transaction is an XA transaction with one phase, in which the server
+// refuses all implicit commits.
 
 import { randomUUID } from 'node:crypto'
 import { hasCode, SeataError } from '../../common/errors.ts'

@@ -1,5 +1,5 @@
-// ON DELETE CASCADE and SET NULL fire no triggers. So in a global transaction, a trigger of ours changes the children before the server would.
-// The parent is locked by then, so nobody can add another child.
+// ON DELETE CASCADE and SET NULL fire no triggers. So in a global transaction, a trigger of ours changes the children
+// before the server would. The parent is locked by then, so nobody can add another child.
 
 import { quoted, textLiteral } from '../../databases/mysql-driver.ts'
 import type { Catalog, ForeignKey, MysqlTable } from './catalog.ts'

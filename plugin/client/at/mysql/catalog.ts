@@ -76,7 +76,10 @@ export interface Catalog {
 
 type Texts = string[][]
 
-/** Connector/J reads TINYINT(1) as a boolean, and Java cannot update a row by MariaDB's UUID. With more than six decimal places, Java writes small numbers with an exponent. */
+/**
+ * Connector/J reads TINYINT(1) as a boolean, and Java cannot update a row by MariaDB's UUID. With more than six decimal
+ * places, Java writes small numbers with an exponent.
+ */
 const JAVA_KEY_TYPE = /^(?!tinyint\(1\))(((tiny|small|medium|big)?int|(var)?char)\b|decimal\(\d+,[0-6]\))/
 export const NO_TRIGGERS = 'it has no triggers for automatic rollback: run migrate, or apply the SQL from at-sql'
 
@@ -120,7 +123,8 @@ export function catalogOf(results: readonly Rows[], indexes: Rows, reachable: Ro
     })
   const unfit = tables.filter(({ problem }) => problem).map((one) => [pathOf(database, one.lockName), one] as const)
   const isMariaDb = version.includes('MariaDB')
-  // information_schema shows the bodies of routines and triggers without their backslash escapes. MySQL even shows 'it''s' as 'it's'.
+  // information_schema shows the bodies of routines and triggers without their backslash escapes. MySQL even shows
+  // 'it''s' as 'it's'.
   const inBodies: Quoting[] = isMariaDb ? ['standard'] : ['standard', 'unknown']
   const programs = [
     ...routines!.map(([schema, name, text]) => programOf('routine', schema!, name!, text, inBodies)),

@@ -1,5 +1,5 @@
-// Finds the names in SQL. MySQL does not tell which tables a transaction has written, so a table without triggers is recognized by its name.
-// This is no parser: in doubt, a name counts as written.
+// Finds the names in SQL. MySQL does not tell which tables a transaction has written, so a table without triggers is
+// recognized by its name. This is no parser: in doubt, a name counts as written.
 
 export interface Names {
   /** In lower case, as `name` or `qualifier.name`. */
@@ -24,7 +24,10 @@ const TOKENS: Readonly<Record<Quoting, RegExp>> = {
   unknown: tokenPattern(/'/, /""/)
 }
 
-/** Matches comments and texts, which are skipped, and captures names and marks. The server runs what is in a comment that begins with `!`. */
+/**
+ * Matches comments and texts, which are skipped, and captures names and marks. The server runs what is in a comment
+ * that begins with `!`.
+ */
 function tokenPattern(text: RegExp, doubleQuoted: RegExp): RegExp {
   const comment = /(?:#|--(?=\s))[^\n]*|\/\*M?!\d*|\/\*.*?\*\//
   const token = /`[^`]*(?:``[^`]*)*`|[\w$\x80-\uffff]+|[();]|[\s,]?\./

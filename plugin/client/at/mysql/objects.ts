@@ -5,14 +5,20 @@ import { UNDO_CONTEXT } from '../common/changes.ts'
 import { UndoStatus } from '../common/undo-log.ts'
 import { type Column, imageSql } from './values.ts'
 
-/** Raised with each incompatible change of these objects. It is part of their names, because MySQL cannot replace a procedure or trigger without a gap. */
+/**
+ * Raised with each incompatible change of these objects. It is part of their names, because MySQL cannot replace a
+ * procedure or trigger without a gap.
+ */
 export const VERSION = 1
 export const TAKE = `seata_take_${VERSION}`
 export const LOG = `seata_log_${VERSION}`
 export const DESCRIBE = `seata_describe_${VERSION}`
 /** The SQLSTATE of their errors. */
 export const REFUSED = 'SE001'
-/** Not null during a rollback, when our triggers count the row changes in it. Triggers of the application have to test it. */
+/**
+ * Not null during a rollback, when our triggers count the row changes in it. Triggers of the application have to test
+ * it.
+ */
 export const UNDOING = '@seata_undoing'
 
 /**
@@ -37,7 +43,10 @@ export const WHILE_CASCADING = `${WHILE_CAPTURING} AND @@foreign_key_checks`
 const EVENTS = ['insert', 'update', 'delete'] as const
 const SYSTEM = "('information_schema', 'performance_schema', 'mysql', 'sys')"
 
-/** What catalog.ts reads. Other databases matter because statements can write to them, and their foreign keys can refer to this one. */
+/**
+ * What catalog.ts reads. Other databases matter because statements can write to them, and their foreign keys can refer
+ * to this one.
+ */
 export const CATALOG_QUERIES: readonly string[] = [
   'SELECT DATABASE(), VERSION(), @@max_allowed_packet',
   `SELECT table_name, table_type, engine FROM information_schema.tables WHERE table_schema = DATABASE()`,
@@ -178,7 +187,10 @@ export function digestOf(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16)
 }
 
-/** If an UPDATE changes nothing, MariaDB shows the trigger a new ON UPDATE CURRENT_TIMESTAMP that it has not stored. So such a row is read again. */
+/**
+ * If an UPDATE changes nothing, MariaDB shows the trigger a new ON UPDATE CURRENT_TIMESTAMP that it has not stored. So
+ * such a row is read again.
+ */
 function imageStatement({ name, columns, key }: Recorded, event: string, image: string): string {
   if (event !== 'update' || image === 'old' || !columns.some(({ isUpdatedAutomatically }) => isUpdatedAutomatically))
     return `SET ${image}_image = ${imageSql(columns, image.toUpperCase())}`
@@ -191,7 +203,10 @@ export function triggerNamesOf({ signature, index }: { signature: string; index:
   return EVENTS.map((event) => `seata_${index === 'PRIMARY' ? '' : 'u'}${signature}_${event}`)
 }
 
-/** A failure is remembered until the commit: if a stored function or trigger handles the error, the row stays changed without an image. */
+/**
+ * A failure is remembered until the commit: if a stored function or trigger handles the error, the row stays changed
+ * without an image.
+ */
 export function triggersOn(table: Recorded): string[] {
   const signature = signatureOf(table)
   return EVENTS.map((event, i) => {
@@ -215,7 +230,10 @@ export function dropTrigger(name: string): string {
   return `DROP TRIGGER IF EXISTS ${quoted(name)}`
 }
 
-/** The statement that makes the triggers record the changes of a local transaction. An image has two digits for each byte. */
+/**
+ * The statement that makes the triggers record the changes of a local transaction. An image has two digits for each
+ * byte.
+ */
 export function startCapture(id: string, rows: number, bytes: number): string {
   return `SET @seata_capture = _ascii'${id}', ${UNDOING} = NULL, @seata_failed = NULL, @seata_rows = 0, @seata_max_rows = ${rows}, @seata_digits_left = ${2 * bytes}`
 }

@@ -1,4 +1,5 @@
-// Finds the tables on which the user of the pool could make a change, but not its undo: for example an insert without the DELETE privilege.
+// Finds the tables on which the user of the pool could make a change, but not its undo: for example an insert without
+// the DELETE privilege.
 
 import { errnoOf, type Queryable, query, quoted } from '../../databases/mysql-driver.ts'
 import type { Catalog } from './catalog.ts'

@@ -1,4 +1,5 @@
-// Finds what our triggers do not record: writes to tables that lack them, and cascades. Each check throws SEATA_CANNOT_UNDO.
+// Finds what our triggers do not record: writes to tables that lack them, and cascades. Each check throws
+// SEATA_CANNOT_UNDO.
 import type { Change } from '../common/changes.ts'
 import { cannotUndo } from '../common/engine.ts'
 import { problemOfDeletes } from './cascades.ts'

@@ -1,4 +1,5 @@
-// Undoes row changes in MySQL and MariaDB, in reverse order. The result counts only if the rows read as they did before, and no other has changed.
+// Undoes row changes in MySQL and MariaDB, in reverse order. The result counts only if the rows read as they did
+// before, and no other has changed.
 import { hasCode } from '../../common/errors.ts'
 import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from '../../databases/mysql-driver.ts'
 import { type Change, idOf, isSameRow, type KeyOf, type NetChange, netOf, type Row } from '../common/changes.ts'
@@ -13,8 +14,8 @@ import type { CatalogWatch } from './watch.ts'
 const LOCK_TIMEOUT = 10
 
 /**
- * Every value that a table can hold must be accepted again: zero dates, and 0 in an AUTO_INCREMENT column. Foreign keys are checked afterwards,
- * because their cascades would change the rows of others unnoticed.
+ * Every value that a table can hold must be accepted again: zero dates, and 0 in an AUTO_INCREMENT column. Foreign keys
+ * are checked afterwards, because their cascades would change the rows of others unnoticed.
  */
 const SETTINGS = Object.entries({
   sql_mode: "'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES'",
@@ -73,7 +74,9 @@ export class MysqlRestorer implements Restorer {
     return table ? { ...table, problem: table.defect } : null
   }
 
-  /** A trigger computes values with SET, or in a procedure. One that only inserts rows, as for an audit, is left out. */
+  /**
+   * A trigger computes values with SET, or in a procedure. One that only inserts rows, as for an audit, is left out.
+   */
   async triggerColumns(name: string): Promise<string[]> {
     const { lockName, columns } = this.#table(name)
     const programs = this.#catalog.programs.get(pathOf(this.#catalog.database, lockName)) ?? []

@@ -1,4 +1,5 @@
-// How values of each column type get into an image and back. An image does not depend on the time zone or character set of any session.
+// How values of each column type get into an image and back. An image does not depend on the time zone or character set
+// of any session.
 import { isAscii, isUtf8 } from 'node:buffer'
 import { quoted, textLiteral } from '../../databases/mysql-driver.ts'
 import type { Row } from '../common/changes.ts'
@@ -68,7 +69,10 @@ function textIn(charset: string): Codec {
   return { ...BINARY, write: (text) => (text.startsWith(BYTES) ? `_${charset} ${literal(text)}` : literal(text)) }
 }
 
-/** Outside of strict mode, an invalid member is stored as number 0. It reads like an empty text, which may be a member too. */
+/**
+ * Outside of strict mode, an invalid member is stored as number 0. It reads like an empty text, which may be a member
+ * too.
+ */
 function enumIn(charset: string): Codec {
   const text = textIn(charset)
   return {
@@ -95,8 +99,8 @@ export function codecOf(type: string, charset: string | null): Codec | undefined
 }
 
 /**
- * The SQL for the image of a row: its values in hexadecimal digits, with commas between them and a dash for null. It is null if it would exceed
- * max_allowed_packet.
+ * The SQL for the image of a row: its values in hexadecimal digits, with commas between them and a dash for null. It is
+ * null if it would exceed max_allowed_packet.
  */
 export function imageSql(columns: readonly Column[], row: string): string {
   const values = columns.map(({ name, codec }) => {

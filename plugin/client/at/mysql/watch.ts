@@ -1,4 +1,5 @@
-// Keeps the catalog current. Triggers name their columns, so each local commit has to know that no migration has outdated them.
+// Keeps the catalog current. Triggers name their columns, so each local commit has to know that no migration has
+// outdated them.
 import { answeredWithin, type Database } from '../../databases/database.ts'
 import { errnoOf, type Queryable, query, queryableOf, type Rows } from '../../databases/mysql-driver.ts'
 import { notInstalled } from '../common/engine.ts'
@@ -11,8 +12,8 @@ export interface InstalledCatalog extends Catalog {
 }
 
 /**
- * Reading the catalog is slow, so these counters of the server tell when it is needed. After DDL, the server must load the table's definition again
- * before any statement can use it. Routines are not among those definitions.
+ * Reading the catalog is slow, so these counters of the server tell when it is needed. After DDL, the server must load
+ * the table's definition again before any statement can use it. Routines are not among those definitions.
  */
 const COUNTERS = `SHOW GLOBAL STATUS WHERE Variable_name IN
   ('Opened_table_definitions', 'Com_alter_table', 'Com_create_table', 'Com_create_view', 'Com_create_procedure', 'Com_create_function')`

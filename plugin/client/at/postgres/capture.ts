@@ -1,4 +1,5 @@
-// Phase one on a connection of `pg`. Our statements travel together with BEGIN and COMMIT, so a local transaction costs one more round trip.
+// Phase one on a connection of `pg`. Our statements travel together with BEGIN and COMMIT, so a local transaction costs
+// one more round trip.
 
 import { SeataError } from '../../common/errors.ts'
 import type { FoundTable } from '../../databases/own-tables.ts'

@@ -15,7 +15,10 @@ export const keyOf = (table: string) => `(
       SELECT FROM pg_attribute WHERE attrelid = indrelid AND attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1]) AND NOT attnotnull))
   ORDER BY NOT indisprimary, indexrelid LIMIT 1)`
 
-/** In a transaction with an older snapshot, `pg_attribute` shows the old columns, while triggers and these two functions see the current ones. */
+/**
+ * In a transaction with an older snapshot, `pg_attribute` shows the old columns, while triggers and these two functions
+ * see the current ones.
+ */
 const HAS_OTHER_COLUMNS = `current_setting('transaction_isolation') <> 'read committed' AND (
           SELECT has_column_privilege(relation, (max(attnum) + 1)::int2, 'SELECT') IS NOT NULL
             OR bool_or(attname <> (pg_identify_object_as_address('pg_class'::regclass, relation, attnum)).object_names[3])
@@ -26,9 +29,10 @@ const hidesRows = (table: string) => `${table}.relrowsecurity AND NOT (u.rolsupe
           OR pg_has_role(u.oid, ${table}.relowner, 'USAGE') AND NOT ${table}.relforcerowsecurity)`
 
 /**
- * A partition has the name of its root, and its own order of columns. Privileges are those of the user who has logged in, because a rollback
- * takes no other role. Foreign keys are found through their internal triggers, because `pg_constraint` has no index for the referenced table.
- * It runs at each commit, and planning or compiling its query would take longer than running it.
+ * A partition has the name of its root, and its own order of columns. Privileges are those of the user who has logged
+ * in, because a rollback takes no other role. Foreign keys are found through their internal triggers, because
+ * `pg_constraint` has no index for the referenced table. It runs at each commit, and planning or compiling its query
+ * would take longer than running it.
  */
 export const DESCRIBE = `CREATE OR REPLACE FUNCTION seata.describe(relation oid) RETURNS json LANGUAGE plpgsql STABLE
 SET plan_cache_mode = force_generic_plan SET jit = off

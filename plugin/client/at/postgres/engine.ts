@@ -94,7 +94,9 @@ export class PostgresEngine implements Engine {
     })
   }
 
-  /** The undo of tables with triggers turns off all triggers, also those with which PostgreSQL checks deferrable keys. */
+  /**
+   * The undo of tables with triggers turns off all triggers, also those with which PostgreSQL checks deferrable keys.
+   */
   #judge(tables: readonly PgTable[]): PgTable[] {
     const triggered = tables.find(({ hasTriggers }) => hasTriggers)
     const problemOf = ({ problem, hasTriggers, hasDeferrableKey }: PgTable) => {

@@ -28,7 +28,10 @@ const FOREIGN_KEYS = `SELECT json_agg(json_build_object('name', conname, 'child'
     SELECT FROM json_array_elements_text($1) root
     WHERE root::regclass IN (conrelid, confrelid, pg_partition_root(conrelid), pg_partition_root(confrelid)))`
 
-/** The values of these columns that only one version of the rows has, each as a JSON array. A key with a null refers to nothing. */
+/**
+ * The values of these columns that only one version of the rows has, each as a JSON array. A key with a null refers to
+ * nothing.
+ */
 function onlyIn(version: 'before' | 'after', changes: readonly NetChange[] = [], columns: readonly string[]): string[] {
   const valuesAt = (version: 'before' | 'after') => {
     const lists = changes.map((change) => valuesOf(change[version] ?? {}, columns))

@@ -2,7 +2,10 @@
 import { ownTableSql } from '../../databases/own-tables.ts'
 import { DESCRIBE, TRIGGER } from './describe.ts'
 
-/** Raised with each change of these objects that an earlier client cannot work with. A client works only with its own version. */
+/**
+ * Raised with each change of these objects that an earlier client cannot work with. A client works only with its own
+ * version.
+ */
 export const VERSION = 1
 /** The SQLSTATE of their errors. */
 export const REFUSED = 'SE001'
@@ -155,8 +158,8 @@ BEGIN
 END $$`
 
 /**
- * The trigger also fires in sessions that have turned off other triggers, as a rollback does. A table that has it already is not locked, so the
- * migration can be repeated under load.
+ * The trigger also fires in sessions that have turned off other triggers, as a rollback does. A table that has it
+ * already is not locked, so the migration can be repeated under load.
  */
 const WATCH = `CREATE OR REPLACE PROCEDURE seata.watch(target regclass) LANGUAGE plpgsql AS $$
 BEGIN
@@ -166,7 +169,10 @@ BEGIN
   EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER ${TRIGGER}', target);
 END $$`
 
-/** The SQL condition that a table and its partitions have our trigger. A partition may have its own from before it was attached. */
+/**
+ * The SQL condition that a table and its partitions have our trigger. A partition may have its own from before it was
+ * attached.
+ */
 export function isWatched(oid: string): string {
   return `(SELECT bool_and(tgenabled = 'A') AND bool_or(tgrelid = ${oid}) FROM pg_trigger
       WHERE tgname = '${TRIGGER}' AND tgrelid = ANY (${oid} || ARRAY(SELECT relid::oid FROM pg_partition_tree(${oid}))))`

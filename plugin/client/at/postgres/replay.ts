@@ -56,7 +56,10 @@ export class Replay {
     for (const changes of statements.reverse()) await this.#undoStatement(changes)
   }
 
-  /** The table that a statement has changed itself comes first. Taking its rows back also takes back most of their cascades. */
+  /**
+   * The table that a statement has changed itself comes first. Taking its rows back also takes back most of their
+   * cascades.
+   */
   async #undoStatement(changes: readonly Change[]): Promise<void> {
     this.#history = changes
     for (const rows of Map.groupBy(changes, ({ table }) => table).values()) {

@@ -1,4 +1,5 @@
-// The local transaction of a rollback in PostgreSQL: its settings, its locks, and what it does about triggers of the user.
+// The local transaction of a rollback in PostgreSQL: its settings, its locks, and what it does about triggers of the
+// user.
 
 import { SeataError } from '../../common/errors.ts'
 import { type Change, type KeyOf, netOf, type Row, valuesOf } from '../common/changes.ts'
@@ -14,7 +15,8 @@ const SETTINGS = [
   ...TEXT_SETTINGS,
   'xmloption = content',
   'array_nulls = on',
-  // A role that the application sets on its connections may see only some rows, and a row that is not seen would count as deleted.
+  // A role that the application sets on its connections may see only some rows, and a row that is not seen would count
+  // as deleted.
   'ROLE NONE',
   'row_security = off',
   // A nested loop restores the rows in the order in which they are given.
@@ -29,7 +31,9 @@ const UNRECORDED_CHANGES = `SELECT DISTINCT conrelid::regclass, pg_stat_get_xact
   FROM pg_constraint WHERE contype = 'f' AND NOT ARRAY[confdeltype, confupdtype] <@ '{a,r}'
     AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = conrelid AND tgname = '${TRIGGER}' AND tgenabled = 'A')`
 
-/** The triggers for updates of $1 that can compute values: those that run before the row is stored, or update others. */
+/**
+ * The triggers for updates of $1 that can compute values: those that run before the row is stored, or update others.
+ */
 const COMPUTING_TRIGGERS = `SELECT prosrc || ' ' || replace(encode(tgargs, 'escape'), chr(92) || '000', ' ') || ' '
     || coalesce(substring(pg_get_triggerdef(t.oid) FROM ' WHEN (.*) EXECUTE '), '')
   FROM pg_trigger t JOIN pg_proc p ON p.oid = tgfoid
@@ -93,7 +97,8 @@ export class PgRestorer implements Restorer {
   async restore(changes: readonly Change[]): Promise<void> {
     const client = this.#client
     const names = [...this.#tables.keys()]
-    // Triggers of the user would change the restored rows, or write others. Turning them off turns off foreign keys as well.
+    // Triggers of the user would change the restored rows, or write others. Turning them off turns off foreign keys as
+    // well.
     const hasTriggers = [...this.#tables.values()].some(({ hasTriggers }) => hasTriggers)
     if (hasTriggers) await client.query('SET LOCAL session_replication_role = replica')
     const counts = new Map((await select(client, UNRECORDED_CHANGES)) as [string, string][])

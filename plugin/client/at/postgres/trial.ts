@@ -1,4 +1,5 @@
-// Tries the undo of a local transaction before its commit, if that undo is not certain to succeed. Ordinary changes need no trial.
+// Tries the undo of a local transaction before its commit, if that undo is not certain to succeed. Ordinary changes
+// need no trial.
 import type { Change, NetChange } from '../common/changes.ts'
 import { cannotUndo } from '../common/engine.ts'
 import { codeOf, type PgClient, type PgColumn, type PgTable } from './images.ts'
@@ -8,7 +9,10 @@ import { rowsOf } from './undo-statement.ts'
 /** A missing privilege, function or operator. */
 const ACCESS_RULE_VIOLATION = /^42/
 
-/** Rejects with SEATA_CANNOT_UNDO if a rollback would fail although nobody else has written. The caller must then roll back. */
+/**
+ * Rejects with SEATA_CANNOT_UNDO if a rollback would fail although nobody else has written. The caller must then roll
+ * back.
+ */
 export async function tryUndo(client: PgClient, changes: readonly Change[], tables: readonly PgTable[]): Promise<void> {
   if (tables.some(({ problem }) => problem) || !isInDoubt(changes, tables)) return
   const names = [...new Set(changes.map(({ table }) => table))]

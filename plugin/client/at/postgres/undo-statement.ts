@@ -1,4 +1,5 @@
-// The SQL that locks and restores rows in PostgreSQL. Values travel as texts in JSON arrays, and are cast to the types of their columns.
+// The SQL that locks and restores rows in PostgreSQL. Values travel as texts in JSON arrays, and are cast to the types
+// of their columns.
 import { idOf, type KeyOf, type NetChange, netOf, valuesOf } from '../common/changes.ts'
 import type { PgColumn, PgTable } from './images.ts'
 
@@ -80,7 +81,10 @@ function namesOf(columns: readonly PgColumn[]): string[] {
   return columns.map(({ name }) => name)
 }
 
-/** A row whose key has changed stays one row. Deleting it and inserting the old one would cascade to rows that refer to another of its columns. */
+/**
+ * A row whose key has changed stays one row. Deleting it and inserting the old one would cascade to rows that refer to
+ * another of its columns.
+ */
 export function rowsOf(changes: readonly NetChange[], tables: ReadonlyMap<string, PgTable>): NetChange[] {
   const keyOf: KeyOf = (table) => tables.get(table)!.key
   const net = netOf(changes, keyOf)

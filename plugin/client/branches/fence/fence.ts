@@ -108,7 +108,10 @@ export class Fence {
     })
   }
 
-  /** For a handler that the database cannot undo. The row is committed first, so the rollback runs even if the handler fails or the process dies. */
+  /**
+   * For a handler that the database cannot undo. The row is committed first, so the rollback runs even if the handler
+   * fails or the process dies.
+   */
   async prepareExternal<T>(branch: FencedBranch, handler: Handler<T>, onRow?: () => Promise<unknown>): Promise<T> {
     const sample = await this.database.briefly(async (session) => {
       await this.#insert(session, this.#sql.insertLeased, branch, Started)
@@ -249,7 +252,9 @@ export class Fence {
     })
   }
 
-  /** Deletes some rows of an action whose branches ended at least `age` ms ago. Resolves with whether there may be more. */
+  /**
+   * Deletes some rows of an action whose branches ended at least `age` ms ago. Resolves with whether there may be more.
+   */
   clean(action: string, age: number): Promise<boolean> {
     return this.#phaseTwo(async (session) => {
       const keys = await session.query(this.#sql.old, [Math.ceil(age / 1000), action])
@@ -326,7 +331,10 @@ export class Fence {
     }
   }
 
-  /** Inserts before it locks. In the other order MySQL locks the gap of a missing row, and rollbacks of different branches deadlock. */
+  /**
+   * Inserts before it locks. In the other order MySQL locks the gap of a missing row, and rollbacks of different
+   * branches deadlock.
+   */
   async #lockOrSuspend(session: Session, branch: FencedBranch): Promise<number | undefined> {
     await session.query(this.#sql.insertIfAbsent, [...keyOf(branch), branch.resourceId, Suspended])
     return this.#lock(session, branch)
