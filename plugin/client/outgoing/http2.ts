@@ -1,6 +1,9 @@
 // Lets a call survive the orderly end of an HTTP/2 connection, which nginx brings about after every 1,000 requests.
 // The server then names the last request that it has read, and undici sends the later ones again.
 import { type ClientHttp2Stream, constants, type Http2Session } from 'node:http2'
+import { setImmediate } from 'node:timers/promises'
+
+type Body = AsyncGenerator<Uint8Array>
 
 /** The longest body that is kept in memory, so that undici can send it again. */
 export const MAX_KEPT_BODY_BYTES = 1024 * 1024
@@ -21,9 +24,33 @@ export function watchStream(stream: ClientHttp2Stream): () => boolean {
       : stream.id! > goAway.lastStreamId
 }
 
+/** Whether the built-in `fetch` speaks HTTP/2 over TLS, as it does from Node.js 26 on. */
+export const HAS_HTTP2_FETCH = Number.parseInt(process.versions.undici ?? '', 10) >= 8
+
 /** `fetch` passes every body as a generator, even a short text. Undici can send that only once, unlike a buffer. */
-export function needsBuffer(origin: string, headers: Record<string, unknown>, body: unknown): boolean {
+export function needsBuffer(origin: string, headers: Record<string, unknown>, body: unknown): body is Body {
+  if (!HAS_HTTP2_FETCH || !origin.startsWith('https:')) return false
   const length = Object.entries(headers).find(([name]) => name.toLowerCase() === 'content-length')?.[1]
-  const isGenerator = Object.prototype.toString.call(body) === '[object AsyncGenerator]'
-  return isGenerator && origin.startsWith('https:') && Number(length) <= MAX_KEPT_BODY_BYTES
+  return Object.prototype.toString.call(body) === '[object AsyncGenerator]' && Number(length) <= MAX_KEPT_BODY_BYTES
+}
+
+/** Only a body that is in memory becomes a buffer. Waiting for a slow one would hide aborts and early answers. */
+export async function bufferIfReady(body: Body): Promise<Buffer | Body> {
+  const chunks: Uint8Array[] = []
+  const nextTurn = setImmediate()
+  for (let bytes = 0; ; ) {
+    const next = body.next()
+    const step = await Promise.race([next, nextTurn])
+    if (step?.done) return Buffer.concat(chunks)
+    bytes += step?.value.byteLength ?? Infinity
+    if (bytes > MAX_KEPT_BODY_BYTES) return resume(chunks, next, body)
+    chunks.push(step!.value)
+  }
+}
+
+async function* resume(read: Uint8Array[], next: Promise<IteratorResult<Uint8Array>>, rest: Body): Body {
+  yield* read
+  const { done, value } = await next
+  if (!done) yield value
+  yield* rest
 }

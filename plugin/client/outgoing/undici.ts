@@ -2,13 +2,12 @@
 // transaction: for a queued request, it fires in the context of another request.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { buffer } from 'node:stream/consumers'
 import { pairsOf } from '../../../tc-core/base/undici-request.ts'
 import { SeataError } from '../common/errors.ts'
 import { Attempts, CALL_HEADER, marksForward } from './attempts.ts'
 import type { Calls } from './calls.ts'
 import { callHeaders, traceHeaders, WORK_HEADER, XID_SPELLINGS } from './headers.ts'
-import { needsBuffer } from './http2.ts'
+import { bufferIfReady, needsBuffer } from './http2.ts'
 
 interface DispatchOptions {
   readonly origin?: string | URL | undefined
@@ -86,7 +85,7 @@ export function createInterceptor(calls: Calls): Interceptor {
       // A socket keeps the context in which it was opened, and later serves other callers.
       const send = (options: DispatchOptions) => calls.transactions.outside(() => dispatch(options, observed))
       if (headers && needsBuffer(origin, headers, options.body)) {
-        buffer(options.body as AsyncIterable<Uint8Array>)
+        bufferIfReady(options.body)
           .then((body) => send({ ...sent, body }))
           .catch((error) => reject(observed, error))
         return true

@@ -6,9 +6,10 @@ import { text } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
 import { Agent, fetch, RetryAgent } from 'undici'
 import { createClient } from '../../../../plugin/client/index.ts'
-import { MAX_KEPT_BODY_BYTES } from '../../../../plugin/client/outgoing/http2.ts'
+import { bufferIfReady, HAS_HTTP2_FETCH, MAX_KEPT_BODY_BYTES } from '../../../../plugin/client/outgoing/http2.ts'
 import { silentLog } from '../../../support/log.ts'
 import { newerNodeTest } from '../../../support/newer-node.ts'
+import { skipUnless } from '../../../support/skip.ts'
 import { createCertificate } from '../../security/tls/certificates.ts'
 import { sharedCoordinator } from '../routes/service.ts'
 
@@ -52,10 +53,23 @@ newerNodeTest('a call commits if it is sent again because the service has not re
   t.is(await (await start(t, (stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM)))(), '')
 })
 
-newerNodeTest('a body can be sent again, up to a limit', async (t) => {
+skipUnless(HAS_HTTP2_FETCH, 'needs Node.js 26')('a body can be sent again, up to a limit', async (t) => {
   const body = 'x'.repeat(MAX_KEPT_BODY_BYTES)
   t.true((await (await start(t, goAwayBefore))(body)) === body)
   await t.throwsAsync((await start(t, goAwayBefore))(`${body}x`), { message: 'fetch failed' })
+})
+
+test('a body that is slow or too long is passed on whole, without waiting for its end', async (t) => {
+  const rest = Promise.withResolvers<string>()
+  async function* bodyOf(...parts: (string | Promise<string>)[]) {
+    for (const part of parts) yield Buffer.from(await part)
+  }
+  t.deepEqual(await bufferIfReady(bodyOf('a', 'b')), Buffer.from('ab'))
+  const long = 'x'.repeat(MAX_KEPT_BODY_BYTES)
+  const bodies = await Promise.all([bodyOf('a', rest.promise, 'c'), bodyOf(long, 'y', 'z')].map(bufferIfReady))
+  t.false(bodies.some(Buffer.isBuffer))
+  rest.resolve('b')
+  t.deepEqual(await Promise.all(bodies.map((body) => text(body as never))), ['abc', `${long}yz`])
 })
 
 test('a call rolls back if it is sent again although the service may have read it', async (t) => {
