@@ -71,6 +71,13 @@ export class Launcher extends Scope {
     if (!this.isCommittedEarly) super.noteLateWork()
   }
 
+  override async whenWorkIsOver(): Promise<boolean> {
+    await super.whenWorkIsOver()
+    if (!this.isCommittedEarly) return true
+    await this.pendingOutcome()
+    return this.outcome !== 'committed'
+  }
+
   commit(): Promise<void> {
     this.isCommittedEarly = true
     this.endNestedCallers()

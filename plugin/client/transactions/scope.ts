@@ -139,9 +139,9 @@ export abstract class Scope implements ManagedTransaction {
     return () => void listeners.delete(listener)
   }
 
-  async whenEnded(): Promise<void> {
-    const { outermost } = this
-    if (!outermost.isEnded) await (outermost.#ended ??= Promise.withResolvers()).promise
+  async whenWorkIsOver(): Promise<boolean> {
+    if (!this.isEnded) await (this.#ended ??= Promise.withResolvers()).promise
+    return true
   }
 
   /** Rolls back when the signal is aborted, or at once if it is aborted already. */

@@ -133,10 +133,10 @@ export interface ManagedTransaction extends Transaction {
    * removes it.
    */
   onWait(listener: () => void): () => void
-  /**
-   * Resolves when the outermost transaction around this one has `isEnded`, which may be before its outcome is known.
-   */
-  whenEnded(): Promise<void>
+  /** Resolves with true as soon as `isEnded`, or with false if the app's own `commit()` succeeds, so that its work goes on. */
+  whenWorkIsOver(): Promise<boolean>
+  /** The transaction of this process in which this one is nested, or else this one. */
+  readonly outermost: ManagedTransaction
   /** Notes that the work may have added a branch that a commit would make final, here or in a callee. */
   noteBranch(): void
   /** Sets `hasWorked`. Unlike `noteBranch`, it has no effect on what a caller with mayFail may commit. */

@@ -2,9 +2,9 @@
 //
 // Drizzle and much hand-written code skip `release()` if a statement fails that never fails on a plain pool, such as
 // BEGIN. But any caller can make us refuse it, by hanging up. So we close a connection if all of this holds:
-// - It was borrowed and used only inside a global transaction, which has ended. Other connections may be long-lived.
-// - We have refused a statement of that transaction, and this connection has since got at most a ROLLBACK, SET or
-//   RESET.
+// - It was borrowed inside a global transaction, and the work of that transaction is over.
+// - It has run nothing outside that transaction, and has taken no session lock. Such a connection may be long-lived.
+// - We have refused a statement of that transaction or connection, and the connection has since got only clean-up.
 // - The borrower has had one turn of the event loop to react, and has no statement running.
 // From then on, nothing that the borrower does reaches the connection or the pool.
 import { setImmediate } from 'node:timers/promises'
@@ -14,8 +14,9 @@ import { readSql } from '../databases/sql/sql.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type Interceptor, type Mode, resultOf, type Send } from './mode.ts'
 
-/** The connections that may be taken back. */
-const loans = new Set<Loan>()
+/** The connections that may be taken back, by the outermost transaction in which they were borrowed. */
+const loans = new WeakMap<ManagedTransaction, Set<Loan>>()
+const SESSION_LOCK = /\b(pg_(try_)?advisory_lock(_shared)?|get_lock)\s*\(/i
 
 /** Stands in front of the mode's interceptor for one connection, through all of its loans. */
 export class Loan implements Interceptor {
@@ -40,8 +41,8 @@ export class Loan implements Interceptor {
 
   /** Call it in the context of the borrower. */
   lend(): void {
-    this.#transaction = this.#mode.current()
-    if (this.#transaction) loans.add(this)
+    const transaction = (this.#transaction = this.#mode.current()?.outermost)
+    if (transaction) loans.set(transaction, (loans.get(transaction) ?? new Set<Loan>()).add(this))
   }
 
   get owner(): ManagedTransaction | undefined {
@@ -84,29 +85,37 @@ export class Loan implements Interceptor {
   #watch(sql: string, start: () => Promise<unknown>): Promise<unknown> {
     if (this.#refusal && !this.#isCleanUp(sql)) this.#refusal = undefined
     const transaction = this.#mode.current() ?? this.owner
+    const failed = (error: unknown) => {
+      noteFailure(transaction, error)
+      // The refusal may also belong to a `requiresNew` inside the borrower's transaction.
+      if (this.#transaction?.isEnded === false) noteFailure(this.#transaction, error)
+    }
     try {
       const result = start()
-      this.#last = result.catch((error) => noteFailure(transaction, error))
+      this.#last = result.then(() => SESSION_LOCK.test(sql) && this.#end(), failed)
       return result
     } catch (error) {
-      noteFailure(transaction, error)
+      failed(error)
       throw error
     }
   }
 
-  /** Takes the connection back in due course, if it was borrowed in the transaction with this XID. */
-  async noteRefusal(xid: string, refusal: SeataError): Promise<void> {
-    if (this.#transaction?.xid !== xid) return
+  /** Takes the connection back in due course, unless its borrower goes on or releases it. */
+  async noteRefusal(refusal: SeataError): Promise<void> {
     this.#refusal = refusal
-    await this.#transaction.whenEnded()
+    if (!(await this.#transaction!.whenWorkIsOver())) return
     for (let last: unknown; last !== this.#last; await setImmediate()) await (last = this.#last)
-    if (this.#refusal !== refusal || !loans.delete(this)) return
+    if (this.#refusal !== refusal || !this.#leaveLoans()) return
     this.isTakenBack = true
     this.#inner.release(this.#close, true)
   }
 
+  #leaveLoans(): boolean | undefined {
+    return this.#transaction && loans.get(this.#transaction)!.delete(this)
+  }
+
   #end(): void {
-    loans.delete(this)
+    this.#leaveLoans()
     this.#transaction = this.#refusal = undefined
   }
 
@@ -127,5 +136,5 @@ export function watched<T>(transaction: ManagedTransaction | undefined, result: 
 /** A refusal concerns all connections of its transaction, because the error passes through the code that holds them. */
 function noteFailure(transaction: ManagedTransaction | undefined, error: unknown): void {
   if (transaction && error instanceof SeataError)
-    for (const loan of loans) void loan.noteRefusal(transaction.xid, error)
+    for (const loan of loans.get(transaction.outermost) ?? []) void loan.noteRefusal(error)
 }

@@ -105,7 +105,13 @@ function lend({ interceptor, wrapper }: Wrapped): Client {
 }
 
 function wrap(client: Client, mode: Mode, inner: Interceptor, isShared = false): Wrapped {
-  const interceptor = new Loan(inner, mode, 'postgres', () => client.release(true))
+  // The query waits behind a running cursor, whose reader would hang if its connection were closed.
+  const close = () =>
+    client
+      .query('SELECT 1')
+      .then(ignore, ignore)
+      .then(() => client.release(true))
+  const interceptor = new Loan(inner, mode, 'postgres', close)
   return { client, interceptor, wrapper: withMembers(client, clientMembers(client, interceptor), isShared) }
 }
 

@@ -18,9 +18,9 @@ import './crashes/cases.ts'
 import './refused-commit-cases.ts'
 import { BUSY_HOUR, busyHour } from '../shop/shop-cases.ts'
 import { fullAtTest, longAtTest } from './harness.ts'
-import { LOAN_CASES } from './loan-cases.ts'
+import { AT_LOAN_CASES, LOAN_CASES } from './loan-cases.ts'
 
-for (const [title, run] of Object.entries(LOAN_CASES))
+for (const [title, run] of Object.entries({ ...LOAN_CASES, ...AT_LOAN_CASES }))
   fullAtTest(title, async (t, database) => {
     await database.migrate('CREATE TABLE entry (id INT PRIMARY KEY)')
     await run(t, await database.service({ size: 1 }), database)

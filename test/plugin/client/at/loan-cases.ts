@@ -126,6 +126,15 @@ export const LOAN_CASES: Record<string, LoanCase> = {
     t.is((await sql('SELECT id FROM entry')).length, 2)
   },
 
+  async 'a borrower that gives up in a transaction within its own costs no connection'(t, service) {
+    await withHangUp(service, async () => {
+      const one = await connect(service.pool)
+      const inner = service.api.transaction({ propagation: 'requiresNew' }, () => one.query('BEGIN; COMMIT'))
+      await t.throwsAsync(inner, OURS)
+    })
+    await isBack(service)
+  },
+
   async 'a borrower that has gone on after a refusal keeps its connection beyond the end'(t, service) {
     let one: any
     await withHangUp(service, async () => {
@@ -133,6 +142,37 @@ export const LOAN_CASES: Record<string, LoanCase> = {
       await t.throwsAsync(one.query('BEGIN; COMMIT'), OURS)
       await one.query('SELECT 1')
     })
+    await turns()
+    t.is(await firstValue(one, 'SELECT 7').finally(() => one.release()), '7')
+  }
+}
+
+/** For AT only. In XA, such a refusal forbids the commit, and session locks are refused. */
+export const AT_LOAN_CASES: Record<string, LoanCase> = {
+  async 'a borrower that has caught a refusal keeps its connection after its own commit'(t, { api, pool }) {
+    await api.transaction({}, async (transaction) => {
+      const one = await connect(pool)
+      await t.throwsAsync(one.query('BEGIN; COMMIT'), OURS)
+      await transaction.commit().then(() => turns())
+      t.is(await firstValue(one, 'SELECT 7').finally(() => one.release()), '7')
+    })
+  },
+
+  async 'a borrower keeps a connection that holds a session lock'(t, service, { dialect }) {
+    let one: any
+    await withHangUp(service, async (hangUp) => {
+      one = await connect(service.pool)
+      await one.query(dialect === 'mysql' ? "SELECT GET_LOCK('job', 0)" : 'SELECT pg_advisory_lock(1)')
+      hangUp()
+      await t.throwsAsync(service.pool.query('SELECT 1'), OURS)
+    })
+    await turns()
+    t.is(await firstValue(one, 'SELECT 7').finally(() => one.release()), '7')
+  },
+
+  async 'a borrower is not affected by the refusals of other calls of respectLocks'(t, { api, pool }) {
+    const one = await api.respectLocks(() => connect(pool))
+    await api.respectLocks(() => t.throwsAsync(one.query('BEGIN; UPDATE entry SET id = 1'), OURS))
     await turns()
     t.is(await firstValue(one, 'SELECT 7').finally(() => one.release()), '7')
   }
