@@ -18,7 +18,8 @@ import type { Watched } from './process-source.ts'
 import { withStart } from './store-state.ts'
 
 /**
- * A node that has just joined does not know yet what the others lead and hold. They report the cluster meanwhile (ms).
+ * How long a node that has just joined leaves reports on the cluster to the other nodes (ms). It does not know yet
+ * which fragments they lead and hold.
  */
 const START_MS = 5_000
 

@@ -74,7 +74,8 @@ export async function guardFolder(
 
 /**
  * Call this before a server uses the database of Seata's servers as its store. It waits while the database is down, and
- * rejects with SEATA_OPTION_INVALID. What Seata has left behind stops only the first start.
+ * rejects with SEATA_OPTION_INVALID if another coordinator would grant the same rows. Seata's unfinished transactions
+ * prevent only the first start, and later cause a warning.
  */
 export async function guardDatabase(
   config: Config,

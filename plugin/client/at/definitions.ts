@@ -1,4 +1,4 @@
-// What users write for automatic rollback.
+// The public API of AT mode (automatic rollback).
 
 import { invalidOption } from '../common/errors.ts'
 import { checkKeys } from '../common/options.ts'

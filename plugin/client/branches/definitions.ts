@@ -1,4 +1,4 @@
-// What users write to declare a TCC action, a saga step, or work after the commit.
+// The public API for declaring a TCC action, a saga step, or work after the commit.
 import type { Nested } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
 import type { AfterJson } from './input.ts'

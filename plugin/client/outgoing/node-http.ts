@@ -158,7 +158,7 @@ function listedOrigin(
  */
 function beforeSending(request: ClientRequest, check: (port: number | undefined, isCertain: boolean) => void): void {
   request.once('socket', (socket) => {
-    // Agents of other packages keep other things in `sockets`.
+    // In the agents of other packages, the values of `sockets` need not be arrays.
     const pools = Object.entries((request as { agent?: Agent }).agent?.sockets ?? {})
     const [name = ''] = pools.find(([, sockets]) => Array.isArray(sockets) && sockets.includes(socket)) ?? []
     if (name.startsWith(`${request.host}:`)) check(Number.parseInt(name.slice(request.host.length + 1), 10), true)

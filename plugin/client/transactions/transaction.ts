@@ -133,7 +133,10 @@ export interface ManagedTransaction extends Transaction {
    * removes it.
    */
   onWait(listener: () => void): () => void
-  /** Resolves with true as soon as `isEnded`, or with false if the app's own `commit()` succeeds, so that its work goes on. */
+  /**
+   * Resolves with true as soon as `isEnded`, or with false if the app's own `commit()` succeeds, so that its work goes
+   * on.
+   */
   whenWorkIsOver(): Promise<boolean>
   /** The transaction of this process in which this one is nested, or else this one. */
   readonly outermost: ManagedTransaction

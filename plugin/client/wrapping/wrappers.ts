@@ -13,11 +13,11 @@
 // - A statement belongs to the transaction of the code that sends it. Drivers call back in the context of whichever
 //   request opened the socket, so every callback is bound to its caller's context.
 // - A statement that concerns no global transaction `passes`: it goes to the driver at once, and unchanged.
-// - Work that comes after the end of its transaction runs outside it after a commit, and is refused otherwise. While a
-//   commit is pending (`pendingOutcome`), the work waits. It takes no new connection meanwhile, because the decision
-//   may need one.
-// - A statement that the mode cannot follow is refused, and never sent outside the transaction. It may have been the
-//   clean-up of its session, so its connection is closed at the release.
+// - Work that comes after the end of its transaction runs outside it if that is known to have committed, and is refused
+//   otherwise. A ROLLBACK or a reset of settings may still pass. While a commit is pending (`pendingOutcome`), the work
+//   waits. It takes no new connection meanwhile, because the decision may need one.
+// - A statement that the mode cannot follow is refused, and never sent outside the transaction. If it may have been the
+//   clean-up of its session, its connection is closed at the release.
 // - A connection goes back to its pool only after its intercepted statements have ended. If it is released in the
 //   middle of a local transaction that belongs to a global one, the global transaction rolls back.
 //

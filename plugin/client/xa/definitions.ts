@@ -1,4 +1,4 @@
-// What users write for XA.
+// The public API of XA mode, and the validation of its options.
 import { checkKeys, checkPositive } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
 

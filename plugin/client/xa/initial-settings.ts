@@ -63,7 +63,7 @@ export class InitialSettings {
     const isMysql = this.#dialect === 'mysql'
     const columns = names.map((name) => (isMysql ? `QUOTE(@@${name})` : `quote_literal(current_setting('${name}'))`))
     const [values] = await this.#link.send(`SELECT ${columns}`)
-    // MySQL takes no text for a number.
+    // MySQL refuses a quoted value for a numeric setting, so remove the quotes.
     return values!.map((value) => (isMysql ? value!.replace(/^'(\d+)'$/, '$1') : value!))
   }
 

@@ -165,7 +165,7 @@ export class Settings {
     return this.peek(key)
   }
 
-  /** Like `text`, but does not mark the setting as read. For a setting that only decides about others. */
+  /** Like `text`, but does not mark the setting as read, so it can still be reported as having no effect. */
   peek(key: string): string | undefined {
     const setting = this.find(key)
     if (!setting) return undefined

@@ -1,7 +1,7 @@
 // Addresses and networks in the rules for clients. IPv4 addresses in IPv6 form count as IPv4.
 import { BlockList, isIP } from 'node:net'
 
-/** The address without what differs by notation: the IPv6 form of IPv4, and the interface. */
+/** Normalizes an IP address: lower case, without the prefix `::ffff:` of IPv4, and without a zone such as `%eth0`. */
 export function plainAddress(address: string): string {
   return address
     .toLowerCase()

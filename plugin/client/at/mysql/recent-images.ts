@@ -1,4 +1,4 @@
-// Reads the images of the last statement, and leaves them for the commit.
+// Reads the row images that the last statement has recorded. They stay in seata_images, because the commit needs them.
 import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from '../../databases/mysql-driver.ts'
 import { TAKE } from './objects.ts'
 

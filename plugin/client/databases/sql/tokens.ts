@@ -34,8 +34,8 @@ export function scan(text: string, dialect: Dialect): Scanned {
     const { comment, nested, code, tag } = found.groups!
     bare += text.slice(at, found.index)
     at = nested ? endOfComment(text, skipped.lastIndex) : skipped.lastIndex
-    // The server's version decides whether such code runs. So a statement that begins with it gets a `!`, and never
-    // counts as a known one.
+    // Whether MySQL runs the code in a `/*!` comment may depend on its version. So a statement that begins with such a
+    // comment gets `!` as its first token, and its effects count as unknown.
     if (code !== undefined) [text, at] = [`${/(^|;)\s*$/.test(bare) ? '!' : ''} ${code} ${text.slice(at)}`, 0]
     else if (comment || nested) bare += ' '
     else {

@@ -3,8 +3,9 @@
 /**
  * @import { ClientView } from '../../../../gateway/operations/operations.ts'
  * @import { Troubled } from './troubled.js'
- * @typedef {{ name: string, groups: string[], versions: string[], instances: string[], resources: string[], tms: number, rms: number, requests: number,
- *   transports: string[], calls: number, clients: ClientView[] }} Application
+ * @typedef {{ name: string, groups: string[], versions: string[], instances: string[], resources: string[],
+ *   tms: number, rms: number, requests: number, transports: string[], calls: number,
+ *   clients: ClientView[] }} Application
  * @typedef {{ resource: string, applications: string[], rms: number, calls: number, last: Troubled['last'] }} Resource
  */
 

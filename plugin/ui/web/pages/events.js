@@ -12,7 +12,8 @@ import { named, t, visible } from '../texts/text.js'
 /**
  * The types of GET /api/v1/events. They repeat plugin/admin/events/event-log.ts, which would bring the types of the
  * whole server here.
- * @typedef {{ at: number, gateway: string, kind: string, event: string, subject: string, text: string, by: string }} RecentEvent
+ * @typedef {{ at: number, gateway: string, kind: string, event: string, subject: string, text: string,
+ *   by: string }} RecentEvent
  * @typedef {{ items: readonly RecentEvent[], unavailable: readonly string[] }} Answer
  */
 

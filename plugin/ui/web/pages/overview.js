@@ -25,11 +25,13 @@ const STAGES = /** @type {Stage[]} */ (['failed', 'rolling-back', 'committing', 
 const HOUR_MS = 3_600_000
 const RANGES = [300_000, 900_000, HOUR_MS, 6 * HOUR_MS, 24 * HOUR_MS]
 
+/**
+ * @typedef {FragmentOverview & { unavailable: number[], reasons?: string[], lacksJavaLocks?: boolean }} OverviewAnswer
+ * @typedef {import('../server/live.js').Live<OverviewAnswer>} LiveOverview
+ */
+
 export function OverviewPage() {
-  const live =
-    /** @type {import('../server/live.js').Live<FragmentOverview & { unavailable: number[], reasons?: string[], lacksJavaLocks?: boolean }>} */ (
-      useData('api/v1/overview', { event: 'overview' })
-    )
+  const live = /** @type {LiveOverview} */ (useData('api/v1/overview', { event: 'overview' }))
   const problems = useProblems()
   const failing = useFailingNames()
   const status = /** @type {import('../server/live.js').Live<import('../../../admin/api/status-view.ts').Status>} */ (

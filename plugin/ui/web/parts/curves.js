@@ -10,7 +10,8 @@ import { Notice } from './basic.js'
 import { html } from './html.js'
 
 /**
- * @typedef {Record<'at' | 'begun' | 'committed' | 'rolledBack' | 'failures' | 'noAnswer', number> & Record<'p50' | 'p99', number | null>} Point
+ * @typedef {Record<'at' | 'begun' | 'committed' | 'rolledBack' | 'failures' | 'noAnswer', number> &
+ *   Record<'p50' | 'p99', number | null>} Point
  * @typedef {{ items: readonly (Omit<Point, 'at'> & { age: number })[], unavailable?: readonly string[] }} Rates
  * @typedef {{ key: string, label: string, tone: string }} Series
  */
@@ -76,9 +77,9 @@ const short = (value) =>
   value == null ? '–' : value >= 100 ? value.toFixed(0) : value >= 1 ? value.toFixed(1) : value.toFixed(2)
 
 /**
- * @param {{ title: string, points: readonly ({ at: number } & Record<string, number | null>)[], series: readonly Series[],
- *   figures?: Record<string, number | null>, height?: number }} props figures: for the legend, instead of the last
- *   point
+ * @param {{ title: string, points: readonly ({ at: number } & Record<string, number | null>)[],
+ *   series: readonly Series[], figures?: Record<string, number | null>, height?: number }} props
+ * figures: for the legend, instead of the last point
  */
 export function Chart({ title, points, series, figures, height = HEIGHT }) {
   const place = useRef(/** @type {HTMLElement | null} */ (null))

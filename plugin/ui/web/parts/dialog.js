@@ -4,7 +4,8 @@ import { t } from '../texts/text.js'
 import { html } from './html.js'
 
 /**
- * @param {{ title: unknown, onClose: () => void, onSubmit?: () => void, children?: unknown, buttons?: unknown, close?: string }} props
+ * @param {{ title: unknown, onClose: () => void, onSubmit?: () => void, children?: unknown, buttons?: unknown,
+ *   close?: string }} props
  */
 export function Dialog({ title, onClose, onSubmit, children, buttons, close = t('cancel') }) {
   const id = useId()

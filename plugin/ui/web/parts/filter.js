@@ -56,7 +56,8 @@ function Field({ name, value }) {
 }
 
 /**
- * @param {{ name: 'stage' | 'status' | 'olderThan', value: string, options: readonly (readonly [string, string])[], onChange: (event: Event) => void }} props
+ * @param {{ name: 'stage' | 'status' | 'olderThan', value: string,
+ *   options: readonly (readonly [string, string])[], onChange: (event: Event) => void }} props
  */
 function Choice({ name, value, options, onChange }) {
   return html`<label class="field">

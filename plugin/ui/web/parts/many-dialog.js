@@ -10,7 +10,8 @@ import { useName } from './use-name.js'
 import { useRequest } from './use-request.js'
 
 /**
- * @typedef {{ matches: number, refused: { xid: string, text: string }[], dangerous: number, confirm: string | null, unavailable: number[] }} DryRun
+ * @typedef {{ matches: number, refused: { xid: string, text: string }[], dangerous: number, confirm: string | null,
+ *   unavailable: number[] }} DryRun
  * @typedef {{ xid: string, refused: string | null }} Line
  */
 

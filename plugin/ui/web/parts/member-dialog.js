@@ -14,7 +14,8 @@ import { useRequest } from './use-request.js'
  */
 
 /**
- * @param {{ wanted: { node: MemberView, action: MemberAction }, members: readonly MemberView[], onClose: () => void, onDone: (text: string) => void }} props
+ * @param {{ wanted: { node: MemberView, action: MemberAction }, members: readonly MemberView[],
+ *   onClose: () => void, onDone: (text: string) => void }} props
  */
 export function MemberDialog({ wanted: { node, action }, members, onClose, onDone }) {
   const { busy, error, ask } = useRequest()

@@ -16,8 +16,8 @@ import { html } from './html.js'
  * `rows` are null while nobody knows whether there are any. The roles are written out, because browsers drop those of
  * elements that are not displayed as a table.
  * @template T
- * @param {{ label: string, columns: readonly Column<T>[], rows: readonly T[] | null, keyOf: (row: T) => string, empty?: string, busy?: boolean,
- *   toneOf?: (row: T) => string, kind?: 'log' }} props
+ * @param {{ label: string, columns: readonly Column<T>[], rows: readonly T[] | null, keyOf: (row: T) => string,
+ *   empty?: string, busy?: boolean, toneOf?: (row: T) => string, kind?: 'log' }} props
  */
 export function Table({ label, columns, rows, keyOf, empty = t('nothing'), busy = false, toneOf, kind }) {
   if (rows === null && !busy) return null

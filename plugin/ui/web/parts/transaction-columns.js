@@ -11,7 +11,8 @@ import { Labels, labelTexts } from './labels.js'
 
 /**
  * @import { TransactionSummary } from '../../../../tc-core/link/operator.ts'
- * @typedef {import('./table.js').Column<TransactionSummary> & { raw: (row: TransactionSummary) => unknown }} TransactionColumn
+ * @typedef {import('./table.js').Column<TransactionSummary> &
+ *   { raw: (row: TransactionSummary) => unknown }} TransactionColumn
  */
 
 /**

@@ -144,8 +144,8 @@ function Path({ periods, view: [start, end] }) {
 }
 
 /**
- * @param {{ row: import('../model/span-rows.js').Row, view: Period, isChosen: boolean, onChoose: () => void, onFold: () => void,
- *   onDrag: (event: PointerEvent) => void }} props
+ * @param {{ row: import('../model/span-rows.js').Row, view: Period, isChosen: boolean, onChoose: () => void,
+ *   onFold: () => void, onDrag: (event: PointerEvent) => void }} props
  */
 function Row({ row: { span, isOpen, critical }, view, isChosen, onChoose, onFold, onDrag }) {
   const { name, subject, from, ms, missing, error } = span

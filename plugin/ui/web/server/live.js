@@ -9,7 +9,8 @@ const TRUSTED_MS = 15_000
 
 /**
  * @template T
- * @typedef {{ data: T | null, error: Failure | null, at: number, until: number | undefined, busy: boolean, reload: () => void }} Live
+ * @typedef {{ data: T | null, error: Failure | null, at: number, until: number | undefined, busy: boolean,
+ *   reload: () => void }} Live
  * busy: the data are those of an earlier path. until: when they were last known to hold; undefined while changes are
  * streamed
  */
@@ -17,7 +18,8 @@ const TRUSTED_MS = 15_000
 /**
  * @template T
  * @param {string | null} path null: nothing to read
- * @param {{ every?: number, skips?: (data: T) => number, hold?: () => boolean, event?: string, stream?: string }} [options]
+ * @param {{ every?: number, skips?: (data: T) => number, hold?: () => boolean, event?: string,
+ *   stream?: string }} [options]
  * every: time between two reads in ms. skips: how many reads are left out after these data. hold: tells that the user
  * is reading what would change. event: the name under which the server sends the same data, on the stream with this
  * query
