@@ -46,7 +46,7 @@ export interface Found<T> {
   readonly items: readonly T[]
   /** There may be further results. */
   readonly more: boolean
-  /** Where the next search continues. Without items, it is the only way to get on. */
+  /** Where the next search continues; null if there is no more. A search that ends early may have this but no items. */
   readonly next: Cursor | null
 }
 

@@ -57,7 +57,7 @@ const MAX_DECISION_AGE_MS = 500
 export class Replica {
   readonly #options: ReplicaOptions
   readonly #history: FragmentHistory | null
-  /** The counts of this replica's current or last leadership. */
+  /** Counts the transactions that this replica ends as leader. It is kept after the leadership, until the next one. */
   #counts: LeaderCounts | undefined
   #phase: Phase
   /** The store's current error. */

@@ -5,13 +5,15 @@
 //   1. write the chunks, one after the other    no reader uses them, and a later sweep deletes them (chunk-sweep.ts)
 //   2. add the manifest to the chain            the snapshot is valid, and readers ignore the records that it covers
 //   3. delete these records, and older chunks   the next leader repeats the trim
-//   4. save the hint                            nothing is left to do; an outdated hint only makes searches longer
+//   4. save the hint (snapshots.ts)             nothing is left to do; an outdated hint only makes searches longer
 //
 // What must stay true (see rules.ts):
 // - A manifest is added only behind one of an older state, so the last in the chain is the newest. A deposed leader
 //   that finds a newer snapshot there writes no manifest.
-// - Each chunk is anchored in the one before, and the manifest in the last chunk. Each deletion first checks that the
-//   store still has the manifest. So nothing is trimmed in a store that has lost the snapshot.
+// - Each chunk is anchored in the one before, and the manifest in the last chunk. So a manifest names no lost chunk.
+// - Each deletion first checks that the store still has the manifest. Only an SQL store does that atomically; another
+//   may lose the manifest just after the check. So if the store can lose writes, the leader appends a record between
+//   steps 2 and 3, whose loss the nodes notice (replica/leader/snapshotter.ts).
 // - Lead records are never trimmed, so that an outdated leader finds its next index taken.
 // - The chunks of a full snapshot stay as long as the newest snapshot is a delta of it (delta.ts).
 

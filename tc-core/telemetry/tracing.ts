@@ -193,8 +193,8 @@ export class Tracing {
   }
 
   /**
-   * Like `sample`, for a transaction whose XID was chosen without us, so that it does not contain a decision. Gateways
-   * with the same ratio choose the same transactions. Called once for each transaction.
+   * Like `sample`, for a transaction whose XID was chosen without us, and so does not say whether it is traced.
+   * Gateways with the same ratio choose the same transactions. Called once for each transaction.
    */
   sampleByXid(xid: string, beganHere: boolean, now: number): boolean {
     if (this.#appSampler?.sample() === false) return false

@@ -26,7 +26,10 @@ const [RM_BEHIND = '', BEFORE_RESOURCE = ''] = errorMessage('SEATA_RM_BEHIND', '
 /** The start of the error's text, without the reason and the closing bracket. */
 const STORE_UNAVAILABLE = errorMessage('SEATA_STORE_UNAVAILABLE', '').slice(0, -1)
 
-/** Matches from the start, because other texts quote a client's row keys. */
+/**
+ * Matches the errors for a home that is silent, or whose store is down. The pattern is anchored at the start, because
+ * other errors quote a client's row keys, which could contain the same words.
+ */
 const ABSENT_HOME = /^\w+\[[\w ]+ xid = \S+ (?:cannot be locked: )?fragment (\d+) (?:(guards them)|that holds some)/
 
 /** Returns null if the request succeeded. */

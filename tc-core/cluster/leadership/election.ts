@@ -2,18 +2,19 @@
 // follower decides by itself, and then claims the next index of the log, where only one claim can succeed
 // (replication/claim.ts). So a wrong decision costs time, and never safety.
 //
-// What a follower does depends on the last leader, which is the node that the newest lead record names:
+// What a follower does depends on the last leader, which is the node that the newest lead record names. A node
+// whose links are silent shows that it lives by moving a *counter* in the store (peers/store-heartbeat.ts).
 //
 //   the last leader                                      the follower
 //   is heard, and says that it leads                     follows
 //   is silent, and its counter moves or is unknown       waits, because the leader may still serve (`inDoubt`)
-//   is silent, and its counter stands still              claims in its turn (peers/store-heartbeat.ts)
+//   is silent, and its counter stands still              claims in its turn
 //   refuses connections, or has left the cluster         claims in its turn
-//   is heard, but no longer leads or cannot serve        claims in its turn, and later if the store is slow for itself
+//   is heard, but no longer leads or cannot serve        claims in its turn, but later if its own writes are slow
 //   has just claimed the lead, or was just given it      waits until the reservation ends
 //
-// The turns follow the fragment's placement. A node waits one step for each ready node before it, so that the first
-// usually wins without a contest. It waits longer if it has not heard from one of these nodes yet.
+// The turns follow the fragment's placement. A node waits `ELECTION_STEP_MS` for each ready node before it, so that the
+// first usually wins without a contest. It waits longer if it has not heard from one of the nodes before it yet.
 //
 // replicas.ts acts on the decision, and adds three conditions:
 // - The node's standing allows claims (peers/standing.ts).

@@ -73,7 +73,7 @@ export class Departures {
   seen(linked: readonly string[]): GatewaysSeen {
     const now = this.#clock.steady()
     for (const [name, { isLost, isPeer, at }] of this.#gone) {
-      // A lost peer does not expire while at most one is left, because the next failure would be an outage.
+      // A lost peer does not expire while at most one gateway is linked, because the next failure would be an outage.
       if (isLost && isPeer && linked.length <= 1) continue
       // An orderly stop is kept twice as long. A node that has missed it may report a loss much later, and must be
       // contradicted until it forgets that.

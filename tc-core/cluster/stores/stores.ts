@@ -275,7 +275,7 @@ export class Stores {
       further.down = Promise.withResolvers()
     }
     for (const witness of this.#witnesses.values()) witness.tick()
-    // A failure can be ignored, because the follower of the cluster log reports why that cannot be read.
+    // This fails only if the cluster log cannot be read, which the follower of that log reports.
     this.#compareFences().catch(() => {})
     for (const given of this.#given) {
       const isCalm = this.#isInUse(given) && given.failure === null

@@ -25,7 +25,8 @@ export function eventsOf(
   const events: TransactionEvent[] = [{ at: beginTime, kind: 'begin', status: statusName(GlobalStatus.Begin) }]
   if (isInherited) events.push({ at: view.since, kind: 'leader' })
   for (const { branchId, since } of branches) {
-    // 0 is the millisecond of the begin, or a branch that an earlier leader registered.
+    // `since` is 0 for a branch that was registered in the begin's millisecond, or by an earlier leader at an unknown
+    // time. In an inherited transaction it means the latter, so there is no event.
     if (since !== 0 || !isInherited) events.push({ at: beginTime + since, kind: 'register', branch: String(branchId) })
   }
   const noted = notes?.list ?? []

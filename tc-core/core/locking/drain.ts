@@ -19,7 +19,7 @@
 //    the move when all old homes have done so (cluster/automation/move-ends.ts).
 //
 // The fence is replicated state, but the progress of a drain is not: a new leader begins step 3 again. A transaction
-// that keeps its rows, such as a failed rollback, holds the move up for as long.
+// that keeps its rows, such as a failed rollback, delays the end of the move until it frees them.
 
 import type { PlacedTable, TableName } from '../../link/lock-layout.ts'
 import { LayoutFenced } from '../model/effects.ts'
@@ -68,7 +68,7 @@ export class Drains {
 }
 
 /**
- * The drain of one table. A lock does not say by which layout it was taken, so every owner counts as *older* that
+ * The drain of one table. A lock does not say by which layout it was taken, so an owner counts as *older* if it
  * existed when this leader first saw the fence.
  */
 class Drain implements Due {

@@ -3,8 +3,8 @@
 //
 // Messages may be lost, late or repeated, and either side may get a new leader at any time. What must stay true:
 // - An RM hears that its branch is registered only when the owner's log has the branch, and every home's log its rows.
-// - A branch that may have been acknowledged keeps its rows until phase two is done with them, unless they are freed
-//   on purpose: by an operator, or by `rollbackFailedUnlockEnable`.
+// - A branch that may have been acknowledged keeps its rows until the commit is decided, or until the branch is rolled
+//   back. Only an operator or `rollbackFailedUnlockEnable` frees them earlier.
 // - Every other lock is freed in the end.
 //
 // The owner adds the branch and asks the homes at the same time, without waiting for its log. Each home locks all of

@@ -17,7 +17,10 @@ import type { Refusal } from './possible.ts'
 
 type Decide = (f: Context, session: Session, action: Action) => Change | Refusal
 
-/** The decision for each action. The caller has checked that the transaction's status allows the action. */
+/**
+ * For each action, the function that returns its change or its refusal. The caller has checked that the transaction's
+ * status allows the action.
+ */
 export const DECIDE: Readonly<Record<Exclude<ActionName, 'release'>, Decide>> = {
   rollback: rollBack,
   pause,

@@ -139,7 +139,7 @@ export class Records {
     if (length !== text.length) return length > text.length && bytes.toString('utf8', at, at + length) === text
     // From the end, because XIDs begin with the same characters.
     for (let i = length - 1; i >= 0; i--) {
-      // The text has as many characters as the record has bytes, so the two can be equal only in ASCII.
+      // `text` has as many characters as the stored text has bytes, so the two can be equal only in ASCII.
       const code = text.charCodeAt(i)
       if (bytes[at + i] !== code || code > 0x7f) return false
     }

@@ -335,7 +335,7 @@ export class Calls {
     this.#leave(call, false)
   }
 
-  /** Drops everything about a session that has ended, or that needs manual action. */
+  /** Drops everything about a session that has ended. */
   forget(session: Session): void {
     this.drop(session)
     for (const branch of session.branches) this.drop(branch)

@@ -3,8 +3,8 @@
 import type { Clock } from '../../base/runtime.ts'
 
 /**
- * Bytes that are written without a break, unless the snapshot has fallen behind the log. They take a quarter of a
- * millisecond at most.
+ * Bytes that are written without a break, unless the snapshot has fallen behind the log. Writing them takes a quarter
+ * of a millisecond at most.
  */
 export const SLICE_BYTES = 8 * 1024
 /** From the beginning of one slice to that of the next (ms). So such slices take about a tenth of the time. */

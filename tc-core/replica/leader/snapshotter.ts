@@ -244,9 +244,9 @@ export class Snapshotter {
   }
 
   /**
-   * Puts a record between the manifest and the trim. Otherwise a deletion could arrive just after the store has lost
-   * the manifest, and leave a gap in the log. Now such a loss takes that record too, which every node notices. An
-   * embedded store needs none, because it loses nothing while this process runs.
+   * Puts a record between the manifest and the trim. A deletion may arrive just after the store has lost the manifest,
+   * and leave a gap in the log. The record cannot prevent that, but it is lost too, which every node notices. An
+   * embedded store needs no such record, because it loses nothing while this process runs.
    */
   async #waitForNextRecord(): Promise<void> {
     const { log, requestRecord } = this.#options
