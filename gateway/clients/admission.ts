@@ -32,8 +32,8 @@ export interface Admission {
 const { branchType, resourceId } = BranchRegister.fields
 
 /**
- * Returns the resource of a request, without secrets, if the client may not use it. No client may lock the rows of
- * others, or ask for their locks.
+ * Returns the resource of a request, without secrets, if the access rules do not let the client use it. Such a client
+ * must neither lock rows of that resource, nor ask whether they are locked.
  * @param r positioned after the XID, and left there. Throws if the rest of the body cannot be read.
  */
 export function foreignResource(admission: Admission, request: Pending, r: Reader): string | null {

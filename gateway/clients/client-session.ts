@@ -21,7 +21,10 @@ export interface SessionOwner {
   now(): number
   /** Runs `then` after the input of this turn of the event loop has been read. */
   defer(then: () => void): void
-  /** Gets the first bytes of the connection. True: they are not Seata's frames, and the owner has taken them over. */
+  /**
+   * Called with the first bytes of the connection. Returns true if they are not Seata's frames: then the owner deals
+   * with them, and the session must not read them.
+   */
   handOver(session: ClientSession, first: Buffer): boolean
   /** A complete frame; valid only during the call. */
   frame(session: ClientSession, frame: Frame): void
@@ -54,7 +57,7 @@ const KEEP_ALIVE_MS = 7_000
 const NO_BYTES = Buffer.alloc(0)
 /** A client with this many requests in flight gets a quarter of each turn. */
 const MANY_IN_FLIGHT = 500
-/** A reset discards answers that are still on their way (ms). */
+/** The pause between the last answers and a reset (ms), because a reset discards what is still on its way. */
 const BEFORE_RESET_MS = 50
 const OUT_BYTES_KEPT = 64 * 1024
 
@@ -95,8 +98,8 @@ export class ClientSession {
   goodbye: 'none' | 'sent' | 'heard' = 'none'
   readonly resources = new ResourceList()
   /**
-   * The longest resource id among the branches that the client has registered. Tracked only if the size of its calls is
-   * limited: see call-size.ts.
+   * The length of the longest resource id among the branches that the client has registered. Tracked only if the size
+   * of its calls is limited: see call-size.ts.
    */
   longestResourceBytes = 0
   /** Dialect and serializer of the registration. Calls to the client use the same. */

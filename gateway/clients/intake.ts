@@ -301,7 +301,8 @@ export class Intake {
     if (messageType === MessageType.Response) this.#target.phaseTwo.lost(session, id)
     else this.#target.metrics.rejected(type, ERRORS[code].exception, errorText(code, ...details), option)
     const body = failedBody(this.#scratch, type, session.client?.version ?? 0, dialect, code, ...details)
-    // A rollback that is refused unread may stand for a commit.
+    // Some clients send a rollback in place of a late commit (see rollbacks.ts). The body was not read, so this
+    // rollback may be one of those, and gets the status of a timeout.
     const { rollsBackLate, needsSilence } = session.workarounds
     const mayBeLate = type === GlobalRollback.code && (rollsBackLate || needsSilence)
     session.answer(frame, mayBeLate ? asTimeout(body) : body)

@@ -85,8 +85,8 @@ export class GatewayMetrics {
   /** Attempts and refusals by the type of request. */
   readonly attempts = new Attempts()
   /**
-   * Only refusals, by the limit's option or by service. They are counted apart, because one kind of transaction may
-   * always fail among many others that succeed.
+   * Refusals because of a limit (by the name of its option) or a backlog (by the service that is behind). They are also
+   * counted here, because in `attempts`, one kind of transaction that always fails may vanish among many others.
    */
   readonly overLimits = new Attempts()
 

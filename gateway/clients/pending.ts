@@ -52,9 +52,9 @@ export interface PendingOwner {
   refused(pending: Pending, reason: Refusal): void
   /** A full fragment has refused the begin. Returns false if no other one is asked. */
   beginElsewhere(pending: Pending): boolean
-  /** Whether the failure comes from an outage, and the request should wait for its end instead of failing. */
+  /** Whether the request should be parked instead of failing, because the failure comes from an outage. */
   outwaits(pending: Pending, failure: Failure): boolean
-  /** The end of a request that no client waits for. */
+  /** Called instead of `answered` when a request ends that no client waits for. */
   dropped(pending: Pending): void
   /** Returns the answer as the client must get it. */
   corrected?(pending: Pending, answer: Buffer): Buffer

@@ -10,17 +10,15 @@ import { asTimeout, FINISHED, followsOwnRollback, isRefusedCommit, markOwnRollba
 import type { Pending } from './pending.ts'
 
 export const KEPT_XIDS = 20_000
-/**
- * Fewer rollbacks need to be kept, because a commit follows the client's own rollback as soon as the method returns.
- */
+/** Smaller than KEPT_XIDS, because a commit follows the client's own rollback as soon as the method returns. */
 const KEPT_ROLLBACKS = 5_000
-/** Longer XIDs are not remembered. This is the size of the column in Seata's tables. */
+/** A longer XID in a commit or rollback is not remembered. This is the size of the column in Seata's tables. */
 const LONGEST_KEPT_XID = 128
 
 export class Rollbacks {
   /** By XID: until when a rollback cannot stand for a commit (steady ms). */
   readonly #deadlines = new RecentMap<string, number>(KEPT_XIDS)
-  /** The XIDs for which a commit was requested. A rollback that follows a commit was not sent in its place. */
+  /** The XIDs that Java 1.6 has asked to commit. A rollback that follows a commit was not sent in its place. */
   readonly #askedToCommit = new RecentMap<string, true>(KEPT_XIDS)
   /** By XID: the id of the client that has last rolled back on purpose. */
   readonly #rolledBackBy = new RecentMap<string, string>(KEPT_ROLLBACKS)

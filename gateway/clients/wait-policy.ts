@@ -20,6 +20,6 @@ export const DECISION: WaitPolicy = { patience: DECISION_MS, persists: true, roo
 export const QUEUED_BEGIN: WaitPolicy = { patience: DECISION_MS, persists: false, room: 1 }
 /**
  * A rollback whose client is gone, or was told that it has failed. It leaves capacity for clients that still wait. If
- * it is given up, the transaction's timeout rolls back in the end.
+ * the gateway gives it up, the transaction is still rolled back at its timeout.
  */
 export const UNATTENDED: WaitPolicy = { patience: 3_600_000, persists: true, room: 0.5 }

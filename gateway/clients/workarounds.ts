@@ -35,8 +35,9 @@ export interface Workarounds {
   /** The client sends no answer if the commit or rollback of a branch fails. */
   readonly hidesFailures: boolean
   /**
-   * A status request should answer Committed instead of Finished. RocketMQ producers ask as RMs, and discard their
-   * message for Finished. Java's TMs, in contrast, wait for Finished.
+   * The client's status requests ask for Committed instead of Finished if an ended transaction is known to have
+   * committed. RocketMQ producers ask as RMs, and discard their message for Finished. Java's TMs, in contrast, wait for
+   * Finished.
    */
   readonly wantsCommitted: boolean
   /** The client accepts the answers of a merged request only all at once. */

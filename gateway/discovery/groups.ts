@@ -23,7 +23,7 @@ export function transactionGroupsOf(sessions: Iterable<Pick<ClientSession, 'clie
 }
 
 export interface DiscoveryGroupsOptions {
-  /** The groups that are served. All others are refused, unless the list is empty. */
+  /** The groups that are served, beside DEFAULT_GROUP. All others are refused, unless the list is empty. */
   readonly served: readonly string[]
   /** See transactionGroupsOf. */
   transactionGroups(): readonly string[]

@@ -19,7 +19,7 @@ export class Metadata {
   wasAsked = false
   /** `host:port` that leads to some gateway even when all have moved; empty if there is none. */
   fixedAddress = ''
-  /** The gateways that clients are told. */
+  /** The gateways that are listed in the answers to clients. */
   #gateways: readonly GatewayAddress[] = []
   #reported: readonly GatewayAddress[] = []
   /** The last reported list that had more than one gateway. */

@@ -16,7 +16,8 @@ export function refusalLog(logger: Logger): RefusalLog {
   const limit = new RateLimited(EVERY_MS)
   return (answer) => {
     const { status } = answer
-    // Requests between our processes may be encrypted although their URL says `http`: see peer-fetch.ts.
+    // The scheme is left out, because the request may have been encrypted although its URL says `http`: see
+    // peer-fetch.ts.
     const url = answer.url.replace('http://', '')
     // An earlier version may not have the route.
     if (status === 404) return

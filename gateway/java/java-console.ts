@@ -55,7 +55,7 @@ const SHOWN = [...new Set([...FAILED_COMMITS, ...ROLLBACKS, GlobalStatus.Begin, 
   .concat(LINGERING)
 
 export interface JavaSessions {
-  /** The sessions that were read, in any order. */
+  /** The sessions that were read, in any order. A long list is cut off. */
   readonly sessions: readonly JavaSession[]
   /** How many sessions there may be in all. */
   readonly total: number
@@ -69,7 +69,7 @@ interface OpenSession extends JavaSession {
 /** What a move waits for. */
 interface Search {
   readonly purpose: Purpose
-  /** Whether the move waits only for transactions that hold rows, or may lock some. */
+  /** Whether only those transactions count that hold rows or may still lock some. */
   readonly onlyRows: boolean
   readonly isOfGroups: (session: JavaSession) => boolean
 }

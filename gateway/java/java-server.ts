@@ -106,7 +106,7 @@ export class JavaServer {
   readonly #stopSweeping: () => void
   readonly #limitLog = new RateLimited(LIMIT_LOG_MS)
   #lastId: number
-  /** When the server last answered a request, or got the first one that still waits (ms). */
+  /** When the server last answered a request, or was sent one while no other was waiting (ms). */
   #answeredAt = 0
   #isClosed = false
   /** What the owner was told last; null if nothing. */

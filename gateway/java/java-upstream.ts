@@ -39,8 +39,8 @@ import { messageOf, typeOf, xidOf } from './requests.ts'
 /** How long a Java server waits for an RM (ms). */
 const CALL_MS = 30_000
 /**
- * The most branches whose client is remembered. For older ones, any client of the application is called that serves the
- * resource.
+ * The client is remembered for this many branches, and at times for up to twice as many. For older ones, any client of
+ * the application is called that serves the resource.
  */
 const MAX_BRANCHES = 100_000
 /** The most addresses in XIDs that are remembered. A server has one, and may have had others before. */
@@ -164,7 +164,10 @@ export class JavaUpstream {
     return Math.max(...this.#servers.map(({ version }) => version))
   }
 
-  /** Clients are told only once, so this includes servers that were not reached yet, or may be upgraded to 2.0.0. */
+  /**
+   * Whether a server may have the bug of Seata 2.0.0 that rolls back the oldest branch first. Clients are told only
+   * once, so this includes servers that were not reached yet, or may be upgraded to 2.0.0.
+   */
   get mayRollBackOldestFirst(): boolean {
     return this.#servers.some(({ version }) => version <= V2_0_0)
   }
@@ -180,7 +183,7 @@ export class JavaUpstream {
     return this.#prefixes.has(prefixOf(xid))
   }
 
-  /** A transaction with this XID was found at these servers. */
+  /** Called when a transaction was found at these servers. Remembers that the address in its XID is one of theirs. */
   learn(xid: string): void {
     if (!this.began(xid)) this.#remember(xid, null)
   }

@@ -115,7 +115,8 @@ export class Upstreams implements Upstream {
   }
 
   /**
-   * The Java servers, except those that all groups have left. These may be stopped, so nothing waits for them any more.
+   * The Java servers that are still in use. The others, which all groups have left, may have been shut down, so nothing
+   * waits for them any more.
    */
   get javaInUse(): JavaUpstream[] {
     return this.java.filter(({ name }) => !this.assignments.isRetired(name))

@@ -20,8 +20,8 @@ export class Leaders {
   }
 
   /**
-   * The fragments that these nodes say they lead, and those that are routed to them. Default: all nodes, also those
-   * that are gone.
+   * The fragments that the node `only` says it leads, and those that are routed to it. Without `only`, the same for all
+   * nodes, including routes to nodes that are gone.
    */
   fragmentsOf(only?: NodeLink): number[] {
     const reported = [...(only ? [only] : this.#links.values())].flatMap(({ terms }) => [...terms.keys()])

@@ -347,7 +347,8 @@ export class Links implements Upstream, NodeLinkOwner {
       .filter(({ length }) => length > 1)
       .flat()
     const shared = this.closest.filter(([fragment]) => homes.includes(fragment))
-    // Unless each of this gateway's own nodes has such a home, the nodes without one would get no begins.
+    // `shared` are the close fragments that guard rows of spread tables. They are used only if each of this gateway's
+    // own nodes leads one, because a node without one would get none of these begins.
     const nodesOf = (some: WeightedFragments) => new Set(some.map(([fragment]) => this.#leaders.of(fragment))).size
     return nodesOf(shared) === nodesOf(this.closest) ? shared : []
   }

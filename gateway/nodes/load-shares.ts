@@ -12,14 +12,15 @@ const DIFFERENCE = 20
  */
 const SAMPLES = 3
 /**
- * A node's share, in percent of the transactions that would best begin there. It is halved with each further sample in
- * which the node is too busy, down to LEAST. With any other sample it grows by MORE.
+ * A node's share, in percent of the transactions that would best begin there. From the SAMPLES-th sample in a row in
+ * which the node is too busy, each one halves the share, down to LEAST. Any other sample adds MORE. The share is WHOLE
+ * again at once when another node is clearly busier.
  */
 const WHOLE = 100
 const MORE = 10
 const LEAST = 5
 
-/** While a node has not said how busy it is, it counts as too busy if this many requests wait. */
+/** While a node has not said how busy it is, it counts as too busy if this many requests wait in the whole gateway. */
 const MANY_WAITING = 256
 
 export interface Node {
@@ -29,7 +30,7 @@ export interface Node {
 
 interface Share {
   percent: number
-  /** The credit that earlier transactions have left over (percent). */
+  /** Each offered transaction adds `percent` to this credit, and each one that the node takes costs WHOLE. */
   rest: number
 }
 

@@ -81,7 +81,10 @@ function refusalsOf(parts: readonly { readonly refusals: number }[]): number {
   return parts.reduce((sum, { refusals }) => sum + refusals, 0)
 }
 
-/** Ranks groups by the sum of their refusals. Each group is represented by its newest entry. */
+/**
+ * Each of `groups` has the fragments' entries for one row or one holder. Ranks them by the sum of their refusals, and
+ * takes the other fields from the newest entry.
+ */
 function ranked<T extends { readonly refusals: number; readonly last: number }>(groups: Iterable<T[]>): T[] {
   const all = [...groups].map((group) => ({
     ...group.sort((a, b) => b.last - a.last)[0]!,

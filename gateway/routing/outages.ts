@@ -2,7 +2,10 @@
 // for its end.
 
 export class Outages {
-  /** A fragment that was never served may be starting, and requests wait for that. */
+  /**
+   * The fragments that were served at some time. Only these can have an outage: any other may still be starting, so its
+   * requests wait.
+   */
   readonly #served = new Set<number>()
   readonly #since = new Map<number, number>()
 

@@ -5,7 +5,10 @@ import { UsedTimes } from './used-times.ts'
 
 /** XIDs per millisecond, for traced and for untraced transactions: see isTraced. */
 const SEQUENCES = 2048
-/** The sequence changes only the last DIGITS digits of an id, whose value stays under BELOW. */
+/**
+ * The sequence is usually added only to the last DIGITS digits of an id. If they would reach BELOW, the whole id is
+ * computed instead.
+ */
 const DIGITS = 9
 const BELOW = 1e9
 const MAX_DIGITS = 19

@@ -21,7 +21,7 @@ import { RequestTrace } from './request-trace.ts'
 import { type Begun, ServerCounts } from './server-counts.ts'
 import { Unsampled } from './unsampled.ts'
 
-/** Maximum number of transactions whose decision is remembered; the oldest are forgotten first. */
+/** The sampling decision is remembered for at least this many transactions, and at most twice as many. */
 const REMEMBERED = 20_000
 /** Stands for the parent of a span that has none. */
 const NO_PARENT: SpanContext = { traceId: '', spanId: '', traceFlags: 0 }

@@ -62,7 +62,7 @@ function optionsOf(query: string, kind: Kind, refuse: Refuse): Record<string, st
   for (const name of Object.keys(given)) {
     if (!Object.hasOwn(known, name)) throw refuse(`has an unknown option; it can have ${list(Object.keys(known))}`)
   }
-  // An empty option is one that was left open: the default applies.
+  // An option with an empty value counts as not given, so its default applies.
   const options = { ...known, ...Object.fromEntries(Object.entries(given).filter(([, value]) => value !== '')) }
   if (!['true', 'false'].includes(options.tls!)) throw refuse('must have true or false as tls')
   return options
