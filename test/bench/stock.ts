@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { findTool } from '../interop/processes.ts'
 import { Dialogue } from '../java/java-client.ts'
+import { buildWithFastParser } from '../java/sql-parser.ts'
 import { warmServer } from './compare.ts'
 import { startRelay } from './hot-row/coordinators.ts'
 import { startInventory } from './hot-row/inventory.ts'
-import { buildJavaCallers } from './java-callers.ts'
 import { sampleProcesses } from './proc.ts'
 import { cell, formatted, spread } from './report.ts'
 import { DATA, makeDir, type Server, started, stop } from './servers.ts'
@@ -21,7 +21,7 @@ const RECONNECT_MS = 500
 
 export async function measureStock(args: string[]): Promise<void> {
   const { seconds, maxWarmup, save } = tablePart('stock', args)
-  const classPath = await buildJavaCallers()
+  const classPath = await buildWithFastParser(makeDir(DATA, 'java'))
   const [relay, inventory] = [await startRelay(), await startInventory(makeDir(DATA, 'mariadb'), true, ROWS)]
   const [seata, cluster] = [await SIDES['seata-raft']().start(), await SIDES.cluster().start()]
   const warmUps = [await warmServer(seata, 'at', maxWarmup), await warmServer(cluster, 'at', maxWarmup)]

@@ -33,6 +33,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/tutorials/gateway.md': ['test/docs/gateway.kv.ts'],
   'docs/tutorials/java.md': [FIRST_MINUTE],
   'docs/guides/java/registries.md': [WITH_STORES],
+  'docs/guides/java/connect.md': ['test/java/sql-parser.java.ts'],
   'docs/guides/java/grpc.md': ['test/docs/grpc.kv.ts'],
   'docs/guides/operate/security.md': ['test/java/security.java.ts', 'test/interop/tunnel.ts'],
   'docs/guides/java/tracing.md': ['test/java/trace-hook.java.ts'],

@@ -8,13 +8,26 @@ import { download, findTool, MAVEN, Processes } from '../interop/processes.ts'
 
 const BUILD_MS = 600_000
 
-/** Resolves with the class path. @param libraries further ones, as `group:artifact:version` */
-export async function buildJavaClient(folder: string, libraries: readonly string[] = []): Promise<string> {
+/**
+ * Resolves with the class path.
+ * @param libraries further ones, as `group:artifact:version`
+ * @param executions XML for Maven's dependency plugin
+ */
+export async function buildJavaClient(
+  folder: string,
+  libraries: readonly string[] = [],
+  executions = ''
+): Promise<string> {
   cpSync(join(import.meta.dirname, 'client'), folder, { recursive: true })
   const pom = join(folder, 'pom.xml')
   const tags = '<dependency><groupId>$1</groupId><artifactId>$2</artifactId><version>$3</version></dependency>'
   const added = libraries.map((library) => library.replace(/(.+):(.+):(.+)/, tags)).join('')
-  writeFileSync(pom, readFileSync(pom, 'utf8').replace('</dependencies>', `${added}</dependencies>`))
+  writeFileSync(
+    pom,
+    readFileSync(pom, 'utf8')
+      .replace('</dependencies>', `${added}</dependencies>`)
+      .replace(/maven-dependency-plugin<\/artifactId>/, (name) => name + executions)
+  )
   const args = ['--batch-mode', '--quiet', 'compile', 'dependency:build-classpath']
   await download(new Processes(folder).run('build', { command: findTool('mvn'), args, cwd: folder }, BUILD_MS), MAVEN)
   return [join(folder, 'target/classes'), readFileSync(join(folder, 'target/classpath.txt'), 'utf8')].join(delimiter)

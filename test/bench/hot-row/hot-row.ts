@@ -4,9 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { findTool } from '../../interop/processes.ts'
 import { Dialogue } from '../../java/java-client.ts'
+import { buildWithFastParser } from '../../java/sql-parser.ts'
 import { namesOf, positive } from '../arguments.ts'
 import { warmServer } from '../compare.ts'
-import { buildJavaCallers } from '../java-callers.ts'
 import { describeSetup } from '../peer-side.ts'
 import { sampleProcesses } from '../proc.ts'
 import { writeResult } from '../results.ts'
@@ -133,7 +133,7 @@ async function runSale(callers: Callers, servers: readonly Server[], sale: typeo
 async function prepare(client: Client, addresses: readonly string[]) {
   const [command, ...program] =
     client === 'java'
-      ? [findTool('java'), '-cp', await buildJavaCallers(), 'HotRow']
+      ? [findTool('java'), '-cp', await buildWithFastParser(makeDir(DATA, 'java')), 'HotRow']
       : [process.execPath, join(import.meta.dirname, 'node-callers.ts')]
   const inventory = await startInventory(makeDir(DATA, 'mariadb'), client === 'java')
   const start = () => {
