@@ -1,4 +1,4 @@
-// The API of a gateway for operators: puts together what they can see and do, and registers the routes that offer it.
+// A gateway's API for operators: creates the objects behind their queries and actions, and registers the routes.
 
 import type { FastifyInstance, RouteOptions } from 'fastify'
 import type { Gateway } from '../../gateway/gateway.ts'

@@ -18,7 +18,7 @@ const PERIOD_MS = 500
 const MAX_NOTED = 3
 
 export interface AlertSource {
-  /** This process no longer takes part in its cluster. Other processes take over the problems that it has reported. */
+  /** True once this process has left its cluster. Other processes then take over the problems that it has reported. */
   readonly isOver?: boolean
   observe(): Omit<Observation, 'now'>
   /** Gets the problems that this process owns, after each observation. */
@@ -26,7 +26,7 @@ export interface AlertSource {
 }
 
 export interface AlertsOptions {
-  /** Null: there are only log lines and metrics. */
+  /** If null, problems appear only in the log, the metrics and the API. */
   readonly webhook: Webhook | null
   /** The name of this process. */
   readonly name: string
@@ -35,7 +35,7 @@ export interface AlertsOptions {
   /** The address of the web console; empty if it is not known. */
   readonly console: () => string
   readonly logger: Logger
-  /** For the list of events. */
+  /** Adds the opening or the end of an alert to the list of events. */
   readonly note?: (change: Change) => void
   readonly runtime?: Runtime
 }
@@ -109,8 +109,8 @@ export class Alerts {
   }
 
   /**
-   * Some receivers forget a problem that is not repeated. This includes the problems that this process has taken over
-   * from a dead one.
+   * Resends the open problems that this process owns, including any that it has taken over from a dead process. Some
+   * receivers forget a problem that is not repeated.
    */
   #repeat(now: number): void {
     const { webhook } = this.#options

@@ -27,7 +27,7 @@ export function watchCertificate({
   security: { tls }
 }: CertificateContext): () => Facts {
   const files = certificateFilesOf({ ...config, ...(worker.kv && { kv: worker.kv }) })
-  // What counts is the certificate in use, which stays if its new file is refused.
+  // Check the certificate in use, not its file: the old certificate stays in use if a new file is refused.
   if (tls)
     files.unshift({
       name: `${config.tlsCert} (tlsCert)`,

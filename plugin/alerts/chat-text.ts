@@ -1,4 +1,4 @@
-// An alert as a plain text for a chat.
+// Formats an alert as plain text for a chat.
 import type { Alert } from './alert.ts'
 
 const LOOK_ALIKES: Readonly<Record<string, string>> = { '<': '＜', '>': '＞', '@': '＠', '](': ']（' }

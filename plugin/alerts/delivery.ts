@@ -14,27 +14,27 @@ const MAX_SHOWN = 500
 const SKEW_MS = 60_000
 
 export interface Destination extends FormatChoice {
-  /** Empty: alerts are not signed. */
+  /** The key for signing alerts. If it is empty, they are not signed. */
   readonly secret: string
 }
 
 /** The result of one attempt. Its texts contain no secrets. */
 export interface Outcome {
   readonly isAccepted: boolean
-  /** The same for failures of the same kind. */
+  /** A short description, which is the same for all failures of the same kind. */
   readonly summary: string
   /** The summary with the receiver's own words. */
   readonly text: string
 }
 
-/** A warning if the format has no signature; otherwise null. */
+/** Returns a warning if a secret is set although the format has no signature, and otherwise null. */
 export function unusedSecret(to: Destination): string | null {
   const { name, isSigned } = formatOf(to)
   return to.secret === '' || isSigned ? null : `alertSecret is not used, because the format ${name} has no signature`
 }
 
 /**
- * Never rejects.
+ * Makes one attempt to deliver the alert. Never rejects.
  * @param now Unix ms
  */
 export async function deliver(to: Destination, alert: Alert, now: number, closing?: AbortSignal): Promise<Outcome> {

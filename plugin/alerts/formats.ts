@@ -22,7 +22,7 @@ const EXPIRY_MS = 5 * REPEAT_MS
 interface Attempt {
   /** A copy, which the format may change. */
   readonly url: URL
-  /** Empty: the alert is not signed. */
+  /** The key for signing. If it is empty, the alert is not signed. */
   readonly secret: string
   /** Unix ms. */
   readonly now: number
@@ -80,7 +80,7 @@ const wecom: Format = {
 const feishu: Format = {
   address: /^https?:\/\/open\.(feishu\.cn|larksuite\.com|larkoffice\.com)\/open-apis\/bot\/v2\/hook\//,
   isSigned: true,
-  // Older installations answer a success with only the second one.
+  // Older installations answer a success with only `StatusCode`.
   codeFields: ['code', 'StatusCode'],
   posting(alert, { secret, now }) {
     const key = bareSecret(secret)

@@ -31,7 +31,7 @@ export class GatewaySource implements AlertSource {
   readonly #options: GatewaySourceOptions
   #others: readonly OtherGateway[] = []
   #hasReached = false
-  /** A gateway whose name sorts before ours has the same problem, and reports it. */
+  /** True if a gateway whose name sorts before ours has the same problem. That gateway then reports it. */
   #isCovered = false
   #askedAt = 0
   /** This gateway has reported the problem, so it also reports its end. */

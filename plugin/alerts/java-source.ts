@@ -1,4 +1,4 @@
-// The transactions of Java servers, for the alerts. They come from the same lists as those of `status` and the console.
+// Supplies the alerts with the transactions of Java servers, from the same lists that `status` and the console use.
 import type { JavaTransactions } from '../../gateway/operations/java-transactions.ts'
 import { overviewOfJava } from '../../gateway/operations/with-java.ts'
 import { advise } from '../problems/advice.ts'

@@ -5,7 +5,7 @@ import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { type Finding, found } from '../problems/finding.ts'
 import { FULL_PERCENT } from '../problems/rules.ts'
 
-/** Clients that were turned away try again sooner than this (ms). */
+/** A refusal counts as current for this long (ms). Clients that were turned away try again sooner. */
 const RETRY_MS = 30_000
 
 export interface WatchedLimit {
@@ -37,7 +37,7 @@ export class LimitWatch {
     if (used * 100 < limit * FULL_PERCENT) return []
     const subject = `limit ${setting} of ${name}`
     const values = { used, limit, what, advice: setting === 'maxClients' ? 'more-clients' : 'more-files' }
-    // The warning stays, or it would be reported as solved just when things get worse.
+    // Keep `limit-near` beside `limit-reached`, or it would be reported as solved just when things get worse.
     const near = found('limit-near', subject, values)
     return now - this.#refusals.at < RETRY_MS ? [found('limit-reached', subject, values), near] : [near]
   }

@@ -42,7 +42,7 @@ interface Shared {
   readonly at?: number
   readonly findings: readonly Finding[]
   readonly told: readonly ReportedProblem[]
-  /** `gateways` and `databases` can be judged only together with those of the other nodes. */
+  /** `gateways` and `databases` can be judged only together with the same fields from the other nodes. */
   readonly gateways: GatewaysSeen
   readonly databases: readonly DatabaseUse[]
   /** A refusal that the gateway in the node's process reports, which may explain rollbacks at any node. Since 0.11. */
@@ -116,7 +116,8 @@ export class NodeSource implements AlertSource {
     const now = performance.now()
     if (members.some(({ name }) => name === me)) this.#joinedAt ??= now
     if (now - (this.#joinedAt ?? now) < startMs) return {}
-    // Like a new node, one that is cut off or has just come back does not know what the others lead and hold.
+    // Like a new node, a node that is cut off or has just come back does not know which fragments the other nodes lead
+    // and hold.
     if (node.linkTrouble || stores.every(({ trouble }) => trouble !== null)) this.#cutOffAt = now
     if (now - this.#cutOffAt < startMs) return { nodes: members }
     // If all peers were restarted, their former names count as members for some more seconds.

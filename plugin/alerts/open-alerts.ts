@@ -1,4 +1,5 @@
-// The alerts that are open now, for the API: those that one process knows, and those of several as one list.
+// The alerts that are open now, for the API: their schema, this process's list, and the merging of several processes'
+// lists.
 import { list, object, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
 import { VALUES } from '../problems/list.ts'
 
@@ -26,7 +27,7 @@ export type OpenAlert = TypeOf<typeof OPEN_ALERT>
 /** Shared by the features of a process: the alerts set these, and the API calls them. */
 export class OpenAlerts {
   list: () => readonly OpenAlert[] = () => []
-  /** In percent. */
+  /** Returns the use of CPU and memory, in percent. */
   load = (): { cpu: number; memory: number } => ({ cpu: 0, memory: 0 })
 }
 

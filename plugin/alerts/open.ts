@@ -46,7 +46,7 @@ interface AlertsContext extends CertificateContext {
   readonly shutdown: Shutdown
   readonly eventLog: { add(change: Change): void }
   readonly openAlerts: OpenAlerts
-  /** Only if this process has a gateway and a node. The gateway then reports what they share. */
+  /** Set only if this process has both a gateway and a node. The gateway then reports the problems that both share. */
   readonly atGateway?: AtGateway | undefined
 }
 

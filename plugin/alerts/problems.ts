@@ -9,7 +9,7 @@ export interface Notice {
   readonly kind: Kind
   readonly state: 'open' | 'solved'
   readonly findings: readonly Finding[]
-  /** How long ago it began (ms). */
+  /** How long ago the problem began (ms). */
   readonly age: number
 }
 
@@ -31,8 +31,8 @@ export interface Observation {
 }
 
 /**
- * If the reporter has not reported a problem or its end after this time, it may not see it, so any other process does
- * (ms).
+ * If the reporter has not reported a problem or its end within this time (ms), it may be unable to see it. Any other
+ * process then reports it.
  */
 const REPORTER_TIMEOUT_MS = 10_000
 /** An open problem with new subjects is reported again at most this often, unless its kind has `furtherMs` (ms). */
@@ -45,7 +45,7 @@ const FLAPPING_MS = 300_000
 
 class Problem {
   readonly kind: Kind
-  /** What was found last. */
+  /** The findings of the latest observation that had any. */
   findings: readonly Finding[] = []
   /** Since when there are findings, and since when there are none (ms). The one that does not apply is 0. */
   foundSince = 0
@@ -55,7 +55,7 @@ class Problem {
   solvedAt = Number.NEGATIVE_INFINITY
   /** The problem is over when nothing is found for this long (ms). */
   resolveMs: number
-  /** The process that has reported it; empty if none has. */
+  /** The process that has reported the problem; empty if none has. */
   owner = ''
   /** Since when the owner is dead (ms); 0 while it lives. */
   orphanSince = 0
@@ -122,7 +122,7 @@ class Problem {
     return { kind: this.kind, state, findings: this.findings, age: now - this.openSince }
   }
 
-  /** An alert lists only its first subjects, so a long update begins with those that the last notice lacked. */
+  /** Builds a notice that lists the newly affected subjects first, because an alert shows only its first subjects. */
   newFirst(now: number): Notice {
     const wasSent = ({ subject }: Finding) => Number(this.reported.has(subject))
     return { ...this.notice('open', now), findings: this.findings.toSorted((a, b) => wasSent(a) - wasSent(b)) }
@@ -191,7 +191,7 @@ export class Problems {
     const isForgotten = goneSince > 0 && now - Math.max(goneSince, problem.orphanSince) >= REPORTER_TIMEOUT_MS
     if (!isReporter && !isForgotten) return true
     problem.owner = me
-    // Delay the end, so that the others learn of the new owner first and do not report it too.
+    // Delay the end, so that the other processes learn of the new owner first, and do not report the end too.
     if (goneSince > 0) problem.goneSince = now
     return false
   }

@@ -1,4 +1,4 @@
-// The problems of a coordinator in one process.
+// Finds the problems of a coordinator that runs as a single process.
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
 import { judgeRollbacks } from '../problems/rollbacks.ts'

@@ -11,14 +11,14 @@ const PERIOD_MS = 5_000
 
 export class Resources {
   disks: readonly Disk[] = []
-  /** Nothing counts as used where the system does not tell. */
+  /** Open files. `used` stays 0 on systems without /proc. */
   readonly files = { used: 0, limit: openFiles(), refused: 0 }
   readonly stop: () => void
   /** Stays 0 until the first periodic measurement, because the work of the start is not load. */
   #cpu = 0
   #isAsking = false
 
-  /** @param urls of the stores */
+  /** @param urls returns the URLs of the stores */
   constructor(urls: () => readonly string[], runtime = systemRuntime) {
     const busy = measureBusy()
     this.stop = every(runtime, PERIOD_MS, () => {
@@ -29,7 +29,7 @@ export class Resources {
     })
   }
 
-  /** In percent. */
+  /** The use of CPU and memory, in percent. */
   get load(): { cpu: number; memory: number } {
     return { cpu: this.#cpu, memory: Math.round(memory.saturation * 100) }
   }

@@ -1,9 +1,9 @@
-// Gauges of the transactions that need attention. They follow from the state, so they fall after a repair and are right
-// again after a restart.
+// Gauges of the transactions that need attention. They are computed from the current state, so they fall after a
+// repair, and are correct again after a restart.
 import type { FragmentOverview } from '../../tc-core/link/operator.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 
-/** While some fragments have not answered, a zero is not certain, so it yields no sample. */
+/** While some fragments have not answered, a value of zero is uncertain, and is left out. */
 export function transactionGauges(
   node: string,
   seen: { readonly overviews: readonly FragmentOverview[]; readonly isComplete: boolean },

@@ -1,4 +1,5 @@
-// Finds the transactions that need a person, among those of the fragments that this process leads, or of Java servers.
+// Finds the transactions that need an operator's attention, in the fragments that this process leads or at Java
+// servers.
 import { type Clock, every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { ConflictReport, FragmentOverview } from '../../tc-core/link/operator.ts'
 import type { Change } from '../backend/change.ts'
@@ -22,7 +23,7 @@ const RETRIED_MS = 60_000
 const MAX_FOUND = 100
 
 interface Look {
-  /** By the number of a fragment or upstream; null if it has not answered. */
+  /** The overview of each fragment or upstream, by its number; null for one that has not answered. */
   readonly overviews: ReadonlyMap<number, FragmentOverview | null>
   readonly holders: ConflictReport['holders']
 }
@@ -30,7 +31,7 @@ interface Look {
 export interface TransactionSource {
   readonly periodMs: number
   readonly runtime?: Clock
-  /** @param stuck the XIDs that were found last */
+  /** @param stuck the XIDs that the previous look found */
   look(stuck: readonly string[]): Promise<Look>
 }
 
@@ -115,7 +116,7 @@ export class TroubledTransactions {
   #noteFailures(overviews: readonly FragmentOverview[]): void {
     const before = new Map(this.overviews.flatMap(({ failed }) => failed.map((one) => [one.xid, one.failed])))
     for (const { xid, status, trouble, failed: at } of overviews.flatMap(({ failed }) => failed)) {
-      // If an operator has retried it, it may have failed again.
+      // Compare the time too: a transaction may have failed again after an operator has retried it.
       if (before.has(xid) && before.get(xid) === at) continue
       const event = status.includes('Rollback') ? 'rollback-failed' : 'commit-failed'
       this.#note({ kind: 'transaction', event, subject: xid, text: trouble, ...(at && { at }) })

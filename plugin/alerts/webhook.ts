@@ -28,7 +28,7 @@ export class Webhook {
   readonly #closing = new AbortController()
   #isSending = false
   #failures = 0
-  /** The outcome of the last attempt. */
+  /** The summary of the last attempt's outcome. */
   #summary = ''
 
   constructor(options: WebhookOptions) {
@@ -39,7 +39,7 @@ export class Webhook {
     if (warning) options.logger.warn({}, warning)
   }
 
-  /** A later alert about the same problem replaces this one. */
+  /** Queues an alert. Until it is delivered, a later alert about the same problem replaces it. */
   send(alert: Omit<Alert, 'id'>): void {
     this.#waiting.set(alert.problem, { id: randomUUID(), ...alert })
     if (!this.#isSending) void this.#sendAll()

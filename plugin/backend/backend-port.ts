@@ -1,4 +1,4 @@
-// What a gateway needs of whatever stands behind it.
+// The interface between a gateway and its backend: a local node, a cluster, or Java servers.
 
 import type { FastifyPluginAsync } from 'fastify'
 import type { Metadata } from '../../gateway/discovery/metadata.ts'
@@ -25,7 +25,7 @@ import type { RouteRecorders } from './change.ts'
 /** The health of a gateway's links to nodes. */
 export interface ClusterHealth {
   readonly ok: boolean
-  /** Empty until a node has been reached. */
+  /** The id of the store; empty until a node has been reached. */
   readonly storeId: string
   readonly nodes: readonly LinkState[]
   readonly fragments: readonly { readonly fragment: number; readonly leader: string | null }[]
@@ -38,9 +38,9 @@ export interface ClusterHealth {
 /** The state of Java servers in `/health/detail`. */
 export interface JavaHealth {
   readonly upstream: string
-  /** Whether requests can be sent to them now. */
+  /** Whether requests can be sent to these servers now. */
   readonly serves: boolean
-  /** The transaction groups that belong to them; empty: all that belong to no other upstream. */
+  /** The transaction groups that belong to these servers. If empty, they get all groups that no other upstream has. */
   readonly groups: readonly string[]
   readonly servers: readonly JavaServerState[]
 }
@@ -52,7 +52,7 @@ export interface BackendOptions {
 }
 
 export interface Backend {
-  /** Only in a peer. */
+  /** Set only in a peer, whose gateway shares its findings with the node through this object. */
   readonly atGateway?: AtGateway | undefined
   /** Replaces the usual construction of the gateway. Only in a peer. */
   readonly createGateway?: ((options: GatewayOptions) => Gateway) | undefined
@@ -79,11 +79,10 @@ export interface Backend {
   /** The nodes in other processes. */
   nodes(): readonly (LinkState & { readonly http: string | undefined })[]
   leaders(): ClusterHealth['fragments']
-  /** The version of the protocol between processes; null if there are none. */
+  /** The version of the protocol between our processes; null if there is no cluster. */
   protocol(): number | null
   /** The upstream of each transaction group that was moved, if groups can move. */
   movedGroups?(): Map<string, string> | null
-  /** The backend's own HTTP routes. */
   readonly routes?: FastifyPluginAsync<RouteRecorders> | undefined
   /** Tells the backend where the gateway's HTTP routes are. Called before `start`, and again when the app listens. */
   join?(http: HttpAddress): void
@@ -107,7 +106,7 @@ export interface Backend {
   isDegraded?(): boolean
   /** Whether the troubles would be the same at every other gateway, so that clients may as well use this one. */
   servesAnyway?(): boolean
-  /** See GatewayOptions. It also decides about probes, registries and discovery. */
+  /** Says why the gateway takes no clients; see GatewayOptions. Probes, registries and discovery follow it too. */
   readonly whyNoClients?: (() => string | null) | undefined
   /** Makes the server of the Seata port, if the backend takes some of its connections. */
   readonly seataServer?: Runtime['server'] | undefined

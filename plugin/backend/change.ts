@@ -1,4 +1,4 @@
-// A change of the cluster or of a transaction, as the list of events has it.
+// The types of the list of events: changes of the cluster or of a transaction.
 import type { Audit } from '../../tc-core/base/audit.ts'
 
 /** The path on every gateway, below the prefix of its routes, and on every node. */
@@ -24,14 +24,14 @@ export interface Change {
   readonly kind: EventKind
   /** One of EVENTS. */
   readonly event: string
-  /** What it is about: an XID, or the name of a node, group, table, application or kind of alert. */
+  /** What the change is about: an XID, or the name of a node, group, table, application or kind of alert. */
   readonly subject: string
   /**
-   * For an action: the reason. For a leader or a table: its fragments. For an RM: its machine. For a store: its new
-   * leader.
+   * A detail that depends on the kind: the reason of an action, the fragments of a leader or a table, the machine of an
+   * RM, or the new leader of a store.
    */
   readonly text: string
-  /** When it happened, if that was before it was noticed (Unix ms). */
+  /** When the change happened, if that was before it was noticed (Unix ms). */
   readonly at?: number
 }
 

@@ -1,4 +1,4 @@
-// The nodes of a cluster, which the gateway reaches over links.
+// The backend for a cluster, whose nodes the gateway reaches over links.
 
 import { randomBytes } from 'node:crypto'
 import { hostname } from 'node:os'
@@ -11,7 +11,7 @@ import type { BackendOptions, NodesBackend } from './backend-port.ts'
 import { Readiness } from './readiness.ts'
 
 export interface ClusterOptions extends BackendOptions {
-  /** For links that are encrypted, or that stay among the workers of one command. */
+  /** Further options for links that are encrypted, or that connect the workers of one command. */
   readonly transport: Partial<Pick<LinksOptions, 'key' | 'runtime' | 'ownNode'>>
   /** Maps the gateways to the addresses that discovery shows for them. */
   readonly shown: (gateways: readonly GatewayAddress[]) => readonly GatewayAddress[]

@@ -130,8 +130,8 @@ export class GroupMoves {
   }
 
   /**
-   * A starting gateway asks the others which resources each group uses, because they may be restarted next and forget
-   * it.
+   * Asks the other gateways which resources each group uses. A gateway does this when it starts, because they may be
+   * restarted next, and would forget it.
    */
   #ask(): void {
     const hear = ({ uses, learnedFor }: Survey) => {
@@ -142,8 +142,8 @@ export class GroupMoves {
   }
 
   /**
-   * Tells the other gateways of newly seen uses. Failures are ignored: a gateway that misses the news can ask others,
-   * or learns it from the next transaction.
+   * Tells the other gateways of newly seen uses of resources. Failures are ignored: a gateway that misses the news can
+   * ask another gateway, or learns it from the next transaction.
    */
   async #tell(): Promise<void> {
     const news = this.#options.upstreams.resources.takeNews()

@@ -18,7 +18,7 @@ const NO_NODES: ClusterHealth = {
   routesCorrected: 0
 }
 
-/** @param own null if there are only Java servers */
+/** @param own the backend for our own nodes; null if there are only Java servers */
 export function withJavaServers(own: NodesBackend | null, { config, logger, metadata }: BackendOptions): Backend {
   const key = config.clusterKey
   const upstreams = new Upstreams({

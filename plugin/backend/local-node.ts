@@ -1,4 +1,4 @@
-// A node in the process of the gateway.
+// The backend for a single process, whose node runs beside the gateway.
 import type { Audit } from '../../tc-core/base/audit.ts'
 import { storeFamilies } from '../../tc-core/cluster/stores/store-metrics.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'

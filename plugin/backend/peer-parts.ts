@@ -19,7 +19,7 @@ export interface PeerParts {
   servesAnyway(): boolean
   /** @param options `upstream` defaults to the links */
   createGateway(options: Omit<GatewayOptions, 'upstream' | 'drain'> & Partial<GatewayOptions>): Gateway
-  /** To be called when the node has joined. */
+  /** Starts the links, and waits up to LEADERS_MS for leaders. Call this when the node has joined. */
   start(signal: AbortSignal): Promise<void>
 }
 

@@ -1,4 +1,5 @@
-// The rule by which a gateway or a peer takes clients: only while it can serve them, or no other one could do better.
+// Decides whether a gateway or a peer accepts clients: only while it can serve them, or no other server could do
+// better.
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import { DIAL_MS } from '../../tc-core/link/failover-times.ts'
 

@@ -8,7 +8,7 @@ const MAX_NAMED = 3
 export interface ClockReading {
   /** Such as `node n1`. */
   readonly name: string
-  /** Relative to the clock of the process that took the readings. */
+  /** How far this clock is ahead of the clock of the process that took the readings. */
   readonly aheadMs: number
 }
 

@@ -3,9 +3,9 @@ import { describe, isKind, type Kind, type Values } from './kinds.ts'
 
 export interface Finding {
   readonly kind: Kind
-  /** What it is about: `fragment 3`, `node n1`, or an XID. */
+  /** What the finding is about: `fragment 3`, `node n1`, or an XID. */
   readonly subject: string
-  /** Processes before version 0.4 send none. */
+  /** The facts behind `detail`. Processes before version 0.4 send none. */
   readonly values?: Values
   /** The values in English words; may be empty. */
   readonly detail: string

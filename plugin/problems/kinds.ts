@@ -17,7 +17,9 @@ interface Description {
   readonly openMs: number
   /** The alert is solved when nothing is found for this long (ms). */
   readonly resolveMs: number
-  /** An open alert is sent again this soon for a further subject (ms). Default: as for any other change. */
+  /**
+   * How soon an open alert is sent again for a new subject (ms). By default, it waits as long as for any other change.
+   */
   readonly furtherMs?: number
   /**
    * The problem cannot be seen while a store is down or a leader is missing, so it does not count as solved during that
@@ -29,7 +31,7 @@ interface Description {
   /** The detail and the values are those of the first subject. */
   title(subjects: Subjects, detail: string, values?: Values): string
   detail(values: Values): string
-  /** What it means, and what to do, unless the finding has advice of its own. */
+  /** What the problem means, and what to do, unless the finding has advice of its own. */
   readonly advice: string
   /** The page of the web console that shows more. */
   readonly page: string
@@ -44,7 +46,7 @@ function amount({ length, hasMore }: Subjects): string {
   return hasMore ? `at least ${length}` : `${length}`
 }
 
-/** `fragments 1, 2 and 5`, or their number if there are many. */
+/** Formats subjects as `fragments 1, 2 and 5`, or gives their number if there are many. */
 function list(subjects: Subjects): string {
   const [first = ''] = subjects
   if (subjects.length === 1) return first
@@ -65,7 +67,7 @@ function stores(subjects: readonly string[]): string {
   return numbered.length === 0 ? 'The store' : sentence(list(numbered))
 }
 
-/** `Node n1 does`, or `Nodes n1 and n2 do`. */
+/** Formats the subjects with their verb, as in `Node n1 does` or `Nodes n1 and n2 do`. */
 function they(subjects: Subjects, one: string, many: string): string {
   const who = subjects[0]?.startsWith('store') ? stores(subjects) : sentence(list(subjects))
   return `${who} ${subjects.length > 1 ? many : one}`
@@ -82,7 +84,10 @@ function because(given: string): string {
   return `because ${isClause ? '' : 'of '}${reason}`
 }
 
-/** Reasons with an order number all differ, so the most frequent one may be rare. Only its count shows that. */
+/**
+ * Gives the most frequent reason with its count. Reasons with an order number all differ, so even the most frequent one
+ * may be rare.
+ */
 function rollbacksDetail({ count, total, reason, times }: Values): string {
   const some = times === count ? '' : `at least ${times} of them `
   return `${count} of ${total} rolled back${reason && `, ${some}${because(String(reason))}`}`
@@ -110,11 +115,14 @@ function outageTitle(subjects: readonly string[], detail: string, values?: Value
 const CRITICAL = { severity: 'critical', resolveMs: RESOLVE_MS, page: 'cluster' } as const
 const WARNING = { ...CRITICAL, severity: 'warning' } as const
 /**
- * For problems of transactions. They resolve slowly, because after a failover the next leader needs a moment to report
- * them.
+ * The defaults for problems of transactions. They resolve slowly, because after a failover the next leader needs a
+ * moment to report them.
  */
 const OF_TRANSACTIONS = { resolveMs: 10_000, page: 'transactions' } as const
-/** For problems of callers. They open at once, because failing-callers.ts reports only failures that have lasted. */
+/**
+ * The defaults for problems of callers. They open at once, because failing-callers.ts reports only failures that have
+ * lasted.
+ */
 const OF_CALLERS = { ...CRITICAL, openMs: 0, resolveMs: 10_000 } as const
 
 const OF_LIMITS = {
@@ -123,7 +131,7 @@ const OF_LIMITS = {
   page: 'applications'
 } as const
 
-/** In the order in which they are shown: causes before their effects, and both before mere risks. */
+/** All kinds, in the order in which they are shown: causes before their effects, and both before mere risks. */
 const KINDS = {
   'store-replies': {
     ...CRITICAL,
@@ -315,11 +323,11 @@ const KINDS = {
   },
   rollbacks: {
     ...OF_CALLERS,
-    // A sale that is sold out looks the same as an outage.
+    // This is only a warning, because a sold-out sale looks the same as an outage.
     severity: 'warning',
     // A problem that names the cause may be found a little later.
     openMs: 5_000,
-    // A name is found after half a minute, and must be sent within a minute.
+    // A failing name is detected after half a minute, and its alert must be sent within a minute.
     furtherMs: 20_000,
     title: (names) =>
       `Many transactions ${names.length > MAX_NAMED ? `with ${amount(names)} names` : names.join(' and ')} roll back`,

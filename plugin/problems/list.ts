@@ -1,4 +1,5 @@
-// Findings as a short list for people: one item for all with the same cause, and causes before their effects.
+// Turns findings into a short list for display: findings with the same cause become one item, and causes come before
+// their effects.
 import { flag, list, object, oneOf, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
 import { type Finding, hasMore, isPartial, subjectsOf } from './finding.ts'
 import { adviceOf, describe, KIND_NAMES, type Kind, shownDetail } from './kinds.ts'

@@ -1,7 +1,9 @@
 // The kind of a store's failure, as a process of any version reports it.
 import { BEING_REPAIRED, NO_WRITES, STORE_FAILURES, type StoreFailureKind } from '../../tc-core/base/store-failure.ts'
 
-/** Processes before version 0.9 send no kind. These are their sentences, so the list never grows. */
+/**
+ * Processes before version 0.9 send no kind, so it is recognized from their messages. This list therefore never grows.
+ */
 const EARLIER_SENTENCES: readonly (readonly [StoreFailureKind, RegExp])[] = [
   ['data', /has lost data|has moved|must not be used|should have the id/],
   ['repair', new RegExp(BEING_REPAIRED)],
@@ -12,7 +14,7 @@ const EARLIER_SENTENCES: readonly (readonly [StoreFailureKind, RegExp])[] = [
   ['unreachable', /ECONN|not done within/]
 ]
 
-/** Undefined: nothing points to the store. */
+/** Classifies a trouble as a failure of the store. Returns undefined if nothing points to the store. */
 export function storeFailureIn(text: string, kind: unknown): StoreFailureKind | undefined {
   if (kind === undefined) return EARLIER_SENTENCES.find(([, words]) => words.test(text))?.[0]
   // A later version may have more kinds.

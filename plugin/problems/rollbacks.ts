@@ -1,5 +1,5 @@
-// Decides whether the rollbacks of a name are a problem. Each leader sees only a part of them, so this needs the
-// findings of all.
+// Decides whether the rollbacks of a transaction name are a problem. Each leader sees only a part of them, so this
+// needs the findings of all leaders.
 import { addReason, type Reasons } from '../../tc-core/telemetry/attempts.ts'
 import { isDatabaseLock, OWN_REASONS } from '../../tc-core/telemetry/ended-attempts.ts'
 import { type Finding, found, hidesOthers } from './finding.ts'
@@ -33,8 +33,8 @@ function certainTimes({ atLeast, times, count }: Values): number {
 }
 
 /**
- * Adds up the findings of each name, and keeps those that are a problem of their own.
- * @param elsewhere findings that others report
+ * Adds up the findings of each name, and keeps the sums that no other problem explains.
+ * @param elsewhere findings that are reported elsewhere, and may explain rollbacks
  */
 export function judgeRollbacks(findings: readonly Finding[], elsewhere: readonly Finding[] = []): Finding[] {
   const parts = findings.filter(({ kind, values }) => kind === 'rollbacks' && values)
@@ -46,7 +46,8 @@ export function judgeRollbacks(findings: readonly Finding[], elsewhere: readonly
       addReason(sum.reasons, String(values.reason), certainTimes(values))
     }
     const { application, name } = same[0]!.values!
-    // Leaders at which the name does well send nothing, so the sum says whose counts it has.
+    // Leaders at which the name rarely rolls back send nothing, so the sum names the processes whose counts it
+    // includes.
     const places = new Set(same.map(({ values }) => values?.countedAt))
     const countedAt = places.has(undefined) && places.size > 1 ? 'some nodes' : [...places].sort().join(', ')
     return sum.count >= MIN_ROLLBACKS ? foundRollbacks(String(application), String(name), sum, countedAt) : []

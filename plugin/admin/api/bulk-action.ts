@@ -17,10 +17,10 @@ const PARALLEL = 16
 
 export type ManyRequest = TypeOf<typeof MANY_BODY>
 
-/** A line of the answer. */
+/** One line of the streamed answer: the result for one transaction. */
 export interface ManyLine {
   readonly xid: string
-  /** Null if the action was carried out. */
+  /** Why the action was refused or has failed; null if it was carried out. */
   readonly refused: string | null
 }
 

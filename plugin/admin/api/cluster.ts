@@ -94,7 +94,7 @@ export function storesOf(nodes: readonly Pick<ClusterNodeHealth, 'name' | 'store
   })
 }
 
-/** One view of each store: that of the node that finds the most wrong with it. */
+/** Picks one view of each store: the view of the node that reports the worst trouble. */
 function worstViews(views: readonly StoreHealth[]): StoreHealth[] {
   const weight = (view: StoreHealth) => (view.trouble !== null ? 2 : Number(memberTrouble(view) !== null))
   const worstLast = views.toSorted((a, b) => weight(a) - weight(b) || a.members.length - b.members.length)

@@ -1,4 +1,4 @@
-// The place in a list where the next page begins, as an opaque text for URLs.
+// Encodes the place in a list where the next page begins as an opaque text for URLs, and decodes it.
 import type { Cursor } from '../../../tc-core/link/operator.ts'
 import { Refused } from '../../http/validation.ts'
 

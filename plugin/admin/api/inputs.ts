@@ -44,13 +44,13 @@ export const STREAM_QUERY = object({}, 'What to watch', {
   xid: text('Also send this transaction whenever it changes')
 })
 
-/** The prefix of our routes may have further parameters. */
+/** Allows further parameters, because the prefix under which our routes are registered may have some. */
 export const XID_PARAM = {
   ...object({ xid: text('Id of the transaction, percent-encoded; or the number at its end') }, 'Path'),
   additionalProperties: true
 }
 
-/** The key of a row can be long, but a message that is too large would end the link to the node. */
+/** Limits an action's body. A row's key can be long, but too large a message would end the link to the node. */
 const ACTION_BYTES = 1024 * 1024
 
 /** The options of a route that acts on transactions. */

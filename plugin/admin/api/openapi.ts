@@ -14,7 +14,7 @@ export interface Route {
 export interface OpenapiOptions {
   /** All of our routes, as they were registered. */
   readonly routes: readonly RouteOptions[]
-  /** For a document with only the routes that have one tag. */
+  /** If set, the document has only the routes with `tag`, is served at `url`, and requires the role `need`. */
   readonly part?: { readonly tag: string; readonly url: string; readonly need: Need }
 }
 

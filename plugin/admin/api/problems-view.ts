@@ -27,8 +27,8 @@ export interface Answers {
 }
 
 /**
- * Kinds for which a complete overview overrides the alerts: it shows a repair at once, whereas an alert ends some
- * seconds later.
+ * The kinds of problems for which a complete overview overrides the alerts. The overview shows a repair at once,
+ * whereas an alert ends some seconds later.
  */
 const IN_OVERVIEW: readonly Kind[] = ['transactions', 'overdue', 'blocking']
 

@@ -5,7 +5,7 @@ import { storeFailureIn } from '../../problems/outage-kind.ts'
 import type { ClusterAnswer } from './cluster-view.ts'
 
 /**
- * Whether a replica's trouble is put down to its store. Only starting or stopped replicas can have troubles of their
+ * Whether a replica's trouble is attributed to its store. Only starting or stopped replicas can have troubles of their
  * own.
  */
 export function dependsOnStore({ role, trouble, troubleKind }: FragmentHealth): boolean {
@@ -15,7 +15,7 @@ export function dependsOnStore({ role, trouble, troubleKind }: FragmentHealth): 
 /** Extracts the failure of a node's first store from the node's trouble, where it has the prefix "the store: ". */
 export const storeTroubleIn = (ofNode: string | null): string | undefined => /^the store: (.*)/.exec(ofNode ?? '')?.[1]
 
-/** Why each store may be down, by its number. Stores that are known to be down are left out. */
+/** Maps the number of each suspect store to the reason for the doubt. Stores that are known to be down are left out. */
 export function storeDoubts({ stores = [], members, fragments }: ClusterAnswer): Map<number, string> {
   const doubts = new Map<number, string>()
   const leaderless = new Set(fragments.flatMap(({ fragment, leader }) => (leader === null ? fragment : [])))

@@ -1,4 +1,4 @@
-// GET /api/v1/stream: the overview whenever it changes, and one transaction.
+// GET /api/v1/stream: sends the overview, and optionally one transaction, as server-sent events whenever they change.
 
 import type { FastifyInstance } from 'fastify'
 import type { Operations } from '../../../gateway/operations/operations.ts'

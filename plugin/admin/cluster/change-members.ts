@@ -7,12 +7,12 @@ import { refusal, type SingleResult } from './results.ts'
 /** `list` has the format of Seata's `raftClusterStr`. `by` and `reason` say who wants the change, and why. */
 export type ChangeMembers = (list: string, by: string, reason: string) => Promise<SingleResult<null>>
 
-/** Longer than a node waits for another node to be drained. */
+/** This timeout is longer than a node waits for another node to be drained. */
 const REQUEST_TIMEOUT_MS = 30_000
 
 /**
- * Returns a function that tries the nodes in order until one answers, since any node can make the change. Null if this
- * backend has no nodes.
+ * Returns a function that tries the nodes in order until one answers, since any node can make the change. Returns null
+ * if this backend has no nodes.
  */
 export function changeMembersOf(backend: Pick<Backend, 'httpOf' | 'nodes'>, key: string): ChangeMembers | null {
   if (!backend.httpOf) return null

@@ -29,7 +29,7 @@ interface Settings {
 
 export interface NodeRoutesOptions extends RouteRecorders {
   readonly node: ClusterNode
-  /** The key of the cluster; if it is empty, everybody who reaches this port may call. */
+  /** The cluster key. If it is empty, requests need no signature. */
   readonly key: string
 }
 

@@ -1,5 +1,6 @@
 // Routes with which an operator changes the cluster, on the HTTP server of every node: `POST /members/<name>/drain`,
-// `leave` and `promote`, and `POST /cluster/confirm-upgrade`. cluster-routes.ts has those for its settings.
+// `leave` and `promote`, and `POST /cluster/confirm-upgrade`. The routes for the cluster's settings are in
+// cluster-routes.ts.
 
 import type { FastifyInstance } from 'fastify'
 import { CHANGE_PATH, OPEN_PATH } from '../../../gateway/migration/node-record.ts'
@@ -15,7 +16,7 @@ import { CONFIRM_UPGRADE, MEMBER_ACTIONS } from './cluster-paths.ts'
 import type { NodeRoutesOptions } from './cluster-routes.ts'
 import { ACTOR_BODY, attempt } from './who-acts.ts'
 
-/** A move may name thousands of groups. */
+/** The body limit for requests about transaction groups. A move may name thousands of groups. */
 const GROUPS_BYTES = 1024 * 1024
 
 const TEXT = { type: 'string' } as const
@@ -80,7 +81,7 @@ export async function memberRoutes(app: FastifyInstance, { node, key, note, audi
   )
 }
 
-/** What an action has changed; null if nothing. */
+/** Describes an action's result as an event. Returns null if the action has changed nothing. */
 function changeOf(answer: Exclude<MemberAnswer | UpgradeAnswer, { refused: unknown }>, before: string): Change | null {
   if ('protocol' in answer)
     return answer.changed ? { kind: 'upgrade', event: 'confirmed', subject: '', text: String(answer.protocol) } : null

@@ -18,8 +18,8 @@ const CONNECT_TIMEOUT_MS = 2_000
 const REQUEST_TIMEOUT_MS = 4_000
 
 /**
- * The headers for the node, with the caller's address added. Hop-by-hop headers are removed, because the HTTP client
- * refuses to send them. So is the origin, which only this gateway can check.
+ * Builds the headers for the node, and adds the caller's address. Hop-by-hop headers are removed, because the HTTP
+ * client refuses to send them. `Origin` is removed too, because only this gateway can check it.
  */
 function forwarded<T extends object>(headers: T, ip: string): T {
   const removed = { expect: undefined, 'keep-alive': undefined, upgrade: undefined, origin: undefined }
@@ -42,7 +42,7 @@ function signed(request: FastifyRequest, key: string): object {
 const SCHEMA = {
   summary: 'What the HTTP API of a node answers, through this gateway; POST works as well',
   tags: ['health'],
-  // The prefix of our routes may have further parameters.
+  // Further parameters are allowed, because the prefix under which our routes are registered may have some.
   params: {
     type: 'object',
     properties: { node: text('Name of the node'), '*': text('Path at the node, for example health') }

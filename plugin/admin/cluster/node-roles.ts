@@ -1,4 +1,4 @@
-// The routes of a node that need less than an admin. A gateway checks the role before it forwards a request, so it
+// The routes of a node that do not need the role admin. A gateway checks the role before it forwards a request, so it
 // needs their definitions too.
 import { EVENTS_PATH } from '../../backend/change.ts'
 import { type Need, needs } from '../../http/route-options.ts'

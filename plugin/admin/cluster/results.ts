@@ -13,7 +13,7 @@ export interface SingleResult<T> extends Result {
 
 export interface PageResult<T> extends Result {
   readonly pageNum: number
-  /** Java's class has this number under both names. */
+  /** Equals `pageNum`. Java's class has this number under both names. */
   readonly currPage: number
   readonly pageSize: number
   readonly total: number
@@ -23,7 +23,7 @@ export interface PageResult<T> extends Result {
 
 const GOOD = { code: '200', message: 'success', success: true } as const
 
-/** Something that cannot be done. The caller gets the reason. */
+/** Thrown if a request cannot be carried out. The caller gets the message as the reason. */
 export class Refused extends Error {}
 
 export function single<T>(data: T | null = null, message: string = GOOD.message): SingleResult<T> {
@@ -31,8 +31,8 @@ export function single<T>(data: T | null = null, message: string = GOOD.message)
 }
 
 /**
- * Seata's page shows the message only if the HTTP status is 200 and it has no text of its own for the code. It has one
- * for 400, 404 and 500.
+ * Builds a refusal with the code 409. Seata's page shows our message only if the HTTP status is 200 and the page has no
+ * text of its own for the code. It has such texts for 400, 404 and 500.
  */
 export function refusal(message: string): SingleResult<null> {
   return { code: '409', message, success: false, data: null }
@@ -55,7 +55,7 @@ export function page<T>(
   return { ...GOOD, message, pageNum, currPage: pageNum, pageSize, total, pages, data }
 }
 
-/** Why transactions are missing in a list. */
+/** Lists the reasons why a list of transactions is incomplete. */
 export function missingIn({ unavailable, reasons }: Incomplete): readonly string[] {
   return reasons ?? unavailable.map((fragment) => `fragment ${fragment} does not answer`)
 }

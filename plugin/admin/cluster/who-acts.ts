@@ -30,7 +30,8 @@ export function whoActs(request: FastifyRequest): string {
 }
 
 /**
- * The reason that the caller gives; empty if none. Throws an error with the status 400 if it is no text or too long.
+ * Returns the reason that the caller gives, or '' if there is none. Throws an error with the status 400 if the reason
+ * is not a string, or is too long.
  */
 export function whyActs({ body, query }: FastifyRequest): string {
   const reason = (body as { reason?: unknown } | null)?.reason ?? (query as { reason?: unknown }).reason ?? ''

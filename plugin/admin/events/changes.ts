@@ -8,13 +8,13 @@ import { dependsOnStore, storeDoubts, storeTroubleIn } from '../api/store-doubts
 export interface Look {
   readonly leaders: ReadonlyMap<number, string | null>
   readonly nodes: ReadonlyMap<string, { readonly up: boolean; readonly role: string }>
-  /** By store: the members that lead its shards, or did so last. */
+  /** For each store, the members that lead its shards, or were the last to do so. */
   readonly storeLeaders: ReadonlyMap<string, readonly string[]>
-  /** By node or store. */
+  /** The trouble of each node and store, by its name; empty if it has none. */
   readonly troubles: ReadonlyMap<string, string>
-  /** The homes of the tables that have left their first one, by `table (resource)`. */
+  /** The homes of the tables that have left their first home, by `table (resource)`. */
   readonly tables: ReadonlyMap<string, readonly number[]>
-  /** Null if there is no cluster. */
+  /** The cluster's protocol version; null if there is no cluster. */
   readonly protocol: number | null
   /** The upstream of each group that was moved; null while that is not known. */
   readonly groups: ReadonlyMap<string, string> | null
@@ -23,14 +23,14 @@ export interface Look {
 /** @param before the previous look, which supplies the values for nodes that do not answer */
 export function lookAt(cluster: ClusterAnswer, more: Pick<Look, 'protocol' | 'groups'>, before: Look | null): Look {
   const { members, fragments, tables, stores = [] } = cluster
-  // Any node knows the roles of all.
+  // Each node knows the roles of all nodes, so one answer is enough.
   const isAnswered = members.some(({ version }) => version !== null)
   const roleOf = ({ name, role }: MemberView) => (isAnswered ? role : (before?.nodes.get(name)?.role ?? role))
   const troubleOf = (member: MemberView) =>
     member.version === null ? before?.troubles.get(member.name) : ownTroubleOf(member)
   const troubles = new Map(members.map((member) => [member.name, troubleOf(member) ?? '']))
   const storeLeaders = new Map(before?.storeLeaders)
-  // Without the fragments, because a change of our own leader is no trouble of the store.
+  // The fragments are left out, because a change of a fragment's leader is no trouble of the store.
   const doubts = storeDoubts({ ...cluster, fragments: [] })
   for (const { store, trouble, lostBy, members } of stores) {
     const subject = stores.length === 1 ? 'store' : `store ${store}`
@@ -52,7 +52,7 @@ export function lookAt(cluster: ClusterAnswer, more: Pick<Look, 'protocol' | 'gr
 
 /** A node's own trouble, without any that it only passes on from a store. */
 function ownTroubleOf({ address, trouble, replicas }: MemberView): string | null | undefined {
-  // The node in a gateway's own process has no address, and repeats the trouble of its first ill replica.
+  // The node in a gateway's own process has no address, and repeats the trouble of its first failing replica.
   const isRepeated = address === '' && replicas?.some((one) => one.trouble !== null && dependsOnStore(one))
   if (trouble && !isRepeated && !storeTroubleIn(trouble)) return trouble
   return replicas?.find((one) => one.trouble !== null && !dependsOnStore(one))?.trouble

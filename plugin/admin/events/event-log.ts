@@ -6,8 +6,8 @@ import { type Change, EVENTS, type EventKind } from '../../backend/change.ts'
 
 export const MAX_EVENTS = 1_000
 /**
- * How far apart the reports of one change may be (ms). Every gateway notices it, some time after the process that made
- * it.
+ * How far apart the reports of one change may be (ms). Every gateway notices a change, but later than the process that
+ * made it.
  */
 const SAME_MS = 20_000
 
@@ -51,19 +51,19 @@ export class EventLog {
     this.#events.splice(this.#events.indexOf(most![0]!), 1)
   }
 
-  /** The newest first. */
+  /** The events, the newest first. */
   get items(): RecentEvent[] {
     return this.#events.toReversed()
   }
 }
 
 /**
- * The newest first. A change that several gateways have noticed is listed once, with the person who made it. Actions on
- * transactions are known to one gateway only.
+ * Merges the events of several processes, the newest first. A change that several gateways have noticed is listed once,
+ * with the person who made it. Actions on transactions are never merged, because only one gateway knows each.
  */
 export function merged(lists: readonly (readonly RecentEvent[])[]): RecentEvent[] {
   const events: RecentEvent[] = []
-  /** By key, the index in `events` of the event that was last added with that key. */
+  /** For each key, the index in `events` of the event that was last added with that key. */
   const places = new Map<string, number>()
   for (const event of lists.flat().sort((a, b) => b.at - a.at)) {
     const key = JSON.stringify([event.kind, event.event, event.subject, event.text])

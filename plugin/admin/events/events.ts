@@ -1,5 +1,5 @@
-// Notices what happens in the cluster and who acts on transactions, and asks the other gateways and the nodes what they
-// know.
+// Collects events: polls the cluster's state for changes, and notes who acts on transactions. On request, it merges in
+// the events of the other gateways and the nodes.
 
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import { askGateways, type OtherGateway } from '../../../gateway/operations/clients.ts'

@@ -29,7 +29,7 @@ export const RATE = object(
 )
 export type Rate = TypeOf<typeof RATE>
 
-/** Totals since the start. */
+/** The totals of the metrics since this process started. */
 interface Reading extends Counted {
   readonly steady: number
   /** A cumulative histogram: the number of answers by the upper limit of their duration, in seconds. */
@@ -60,7 +60,7 @@ export class Rates {
     this.#stop()
   }
 
-  /** The oldest first. */
+  /** The samples, the oldest first. */
   get items(): Rate[] {
     const now = this.#clock.steady()
     return this.#rates.map(({ steady, ...rate }) => ({ age: now - steady, ...rate }))
@@ -86,8 +86,9 @@ export class Rates {
 }
 
 /**
- * Adds up the rates of gateways, in steps back from now. Percentiles cannot be added, so the highest ones count.
- * @param lists the oldest first, as is the result
+ * Adds up the rates of gateways, in steps that are counted back from now. Percentiles cannot be added, so the highest
+ * one of each step is taken.
+ * @param lists the samples of each gateway, the oldest first. The result has the same order
  */
 export function combined(lists: readonly (readonly Rate[])[], range: number): Rate[] {
   const step = Math.ceil(range / MAX_RATES / SAMPLE_MS) * SAMPLE_MS

@@ -9,10 +9,12 @@ export interface RmConnection {
   readonly address: string
 }
 
-/** Characters of an application's name in an event. */
+/** The maximum length of an application's name in an event. */
 const MAX_NAME = 200
 
-/** A service is an application on one machine, so a connection that is merely replaced is no event. */
+/**
+ * Tracks services, each of which is an application on one machine. So a connection that is merely replaced is no event.
+ */
 export class RmWatch {
   #services = new Map<string, Pick<Change, 'subject' | 'text'>>()
 

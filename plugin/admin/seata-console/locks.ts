@@ -6,7 +6,7 @@ import { missingIn, type PageResult, page, Refused } from '../cluster/results.ts
 import { type LockQuery, MAX_PAGE_SIZE, rangeOf } from './parameters.ts'
 import { lockOf, transactionIdOf } from './views.ts'
 
-/** How many rows are asked for. Each fragment answers 500 at most. */
+/** How many rows are requested. Each fragment returns at most 500. */
 export const MAX_ROWS = 1_000
 
 export async function listLocks(

@@ -1,7 +1,7 @@
-// The parameters of Seata's console. They are in the query, also those of PUT and DELETE.
+// The parameters of Seata's console. They are in the query string, even for PUT and DELETE.
 import type { Static } from 'typebox'
 
-/** Java reads these as Integer and Long. */
+/** The largest Java `Integer`, which is the type of the page numbers and the status in Seata. */
 const MAX_INTEGER = 2 ** 31 - 1
 /** A larger page size is reduced to this one. The answer tells the caller which size was used. */
 export const MAX_PAGE_SIZE = 200

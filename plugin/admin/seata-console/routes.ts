@@ -50,7 +50,7 @@ export interface SeataConsoleOptions {
   readonly key: string
   /** Another key that is accepted too; empty if there is none. */
   readonly acceptedKey?: string
-  /** Adapts the nodes of the cluster to a list; null if there are none. */
+  /** Changes the cluster's members to match a list; null if there are no nodes behind this gateway. */
   readonly changeMembers?: ChangeMembers | null
   /** Records the actions that are refused for lack of a signed token. */
   readonly audit?: Audit
@@ -64,11 +64,11 @@ export async function seataConsoleRoutes(scope: FastifyInstance, options: SeataC
 }
 
 /**
- * Everything but a body that is too large is answered with the HTTP status 200, because Seata's page does not show the
- * reason otherwise.
+ * Sets up validation and error handling. Errors are answered with the HTTP status 200, because Seata's page does not
+ * show the reason otherwise. Only a body that is too large gets 413.
  */
 function prepare(app: FastifyInstance): void {
-  // No route has a body that matters, but proxies send a content type without one.
+  // No route reads a body, but proxies send a content type even if there is no body.
   ignoreBodies(app)
   app.addHook('preValidation', async (request, reply) => {
     reply.header('cache-control', 'no-store')
@@ -134,7 +134,7 @@ function actions(app: FastifyInstance, operations: Operator, options: SeataConso
   )
 }
 
-/** Throws if the cluster has a key, and the caller has neither logged in nor a token that is signed with it. */
+/** Throws if the cluster has a key, unless the caller has logged in or has a token that is signed with that key. */
 function requireProof(
   request: FastifyRequest,
   { key, acceptedKey = '', audit = NO_AUDIT }: SeataConsoleOptions,
@@ -154,7 +154,7 @@ function others(app: FastifyInstance, operations: Operations, options: SeataCons
     const { stages } = await operations.overview()
     return single(STAGES.map((stage, id) => ({ id, name: `${stage}: ${stages[stage] ?? 0}` })))
   })
-  // seata-k8s announces the members of a Raft group.
+  // seata-k8s calls this route to announce the members of a Raft group.
   const onRequest = async (request: FastifyRequest) => {
     if (options.changeMembers) requireProof(request, options, 'members', '')
   }
@@ -169,7 +169,10 @@ function others(app: FastifyInstance, operations: Operations, options: SeataCons
     app.get(`/vgroup/v1/${path}`, VIEWER, async (_request, reply) => reply.code(409).send(refusal(GROUPS)))
 }
 
-/** For a process without users: Seata clients and seata-k8s log in if they are configured to. */
+/**
+ * A login route that accepts everybody, for a process without users. Seata clients and seata-k8s log in whenever they
+ * are configured to.
+ */
 export async function loginOfNobody(app: FastifyInstance): Promise<void> {
   prepare(app)
   app.post('/api/v1/auth/login', { ...needs('nobody'), ...WITHOUT_BODY }, async (_request, reply) => {

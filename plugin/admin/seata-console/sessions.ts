@@ -44,7 +44,7 @@ function filterOf(query: SessionQuery): TransactionFilter {
   }
 }
 
-/** Reads the list up to `end`. */
+/** Reads the first `end` transactions of the list. */
 async function read(operations: Operations, filter: TransactionFilter, end: number, ended: boolean) {
   const items: TransactionSummary[] = []
   const missing = new Set<string>()

@@ -43,7 +43,7 @@ function branchOf({ xid, events }: TransactionDetail, branch: BranchDetail) {
   }
 }
 
-/** @param events of the transaction */
+/** @param events the events of the transaction that holds the lock */
 export function lockOf({ xid, branch, resource, table, key }: LockDetail, events: readonly TransactionEvent[]) {
   return {
     xid,
@@ -61,8 +61,8 @@ export function lockOf({ xid, branch, resource, table, key }: LockDetail, events
 }
 
 /**
- * When a branch was registered, and when something last happened to it. Null if that is not known, as after a change of
- * leader.
+ * When a branch was registered, and when something last happened to it. A time is null if it is not known, as after a
+ * change of leader.
  */
 function timesOf(events: readonly TransactionEvent[], id: string) {
   const own = events.filter(({ branch }) => branch === id)

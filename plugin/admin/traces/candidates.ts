@@ -36,7 +36,7 @@ export interface Candidates {
   /** The rollbacks that were found. `searchedTo` is where the search for them stopped; null if it is complete. */
   readonly rolledBack: readonly Candidate[]
   readonly searchedTo: Cursor | null
-  /** The rollbacks of the whole period, whatever their cause, or a sample of them. */
+  /** The rollbacks of the whole period, whatever their cause. If `areRollbacksDrawn`, they are only a sample. */
   readonly anyRollbacks: readonly Candidate[]
   readonly areRollbacksDrawn: boolean
   readonly unavailable: readonly string[]
@@ -66,8 +66,8 @@ export async function candidatesOf(
     search(ofRollbacks, after, filter.cause),
     sources.gather({ since: counts.from })
   ])
-  // Leave out traces that seem open, because spans do not show whether a transaction still is. Also leave out those
-  // without a name and an application, which only the begin or the transaction's own span tells.
+  // Leave out traces that seem open, because spans do not show whether a transaction has ended meanwhile. Also leave
+  // out traces without a name and an application, which only the span of the begin or of the transaction itself has.
   const sampled = traces.filter(
     ({ head }) =>
       (head.application !== '' || head.name !== '') &&

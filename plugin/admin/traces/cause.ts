@@ -55,7 +55,7 @@ export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly
       const { part, began, finished, candidates = [] } = work
       const likely = service.split(' / ')
       const others = listOf([...new Set(candidates)].filter((name) => name !== '' && !likely.includes(name)))
-      // Without a report or a span, nothing tells how long the request before that time has waited for the store.
+      // Without a work report or a span, it is unknown how long the request before this period waited for the store.
       const mayBeOurs =
         candidates.length > 0 && (!part || began || finished) && !nodes.some(({ name }) => name === BEGIN)
       const named = {

@@ -65,12 +65,17 @@ interface Open {
   readonly end: number
 }
 
-/** When the transaction stops waiting for a span. A record that no answer needs is written later. */
+/**
+ * Returns when the transaction stops waiting for a span. A span can outlast its parent, because a log record that no
+ * answer needs is written later.
+ */
 function awaitedUntil(span: SpanNode): number {
   return span.above?.above ? Math.min(span.end, awaitedUntil(span.above)) : span.end
 }
 
-/** The commits of AT branches, with all below them. They only delete undo logs, and nobody waits for them. */
+/**
+ * Finds the commits of AT branches, and all spans below them. They only delete undo logs, so no caller waits for them.
+ */
 export function cleanupsIn(nodes: readonly SpanNode[]): Set<SpanNode> {
   const resources = new Set(nodes.filter(isAt).map((span) => textOf(span, Attribute.Resource)))
   const cleanups = new Set<SpanNode>()
@@ -82,7 +87,10 @@ export function cleanupsIn(nodes: readonly SpanNode[]): Set<SpanNode> {
   return cleanups
 }
 
-/** When a transaction was refused a row, if no span shows it. Its record has only the last of equal refusals. */
+/**
+ * The times at which a transaction was refused a row lock, according to its record; empty if a span shows a conflict.
+ * Of several equal refusals, the record has only the last.
+ */
 export function refusalsOf({ record }: Trace, nodes: readonly SpanNode[]): number[] {
   return nodes.some(isConflict) ? [] : (record?.events ?? []).flatMap(({ kind, at }) => (kind === 'refused' ? at : []))
 }
@@ -109,7 +117,9 @@ export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[]
   const phaseOne = new PhaseOne(trace, nodes, decided)
   const explain = gapsOf(trace, nodes, decided, phaseOne)
   const path: Period[] = []
-  /** By rank, the span that ends last: of parallel calls, that is the one to wait for. */
+  /**
+   * For each rank, the open span that ends last. Among parallel calls, that is the one that the transaction waits for.
+   */
   const open = new Map<number, Open>()
   let before: SpanNode | undefined
   for (let from = root.start; from < root.end - PRECISION_MS; ) {
@@ -141,14 +151,20 @@ export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[]
   return path
 }
 
-/** Whether `span` replaces `before`. A failed call stays the cause while other branches succeed beside it. */
+/**
+ * Whether `span` replaces `before` as the explanation of the next gap. A failed call stays the cause while the calls of
+ * other branches succeed.
+ */
 function explainsNextGap(span: SpanNode, before: SpanNode | undefined): boolean {
   if (!isRmCall(span.name)) return isRequest(span.name) && !isRmCall(before?.name ?? '')
   const isRetry = textOf(span, Attribute.BranchId) === textOf(before, Attribute.BranchId)
   return isRetry || isFailedCall(span) || !isFailedCall(before)
 }
 
-/** Explains a time in which no span is open, by the request or call before it, and the span after it. */
+/**
+ * Returns a function that classifies a gap, in which no span is open, by the request or call before it and the span
+ * after it.
+ */
 function gapsOf({ record, head }: Trace, nodes: readonly SpanNode[], decided: number, phaseOne: PhaseOne) {
   const root = nodes[0]!
   const newLeader = root.events.find(({ name }) => name === EventName.LeaderChanged)?.at ?? 0
@@ -166,9 +182,10 @@ function gapsOf({ record, head }: Trace, nodes: readonly SpanNode[], decided: nu
     if (from >= decided && from <= newLeader && newLeader <= to) return 'leader'
     // The record keeps only the last of several equal failures, so the gap before it belongs to the earlier ones.
     if (from >= decided && isFailedCall(after) && after!.process === '') return 'rm'
-    // A service reports that it waited for us. If requests have spans, the time outside them was spent in transit.
+    // A service reports that it waited for the coordinator. If requests have spans, the time outside them was spent in
+    // transit.
     if (from < decided && phaseOne.isWaiting(from)) return hasBegin ? 'gateway' : 'coordinator'
-    // Outside its report, the launcher waits for its begin or sends its decision.
+    // Outside the time that its work report covers, the launcher waits for its begin or sends its decision.
     if (from < decided && phaseOne.isReported)
       return phaseOne.workAt(from).part ? 'application' : hasBegin ? 'gateway' : 'coordinator'
     if (from < unknownUntil) return 'unknown'
@@ -181,7 +198,7 @@ function gapsOf({ record, head }: Trace, nodes: readonly SpanNode[], decided: nu
 export const resourceOf = ({ kind, blamed }: Period): string =>
   kind === 'rm' ? textOf(blamed, Attribute.Resource) : ''
 
-/** Adds up those of one kind, service and resource. The largest comes first. */
+/** Adds up the shares that have the same kind, service and resource. The largest sum comes first. */
 export function summed(shares: readonly Share[]): Share[] {
   return [...Map.groupBy(shares, ({ kind, service, resource }) => `${kind} ${service} ${resource}`).values()]
     .map((same) => ({ ...same[0]!, ms: same.reduce((sum, { ms }) => sum + ms, 0) }))

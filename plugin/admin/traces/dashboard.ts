@@ -93,7 +93,7 @@ function pointsOf(byDuration: readonly Candidate[]): TraceSummary[] {
   return [...points].slice(0, MAX_POINTS).map(({ head }) => summaryOf(head))
 }
 
-/** The whole traces of the listed and the typical transactions, as far as spans or records of them still exist. */
+/** Builds the whole traces of the listed and the typical transactions, as far as their spans or records still exist. */
 async function tracesOf({ gather, operations }: Sources, listed: readonly Candidate[], found: Candidates, now: number) {
   const wanted = new Map([...found.typical, ...listed].map((one) => [one.head.xid, one]))
   const ranks = Array.from(wanted.values(), ({ head }) => head.rank).join()

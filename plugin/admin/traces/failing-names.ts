@@ -12,7 +12,7 @@ const [THIS_MINUTE, LAST_MINUTE, TEN_MINUTES] = [1, 60_000, 600_000]
  * traffic.
  */
 const ENOUGH = 2 * MIN_ROLLBACKS
-/** Each name costs a search in the history. */
+/** The most names that are reported. Each costs a search in the history. */
 const MAX_FAILING_NAMES = 3
 
 type Figures = Pick<Dashboard, 'from' | 'to' | 'names' | 'reasons'>

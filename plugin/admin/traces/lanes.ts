@@ -1,4 +1,4 @@
-// One lane for each service of a transaction, with both phases.
+// Lays out a transaction's timeline: one lane for each service, with its work in both phases.
 import { Attribute, isRmCall, REGISTER, RM_CALL } from '../../../tc-core/telemetry/span-names.ts'
 import { cleanupsIn, type Period } from './critical-path.ts'
 import { serviceOf, servicesOf } from './phase-one.ts'
@@ -38,7 +38,7 @@ export function lanesOf(caller: string, nodes: readonly SpanNode[], path: readon
   }
   const cleanups = cleanupsIn(nodes)
   for (const call of nodes) {
-    // The leader and the gateway each have a span of a call.
+    // The leader and the gateway each record a span for the same call. Only one of them becomes a bar.
     if (!isRmCall(call.name) || call.missing || (call.depth > 1 && !call.above!.missing)) continue
     const phase = cleanups.has(call) ? 'cleanup' : call.name === RM_CALL.commit ? 'commit' : 'rollback'
     laneOf(serviceOf(call)).bars.push(barOf(phase, 'rm', call.start, call.end, call))

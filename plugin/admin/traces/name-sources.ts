@@ -1,4 +1,5 @@
-// The counts and causes of each name, without the rest of the page Traces.
+// Supplies failing-names.ts with the counts and rollback causes of each transaction name, without building the rest of
+// the page Traces.
 import { percentileOf } from '../../../tc-core/counts/tally.ts'
 import type { RollbackShares } from '../../config/options/rollback-shares.ts'
 import { candidatesOf } from './candidates.ts'
@@ -20,8 +21,8 @@ export function nameSources(sources: Sources, shares: RollbackShares, now: numbe
       const filter = { name, exact: true, outcome: 'rolled-back', range } as const
       const ignored = new Shortfalls()
       const counts = await countsOf(sources, filter, now, ignored)
-      // The counts go by the end of a transaction, but the history by its begin. So the search begins earlier, or it
-      // would miss the slow rollbacks, and blame the reason of a few quick ones.
+      // The counts are indexed by a transaction's end, but the history by its begin. So the search starts earlier.
+      // Otherwise it would miss the slow rollbacks, and report the cause of a few quick ones.
       const tallies = counts.reports.flatMap(({ names }) => names)
       const from = Math.floor(counts.from - 2 * percentileOf(tallies, 0.9))
       const { anyRollbacks } = await candidatesOf(sources, filter, { ...counts, from }, now, ignored)

@@ -1,4 +1,4 @@
-// A trace in the JSON encoding of OTLP, which collectors accept and Jaeger opens.
+// Encodes a trace as OTLP JSON, which collectors accept and Jaeger opens.
 import type { Value, Values } from '../../../tc-core/telemetry/span.ts'
 import { LIBRARY } from '../../../tc-core/telemetry/tracing.ts'
 import type { ProcessSpan } from './gather.ts'

@@ -1,5 +1,6 @@
-// Which service was at work in phase one. Our client for Node.js reports that. Otherwise it is inferred from the
-// registrations: an AT branch registers after its work, an XA branch in the middle, and any other branch before it.
+// Determines which service was at work in phase one. Our client for Node.js reports that. Without its report, the
+// service is inferred from the registrations: an AT branch registers after its work, an XA branch in the middle, and
+// any other branch before it.
 import { Attribute, BEGIN, REGISTER } from '../../../tc-core/telemetry/span-names.ts'
 import { HTTP_APPLICATION } from '../../../tc-core/wire/client-id.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
@@ -30,8 +31,8 @@ export function serviceOf(span: SpanNode | undefined): string {
 }
 
 /**
- * The services that may have done the work. If there are two, either may have. If there is none, it was the launcher or
- * a service without a branch.
+ * Returns the services that may have done the work. With two results, it is unknown which of them did. With none, it
+ * was the launcher or a service without a branch.
  */
 export function servicesOf({ part, began, finished }: Work): string[] {
   const services = [...new Set([began, finished].map(serviceOf))].filter(Boolean)
@@ -57,14 +58,14 @@ export class PhaseOne {
   readonly #silent: string[]
   readonly #launcher: string
 
-  /** @param decided when the decision has arrived */
+  /** @param decided the time at which the decision arrived */
   constructor(trace: Trace, nodes: readonly SpanNode[], decided: number) {
     this.#launcher = trace.head.application
     this.#requests = nodes.filter((span) => span.name === REGISTER || isLockQuery(span))
     const services = [...new Set(this.#requests.map(serviceOf))]
     const parts = reportOf(trace, nodes)
     const silent = services.filter((name) => !parts.some(({ kind, service }) => kind === 'own' && service === name))
-    // A service has got the XID in a way that the client does not see, so its time would count as its caller's.
+    // A service has received the XID in a way that the client does not see, so its time would count as its caller's.
     const hasGaps = silent.length > 0 && parts.every(({ kind }) => kind !== 'unreported')
     this.#silent = hasGaps ? services : silent
     this.isReported = parts.length > 0 && !hasGaps
@@ -75,12 +76,12 @@ export class PhaseOne {
       .filter(({ service }) => !hasGaps || service === COORDINATOR)
   }
 
-  /** Whether a service has reported that it was waiting for us. */
+  /** Whether a service has reported that it was waiting for the coordinator at this time. */
   isWaiting(at: number): boolean {
     return this.#parts.some(({ service, from, to }) => service === COORDINATOR && from <= at && at < to)
   }
 
-  /** When the report next turns to another service; Infinity if it does not. */
+  /** Returns the next time after `at` at which a part of the report begins or ends; Infinity if there is none. */
   nextChange(at: number): number {
     const part = this.#parts.find(({ to }) => to > at)
     return !part ? Infinity : part.from > at ? part.from : part.to

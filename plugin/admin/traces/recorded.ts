@@ -130,7 +130,7 @@ function lacking(made: readonly ProcessSpan[], real: readonly ProcessSpan[]): Pr
   const known = Map.groupBy(real, keyOf)
   return [...Map.groupBy(made, keyOf)].flatMap(([key, same]) => {
     const others = known.get(key) ?? []
-    // Most retries have no span, and the record has only the last of those that failed alike.
+    // Most retries have no span, and the record has only the last of several equal failures.
     const hasGaps = errorOf(same[0]) !== '' && others.length > FIRST_ATTEMPTS
     if (others.length >= same.length && !hasGaps) return []
     return same.filter(({ end: at }) => !others.some(({ start, end }) => start - SAME_MS <= at && at <= end + SAME_MS))
@@ -159,7 +159,7 @@ export function traceOf(record: Timeline, sampled: Trace | undefined, now: numbe
   return { head, record, spans: [...real, ...made.map((span) => ({ ...span, trace: real[0]?.trace ?? span.trace }))] }
 }
 
-/** A transaction at a Java server whose end its gateway has not seen. */
+/** Builds the trace of a transaction at a Java server whose end the gateway has not seen. */
 export function openTrace(
   { xid, since, name, application, services, labels }: Begun,
   sampled: Trace | undefined,

@@ -1,4 +1,4 @@
-// Which applications use which resources, and how well these answer.
+// Computes which applications use which resources, with the latencies and failures of each pair.
 
 import { Attribute, isRmCall } from '../../../tc-core/telemetry/span-names.ts'
 import { isConflict, type Period, refusalsOf } from './critical-path.ts'
@@ -27,7 +27,7 @@ export function contactsOf(trace: Trace, nodes: readonly SpanNode[], path: reado
   )
   return nodes.flatMap((span) => {
     const resource = textOf(span, Attribute.Resource)
-    // The leader and the gateway each have a span of a call.
+    // The leader and the gateway each record a span for the same call. Only one of them counts.
     if (resource === '' || (span.depth > 1 && !span.above!.missing)) return []
     const isCall = isRmCall(span.name)
     const work = periods.get(span) ?? []

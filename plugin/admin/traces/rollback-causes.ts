@@ -31,8 +31,9 @@ export function keyOf({ head, record }: Rollback): string {
 }
 
 /**
- * The rollbacks to rank: those with and without a history, each in the share of the rollbacks that they stand for.
- * Outlines from Java servers and the examples of the counts tell no cause, so they count only if there is nothing else.
+ * Picks the rollbacks to rank from two samples, one from the history and one from outside it, in proportion to the
+ * number of rollbacks that each stands for. Outlines from Java servers and the examples of the counts show no cause, so
+ * they are used only if `unrecorded` has nothing else.
  */
 export function toExamine<T extends Rollback>(recorded: Sample<T>, unrecorded: Required<Sample<T>>): readonly T[] {
   const traced = unrecorded.items.filter(({ head }) => (head.isJava ? !head.isOutline : head.isConfirmed))
@@ -43,7 +44,7 @@ export function toExamine<T extends Rollback>(recorded: Sample<T>, unrecorded: R
   ).items
 }
 
-/** @param isSample the period has further rollbacks */
+/** @param isSample whether the period has further rollbacks */
 export function rankCauses(rollbacks: readonly Rollback[], isSample: boolean): Dashboard['causes'] {
   const items = Array.from(Map.groupBy(rollbacks, keyOf), ([key, same]) => {
     const kind = key.split(':', 1)[0]!

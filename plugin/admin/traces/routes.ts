@@ -53,7 +53,7 @@ export async function traceRoutes(
   })
 
   const find = async (xid: string) => {
-    // While a fragment has no leader, the spans still tell something.
+    // While a fragment has no leader, its record is unavailable, but the spans can still be shown.
     const asked = operations
       .transaction(xid)
       .catch((error) => (error instanceof NotAnswered ? error : Promise.reject(error)))

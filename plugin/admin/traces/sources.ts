@@ -1,4 +1,4 @@
-// What the page Traces is made from: the counts, live transactions and the history, and the spans that are left.
+// The sources of the page Traces: the counts, live transactions and the history, and the spans that are still buffered.
 import type { FastifyInstance } from 'fastify'
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import type { AdminQueries } from '../../../gateway/operations/admin-queries.ts'
@@ -57,7 +57,7 @@ export function shareServerCounts(
     own.counts ? [{ ...(await own.counts.report(countQueryOf(filter))), gateway: own.name }] : []
   const options = { ...needs('viewer'), schema: { querystring: QUERY } }
   scope.get<{ Querystring: PeriodFilter }>(COUNTS_PATH, options, async ({ query }) => ({ items: await here(query) }))
-  // Counts know no causes, and gateways before 0.8 refuse that filter.
+  // `cause` is left out: the counts have no causes, and gateways before 0.8 refuse that filter.
   return async ({ cause, ...filter }) => {
     const query = new URLSearchParams(
       Object.entries(filter).map(([key, value]): [string, string] => [key, String(value)])

@@ -11,7 +11,7 @@ import type { Cause, Kind } from './views.ts'
 
 const OURS: readonly Kind[] = ['gateway', 'coordinator', 'store', 'leader']
 
-/** @param ms from the begin until the rollback */
+/** @param ms the time from the begin until the rollback */
 export function timeoutOf(trace: Trace, nodes: readonly SpanNode[], path: readonly Period[], ms: number): Cause {
   const { application } = trace.head
   const report = reportOf(trace, nodes)
@@ -29,7 +29,7 @@ export function timeoutOf(trace: Trace, nodes: readonly SpanNode[], path: readon
     if (totalOf(parts) > allowed / 2 && !open.includes(service))
       return say('awaitedLate', { service, part: msText(totalOf(parts)) })
   if (open.every((name) => name === COORDINATOR)) return say('stalled')
-  // A service that has not answered has sent no report, so only spans tell whether it was waiting for us.
+  // A service that has not answered has sent no report, so only spans tell whether it was waiting for the coordinator.
   return say(nodes.some(({ name }) => name === BEGIN) ? 'awaited' : 'awaitedOrOurs')
 }
 

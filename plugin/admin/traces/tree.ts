@@ -1,4 +1,5 @@
-// Puts the spans of a trace into one tree, on one clock, with a place for each span that must have existed.
+// Puts the spans of a trace into one tree, corrects clock skew, and adds a placeholder for each missing span that must
+// have existed.
 
 import { rootSpanIdOf } from '../../../tc-core/base/trace-context.ts'
 import { Attribute, isRequest, isRmCall, SpanKind, SpanName } from '../../../tc-core/telemetry/span-names.ts'
@@ -82,7 +83,7 @@ export function treeOf({ head, spans }: Trace): SpanNode[] {
   }
   for (const link of nodes) {
     if (link.name !== SpanName.Link || link.below.length > 0 || isJava(link.above)) continue
-    // After any other refusal, the node has done nothing.
+    // A successful or lost request may have run a step at the node. After any other error, the node has done nothing.
     if (errorOf(link) === '' || errorOf(link) === 'lost')
       attach(standIn(`${link.id}-step`, SpanName.Step, link, textOf(link, Attribute.Node)), link)
   }

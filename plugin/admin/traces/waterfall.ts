@@ -1,4 +1,4 @@
-// One trace as the console and `tx trace` show it.
+// Builds the view of one trace that the console and `tx trace` show.
 
 import { Attribute, BEGIN } from '../../../tc-core/telemetry/span-names.ts'
 import { durationOf, isFailure, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
@@ -22,7 +22,7 @@ export function stateOf({ status, isRefused, isHindered }: TraceHead): TraceSumm
   return isFailure(status) ? 'stuck' : 'open'
 }
 
-/** The coarser value that the API has had since 0.4. */
+/** Returns the field `outcome`, which is coarser than `state`. The API has had it since 0.4. */
 export function outcomeOf(head: TraceHead): TraceSummary['outcome'] {
   const state = stateOf(head)
   return state === 'refused' || state === 'rolled-back' || head.status.includes('Rollback') ? 'failed' : state
