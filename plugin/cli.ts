@@ -8,8 +8,8 @@ import { constants, homedir } from 'node:os'
 import { join } from 'node:path'
 import { runsServer } from './commands/common/words.ts'
 
-// The first process of a container ignores signals without a handler, so these come before all slow work. A server
-// replaces them as soon as it has something to close, and other commands may add their own.
+// The first process of a container ignores signals without a handler, so these handlers are installed before all slow
+// work. A server replaces them as soon as it has something to close, and other commands may add their own.
 const isServer = runsServer(process.argv.slice(2))
 if (isServer || process.pid === 1)
   for (const signal of ['SIGTERM', 'SIGINT'] as const)
@@ -30,8 +30,8 @@ const OTHERS_WRITE = 0o022
 const ERROR_WRITE_MS = 1_000
 
 /**
- * Creates the cache folder if needed. Null if other users could write to it, as under `sudo -E`: their code would run
- * here.
+ * Returns the cache folder, and creates it if needed. Returns null if other users could write to it, as under `sudo
+ * -E`, because this process would then run their code.
  */
 function cacheFolder(): string | null {
   const folder = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fastify-seata')
@@ -53,7 +53,7 @@ const { runProgram } = await import('./commands/program.ts')
 const { processTerminal } = await import('./commands/common/terminal.ts')
 const { safeText } = await import('../tc-core/base/one-line.ts')
 
-// The reader of the log or of the first line may end before this process. Then only these lines are lost.
+// The program that reads our output may exit before this process. That must cost only the lines, and not crash us.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
 runProgram(process.argv.slice(2), process.env, processTerminal()).catch((error: unknown) => {
   const { message, code, exitCode = 1 } = (error ?? {}) as Partial<NodeJS.ErrnoException & { exitCode: number }>

@@ -1,4 +1,4 @@
-// `fastify-seata password` and `fastify-seata token`: make what the access file needs.
+// `fastify-seata password` and `fastify-seata token`: create the hashes and tokens for the access file.
 
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
@@ -59,7 +59,7 @@ async function readTwice(input: Input, ask: Print): Promise<string> {
   return password
 }
 
-/** The terminal does not show what is typed. */
+/** Reads a line without echoing it. */
 function readHidden(input: Input, ask: Print, question: string): Promise<string> {
   const output = new Writable({ write: (_chunk, _encoding, done) => done() })
   const reader = createInterface({ input, output, terminal: true, historySize: 0 })
@@ -67,7 +67,7 @@ function readHidden(input: Input, ask: Print, question: string): Promise<string>
   return new Promise((resolve, reject) => {
     reader.once('line', resolve)
     reader.once('line', () => reader.close())
-    // Ctrl-C and Ctrl-D
+    // The reader also closes on Ctrl-C and Ctrl-D.
     reader.once('close', () => {
       ask('\n')
       reject(invalid('no password was given'))

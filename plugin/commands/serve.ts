@@ -131,7 +131,10 @@ async function runNode(
   return `node, links on ${link}, HTTP on ${http}, store ${store}`
 }
 
-/** The first signal stops the process in order, the second one at once. The result has the signal as its reason. */
+/**
+ * Shuts down gracefully on the first signal, and exits at once on the second. The returned AbortSignal has the first
+ * signal's name as its reason.
+ */
 function stopOnSignals(app: FastifyInstance, config: Config): AbortSignal {
   const stopping = new AbortController()
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {

@@ -27,7 +27,7 @@ import { suggestion } from './spelling.ts'
 export type { Config }
 
 type Kind = Command | 'plugin'
-/** Options that may still be wrong. */
+/** Option values that have not been validated yet. */
 type Values = Record<string, unknown>
 
 /**
@@ -103,7 +103,7 @@ function asOptions(given: Readonly<Values>): Values {
   return Object.fromEntries(values.filter(([, value]) => value !== undefined))
 }
 
-/** Skips anything but a text: a node has no such option, and another type has been reported already. */
+/** Skips a value that is not a string: a node has no such option, and a wrong type has been reported already. */
 function registryMistakes(registry: unknown): string[] {
   if (typeof registry !== 'string') return []
   return urlsOf(registry).flatMap((url) => {
@@ -131,8 +131,8 @@ function followHttpPort(config: Values, given: Values, kind: Kind): void {
 }
 
 /**
- * Replaces the port 0 by the one for clients, if that is known before the gateway listens. Returns whether the address
- * can be used.
+ * Replaces the port 0 in `advertise` by the port for clients, if that is known before the gateway listens. Returns
+ * whether the address can be used.
  */
 function completeAdvertise(config: Config, kind: Kind): boolean {
   if (kind !== 'node') config.advertise = config.advertise.replace(/:0$/, `:${config.port}`)
@@ -181,7 +181,7 @@ function etcdMistakes(config: Values, kind: Kind, nameOf: (key: string) => strin
   return []
 }
 
-/** A URL with a login in the place of an address would be logged, and looked up as a host name. */
+/** Detects a login in an option that takes an address. It would be logged, and looked up as a host name. */
 function hasLogin(option: Option, value: unknown): boolean {
   const isAddress = option.type === 'string' && ['host', 'address', 'place', 'addresses'].includes(option.holds ?? '')
   return isAddress && String(value).includes('@')
@@ -206,7 +206,8 @@ function shownValue(value: unknown): string {
 const PEM = /-----BEGIN |^LS0tLS1CRUdJTi/
 
 /**
- * A private key or a secret in the place of its file's name would be logged, and quoted as a file that does not exist.
+ * Lists the file options that contain a private key or a secret instead of a file name. The secret would otherwise be
+ * logged, and quoted as a file that does not exist.
  */
 function pastedFiles(config: Values): string[] {
   const pems = ['tlsCert', 'tlsKey', 'tlsCa'].filter((key) => PEM.test(String(config[key])))

@@ -6,7 +6,7 @@ import { routeGroupsOf } from './options/routes.ts'
 
 export const PLAIN = { tls: 'optional', tlsClients: '', tlsCert: '', tlsKey: '', tlsCa: '' } as const
 
-/** @param config of `start` or the plugin */
+/** @param config the configuration of `start` or of the plugin */
 export function nodeConfig(config: Config): Config {
   const shared = optionsFor('start').filter((option) => hasOption('node', option) && option.key in config)
   const values = shared.map(({ key }) => [key, config[key as keyof Config]])

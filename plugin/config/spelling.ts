@@ -15,7 +15,7 @@ export function suggestion(key: string, kind: Command | 'plugin'): string {
 export function nearest<One extends { readonly key: string }>(name: string, options: readonly One[]): One | undefined {
   const store = /^(store|storage|db|database)$/i.test(name) && options.find(({ key }) => key === 'kv')
   if (store) return store
-  // It may be written as a variable, or as in Spring: `seata.port`.
+  // The name may be written as a variable, or as in Spring: `seata.port`.
   const same = options.find((option) => sameName(option.key, name.replace(/^seata[-_.]/i, '')))
   if (same) return same
   const all = options.map((option) => ({ option, edits: distance(option.key.toLowerCase(), name.toLowerCase()) }))

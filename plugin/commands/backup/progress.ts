@@ -1,4 +1,4 @@
-// Tells people how far a backup or a restore has come.
+// Prints the progress of a backup or a restore.
 
 /** Time between two lines (ms). */
 const REPORT_MS = 2_000

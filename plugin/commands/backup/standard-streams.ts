@@ -1,5 +1,5 @@
-// The file name `-`. The backup passes through a temporary file: a slow reader must not hold up the copy, and a restore
-// checks everything before it writes.
+// Handles the file name `-`, which means standard input or output. The backup passes through a temporary file: a slow
+// reader must not hold up the copy, and a restore checks everything before it writes.
 import { createReadStream, createWriteStream, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,7 +11,7 @@ import { invalid } from '../../system/invalid.ts'
 
 export const STANDARD_STREAM = '-'
 
-/** The path of a file that stands in for a stream. Only its owner can reach it. */
+/** Returns the path of a temporary file that stands in for a stream. Only the current user can access it. */
 export function temporaryFile(stream: 'input' | 'output', defer: Defer): string {
   if (isatty(stream === 'input' ? 0 : 1)) throw invalid(`standard ${stream} is a terminal: redirect it, or name a file`)
   try {

@@ -45,7 +45,7 @@ export async function openTargets(config: Config, defer: Defer): Promise<Pick<Re
   return { first: await open(await createFolder(folderOf(config.kv)!, defer)), further: [] }
 }
 
-/** Opens each store once. */
+/** Returns a function that opens stores, each URL only once. */
 function opener(defer: Defer): (url: string) => Promise<Storage> {
   const stores = new Map<string, Storage>()
   return async (url) => {

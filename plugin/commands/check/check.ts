@@ -39,8 +39,8 @@ const VALID_ELSEWHERE =
   'The settings are valid only for another machine or user: a start would fail here. With --strict, this check fails too.'
 
 /**
- * Rejects with SEATA_OPTION_INVALID.
- * @param isStrict the server will run on this machine and as this user
+ * Prints and checks the settings. Rejects with SEATA_OPTION_INVALID if they are not valid.
+ * @param isStrict whether the server will run on this machine and as this user
  */
 export async function check(
   command: Command,
@@ -71,7 +71,7 @@ export async function check(
   }
 }
 
-/** The given options come last, where a terminal still shows them. */
+/** Formats one line for each option. The options that were set come last, where a terminal still shows them. */
 function settingLines(command: Command, config: Config): string[] {
   const implicit = optionsFor(command)
     .filter(({ key, isObsolete }) => !isObsolete && !(key in config.sources))
@@ -98,7 +98,7 @@ async function checkStores(command: Command, { config, sharing }: Arguments): Pr
   if (command === 'start') await refuseUnfinishedFolder(config, sharing)
 }
 
-/** Lists what only this machine or user lacks for a start. Rejects for all other mistakes. */
+/** Lists what prevents a start only on this machine or for this user. Rejects for all other mistakes. */
 async function obstaclesHere(command: Command, config: Config, logger: Logger): Promise<string[]> {
   refuseOnDeno('a server')
   const checks = listenersOf(command, config).map((listener) => () => checkListener(listener))

@@ -49,7 +49,10 @@ export async function checkLocalStore(command: Command, config: Config, logger: 
   else if (!isNew(config)) logger.info({}, `the data in ${folder} was not checked, because reading it needs a write`)
 }
 
-/** Null if the store cannot be read without a write: LMDB notes each reader in a file, and etcd would have to run. */
+/**
+ * Opens a store read-only. Returns null if reading it needs a write: LMDB notes each reader in a file, and etcd would
+ * have to run.
+ */
 export async function peekStore(kv: string): Promise<Storage | null> {
   if (storeKindOf(kv)?.name !== 'sqlite') return null
   return (await import('../../../tc-core/storage/sqlite/read-only.ts')).openReadOnly(folderOf(kv)!)

@@ -1,4 +1,4 @@
-// What this machine would refuse a server: addresses, low ports, files and folders. It only reads.
+// Checks whether this machine would refuse a server its addresses, low ports, files and folders. The checks only read.
 import { accessSync, constants, existsSync, lstatSync, readFileSync, statSync } from 'node:fs'
 import { BlockList, isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
@@ -12,12 +12,12 @@ const USER = process.getuid ? `user ${process.getuid()}` : 'this user'
 /** A start would fail here, but the settings may be right for another machine or user, as in a pipeline. */
 export class NotHere extends Error {}
 
-/** For a program or package that is not installed. */
+/** Rethrows the error about a missing program or package as NotHere. */
 export function notInstalled({ message }: Error): never {
   throw new NotHere(message)
 }
 
-/** Rejects with NotHere. */
+/** Rejects with NotHere if this user cannot listen on the address and port on this machine. */
 export async function checkListener({ host, port, purpose, hostFrom, portFrom }: Listener): Promise<void> {
   const ip = await ipOf(host)
   if (!isIP(ip) || !canListenOn(ip))
@@ -73,7 +73,7 @@ export function checkFolder(folder: string, setting: string): void {
   if (why) throw new NotHere(why)
 }
 
-/** Throws SEATA_OPTION_INVALID. */
+/** Throws SEATA_OPTION_INVALID unless the path is a file that this user can read. */
 export function checkReadable(file: string, setting: string): void {
   try {
     accessSync(file, constants.R_OK)
@@ -86,7 +86,7 @@ export function checkReadable(file: string, setting: string): void {
   if (statSync(file).isDirectory()) throw invalid(`${file} is a folder: put a file there, or change ${setting}`)
 }
 
-/** Also true for a link that leads nowhere. */
+/** Whether the path exists. Unlike `existsSync`, this is also true for a dangling link. */
 function hasEntry(path: string): boolean {
   try {
     return Boolean(lstatSync(path))
@@ -96,8 +96,8 @@ function hasEntry(path: string): boolean {
 }
 
 /**
- * Throws SEATA_OPTION_INVALID, or NotHere if the path belongs to a user other than root and us, who may be the server's
- * user.
+ * Throws if this user lacks the access `mode` to the path. The error is NotHere if the owner is neither root nor this
+ * user, because the server may run as that owner. Otherwise it is SEATA_OPTION_INVALID.
  */
 export function checkAccess(path: string, mode: number, setting: string): void {
   const why = whyUnwritable(path, mode, setting)

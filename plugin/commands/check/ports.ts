@@ -1,4 +1,4 @@
-// The ports that a server will open, and the mistakes among them that show without opening one.
+// Lists the ports that a server will open, and finds the mistakes among them that can be seen without opening one.
 import { lookup } from 'node:dns/promises'
 import { type Address, parseAddress, reachable } from '../../../tc-core/base/address.ts'
 import type { Config } from '../../config/config.ts'
@@ -19,7 +19,7 @@ export interface Listener extends Address {
   readonly portFrom: string
 }
 
-/** How the user has written an option, or else its flag. */
+/** Names an option as the user has written it, or by its flag if it was not set. */
 export function settingOf({ sources }: Config, key: OptionKey): string {
   return sources[key] ?? flagOf(OPTIONS.find((option) => option.key === key)!)
 }
@@ -56,7 +56,7 @@ function above(listener: Listener, places: number, purpose: string): Listener {
   return { ...listener, purpose, port: listener.port && listener.port + places }
 }
 
-/** Rejects with SEATA_OPTION_INVALID if no machine could open them all. */
+/** Rejects with SEATA_OPTION_INVALID if no machine could open all these ports: one is too high, or two collide. */
 export async function refuseImpossiblePorts(listeners: readonly Listener[]): Promise<void> {
   for (const [i, { host, port, purpose, portFrom }] of listeners.entries()) {
     if (port > MAX_PORT)
@@ -73,7 +73,7 @@ async function overlap(one: string, other: string): Promise<boolean> {
   if (one === other) return true
   const [a, b] = await Promise.all([ipOf(one), ipOf(other)])
   const covers = (wide: string, ip: string) => wide === '::' || (wide === '0.0.0.0' && /^[\d.]+$/.test(ip))
-  // Other systems let a single address have a port that is also open on all addresses.
+  // Only Linux refuses a port on a single address if the same port is open on all addresses.
   return a === b || (process.platform === 'linux' && (covers(a, b) || covers(b, a)))
 }
 

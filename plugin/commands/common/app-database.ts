@@ -1,4 +1,4 @@
-// For the commands that prepare an application's database: connects to it, and prints SQL and findings.
+// Connects to an application's database, and prints SQL and findings, for the commands that prepare such a database.
 import { createRequire } from 'node:module'
 import { Option } from 'commander'
 import { redacted } from '../../../tc-core/base/secrets.ts'
@@ -69,7 +69,9 @@ export async function withPool<T>(url: string, work: (pool: Pool) => Promise<T>)
   }
 }
 
-/** Encodes a password that a store accepts as it is, but that the drivers would refuse or mistake for the host. */
+/**
+ * Percent-encodes a password that is valid in a store's URL, but that the drivers would refuse or mistake for the host.
+ */
 function forDriver(url: string): string {
   const parts = splitUrl(url, { prefersPassword: true })
   if (typeof parts === 'string') {
@@ -89,7 +91,10 @@ function forMysqlClient(sql: string): string {
 
 type Pool = DatabasePool & { query(sql: string): Promise<unknown>; end(): Promise<void> }
 
-/** The drivers are optional, and this command may be installed elsewhere than the application. */
+/**
+ * Loads a driver, preferably from the working folder. The drivers are optional, and this command may be installed
+ * elsewhere than the application.
+ */
 function load(name: string): { Pool: new (options: object) => Pool; createPool(options: object): Pool } {
   const require = createRequire(import.meta.url)
   try {

@@ -27,7 +27,7 @@ import { readFlags } from './flags.ts'
 
 export interface Arguments {
   readonly config: Config
-  /** The options that were given, as parsed, and the folder of the store. For the log, so without secrets. */
+  /** The parsed options that were given, and the folder of the store. They are logged, so secrets are removed. */
   readonly given: Readonly<Record<string, unknown>>
   /** SEATA_ variables that are not options, perhaps misspelt. */
   readonly unknownVariables: readonly string[]
@@ -62,7 +62,7 @@ export async function loadArguments(
   }
 }
 
-/** Resolves with null if it cannot look into this store, which then counts as used. */
+/** Opens a store to see whether it was used. Resolves with null if it cannot, and the store then counts as used. */
 type OpenStore = (kv: string) => Promise<Storage | null>
 
 const openToWrite: OpenStore = async (kv) => (await import('../../../tc-core/storage/open.ts')).openStorage(kv)
@@ -99,7 +99,7 @@ async function hasHeldTransactions(folder: string, { kv, cluster }: Config, open
     .finally(() => store.close())
 }
 
-/** As `loadArguments`, but the caller decides how it looks into stores. */
+/** Like `loadArguments`, but opens stores with the caller's `open`, and asks Nacos only once. */
 export async function peekArguments(
   command: Command,
   args: readonly string[],
@@ -111,7 +111,7 @@ export async function peekArguments(
   return combineWithFolders(command, flags, env, sources, open)
 }
 
-/** As `loadArguments`, but without the configuration center, and without a look into stores. */
+/** Like `loadArguments`, but asks no configuration center, and opens no store. */
 export function readArguments(command: Command, args: readonly string[], env: NodeJS.ProcessEnv): Arguments {
   const flags = readFlags(args, command)
   return combine(command, flags, env, localSources(command, flags, env, SEATA_HOME), (folder) => holdsStore(folder))
@@ -195,7 +195,7 @@ function secretNotes(
   })
 }
 
-/** These options without their secrets, and the folder of the store. */
+/** Returns the values of the options `keys` without their secrets, and the folder of the store. */
 export function shownOptions(config: Config, keys: readonly string[]): Record<string, unknown> {
   const values: Readonly<Record<string, unknown>> = config
   const shown = (key: string) => {

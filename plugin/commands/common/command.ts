@@ -5,7 +5,7 @@ import { invalid } from '../../system/invalid.ts'
 import type { Terminal } from './terminal.ts'
 
 export interface Context {
-  /** What follows the name of the command. */
+  /** The arguments after the name of the command. */
   readonly args: readonly string[]
   readonly env: NodeJS.ProcessEnv
   readonly terminal: Terminal
@@ -26,7 +26,7 @@ class CommandHelp extends Help {
     return [...Map.groupBy(options, ({ flags }) => flags).values()].map(([first]) => first!)
   }
 
-  /** Descriptions name defaults and choices in their own words. */
+  /** Omits the defaults and choices that Commander would append, because our descriptions already name them. */
   override optionDescription({ description }: Option): string {
     return description
   }
@@ -50,7 +50,7 @@ export class Command extends Commander {
     return new Command(name)
   }
 
-  /** For a command that checks its arguments itself. */
+  /** Sets the action of a command that checks its arguments itself. */
   uncheckedAction(run: () => void | Promise<void>): this {
     this.#isUnchecked = true
     return this.allowUnknownOption().allowExcessArguments().action(run)
@@ -86,7 +86,9 @@ export class Command extends Commander {
     )
   }
 
-  /** Names an argument in an error, unless it may be the rest of a secret with a space. */
+  /**
+   * Returns an argument for an error message, or `instead` if the argument may be the rest of a secret with a space.
+   */
   quote(argument: string, instead = 'an argument'): string {
     const { token, clusterKey } = this.opts()
     return token === undefined && clusterKey === undefined ? argument : instead

@@ -15,8 +15,8 @@ export interface ContainerServer {
 const ofFirstProcess = (list: string): string[] => readFileSync(`/proc/1/${list}`, 'utf8').split('\0').slice(0, -1)
 
 /**
- * Null outside such a container. Also null in another working folder than the server's, where its relative paths would
- * be wrong.
+ * Reads the command line and the variables of the container's server. Returns null outside such a container, and in a
+ * working folder other than the server's, where its relative paths would be wrong.
  */
 export function serverOfContainer(): ContainerServer | null {
   try {

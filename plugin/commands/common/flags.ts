@@ -10,7 +10,7 @@ import { invalid } from '../../system/invalid.ts'
 const SHORT_PORT = 'p'
 const OF_SEATA = [SHORT_PORT, ...SEATA_FLAGS.flatMap(({ short, long }) => (long ? [short, long] : short))]
 
-/** The values by the names of their flags, without the dashes. Throws SEATA_OPTION_INVALID. */
+/** Returns the values by the names of their flags, without the dashes. Throws SEATA_OPTION_INVALID. */
 export function readFlags(args: readonly string[], command: Command): Map<string, string> {
   const options = optionsFor(command)
   const booleans = new Map(
@@ -27,7 +27,7 @@ export function readFlags(args: readonly string[], command: Command): Map<string
   const { tokens } = parseArgs({ args: written, strict: false, tokens: true, options: optionTypes(known) })
   let last = ''
   for (const token of tokens) {
-    // `--learner false`
+    // A boolean flag may be followed by its value, as in `--learner false`.
     const before = booleans.get(last)
     const isValue = token.kind === 'positional' && before && typeof parseValue(before, token.value) === 'boolean'
     if (isValue) flags.set(last, token.value)
@@ -43,7 +43,7 @@ export function readFlags(args: readonly string[], command: Command): Map<string
       throw secrets.includes(last) && !nearest(name, OPTIONS)
         ? afterSecret(last)
         : notAnOption(args[token.index]!, options)
-    // `--cluster-key $KEY --learner` with an empty variable
+    // With an empty variable, `--cluster-key $KEY --learner` would make the next flag the secret.
     if (secrets.includes(name) && known.some((flag) => value?.split('=')[0] === `--${flag}`))
       throw invalid(`--${name} needs a value`)
     if (OF_SEATA.includes(name) && (value ?? '-').startsWith('-')) throw invalid(`${token.rawName} needs a value`)
@@ -67,7 +67,10 @@ function afterSecret(flag: string): Error {
   return invalid(`what follows the value of --${flag} is not an option: put a value with spaces in quotes`)
 }
 
-/** Hides what may be secret: the value of a misspelt flag, or the login in the second URL of a list without quotes. */
+/**
+ * Builds the error for an unknown argument. It hides what may be secret: the value of a misspelt flag, or the login in
+ * the second URL of an unquoted list.
+ */
 function notAnOption(arg: string, options: readonly Option[]): Error {
   const meant = nearest(nameIn(arg), OPTIONS)
   const isHarmless = arg.includes('://') ? !/^[^:]*=/.test(arg) : meant !== undefined && !isSecret(meant)

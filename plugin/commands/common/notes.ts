@@ -1,4 +1,4 @@
-// What a server says about its arguments when it starts, and with --check.
+// The notes and warnings that a server prints about its arguments, at its start and with --check.
 import type { Note } from '../../config/seata/row.ts'
 import { weakTlsWarnings } from '../../config/weak-tls.ts'
 import type { Arguments } from './arguments.ts'

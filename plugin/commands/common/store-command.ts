@@ -1,4 +1,4 @@
-// Shared by the commands that work directly on a store, without a coordinator.
+// Helpers for the commands that work directly on a store, without a coordinator.
 import type { Defer } from '../../managed-etcd/folder-store.ts'
 import { invalid } from '../../system/invalid.ts'
 import { type Arguments, loadArguments, readArguments } from './arguments.ts'

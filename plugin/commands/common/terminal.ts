@@ -1,4 +1,4 @@
-// What commands print for people: tables, and texts from elsewhere without characters that a terminal would obey.
+// The terminal of the commands: tables, questions, and the escaping of control characters in foreign texts.
 
 import { createInterface } from 'node:readline/promises'
 import { isatty } from 'node:tty'
@@ -8,9 +8,9 @@ import { invalid } from '../../system/invalid.ts'
 export interface Terminal {
   /** Escapes control characters, because answers of a coordinator may contain names from clients. */
   print(line: string): void
-  /** Null if nobody is there to answer. */
+  /** Asks the user a question. The field is null if the command does not run in an interactive terminal. */
   readonly ask: ((question: string) => Promise<string>) | null
-  /** Sets the exit code of a command that has done its work, and has bad news. */
+  /** Sets the exit code of a command that has run to its end, but has found a problem. */
   fail?(code: number): void
 }
 
@@ -58,10 +58,10 @@ function widthOf(text: string): number {
   return [...text].length + (text.match(WIDE)?.length ?? 0)
 }
 
-/** Columns are as wide as their longest text. */
+/** Formats a table whose columns are as wide as their longest texts. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string[] {
   const all = [head, ...rows]
-  // Not with Math.max(...), which takes only about 100,000 numbers.
+  // `Math.max(...)` would fail here, because it takes only about 100,000 numbers.
   const widths = head.map((_, i) => all.reduce((width, row) => Math.max(width, widthOf(row[i]!)), 0))
   return all.map((row) =>
     row
@@ -78,7 +78,7 @@ const UNITS = [
   ['s', 1_000]
 ] as const
 
-/** For example `3h` or `25s`. */
+/** Formats a duration in its largest whole unit, as in `3h` or `25s`. */
 export function duration(ms: number): string {
   const [unit, size] = UNITS.find(([, size]) => ms >= size) ?? UNITS[3]
   return `${Math.max(0, Math.floor(ms / size))}${unit}`

@@ -7,7 +7,7 @@ export const isHelpFlag = (word: string): boolean => /^(-h|--help(=.*)?)$/.test(
 export const isHostFlag = (words: readonly string[], at: number): boolean =>
   words[at] === '-h' && /^(?!-)/.test(words[at + 1] ?? '-')
 
-/** Flags without a command are those of `start`, because arguments after the name of an image replace its command. */
+/** Puts `start` before flags that have no command, because arguments after the name of an image replace its command. */
 export function withCommand(words: readonly string[]): readonly string[] {
   const [first = ''] = words
   const isOfProgram = first === '--version' || (isHelpFlag(first) && !isHostFlag(words, 0))

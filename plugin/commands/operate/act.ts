@@ -35,7 +35,7 @@ async function actOnOne(details: ActionDetails & { action: ActionName }, call: C
   const { client, terminal, values } = call
   const pathOf = (xid: string) => `/transactions/${encodeURIComponent(xid)}`
   const plan = await client.post<ActionPlan>(`${pathOf(call.xid!)}/plan`, details)
-  // The whole XID, also if only its number was given.
+  // The plan has the whole XID, even if only its number was given.
   const { xid } = plan
   if (plan.refused) throw new Error(plan.refused.text)
   if (values.json && values.dryRun) return terminal.print(JSON.stringify(plan))
@@ -99,7 +99,7 @@ async function actorOf({ terminal, values }: Call): Promise<{ by: string; reason
   return { by: String(values.by), reason: String(reason) }
 }
 
-/** Looks the resource up unless it is given, because its id is too long to type. */
+/** Returns the row to release. Unless the resource is given, it is looked up, because its id is too long to type. */
 async function rowOf({ client, xid, values }: Call): Promise<RowName> {
   const { table, key, resource } = values as Partial<RowName>
   if (table === undefined || key === undefined) throw invalid('name the row with --table and --key')

@@ -1,10 +1,10 @@
-// Asks the HTTP API of a gateway, for the commands.
+// The client with which the commands call a gateway's HTTP API.
 import { fieldsOf } from '../../../tc-core/base/http-client.ts'
 import { type Credentials, headersOf } from './credentials.ts'
 import { type Refusal, send, streamLines, urlAt } from './requests.ts'
 import { type FindServer, gatewayOfNode } from './server-address.ts'
 
-/** Longer than a gateway waits for a leader. */
+/** This timeout is longer than a gateway waits for a leader. */
 const REQUEST_TIMEOUT_MS = 15_000
 
 export class ApiClient {
@@ -54,7 +54,7 @@ export class ApiClient {
     throw errorOf(at, answer)
   }
 
-  /** If the address is that of a node, a gateway of its cluster is asked from now on. Resolves with whether it was. */
+  /** If the address belongs to a node, switches to a gateway of its cluster. Resolves with true if it has switched. */
   async leaveNode(): Promise<boolean> {
     const gateway = await gatewayOfNode(await this.at, this.#credentials)
     if (gateway !== null) this.#find = async () => gateway

@@ -1,4 +1,4 @@
-// Makes a command one that asks the API of a gateway.
+// Sets up a command that calls a gateway's API: adds the shared options, and passes a client to `run`.
 import type { Command, Context } from '../common/command.ts'
 import type { Call } from './act.ts'
 import { ApiClient } from './api-client.ts'

@@ -1,4 +1,4 @@
-// The state and the events of a cluster as text.
+// Formats the state and the events of a cluster as text.
 
 import type { ClusterStatus, FragmentStatus, MemberStatus } from '../../../tc-core/cluster/admin/cluster-status.ts'
 import { LIMIT_PREFIX, LIMIT_TEXT } from '../../../tc-core/cluster/metadata/begin-limits.ts'

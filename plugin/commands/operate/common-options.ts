@@ -45,7 +45,7 @@ export function withActor(
 }
 
 function userOf(env: NodeJS.ProcessEnv): string {
-  // Behind sudo, the person is the one who called it.
+  // Under sudo, name the user who has called sudo.
   if (env.SUDO_USER) return env.SUDO_USER
   try {
     return userInfo().username

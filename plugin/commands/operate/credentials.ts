@@ -19,14 +19,16 @@ export function credentialsOf(
   return { key: clusterKey ?? env.SEATA_CLUSTER_KEY ?? '' }
 }
 
-/** `fetch` would refuse a header with other characters, and quote it. */
+/**
+ * Refuses a token that is not printable ASCII. Otherwise `fetch` might refuse the header, and quote it in its error.
+ */
 function tokenOf(written: string): string {
   const token = bareSecret(written)
   if (/[^ -~]/.test(token)) throw invalid('the token has a line break or another character that no token has')
   return token
 }
 
-/** @param path as the process that checks the signature sees it */
+/** @param path the path as the process that checks the signature sees it */
 export function headersOf(
   { token = '', key = '' }: Credentials,
   path: string,

@@ -8,12 +8,12 @@ type Field = keyof TransactionFilter
 /** `read` throws if the text is wrong. Without it, the text itself is the value. */
 type Filter = readonly [flags: string, description: string, read?: (text: string, now: number) => number]
 
-/** NaN for a text that is no duration, or has a sign. */
+/** Parses a duration into ms. Returns NaN if the text is not a duration, or has a sign. */
 function durationOf(text: string): number {
   return /^\d/.test(text) ? millisecondsOf(text) : Number.NaN
 }
 
-/** A time, or how long ago it was. Without a zone it is local time. */
+/** Parses a time, or a duration that says how long ago it was. A time without a zone is local time. */
 function timeOf(text: string, now: number): number {
   const ago = durationOf(text)
   const time = Number.isNaN(ago) ? parseTime(text.trim()) : now - ago
@@ -35,7 +35,7 @@ export function ms(text: string): number {
   return Math.round(duration)
 }
 
-/** Commander names the value of each flag like its field. */
+/** The flag for each field of the filter. Commander stores a flag's value under the name of that field. */
 const FILTERS: Readonly<Partial<Record<Field, Filter>>> = {
   application: ['--application <TEXT>', 'only transactions whose application name contains this text'],
   group: ['--group <TEXT>', 'only transactions whose transaction group contains this text'],

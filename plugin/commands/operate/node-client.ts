@@ -1,4 +1,4 @@
-// Asks a node of the cluster, directly or through a gateway, for the commands.
+// The client with which the commands call a node of the cluster, directly or through a gateway.
 
 import { fieldsOf, type HttpAnswer } from '../../../tc-core/base/http-client.ts'
 import { type Credentials, headersOf } from './credentials.ts'
@@ -11,7 +11,7 @@ export class NodeClient {
   readonly #find: FindServer
   readonly #credentials: Credentials
 
-  /** @param at HTTP side of any node or gateway */
+  /** @param at the HTTP address of any node or gateway */
   constructor(at: string | FindServer, credentials: Credentials) {
     this.#find = typeof at === 'string' ? async () => at : at
     this.#credentials = credentials
@@ -47,8 +47,8 @@ export class NodeClient {
   }
 
   /**
-   * The URLs of nodes to ask: the given node itself, or those behind the given gateway, without `name` if there are
-   * others.
+   * Returns the URLs of the nodes to ask: `at` itself if it is a node, or else the nodes behind that gateway. The node
+   * `name` is left out unless it is the only one that is up.
    */
   async #nodes(at: string, name: string): Promise<string[]> {
     const url = urlAt(at)

@@ -1,4 +1,4 @@
-// What a search has covered, in words.
+// Describes which part of the history a search has covered.
 import type { Omission, Searched } from '../../../tc-core/link/operator.ts'
 import { numbersIn } from '../../../tc-core/link/pasted-text.ts'
 import { localTime } from './views.ts'
@@ -21,7 +21,8 @@ const OMISSIONS: Readonly<Record<Omission['kind'], (from: string, to: string) =>
 export const SEARCH_HINT = 'The search finds whole words. XA needs a label.'
 
 /**
- * @param suggestions those of the server. A server before 1.0 sends none, and has not searched for the plain text
+ * Suggests other texts to search for.
+ * @param suggestions the server's suggestions. A server before 1.0 sends none, and has not searched for the plain text
  * either
  */
 export function suggestionText(search: string, suggestions?: readonly string[]): string {
@@ -29,13 +30,16 @@ export function suggestionText(search: string, suggestions?: readonly string[]):
   return texts.length === 0 ? '' : ` Try ${texts.map((text) => `--search ${text}`).join(' or ')}`
 }
 
-/** A later page does not read the same transactions again, so it may not know that one of them was shortened. */
+/**
+ * Adds the omissions of earlier pages to those of this page. A later page does not read the same transactions again, so
+ * it may not know that one of them was shortened.
+ */
 export function withEarlierOmissions({ since, gaps }: Searched, before?: Searched): Searched {
   const earlier = before?.gaps.filter(({ kind }) => !gaps.some((one) => one.kind === kind)) ?? []
   return { since, gaps: [...gaps, ...earlier] }
 }
 
-/** @param isComplete all fragments have answered */
+/** @param isComplete whether all fragments have answered */
 export function searchedText({ since, gaps }: Searched, isComplete: boolean): string[] {
   const lines = gaps.map(({ kind, from = 0, to = 0 }) => OMISSIONS[kind]?.(localTime(from), localTime(to)) ?? kind)
   if (gaps.length === 0 && isComplete)

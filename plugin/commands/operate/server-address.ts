@@ -16,8 +16,8 @@ const PROBE_TIMEOUT_MS = 2_000
 const DETAIL_TIMEOUT_MS = 15_000
 
 /**
- * Finds the server. It is called only at the first request, so that mistakes in the arguments are reported without
- * asking anybody.
+ * Finds the server's address. It is called only at the first request, so that mistakes in the arguments are reported
+ * before any server is contacted.
  */
 export type FindServer = () => Promise<string>
 
@@ -47,7 +47,10 @@ export function serverOf(
   return () => (found ??= find())
 }
 
-/** Where the server of this container listens, or else a server with these variables and their files. */
+/**
+ * Returns the HTTP addresses of this container's server, or else those that a server would take from these variables
+ * and the files that they name.
+ */
 async function configuredAddresses(env: NodeJS.ProcessEnv, usual: readonly string[]): Promise<string[]> {
   const { readArguments } = await import('../common/arguments.ts')
   try {
@@ -63,7 +66,7 @@ async function configuredAddresses(env: NodeJS.ProcessEnv, usual: readonly strin
   }
 }
 
-/** The gateway behind a node; null if the process at this address is no node. */
+/** Finds a listening gateway of the cluster to which the node at `at` belongs. Returns null if `at` is not a node. */
 export async function gatewayOfNode(at: string, credentials: Credentials): Promise<string | null> {
   const url = `${urlAt(at)}/health/detail`
   const headers = headersOf(credentials, new URL(url).pathname, 'GET')

@@ -11,7 +11,7 @@ import { problemText, type Report, statusScreen } from './status-views.ts'
 const HELP =
   'Shows the current problems, the state of the processes and the store, the load, and the last events. The exit code is 0 if all is well, 1 if there are problems, and 3 if the command could not get the status from the coordinator.'
 
-/** As for the plugins of Nagios: the state is unknown. */
+/** The exit code if the state is unknown, as in the plugins of Nagios. */
 const UNKNOWN = 3
 /** How far back rates and refusals count (ms). */
 const RANGE_MS = 60_000
@@ -32,9 +32,7 @@ export function defineStatus(command: Command, context: Context): void {
   })
 }
 
-/**
- * Collects the parts of the report. In a bad outage some parts do not answer, and the others are shown nevertheless.
- */
+/** Collects the parts of the report. In a bad outage some requests fail, and the remaining parts are still shown. */
 async function reportOf({ client }: Call): Promise<Report> {
   const cluster = await client.get<Report['cluster']>('/cluster')
   const errors: Partial<Record<keyof Report, string>> = {}

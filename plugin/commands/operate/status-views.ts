@@ -53,7 +53,10 @@ export function statusScreen(report: Report, problems: readonly Problem[], now: 
   ]
 }
 
-/** The cause comes with its count, because the most frequent one may be rare, as when the others have order numbers. */
+/**
+ * Describes the names that mostly roll back. The most frequent cause is shown with its count, because it may still be
+ * rare, as when all other reasons contain order numbers and so differ.
+ */
 function failingTexts({ items, matches }: FailingNames, problems: readonly Problem[], at: string): string[] {
   const where = problems.length === 0 ? ` at ${plain(at)}` : ''
   const warned = problems.map(({ code, values }) => code === 'rollbacks' && values?.name)
@@ -105,7 +108,7 @@ function nodesText({ members, fragments }: Report['cluster']): string {
   return `${up} of ${members.length} answer; ${led} of ${fragments.length} fragments have a leader${alone}`
 }
 
-/** Gateways and nodes before 0.3 know only the address. */
+/** Describes each store. Gateways and nodes before 0.3 report only the store's address. */
 function storeText(cluster: Report['cluster']): string[] {
   const { store, stores = [] } = cluster
   const doubts = storeDoubts(cluster)

@@ -7,7 +7,7 @@ import { invalid } from '../../system/invalid.ts'
 /** Logs nothing, because the error of the request says what went wrong. */
 const logger = { debug() {}, info() {}, warn() {}, error() {} }
 
-/** Throws SEATA_OPTION_INVALID. */
+/** Sets up TLS for the requests, if the variables name a certificate or an authority. Throws SEATA_OPTION_INVALID. */
 export async function encryptRequests(env: NodeJS.ProcessEnv): Promise<void> {
   const { SEATA_TLS: mode, SEATA_TLS_CERT: cert, SEATA_TLS_KEY: key, SEATA_TLS_CA: ca } = env
   if (!cert && !ca) return

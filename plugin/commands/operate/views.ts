@@ -1,11 +1,11 @@
-// Transactions, locks and clients as text.
+// Formats transactions, locks and clients as text.
 import type { ClientView, Incomplete, LockPage, Ranking } from '../../../gateway/operations/operations.ts'
 import type { Cause, RowName, TransactionDetail, TransactionSummary } from '../../../tc-core/link/operator.ts'
 import { MAX_WAITING } from '../../../tc-core/link/operator-lists.ts'
 import type { RecentEvent } from '../../admin/events/event-log.ts'
 import { duration, plain, short, table } from '../common/terminal.ts'
 
-/** In the form that --from and --to accept. */
+/** Formats a time as local time, in the form that --from and --to accept. */
 export function localTime(ms: number): string {
   return new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19)
 }
@@ -125,7 +125,7 @@ export function lockTable(items: LockPage['items'], now: number): string[] {
   return table(['TABLE', 'KEY', 'RESOURCE', 'HELD BY', 'BRANCH', 'REFUSED TO'], rows)
 }
 
-/** Several transactions are only counted: --json lists them. */
+/** Says who waits for a row. One transaction is named, whereas several are only counted; --json lists them. */
 function waitingText({ waiting, refusals = 0 }: LockPage['items'][number], now: number): string {
   const [last] = waiting
   if (!last) return refusals > 0 ? `none that still waits (${refusals}x)` : ''
@@ -155,7 +155,10 @@ export function rankingText(ranking: Ranking, now: number): string[] {
   return [...limits, ...refusalsText(ranking, now), ...(ranking.refusals > 0 && limits.length === 0 ? ['', hint] : [])]
 }
 
-/** Leaders forget the rarer rows and holders of each minute, so counts are certain only if they add up to the total. */
+/**
+ * Returns "at least " unless the ranked counts add up to the total. Leaders forget the rarer rows and holders of each
+ * minute, so the counts are otherwise only lower bounds.
+ */
 export function boundOf(ranked: readonly { readonly refusals: number }[], total: number): string {
   return ranked.reduce((sum, { refusals }) => sum + refusals, 0) < total ? 'at least ' : ''
 }
@@ -264,7 +267,7 @@ export function clientTable(items: readonly ClientView[], now: number): string[]
   return table(head, rows)
 }
 
-/** What is missing in a list. */
+/** Explains why a list is incomplete. */
 export function missingText({ unavailable, reasons = [] }: Incomplete): string[] {
   const silent =
     unavailable.length === 0 ? [] : [`Not complete, because fragments do not answer in full: ${unavailable.join(', ')}`]

@@ -9,7 +9,7 @@ import { parseYamlDocuments } from './yaml-document.ts'
 /** A key as it is in the file, and its value: a text, a list, or further keys. */
 export type Entry = readonly [key: string, value: unknown]
 
-/** For loading parsers on demand, since most starts need none. */
+/** Loads parsers on demand, since most starts need none. */
 const require = createRequire(import.meta.url)
 
 type Document = readonly Entry[]
@@ -42,7 +42,8 @@ const PARSERS = {
 }
 
 /**
- * Files are often saved with another extension, so their first line decides. Only properties may also look like YAML.
+ * Detects the format from the first line, because files are often saved with the wrong extension. The extension matters
+ * only for properties, which can look like YAML.
  */
 function formatOf(path: string, text: string): keyof typeof PARSERS {
   const first = text.split('\n').find((line) => !/^\s*([#!]|\/\/|$)/.test(line)) ?? ''
@@ -76,14 +77,14 @@ function parseProperties(text: string): Document[] {
 }
 
 /**
- * Windows editors and shells save UTF-16, usually with a byte order mark. Without one, the zeros in plain letters
- * reveal it.
+ * Decodes UTF-8 or UTF-16. Windows editors and shells save UTF-16, usually with a byte order mark. Without that mark,
+ * the zero byte of an ASCII letter reveals it.
  */
 export function decoded(bytes: Buffer): string {
   const [first = 1, second = 1] = bytes
   const little = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0)
   const big = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0)
   const text = new TextDecoder(little ? 'utf-16le' : big ? 'utf-16be' : 'utf-8').decode(bytes)
-  // Replaces spaces that were copied from web pages, and the line ends of old editors.
+  // Replace non-breaking spaces, which come from web pages, and normalize the line ends.
   return text.replaceAll('\u00a0', ' ').replace(/\r\n?/g, '\n')
 }

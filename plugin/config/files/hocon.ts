@@ -3,7 +3,7 @@
 // client.
 import { isSecretKey, looksLikeSecret } from '../options/secret-keys.ts'
 
-/** A key with its blocks, as in `store.db.url`, and its value. Names in braces are left for placeholders.ts. */
+/** A key with its blocks, as in `store.db.url`, and its value. Placeholders are left for placeholders.ts. */
 type Pair = [key: string, value: string | string[]]
 
 const BLANK = /(?:\s|,|#.*|\/\/.*)+/y
@@ -14,8 +14,9 @@ const QUOTED = /"""([\s\S]*?)"""|"((?:[^"\\\n]|\\.)*)"/y
 const PLAIN = /(?:\$\{[^}\n]*\}|(?<!\s)\/\/|(?!\/\/)[^\n"#,{}[\]])+/y
 
 /**
- * @throws {Error} that names the line. It does not quote a key without a value, which may be the rest of a password
- * with a comma or a brace.
+ * Parses HOCON into keys and values.
+ * @throws {Error} with the line number. The message does not quote a key without a value, which may be the rest of a
+ * password with a comma or a brace.
  */
 export function parseHocon(text: string): Pair[] {
   return new Reader(text).pairs()
@@ -62,8 +63,7 @@ class Reader {
   }
 
   /**
-   * Refuses an unquoted secret that contains HOCON's syntax. It would end there, and be empty or shorter without
-   * anybody noticing.
+   * Refuses an unquoted secret that contains HOCON's syntax. The secret would silently be cut off there, or be empty.
    */
   #checkSecret(): void {
     const start = this.#at
@@ -98,7 +98,7 @@ class Reader {
     return value
   }
 
-  /** Spaces count only between parts. */
+  /** Reads an unquoted part. Trailing spaces are kept only if a quoted part follows. */
   #plain(): string {
     const text = this.#take(PLAIN) ?? ''
     return this.#text[this.#at] === '"' ? text : text.trimEnd()

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import type { Document, Pair, YAMLError } from 'yaml'
 import { isSecretKey, looksLikeSecret } from '../options/secret-keys.ts'
 
-/** For loading the YAML parser on demand, since most starts do not need it. */
+/** Loads the YAML parser on demand, since most starts do not need it. */
 const require = createRequire(import.meta.url)
 
 const QUOTES = 'texts with special characters need quotes'
@@ -31,7 +31,7 @@ export function parseYamlDocuments(text: string): Document.Parsed[] {
   return documents
 }
 
-/** For the warnings and errors of the parser. */
+/** Turns a warning or an error of the parser into an error that does not quote the file. */
 export function syntaxError(text: string, { code, pos }: YAMLError): Error {
   if (code === 'DUPLICATE_KEY') return new Error(`Map keys must be unique at ${placeOf(text, pos[0])}`)
   const kind = code === 'TAB_AS_INDENT' ? 'tabs as indent' : code.toLowerCase().replaceAll('_', ' ')
@@ -68,8 +68,8 @@ function checkValues(text: string, document: Document.Parsed): void {
 }
 
 /**
- * The syntax for which YAML mistakes the start of an unquoted secret; null if it reads the secret as text. Such a
- * secret would be empty or shorter without anybody noticing.
+ * Names the syntax for which YAML mistakes the start of an unquoted secret, or returns null if YAML reads the secret as
+ * text. A misread secret would silently be empty or cut off.
  * @param rest the text of the file after the key
  */
 function misreadSign(rest: string, { value }: Pair, aliases: ReadonlySet<string>): string | null {

@@ -49,7 +49,7 @@ export type Option = OptionBase &
         readonly default: number
         readonly minimum: number
         readonly maximum: number
-        /** What the number counts. With it, a value may name a unit of its own. */
+        /** The unit of the number. If it is set, a value may be written with another unit, and is converted. */
         readonly unit?: Unit
       }
     | { readonly type: 'boolean'; readonly default: boolean }

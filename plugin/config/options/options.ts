@@ -30,11 +30,11 @@ const TLS_MODES = ['optional', 'required', 'verified'] as const
 export const FORMAT_NAMES = ['json', 'dingtalk', 'wecom', 'feishu', 'slack', 'alertmanager'] as const
 export type FormatName = (typeof FORMAT_NAMES)[number]
 
-/** The commands that hold fragments, and those that accept clients. */
+/** CORE lists the commands that hold fragments, and FRONT those that accept clients. */
 const CORE = ['start', 'node'] as const
 const FRONT = ['start', 'gateway'] as const
 
-/** A text that is empty unless it is given. */
+/** Defines a text option whose default is empty. */
 function text<const Row extends Partial<Option> & Pick<Option, 'key' | 'doc'>>(row: Row) {
   return { ...row, type: 'string', default: '' } as const
 }
@@ -357,7 +357,7 @@ const TABLE = [
   }),
   text({
     key: 'alertUrl',
-    // It may contain a token.
+    // The URL may contain a token.
     holds: 'secret-url',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',
@@ -718,7 +718,6 @@ export type Config = {
   readonly sources: Readonly<Partial<Record<Row['key'], string>>>
 }
 
-/** The options that a command or the plugin has. */
 export function optionsFor(kind: Command | 'plugin'): Option[] {
   return OPTIONS.filter((option) => hasOption(kind, option))
 }

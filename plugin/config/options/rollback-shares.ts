@@ -1,7 +1,7 @@
 // The option `alertRollbacks`: the share of rollbacks at which each transaction name gets a warning.
 import { isTransactionName, splitNames } from '../../../tc-core/base/transaction-names.ts'
 
-/** In percent. */
+/** A share in percent, or `off` for no warning. */
 export type RollbackShare = number | 'off'
 export type RollbackShares = (name: string) => RollbackShare
 

@@ -6,7 +6,7 @@ import { bareSecret } from '../../../tc-core/base/secrets.ts'
 const PLACEHOLDER = /^\$(\{[\w.]+(:.*)?\}|\(\w+\)|[A-Z][A-Z_]+)$/
 
 /**
- * Null if there is nothing to say. The text never contains the secret.
+ * Returns a warning about a secret, or null if it looks right. The warning never contains the secret.
  * @param name how the user wrote the option
  */
 export function warningOf(name: string, secret: string): string | null {

@@ -9,8 +9,8 @@ const WITH_UNIT = /^([+-]?\d+(?:\.\d+)?)\s*([a-z]+)$/
 const ISO_8601 = /^p(?=.*\d)(?:(\d+)d)?(?:t(?:(\d+)h)?(?:(\d+)m)?(?:(\d+(?:\.\d{1,3})?)s)?)?$/
 
 /**
- * Undefined if the text has no unit of this kind, or is not a whole number of `unit`. As in Spring, a KB has 1,024
- * bytes.
+ * Converts a text with a unit into `unit`. Returns undefined if the text has no unit of this kind, or is not a whole
+ * number of `unit`. As in Spring, a KB has 1,024 bytes.
  */
 export function amountOf(text: string, unit: Unit): number | undefined {
   // Refuse three digits after a point, which may be a thousands separator.
@@ -28,7 +28,7 @@ function bytesOf(text: string): number {
   return Number(number) * 1024 ** power
 }
 
-/** NaN if the text is not a duration with a unit in lower case. */
+/** Converts a duration with a lower-case unit into ms. Returns NaN for any other text. */
 export function millisecondsOf(text: string): number {
   const parts = ISO_8601.exec(text)?.slice(1)
   if (parts) return [MS.d, MS.h, MS.m, MS.s].reduce((sum, ms, i) => sum + ms * Number(parts[i] ?? 0), 0)

@@ -74,13 +74,12 @@ export const BOOLEANS = new Map([
   ...['false', 'no', 'off', 'n', '0'].map((word) => [word, false] as const)
 ])
 
-/** Splits a list. */
 function list(text: string): string[] {
   return text.split(/[\s,;]+/).filter((item) => item !== '')
 }
 
 /**
- * Splits a list of URLs, which may contain commas themselves. Those of Java servers begin with two names:
+ * Splits a list of URLs, which may contain commas themselves. The URL of a Java server begins with two schemes, as in
  * `java:file://`.
  */
 export function urlsOf(text: string): string[] {
@@ -88,8 +87,8 @@ export function urlsOf(text: string): string[] {
 }
 
 /**
- * A password from a Kubernetes secret may end with a line break, which is then in the middle of the URL:
- * `redis://:$(PASSWORD)@host`.
+ * Removes the line break with which a password from a Kubernetes secret may end. It lands in the middle of a URL such
+ * as `redis://:$(PASSWORD)@host`.
  */
 function withoutLineBreaks(url: string): string {
   return url.replace(/[\r\n]+(?=[@&])/g, '')
@@ -114,7 +113,9 @@ const PARSERS: Readonly<Record<Holds, (text: string) => string>> = {
   'secret-url': (text: string) => text
 }
 
-/** How a folder without a scheme begins, and how one in the home folder does. */
+/**
+ * For each path separator, the patterns of a folder without a scheme (`bare`), and of one in the home folder (`home`).
+ */
 const FOLDER_STARTS = {
   '/': { bare: /^(~|\.{1,2})?(\/|$)/, home: /^~(?=\/|$)/ },
   '\\': { bare: /^((~|\.{1,2})?([/\\]|$)|[a-z]:[/\\])/i, home: /^~(?=[/\\]|$)/ }
@@ -137,15 +138,15 @@ export function storeOf(text: string): string {
 }
 
 /**
- * Normalizes what follows `etcd:` or `redis:`. The addresses are a list like others; a login before them and options
- * after them stay unchanged.
+ * Normalizes what follows `etcd:` or `redis:`. The addresses are parsed like any other list. A login before them and
+ * options after them stay unchanged.
  */
 function membersOf(rest: string): string {
   const [, login = '', members = '', options = ''] = /^(\/\/(?:.*@)?)([^?]*)(.*)$/s.exec(rest) ?? []
   return login === '' ? rest : `${login}${list(members).map(address).join(',')}${options}`
 }
 
-/** `etcd:DIR`: the node starts its own etcd there. */
+/** Whether the store has the form `etcd:DIR`, for which the node starts its own etcd in that folder. */
 export function isManagedEtcd(kv: unknown): boolean {
   return typeof kv === 'string' && storeKindOf(kv)?.name === 'managedEtcd' && placeOf(kv) !== ''
 }
@@ -165,8 +166,8 @@ export function holdsStore(folder: string, kv?: string): boolean {
 }
 
 /**
- * Earlier versions understood some texts, such as `sqlite://./data`, as another folder. If a store lies there, it is
- * opened there, with a warning.
+ * Finds the folder of a store. Earlier versions understood some texts, such as `sqlite://./data`, as another folder. If
+ * a store lies there, it is opened there, with a warning.
  * @returns the store to open, or an error if both folders hold a store
  */
 export function locateStore(written: unknown, kv: string): { readonly kv: string } | { readonly mistake: string } {

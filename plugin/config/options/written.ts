@@ -1,6 +1,6 @@
 // Types for the ways in which a program may write the value of an option. values.ts and units.ts parse them.
 
-/** One of some words. Their case does not matter. */
+/** One of the given words, whose case does not matter. */
 export type Choice<Word extends string> = Word | Uppercase<Word> | Capitalize<Word>
 /** Some of these words: as an array, or separated by commas or spaces. */
 export type Choices<Word extends string> = Choice<Word> | `${Choice<Word>}${',' | ';' | ' '}${string}` | readonly Word[]

@@ -9,7 +9,7 @@ import { MODES } from './store.ts'
 interface Choice {
   readonly keys: readonly string[]
   readonly words: readonly string[]
-  /** Default: the text is one of the words, in any case. */
+  /** Whether a text is valid. By default, it must be one of the words, in upper or lower case. */
   readonly accepts?: (text: string) => boolean
   /** Whether a mistake is only a warning, because it cannot lead to another store or registry. */
   readonly isHarmless?: (reader: Reader) => boolean
@@ -45,7 +45,7 @@ const CHOICES: readonly Choice[] = [
   }
 ]
 
-/** Returns warnings. Throws SEATA_OPTION_INVALID. */
+/** Returns warnings for harmless mistakes, and throws SEATA_OPTION_INVALID for all other mistakes. */
 export function checkChoices(settings: Settings, reader: Reader): Note[] {
   const mistakes = CHOICES.flatMap(({ keys, words, accepts = (text) => words.includes(text), isHarmless }) =>
     keys.flatMap((name) => {

@@ -14,7 +14,7 @@ export function isSeatas(document: readonly Entry[]): boolean {
   )
 }
 
-/** Our options may be on the top level, or below `seata`. */
+/** Extracts our own options from an entry. They may be at the top level, or below `seata`. */
 export function ownOf([key, value]: Entry): Entry[] {
   if (isBlock(value)) return key.toLowerCase() === 'seata' ? Object.entries(value).flatMap(ownOf) : []
   const name = key.replace(/^seata\./i, '')

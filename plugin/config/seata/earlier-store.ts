@@ -12,7 +12,7 @@ import { flatten, nameOf, Settings } from './settings.ts'
 import { folderIn } from './store.ts'
 import { isOfKubernetes } from './variables.ts'
 
-/** Undefined if that version did not start with these files. */
+/** Returns the folder that version 0.2 would have used, or undefined if it could not have started with these files. */
 export function earlierFolder(
   named: readonly string[],
   env: NodeJS.ProcessEnv,

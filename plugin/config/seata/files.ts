@@ -1,4 +1,4 @@
-// Finds and reads all files of settings: those of --config, and those that they or variables lead to.
+// Finds and reads all settings files: the files of --config, and any that these files or variables refer to.
 import { existsSync } from 'node:fs'
 import { basename, dirname, extname, isAbsolute, join, resolve } from 'node:path'
 import { filesIn, isFolder, isForbidden, whyMissing } from './locations.ts'
@@ -7,21 +7,21 @@ import { type Context, type FileLayer, Reading } from './reading.ts'
 import type { Note } from './row.ts'
 import type { Settings } from './settings.ts'
 
-/** The rank of files that all files of Spring override, as in Seata's server. */
+/** The rank of files that every Spring file overrides, as in Seata's server. */
 const LOWEST = -1
 const OF_CONF = { origin: 'found', isReferred: true, rank: LOWEST } as const
 
 export interface Files {
-  /** Later ones take precedence. */
+  /** Later layers take precedence. */
   readonly layers: readonly FileLayer[]
   readonly notes: readonly Note[]
 }
 
 /**
- * Throws SEATA_OPTION_INVALID.
- * @param named files or folders; may be none
+ * Reads the files twice: first to find the active profiles, and then with these profiles. Throws SEATA_OPTION_INVALID.
+ * @param named the files or folders of --config; may be empty
  * @param variables the settings of the environment, which choose profiles and further files
- * @param parsed remembers the content of files for further calls
+ * @param parsed caches the content of files for further calls
  */
 export function readFiles(
   named: readonly string[],
@@ -64,7 +64,7 @@ function readMounted(reading: Reading, folders: readonly string[], names: readon
   )
 }
 
-/** Seata's images are told their `registry.conf` with variables. Its extension may be left out. */
+/** Reads `registry.conf`, whose name Seata's images take from variables. Its extension may be left out. */
 function readRegistryConf(reading: Reading, variables: Settings, mounted: readonly string[]): void {
   const name = variables.text('SEATA_CONFIG_NAME')?.replace(/^(file|classpath):/, '')
   if (name === undefined && mounted.length === 0) return
@@ -77,8 +77,8 @@ function readRegistryConf(reading: Reading, variables: Settings, mounted: readon
 }
 
 /**
- * `registry.conf` names the file with the other settings. That file ranks with it, but below a file of Spring that
- * names it.
+ * Reads the `file.conf` that `config.file.name` names. If `registry.conf` names it, both have the same rank. If a
+ * Spring file or a variable names it, it gets the lowest rank.
  */
 function readFileConf(reading: Reading, mounted: readonly string[]): void {
   const { settings } = reading
@@ -105,7 +105,7 @@ function isFile(path: string): boolean {
   return existsSync(path) && !isFolder(path)
 }
 
-/** Files beside a named `application.yml` that Seata's server would find by itself. */
+/** Warns of unread files beside a named `application.yml` that Seata's server would find by itself. */
 function passedOver(layers: readonly FileLayer[], { named, names }: Context): Note[] {
   const read = new Set(layers.map(({ file }) => resolve(file)))
   const isMain = (path: string) =>

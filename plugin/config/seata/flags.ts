@@ -2,7 +2,8 @@
 import { sameName } from '../options/values.ts'
 
 /**
- * Those that `start` accepts beside `-p`, without their dashes. Each means the same as the variable for its setting.
+ * Seata's flags that `start` accepts besides `-p`, without their dashes. Each means the same as the variable for its
+ * setting.
  */
 export const SEATA_FLAGS = [
   {

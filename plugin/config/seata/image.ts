@@ -8,14 +8,17 @@ export const SEATA_HOME = '/seata-server'
 /** The data volume of our image. */
 export const DEFAULT_FOLDER = './data'
 
-/** Later ones take precedence. The first is Java's class path. An image built from Seata's archive has `conf`. */
+/**
+ * The folders in which the image has settings; later folders take precedence. The first is Java's class path. An image
+ * built from Seata's archive has `conf`.
+ */
 export function settingsFolders(home: string): string[] {
   return [join(home, 'resources'), home, join(home, 'conf'), join(home, 'config')]
 }
 
 /**
- * The folder for `store.file.dir`. Seata's image has it below its home. If a volume is mounted there, that is used, and
- * otherwise our data volume. Outside of containers, the setting stays as it is.
+ * Chooses the folder for `store.file.dir`. Seata's image has it below its home, so a volume that is mounted there is
+ * used, and otherwise our data volume. Outside of containers, the setting stays as it is.
  */
 export function placeFolder(written: string | undefined, home: string): string | undefined {
   const inHome = resolve(home, written ?? 'sessionStore')

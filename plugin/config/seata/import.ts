@@ -1,4 +1,4 @@
-// Turns settings of Seata's server into our options, and says what happened to all others.
+// Turns settings of Seata's server into our options, and reports each setting that does not become one.
 import { distance } from '../spelling.ts'
 import { checkChoices } from './choices.ts'
 import { PATTERNS, patternOf } from './patterns.ts'
@@ -12,7 +12,7 @@ export interface Imported {
   readonly notes: readonly Note[]
 }
 
-/** Throws SEATA_OPTION_INVALID. */
+/** Maps the settings to our options, with notes for the log. Throws SEATA_OPTION_INVALID. */
 export function importSettings(settings: Settings, reader: Reader): Imported {
   const wrongWords = checkChoices(settings, reader)
   const byRow = Map.groupBy(settings.names, (name) => patternOf(name)?.row)
@@ -37,7 +37,10 @@ function placeOf({ key, file }: Setting): string {
   return `${key} in ${file}`
 }
 
-/** Files come with many defaults, but a variable was set on purpose. So one without an effect is a warning. */
+/**
+ * The log level for a setting without an effect. Files come with many defaults, but a variable was set on purpose, so
+ * only a variable gets a warning.
+ */
 function levelOf({ origin }: Setting): Note['level'] {
   return origin === 'variable' ? 'warn' : 'info'
 }
@@ -71,7 +74,7 @@ function warningsOf(row: Row, settings: Settings, reader: Reader): Note[] {
   return [{ level: 'warn', text: `${setting?.key ?? key} ${text}` }]
 }
 
-/** One line for each reason and level. */
+/** Reports the settings that have no effect, in one note for each reason and level. */
 function withoutEffect(given: readonly (readonly [Row, readonly string[]])[], settings: Settings): Note[] {
   const idle = given.flatMap(([{ keys, options, doc, unused }, names]) => {
     const reason = options ? unused : doc

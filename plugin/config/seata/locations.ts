@@ -3,15 +3,15 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, extname, isAbsolute, join } from 'node:path'
 import type { Entry } from '../files/config-file.ts'
 
-/** Later ones take precedence. */
+/** The extensions of Spring's files. Later ones take precedence. */
 export const EXTENSIONS = ['.yaml', '.yml', '.properties']
 
 export interface Location {
-  /** As written. */
+  /** The location as it was written. */
   readonly text: string
   /** `tree` is a folder with a file for each setting. `other` cannot be read, such as `configserver:`. */
   readonly kind: 'files' | 'tree' | 'other'
-  /** Not all of them have to exist. Later ones take precedence. */
+  /** The candidate paths, which need not all exist. Later ones take precedence. */
   readonly paths: readonly string[]
   readonly isOptional: boolean
   /** The extension that decides about the format, if the file has none: `config[.yaml]`. */
@@ -80,7 +80,7 @@ export function isFolder(path: string): boolean {
   }
 }
 
-/** `application-prod.yml` for `application.yml`. */
+/** Names the file of a profile, such as `application-prod.yml` for `application.yml`. */
 export function variantOf(path: string, profile: string, extension = extname(path)): string {
   return join(dirname(path), `${basename(path, extname(path))}-${profile}${extension}`)
 }

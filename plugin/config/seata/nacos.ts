@@ -15,7 +15,7 @@ import { flatten, type Layer, nameOf, type Settings } from './settings.ts'
 /** How long the first attempt to read the settings may take (ms). */
 const TIMEOUT_MS = 10_000
 const PARALLEL_REQUESTS = 8
-/** Seata's server needs these before it can ask Nacos, and never takes them from there. */
+/** The settings that Seata's server needs before it can ask Nacos, and so never takes from there. */
 const LOCAL =
   /^(registry|config|spring|logging|console|seata(ip|env|configname)|server\.(port|serviceport|address|ssl))(\.|$)/
 
@@ -38,7 +38,10 @@ export interface FromNacos {
   readonly notes: readonly Note[]
 }
 
-/** A failure of Nacos is only a warning here. Throws SEATA_OPTION_INVALID if the text cannot be parsed. */
+/**
+ * Reads the settings. A failure of Nacos is only a warning here. Throws SEATA_OPTION_INVALID if the text cannot be
+ * parsed.
+ */
 export async function readNacos(settings: Settings, timeoutMs = TIMEOUT_MS): Promise<FromNacos> {
   const dataId = settings.textOrWritten('config.nacos.dataId') ?? 'seata.properties'
   const file = `Nacos (${dataId})`
@@ -58,7 +61,7 @@ export async function readNacos(settings: Settings, timeoutMs = TIMEOUT_MS): Pro
   if (entries.length > 0) notes.push({ level: 'info', text: `read ${entries.length} settings from ${file}, ${place}` })
   if (local.length > 0)
     warn(`${local.join(', ')} in ${file} is ignored, as by Seata's server: set it in a file or variable`)
-  // Above the file that names Nacos, but below later files and all variables.
+  // These settings rank above the file that names Nacos, but below later files and all variables.
   const rank = Math.min(settings.find('config.type')!.rank, Number.MAX_SAFE_INTEGER)
   const outage = place === '' ? undefined : trouble
   return { layers: [{ entries, file, origin: 'nacos', rank }], notes, isIncomplete: trouble !== undefined, outage }
@@ -73,9 +76,9 @@ function parsed(text: string, dataId: string, file: string): Entry[] {
 }
 
 interface Download {
-  /** By data ID. */
+  /** The downloaded texts, by data ID. */
   readonly texts: Map<string, string>
-  /** Empty if the settings give no valid address. */
+  /** Names the group and the namespace, for messages. Empty if the settings give no valid address. */
   place: string
   trouble?: string
 }

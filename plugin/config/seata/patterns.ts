@@ -5,7 +5,7 @@ import { ROWS } from './table.ts'
 
 export interface Pattern {
   readonly row: Row
-  /** As in the table. */
+  /** The key as the table has it. */
   readonly key: string
   readonly matches: RegExp
 }
@@ -38,8 +38,8 @@ const WITH_STAR = PATTERNS.filter(({ key }) => key.includes('*')).map(({ key }) 
 })
 
 /**
- * In a variable, an underscore may separate blocks or words: `REGISTRY_NACOS_SERVER_ADDR` is
- * `registry.nacos.serverAddr`.
+ * Finds the key for a variable's name, in which an underscore may separate blocks or words:
+ * `REGISTRY_NACOS_SERVER_ADDR` is `registry.nacos.serverAddr`.
  */
 export function keyOfVariable(variable: string): string | undefined {
   const exact = BY_LETTERS.get(withoutSeparators(variable))

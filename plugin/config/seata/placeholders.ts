@@ -7,7 +7,7 @@ export type Lookup = (name: string) => string | undefined
 export function resolvePlaceholders(text: string, lookup: Lookup, within: readonly string[] = []): string {
   const start = text.indexOf('${')
   const end = start < 0 ? -1 : endOf(text, start)
-  // Without an end it is ordinary text.
+  // A placeholder without a closing brace is ordinary text.
   if (end < 0) return text
   const rest = () => resolvePlaceholders(text.slice(end + 1), lookup, within)
   return text.slice(0, start) + replacementOf(text.slice(start + 2, end), lookup, within) + rest()

@@ -1,22 +1,22 @@
-// Spring's profiles: which are active, and which documents count with them.
+// Spring's profiles: which are active, and which documents apply under them.
 
 import { invalid } from '../../system/invalid.ts'
 import type { Entry } from '../files/config-file.ts'
 import { flatten, nameOf, type Settings } from './settings.ts'
 
-/** The second one is its name up to Spring Boot 2.3. */
+/** The keys that restrict a document to a profile. The second is the name up to Spring Boot 2.3. */
 const ON_PROFILE = ['spring.config.activate.onProfile', 'spring.profiles'].map(nameOf)
 const ON_PLATFORM = nameOf('spring.config.activate.onCloudPlatform')
 const ACTIVE = 'spring.profiles.active'
 const INCLUDE = 'spring.profiles.include'
 
 /**
- * The active profiles. Later ones take precedence.
- * @param settings of all sources that do not depend on a profile
+ * Returns the active profiles. Later ones take precedence.
+ * @param settings the settings of all sources that do not depend on a profile
  */
 export function profilesOf(settings: Settings): string[] {
   const listIn = (text = '') => text.split(/[\s,]+/).filter((name) => name !== '')
-  // Unlike other settings, these add up over all sources.
+  // Unlike other settings, the included profiles add up over all sources.
   const included = settings
     .all(INCLUDE)
     .flatMap((one) => listIn(settings.resolvedOrWritten(one.text, one.key, one.file)))
@@ -47,7 +47,7 @@ export function conditionsOf(document: readonly Entry[]): { readonly profile?: s
   return { profile: textOf(ON_PROFILE), platform: textOf([ON_PLATFORM])?.toLowerCase() }
 }
 
-/** Only Kubernetes is detected. */
+/** Detects the cloud platform. Only Kubernetes is recognized. */
 export function platformOf(env: NodeJS.ProcessEnv): string {
   return env.KUBERNETES_SERVICE_HOST && env.KUBERNETES_SERVICE_PORT ? 'kubernetes' : 'none'
 }

@@ -1,4 +1,4 @@
-// Logins and encryption of Seata's server. They cannot be taken over, so each is a warning until our own options
+// Seata's settings for logins and encryption. They cannot be imported, so each causes a warning until our own options
 // replace it.
 import { isOn, type Reader, type Row, type Warning } from './row.ts'
 import type { Settings } from './settings.ts'

@@ -9,7 +9,7 @@ import type { Settings } from './settings.ts'
 import type { Sharing } from './shared-store.ts'
 import { modeOf } from './store.ts'
 
-/** The second one is its name in Seata 2.0. */
+/** The keys that list the servers. The second is the name in Seata 2.0. */
 const SERVERS = ['server.raft.serverAddr', 'server.raft.cluster']
 const GROUPS = 'server.raft.groups'
 const COUNT = 'server.raft.sharding.groupCount'
@@ -53,7 +53,7 @@ function hostOf(server: string): string {
   return server.replace(/:\d+$/, '')
 }
 
-/** A server of Seata finds itself in the list by `SEATA_IP`, or by the addresses of its machine. */
+/** Finds this machine's entry in the list as Seata's server does: by `SEATA_IP`, or by the machine's addresses. */
 function ownOf(list: readonly string[], settings: Settings): string | undefined {
   const named = list.filter((server) => hostOf(server) === settings.peek('SEATA_IP'))
   if (named.length === 1) return settings.text('SEATA_IP') && named[0]

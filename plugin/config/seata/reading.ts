@@ -15,7 +15,7 @@ const OF_PROFILE = { origin: 'found', isReferred: true, isOfProfile: true } as c
 
 /** A document of a file. */
 export interface FileLayer extends Layer {
-  /** Our own options as they are in the document, by key. Unknown keys are among them. */
+  /** The document's entries that are our own options, by key and unparsed. They include unknown keys. */
   readonly own: ReadonlyMap<string, unknown>
   /** Whether the file has settings of Seata's server. */
   readonly isSeatas: boolean
@@ -38,7 +38,7 @@ export interface Context {
 export interface Provenance {
   readonly rank: number
   readonly origin: 'named' | 'found'
-  /** Whether the file counts as one of Seata's whatever it contains, because such a file leads to it. */
+  /** Whether the file counts as a file of Seata's server whatever it contains, because such a file refers to it. */
   readonly isReferred?: boolean
   /**
    * Whether Spring's settings lead to the file. It may be shared with other programs, so a `port` or `host` in it is
@@ -59,7 +59,7 @@ export class Reading {
   readonly #profiles: readonly string[] | null
   readonly #seen: Set<string>
 
-  /** @param profiles null while they are not known: then whatever depends on one is left out */
+  /** @param profiles the active profiles; null while they are not known, which skips all that depends on a profile */
   constructor(context: Context, profiles: readonly string[] | null) {
     this.#context = context
     this.#profiles = profiles
@@ -74,14 +74,14 @@ export class Reading {
   named(path: string, via: Provenance): void {
     const groups = this.#file(path, via)
     if (!this.layers.some((layer) => layer.file === path && layer.isSeatas)) return
-    // Seata's server names no file, so it finds those of a profile with any extension.
+    // Seata's server is not given a file name, so it finds a profile's file with any of the extensions.
     const stem = path.slice(0, path.length - extname(path).length)
     const others = EXTENSIONS.includes(extname(path)) ? EXTENSIONS.map((extension) => stem + extension) : [path]
     const own: Group = others.map((one) => ({ path: one, via }))
     this.#variants([own, ...groups])
   }
 
-  /** Reads those of the files that exist, and were not read before. */
+  /** Reads each of the files that exists and was not read before. */
   files(paths: readonly string[], via: Provenance): void {
     this.#withVariants([paths.map((path) => ({ path, via }))])
   }
@@ -115,7 +115,9 @@ export class Reading {
     })
   }
 
-  /** Before the profiles are known, a placeholder may lack a value that one of them has. */
+  /**
+   * Replaces placeholders. While the profiles are unknown, a missing value is ignored, because a profile may supply it.
+   */
   #resolved(text: string, key: string, file: string): string {
     if (this.#profiles) return this.settings.resolvedOrWritten(text, key, file)
     try {

@@ -18,7 +18,7 @@ interface Kind {
 const USER = ['username', 'password']
 const cluster = 'cluster'
 
-/** By the value of `registry.type`. */
+/** The supported registries, by the value of `registry.type`. */
 const KINDS: Readonly<Record<string, Kind>> = {
   nacos: {
     scheme: 'nacos',
@@ -48,8 +48,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
 
 const STANDARD_PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 }
 /**
- * Without a group in the settings, we register in both. Seata's default is the first since version 1.7, and was the
- * second in Spring's files before, and no file states its version.
+ * If the settings name no group, we register in both of these. Seata's default is DEFAULT_GROUP since version 1.7, and
+ * was SEATA_GROUP in Spring's files before. No file states its version.
  */
 const NACOS_GROUPS = ['DEFAULT_GROUP', 'SEATA_GROUP']
 const GROUPS = 'service.vgroupMapping'
@@ -68,7 +68,7 @@ function typesOf(settings: Settings): string[] {
   return types.filter((type) => !WITHOUT_REGISTRY.includes(type))
 }
 
-/** An address as Seata's settings have it. It may be a URL with a login and a path. */
+/** Splits an address from Seata's settings, which may be a URL with a login and a path. */
 function partsOf(address: string) {
   const [, written, user = '', host = '', folder] = /^(?:(\w+):\/\/)?(?:(.*)@)?([^/]*)(.*)$/.exec(address)!
   const scheme = written?.toLowerCase()

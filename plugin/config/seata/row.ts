@@ -7,24 +7,24 @@ import type { Settings } from './settings.ts'
 export interface Note {
   readonly level: 'info' | 'warn'
   readonly text: string
-  /** The settings that it is about, as written. */
+  /** The keys of the settings that the note is about, as written. */
   readonly keys?: readonly string[]
-  /** Whether the note is about settings that Seata's server would have read, but this one could not. */
+  /** Whether the note is about settings that Seata's server would have read, but this process could not. */
   readonly isUnread?: boolean
 }
 
 /** A setting, and the rest of a sentence that begins with its name. */
 export type Warning = readonly [key: string, text: string] | undefined
 
-/** Values for our options. Undefined: not set. */
+/** Values for our options. An undefined value leaves its option unset. */
 export type Values = Readonly<Record<string, string | undefined>>
 
-/** For whom the settings are read. */
+/** The command for which the settings are read, and the options that it already has. */
 export interface Reader {
   readonly command: Command
   /** Whether one of our options is given in another way, which takes precedence. */
   readonly has: (option: string) => boolean
-  /** The value of such an option. */
+  /** Returns the value of an option that is given in another way. */
   readonly given?: (option: string) => unknown
   /** The folder that these settings name for the store. */
   readonly folder?: string | undefined
@@ -35,9 +35,11 @@ export interface Reader {
 export interface Row {
   /** Seata's keys, without `seata.`. A star stands for anything: `client.*`. */
   readonly keys: readonly string[]
-  /** The options that they set. None: the keys have no effect. */
+  /** The options that the keys set. If there are none, the keys have no effect. */
   readonly options?: readonly string[]
-  /** How they are used, or why they have no effect. In the docs, and in the log if they have none. */
+  /**
+   * How the keys are used, or why they have no effect. It appears in the docs, and in the log for keys without effect.
+   */
   readonly doc: string
   readonly values?: (settings: Settings, reader: Reader) => Values
   /** The reason that is logged for keys of this row that turn out to have no effect. */
@@ -59,7 +61,7 @@ export function same(key: string, option: string, convert: Convert = (text) => t
   return { keys: [key], options: [option], doc, values }
 }
 
-/** Undefined if the text means neither true nor false. */
+/** Parses a boolean. Returns undefined if the text means neither true nor false. */
 export function switchOf(text = ''): boolean | undefined {
   return BOOLEANS.get(text.toLowerCase())
 }

@@ -12,7 +12,7 @@ export type Origin = 'named' | 'found' | 'nacos' | 'variable'
 /** A document of a file, the text in Nacos, or a variable. */
 export interface Layer {
   readonly entries: readonly Entry[]
-  /** Where it is, for messages. */
+  /** Names the source, for messages. */
   readonly file: string
   readonly origin: Origin
   /** A higher rank takes precedence. Among layers of the same rank, the later one does. */
@@ -24,13 +24,13 @@ export interface Layer {
 export interface Setting extends Pick<Layer, 'file' | 'origin' | 'rank'> {
   /** As written, with all its blocks: `seata.store.mode`, `STORE_MODE`. */
   readonly key: string
-  /** The same with a dot between all blocks. */
+  /** The key with a dot between all blocks. */
   readonly path: string
-  /** An empty text takes back what a lower layer has set. */
+  /** The value. An empty text unsets what a lower layer has set. */
   readonly text: string
 }
 
-/** What Java sets for every program, and files refer to. */
+/** Java's system properties, to which placeholders in files may refer. */
 const JAVA: Readonly<Record<string, () => string>> = {
   'user.home': homedir,
   'user.dir': () => process.cwd(),
@@ -38,11 +38,11 @@ const JAVA: Readonly<Record<string, () => string>> = {
 }
 
 /**
- * `seata.server.raft.max-append-bufferSize`, `server.raft.maxAppendBufferSize` and `SERVER.RAFT.MAX_APPEND_BUFFER_SIZE`
- * are the same setting.
+ * Normalizes a key, so that `seata.server.raft.max-append-bufferSize`, `server.raft.maxAppendBufferSize` and
+ * `SERVER.RAFT.MAX_APPEND_BUFFER_SIZE` are the same setting.
  */
 export function nameOf(key: string): string {
-  // The design of several Raft groups has their keys in a block `seata.raft`.
+  // Seata's design for several Raft groups has their keys in a block `seata.raft`.
   return relaxed(key)
     .replace(/^seata\./, '')
     .replace(/^raft\./, 'server.raft.')
@@ -85,7 +85,7 @@ export class Settings {
   readonly #layers: readonly Layer[]
   readonly #settings: ReadonlyMap<string, Setting>
   readonly #isForeign: (variable: string) => boolean
-  /** What was used. It is shared with the results of `with` and `only`. */
+  /** Records the settings and variables that were used. It is shared with the results of `with` and `only`. */
   #used = { names: new Set<string>(), variables: new Set<string>(), unresolved: new Set<string>() }
 
   /** @param isForeign whether a variable is not meant for this program, like those that Kubernetes sets for services */
@@ -146,7 +146,7 @@ export class Settings {
     return setting?.text === '' ? undefined : setting
   }
 
-  /** The setting in every layer that has it, the one that takes precedence first. */
+  /** Returns the setting from every layer that has it, the highest precedence first. */
   all(key: string): Setting[] {
     return this.#layers.flatMap((layer) => settingsIn(layer).get(nameOf(key)) ?? []).reverse()
   }
@@ -192,17 +192,17 @@ export class Settings {
     }
   }
 
-  /** As `text`, but a placeholder without a value stays as it is, as in the settings that Spring reads itself. */
+  /** Like `text`, but a placeholder without a value stays as it is, as in the settings that Spring reads itself. */
   textOrWritten(key: string): string | undefined {
     return this.#leniently(() => this.text(key), this.find(key)?.text)
   }
 
-  /** As `text`, but with a placeholder without a value, the setting is left out with a warning. */
+  /** Like `text`, but if a placeholder has no value, the setting is left out with a warning. */
   textIfResolved(key: string): string | undefined {
     return this.#leniently(() => this.text(key), undefined)
   }
 
-  /** As `textOrWritten`, for `resolved`. */
+  /** Like `resolved`, but returns the text as it is if a placeholder has no value. */
   resolvedOrWritten(text: string, key: string, file: string): string {
     return this.#leniently(() => this.resolved(text, key, file), text)
   }
@@ -221,12 +221,12 @@ export class Settings {
     return this.#used.names.has(name)
   }
 
-  /** What follows a key in others, as written: `group-1.data-dir` for `server.raft.groups`. */
+  /** Lists the keys below `key`, as written and without that prefix: `group-1.data-dir` for `server.raft.groups`. */
   below(key: string): string[] {
     const prefix = `${nameOf(key)}.`
     const depth = prefix.split('.').length - 1
     const found = [...this.#settings].filter(([name, { text }]) => name.startsWith(prefix) && text !== '')
-    // Counted from the end, because a key may begin with `seata.`, which its name does not have.
+    // Count the parts from the end, because a key may begin with `seata.`, which its normalized name lacks.
     return found.map(([name, setting]) =>
       setting.path
         .split('.')
@@ -236,8 +236,8 @@ export class Settings {
   }
 
   /**
-   * The value of a placeholder: a variable, a setting of the files, or a property of Java. As in Seata's server,
-   * nothing from Nacos.
+   * Finds a placeholder's value in the variables, the files or Java's properties. As in Seata's server, settings from
+   * Nacos are not searched.
    */
   #valueOf(name: string): string | undefined {
     for (const variable of [

@@ -13,7 +13,7 @@ export interface SeataDatabase {
   readonly distributedLockTable: string | undefined
 }
 
-/** Where other coordinators with the same settings would be. It is empty if the option `kv` is given. */
+/** Where other coordinators with the same settings would be. All fields are empty if the option `kv` is given. */
 export interface Sharing {
   readonly database?: SeataDatabase | undefined
   /** The servers of Seata's raft mode. */
@@ -23,12 +23,14 @@ export interface Sharing {
 
 export const NO_SHARING: Sharing = { servers: [], otherHosts: [] }
 
-/** `key` asks for a shared store. It is either used as `kv`, or there is an obstacle. */
+/**
+ * The setting `key` asks for a shared store. `kv` is the URL of that store, or `obstacle` says why it cannot be used.
+ */
 export type SharedStore = { readonly key: string } & ({ readonly kv: string } | { readonly obstacle: string })
 
 /**
- * Undefined if the settings ask for none.
- * @param hasFolderStore an earlier start has put transactions into a folder, and another store would lose them
+ * Finds the shared store that the settings ask for. Returns undefined if they ask for none.
+ * @param hasFolderStore whether an earlier start has put transactions into a folder, which another store would lose
  */
 export function sharedStoreIn(settings: Settings, hasFolderStore: boolean): SharedStore | undefined {
   const inEffect = ['store.session.mode', 'store.lock.mode'].map((key) => (settings.find(key) ? key : 'store.mode'))
@@ -45,7 +47,7 @@ export function sharedStoreIn(settings: Settings, hasFolderStore: boolean): Shar
   }
 }
 
-/** Throws an error without secrets. */
+/** Builds the store's URL from `store.db.*`. If that is impossible, it throws an error that contains no secrets. */
 function databaseIn(settings: Settings): string {
   const [url = '', user, password = '', publicKey] = DATABASE_KEYS.map((key) => settings.peek(key))
   const [, scheme, rest = ''] = /^jdbc:(mysql|mariadb|postgresql):\/\/(.+)$/s.exec(url) ?? []
@@ -56,7 +58,7 @@ function databaseIn(settings: Settings): string {
   return withoutJdbc(`jdbc:${scheme}://${login}${rest}`)
 }
 
-/** Undefined if the settings name none that can be used. */
+/** Returns Seata's database and tables, or undefined if the settings name no database that can be used. */
 export function seataDatabaseIn(settings: Settings): SeataDatabase | undefined {
   const shared = sharedStoreIn(settings, false)
   if (!shared || !('kv' in shared)) return undefined

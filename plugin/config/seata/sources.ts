@@ -19,7 +19,7 @@ import { ignoredNotes, isOfService, readVariables } from './variables.ts'
 export const NACOS_FAILED = 'Nacos may name a store that all servers share, but cannot be read'
 
 export interface Sources {
-  /** Null if nothing is a setting of Seata's server. */
+  /** The settings of Seata's server; null if no source has any. */
   readonly settings: Settings | null
   readonly files: readonly FileLayer[]
   readonly home?: string | undefined
@@ -33,7 +33,7 @@ export interface Sources {
 }
 
 export interface Options {
-  /** The values of our options, and where each of them comes from. Unknown keys of our own files are among them. */
+  /** The values of our options, and where each comes from. They include the unknown keys in our own files. */
   readonly values: ReadonlyMap<string, { readonly value: unknown; readonly from: string }>
   /** The variables that are settings, or that placeholders refer to. */
   readonly variables: readonly string[]
@@ -44,7 +44,7 @@ export interface Options {
 /**
  * Reads the files and the environment. Throws SEATA_OPTION_INVALID.
  * @param list the value of --config; may be empty
- * @param home of Seata's image. Without --config, its files are read
+ * @param home the home folder of Seata's image, whose files are read if there is no --config
  */
 export function readSources(
   list: string,
@@ -90,7 +90,7 @@ function leadToServer(variables: Settings, parsed: Context['parsed']): boolean {
   }
 }
 
-/** Adds the settings from Nacos, if others say that they are there. */
+/** Adds the settings from Nacos, if `config.type` is `nacos`. */
 export async function withConfigCenter(sources: Sources, timeoutMs?: number): Promise<Sources> {
   const { settings } = sources
   if (settings?.peek('config.type')?.toLowerCase() !== 'nacos') return sources
@@ -100,7 +100,8 @@ export async function withConfigCenter(sources: Sources, timeoutMs?: number): Pr
 }
 
 /**
- * Our own options in files take precedence over settings of Seata's server. Throws SEATA_OPTION_INVALID.
+ * Derives our options from all sources. Our own options in files take precedence over settings of Seata's server.
+ * Throws SEATA_OPTION_INVALID.
  * @param isUsed whether a folder may have held transactions
  */
 export function optionsOf(

@@ -1,4 +1,4 @@
-// Seata's settings of its store. A folder and a database have counterparts here.
+// Maps Seata's `store.*` settings to the option `kv`, for a store in a folder or in a database.
 
 import { withoutJdbc } from '../../../tc-core/base/store-kinds.ts'
 import type { Reader, Row, Values, Warning } from './row.ts'

@@ -46,7 +46,7 @@ function applicationData(settings: Settings): Values {
   }
 }
 
-/** What Seata uses for numbers that are not given: then it refuses nothing. */
+/** Seata's default for the numbers of its rate limit. With it, nothing is refused. */
 const SEATA_TOKENS = String(2 ** 31 - 1)
 
 function rateLimit(settings: Settings): Values {
@@ -66,7 +66,7 @@ export function configWarning(settings: Settings): Warning {
   return ['config.type', `is ${type}, from which nothing is read: ${way}`]
 }
 
-/** Seata's server takes an address of its machine instead of these. */
+/** Hosts that other machines cannot reach. Seata's server replaces them with an address of its machine. */
 const NOT_FOR_OTHERS = /^(localhost|127\.0\.0\.1|0\.0\.0\.0|[0:]+(:0*1)?)$/i
 
 /** Derives `advertise` from SEATA_IP. Its port 0 stands for the port that the gateway listens on. */

@@ -36,9 +36,9 @@ const OF_SEATA = /^((store|transport|server)\.|registry\.(?!type$|file\.)|config
 const ITEM = /^(spring[._].+?|(?:seata[._])?registry[._]type)(?:_\d+_?|\[\d+\])$/i
 
 export interface Variables {
-  /** One for each setting. Later ones take precedence. */
+  /** One layer for each setting. Later layers take precedence. */
   readonly layers: readonly Layer[]
-  /** Whether one of them is certainly meant for Seata's server. `SERVER_PORT` alone may be meant for any program. */
+  /** Whether any variable is certainly meant for Seata's server. `SERVER_PORT` alone may be meant for any program. */
   readonly areSeatas: boolean
   /** What placeholders may refer to. */
   readonly env: NodeJS.ProcessEnv
@@ -48,7 +48,7 @@ export interface Variables {
 interface Found {
   readonly written: string
   readonly file: string
-  /** With dots, and with `seata.` if it was written so. */
+  /** The key with dots, and with `seata.` if it was written so. */
   readonly path: string
   readonly text: string
 }
@@ -92,8 +92,8 @@ function hasPrefix(path: string): boolean {
 }
 
 /**
- * Only a setting with an effect counts: one without may be a misspelt variable of ours, or the `STORE_DB_HOST` of a
- * shop.
+ * Whether a variable is certainly meant for Seata's server. Only a setting with an effect counts, because any other may
+ * be a misspelt variable of ours, or another program's `STORE_DB_HOST`.
  */
 function isSeatas({ path, text }: Found): boolean {
   if (text === '' || path === 'SEATA_ENV' || patternOf(path)?.row.options === undefined) return false
@@ -105,10 +105,13 @@ function isDistinctive(key: string): boolean {
   return OF_SEATA.test(nameOf(key)) && !OF_SPRING.test(nameOf(key))
 }
 
-/** Seata's server looks for a name without `seata.` first, and for one with dots before one with underscores. */
+/**
+ * Finds the settings among the variables, the highest precedence last. Seata's server prefers a name without `seata.`,
+ * and then one with dots over one with underscores.
+ */
 function variablesIn(env: NodeJS.ProcessEnv): Found[] {
   const found = new Map<string, Found>()
-  // By length, so that the item 10 of a list follows the item 9.
+  // Sort by length, so that item 10 of a list follows item 9.
   for (const name of Object.keys(env)
     .sort()
     .sort((a, b) => a.length - b.length)) {
@@ -152,7 +155,7 @@ function javaOptionsIn(file: string, options: string): Found[] {
   })
 }
 
-/** Null if the variable is not valid. */
+/** Reads the settings in SPRING_APPLICATION_JSON. Returns null if it is not valid. */
 function jsonIn(env: NodeJS.ProcessEnv): Found[] | null {
   try {
     const entries = flatten(Object.entries(JSON.parse(env[JSON_VARIABLE] || '{}')))
@@ -163,8 +166,8 @@ function jsonIn(env: NodeJS.ProcessEnv): Found[] | null {
 }
 
 /**
- * Kubernetes sets such variables in every pod if a service has a name that begins with `seata`:
- * `SEATA_PORT=tcp://10.0.0.1:8091`, `SEATA_SERVICE_HOST`, …
+ * Recognizes the variables that Kubernetes sets in every pod for a service. They look like ours if the service's name
+ * begins with `seata`: `SEATA_PORT=tcp://10.0.0.1:8091`, `SEATA_SERVICE_HOST`, …
  */
 export function isOfKubernetes(name: string, value = ''): boolean {
   return (
@@ -174,7 +177,8 @@ export function isOfKubernetes(name: string, value = ''): boolean {
 }
 
 /**
- * `SEATA_SERVER_SERVICE_PORT` is a setting, unless a service named `seata-server` has set it together with its host.
+ * Like `isOfKubernetes`, but `SEATA_SERVER_SERVICE_PORT` counts as a setting, unless a service named `seata-server` has
+ * set it together with its host.
  */
 export function isOfService(name: string, env: NodeJS.ProcessEnv): boolean {
   const isSetting = /^(SEATA_)?SERVER_SERVICE_PORT$/.test(name) && !(name.replace(/PORT$/, 'HOST') in env)
