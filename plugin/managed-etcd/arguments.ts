@@ -36,8 +36,8 @@ export function peerUrlOf(config: Config, { own }: EtcdTopology): string {
 }
 
 /**
- * All arguments except `--initial-cluster…`, which count only at the first start.
- * @param certificateName only certificates with this name are accepted
+ * Returns all arguments except the `--initial-cluster…` flags, which count only at the first start.
+ * @param certificateName if given, etcd accepts only certificates with this name
  */
 export function argumentsOf(
   config: Config,
@@ -96,7 +96,7 @@ export function environmentFor(args: readonly string[]): NodeJS.ProcessEnv {
   )
 }
 
-/** The variables of etcd that are set, and have no effect. */
+/** Lists the ETCD_ variables that are set but have no effect. */
 export function ignoredVariables(args: readonly string[]): string[] {
   const used = [...Object.keys(environmentFor(args)), ...Object.keys(TUNING).map(variableOf)]
   return Object.keys(process.env).filter((name) => name.startsWith('ETCD_') && !used.includes(name))

@@ -41,8 +41,8 @@ export interface BootstrapOptions {
   /** How many members the cluster should have. Default: MAX_MEMBERS. */
   size?(): number
   /**
-   * Whether the node must leave the places in this group to others, because it has a member in another group, or was
-   * removed from the cluster.
+   * Whether the node must not join this group, because it has a member in another group, or was removed from the
+   * cluster.
    */
   staysOut?(): boolean
   /** Called when the cluster has enough members without this one. */
@@ -61,12 +61,13 @@ export interface BootstrapOptions {
 }
 
 const POLL_MS = 500
-/** A spare node may wait for years. */
+/** The poll interval of a spare node, which may wait for years (ms). */
 const SPARE_POLL_MS = 3_000
 /** More members make etcd slower and not safer. */
 export const MAX_MEMBERS = 7
 /**
- * A new member that has not begun after this time keeps others from joining, because etcd accepts one at a time (ms).
+ * A learner that has not started after this time is removed (ms). etcd accepts one learner at a time, so it would keep
+ * other nodes from joining.
  */
 const STALE_LEARNER_MS = 60_000
 
@@ -121,8 +122,8 @@ async function openPort(options: BootstrapOptions, attempt: Attempt): Promise<()
 }
 
 /**
- * The first node in the common list creates the cluster, when all others have said that they have no data. A node that
- * has been in a cluster never does: the list may be older than the members.
+ * Whether this node creates the cluster. The first node in the common list does, once all other nodes have said that
+ * they have no data. A node that has been in a cluster never does, because the list may be older than the members.
  */
 function mayCreateCluster({ topology, former, onWait }: BootstrapOptions, answers: readonly Answer[]): boolean {
   const { founders, own, others } = topology
@@ -158,7 +159,7 @@ function mayCreateCluster({ topology, former, onWait }: BootstrapOptions, answer
 
 /** What a node remembers from one try to the next. */
 interface Attempt {
-  /** The id of the learner that keeps others from joining. `since` is when it was first seen. */
+  /** The id of the learner that keeps other nodes from joining. `since` is when it was first seen. */
   ID: string
   since: number
   /** This node has removed a lost member, and takes its place even if the cluster has its wanted size. */
@@ -166,7 +167,7 @@ interface Attempt {
   isSpare: boolean
 }
 
-/** Null if the cluster cannot add this member yet. */
+/** Adds this member to the cluster as a learner. Resolves with null if the cluster cannot add it yet. */
 async function joinCluster(
   options: BootstrapOptions,
   clusters: readonly EtcdMembers[],
@@ -191,7 +192,7 @@ async function joinCluster(
       etcd,
       list.filter((member) => options.isReplaced(member.name ?? ''))
     )
-    // While a member is gone, etcd accepts no other one.
+    // Remove lost members first, because etcd accepts no new member while one is gone.
     for (const lost of new Set([...(await formerSelves(options, list)), ...replaced])) {
       logger.warn({ member: lost.name, id: lost.ID }, 'a new etcd member takes the place of one that is lost')
       await etcd.removeMember(addresses, lost.ID)
@@ -223,8 +224,8 @@ async function joinCluster(
 }
 
 /**
- * The members that this node was before it lost its data: at the same address, or of the same name at another one where
- * nobody answers.
+ * Finds the members that this node was before it lost its data: a member at the same address, or a silent member with
+ * the same name on another host.
  */
 async function formerSelves(
   { name, peerUrl, etcd }: BootstrapOptions,

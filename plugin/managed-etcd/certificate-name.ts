@@ -1,5 +1,6 @@
-// Which certificates a managed etcd accepts. The authority in `tlsCa` also signs those of services, and etcd knows no
-// cluster key. So etcd is told a name that the certificates of all nodes have, and refuses all others.
+// Decides which certificates a managed etcd accepts. The authority in `tlsCa` also signs the certificates of services,
+// and etcd knows no cluster key. So etcd is told a name that the certificates of all nodes have, and refuses every
+// certificate without it.
 
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
@@ -82,9 +83,9 @@ function hasName(certificate: X509Certificate, name: string): boolean {
 }
 
 /**
- * A name in the certificates of all nodes; null if there is none. A wrong one would cut this member off from the
- * others.
- * @param host of this node
+ * Finds a name that the certificates of all nodes have; null if there is none. A wrong name would cut this member off
+ * from the other members.
+ * @param host the host of this node
  * @param former the name that was used last time
  */
 export function commonName(
@@ -127,7 +128,7 @@ export function identifiesNodes(name: string, host: string): boolean {
 }
 
 /**
- * Looks at the certificate of the etcd or the waiting node at `address`. One that is not trusted counts as no answer.
+ * Fetches the certificate of the etcd or the waiting node at `address`. An untrusted certificate counts as no answer.
  */
 function otherNodeAt(address: string, files: TlsFiles): Promise<OtherNode> {
   const { host, port } = parseAddress(address)!

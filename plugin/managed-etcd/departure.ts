@@ -13,7 +13,7 @@ const POLL_MS = 200
 
 /** The current members of a group, by the names of their nodes. */
 export interface GroupState {
-  /** 0 is the first one. */
+  /** The number of the group. The first group is 0. */
   readonly group: number
   readonly voters: readonly string[]
   readonly running: readonly string[]

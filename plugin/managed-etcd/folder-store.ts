@@ -63,7 +63,7 @@ export async function servingUrl(path: string): Promise<string> {
   ])
 }
 
-/** `host:port` of the members, the own one first. */
+/** Returns `host:port` of the members, this node's member first. */
 export function clientsIn(notes: Notes): string[] {
   const own = flagIn(notes, 'advertise-client-urls')
   return [...new Set([...(own ? [new URL(own).host] : []), ...(notes.clients ?? [])])]

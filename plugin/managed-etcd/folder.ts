@@ -29,15 +29,18 @@ export interface Notes {
   readonly etcd?: { readonly pid: number; readonly args: readonly string[]; readonly cwd?: string } | undefined
   /** The ids of etcd's cluster and of this member in it. */
   readonly member?: { readonly cluster: string; readonly id: string } | undefined
-  /** The id of the etcd cluster that this node has used, also as a spare one. */
+  /** The id of the etcd cluster that this node has used, even as a spare node without a member. */
   readonly cluster?: string | undefined
-  /** `host:port` of all members, for those that are not in `join`. */
+  /** `host:port` of all members, so that the node also finds members that are not in `join`. */
   readonly clients?: readonly string[]
   /** The name that etcd required in certificates at its last start. */
   readonly certificateName?: string | undefined
   /** The data is from a backup, and no other member has a copy yet. */
   readonly isRestored?: boolean
-  /** `rescue` has made this the only member, and no node has run it since. `perhaps`: the rescue was interrupted. */
+  /**
+   * True if `rescue` has made this the only member, and no node has run it since. `perhaps` means that the rescue was
+   * interrupted.
+   */
   readonly isRescued?: boolean | 'perhaps'
 }
 

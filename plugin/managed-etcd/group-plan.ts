@@ -32,8 +32,8 @@ export function vacancies(cluster: Cluster): EtcdGroup[] {
 }
 
 /**
- * Whether free places go to nodes that have a member in another group, because the cluster has no others. Groups are
- * never removed, so this lets it shrink. Nodes that are silent count until they leave.
+ * Whether the cluster has no spare nodes, so that free places go to nodes that already have a member in another group.
+ * Groups are never removed, so this lets the cluster shrink. A spare node that is silent counts until it leaves.
  * @param first the names of the members of the first group
  */
 export function lacksSpares({ members, stores }: Cluster, first: readonly string[]): boolean {

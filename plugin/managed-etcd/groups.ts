@@ -1,8 +1,8 @@
 // The further groups of a managed etcd. More members make a Raft group slower, so every three nodes beyond the first
-// group form another one, which becomes a store of the cluster. Its members have folders and ports of their own, so
-// nobody can take it for the first group.
-// The cluster log says who founds a group. After that etcd decides who its members are, and the log only repeats it for
-// the other nodes.
+// group form another one, which becomes a store of the cluster. Its members have folders and ports of their own, so it
+// cannot be mistaken for the first group.
+// The cluster log names a group's founding nodes. After that etcd decides who its members are, and the log only repeats
+// that for the other nodes.
 
 import { join } from 'node:path'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
@@ -17,7 +17,7 @@ import { clientsOf, MemberClient } from './members.ts'
 import { firstClientOf, groupTopology } from './topology.ts'
 
 const LOOK_MS = 2_000
-/** After this time a node starts without its member: the other stores work without this group (ms). */
+/** After this time (ms), a node starts without its member, because the other stores work without this group. */
 const START_MS = 30_000
 /** A change that could not be written for this long is decided anew (ms). */
 const LIMIT_MS = 3_000
@@ -45,7 +45,7 @@ export class EtcdGroups {
     this.#etcd = new MemberClient(tlsOf(options.config))
   }
 
-  /** Null if this node is in no further group. */
+  /** The health of this node's member in a further group; null if it has none. */
   get health(): EtcdHealth | null {
     return this.#own?.etcd.health ?? null
   }
@@ -56,8 +56,8 @@ export class EtcdGroups {
   }
 
   /**
-   * To be called when the first store is open. As for the first group, a restarted node is ready only when its member
-   * votes again.
+   * Starts this node's member in a further group, if it has one. Call this when the first store is open. As in the
+   * first group, a restarted node waits until its member votes again, but at most START_MS.
    */
   async start(): Promise<void> {
     const { log } = this.#options
@@ -98,7 +98,7 @@ export class EtcdGroups {
     await this.#change(dissolved)
     const isMember = await this.#reportMembers()
     const spares = isMember || this.seat ? [] : await this.#spares()
-    // The spare nodes take the free places in turn, so that no two try the same one.
+    // Free places are assigned by a node's position in the list, so that no two nodes try the same one.
     const short = this.#lacksSpares() ? vacancies(log.state).filter(({ nodes }) => nodes.length < GROUP_SIZE) : []
     const wanted =
       this.seat ??

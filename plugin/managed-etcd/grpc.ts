@@ -5,7 +5,7 @@ import { createRequire } from 'node:module'
 import type { Root } from 'protobufjs'
 import type { TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 
-/** For loading protobufjs on demand, since most processes never need it. */
+/** Loads protobufjs on demand, since most processes never need it. */
 const require = createRequire(import.meta.url)
 
 /** The fields that are used here. */
@@ -40,7 +40,7 @@ function typeOf(name: string) {
   return root.lookupType(name)
 }
 
-/** Ids are decimal texts, because they have 64 bits. */
+/** Encodes a message. Ids are passed as decimal strings, because they have 64 bits. */
 export function encode(name: string, message: object): Buffer {
   const type = typeOf(name)
   return Buffer.from(type.encode(type.fromObject(message)).finish())
@@ -51,7 +51,7 @@ function decode(name: string, bytes: Buffer): object {
   return type.toObject(type.decode(bytes), { longs: String, arrays: true })
 }
 
-/** Rejects with etcd's reason, or after `ms`. */
+/** Makes one call to a member. Rejects with etcd's reason, or after `ms`. */
 export async function callEtcd<T>(
   address: string,
   tls: TlsFiles | null,

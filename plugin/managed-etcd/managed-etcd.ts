@@ -45,7 +45,7 @@ export interface ManagedEtcdOptions {
 }
 
 export interface EtcdHealth {
-  /** Null while it is not running. */
+  /** The process id of etcd; null while it is not running. */
   readonly pid: number | null
   readonly trouble: string | null
 }
@@ -60,7 +60,7 @@ const OWN_MEMBER_TIMEOUT_MS = 30_000
 const OWN_MEMBER_POLL_MS = 100
 /** How often the nodes are compared with the members (ms). */
 const FOLLOW_MS = 2_000
-/** After so many of these rounds without an answer, the own member counts as frozen. */
+/** After this many rounds of FOLLOW_MS without an answer, this node's member counts as frozen. */
 const SILENT_ROUNDS = 3
 const NO_VOTE = 'the etcd member does not vote yet, so stopping another node may stop the store'
 
@@ -75,7 +75,7 @@ export function storeUrl(tls: TlsFiles | null, clients: readonly string[], clust
 }
 
 export class ManagedEtcd {
-  /** The names of the members of its group, as they were seen last. Null: not yet. */
+  /** The names of the members of this member's group, as last seen; null until they have been read. */
   names: readonly string[] | null = null
   readonly #options: ManagedEtcdOptions
   readonly #tls: TlsFiles | null
@@ -127,14 +127,14 @@ export class ManagedEtcd {
     process.once('exit', this.#onExit)
     const hasData = await this.#hasUsableData(folder)
     const failed = this.#supervise(folder).then(() => new Promise<never>(() => {}))
-    // After the start, a failure is only logged: the node has the other members.
+    // After the start, a failure is only logged, because the node can use the other members.
     failed.catch((error: Error) => this.#closing.signal.aborted || this.#options.logger.error({}, error.message))
     await Promise.race([hasData && !folder.notes.isRestored ? this.#waitForOwn() : this.#waitForNew(), failed])
     this.#clearTrouble()
     return storeUrl(this.#tls, this.#clients(), this.#cluster)
   }
 
-  /** Null while the group has no leader. */
+  /** Reads the members of the group. Resolves with null while the group has no leader. */
   members(): Promise<EtcdMembers | null> {
     return this.#etcd.readMembers(this.#clients(), this.#cluster)
   }
@@ -147,7 +147,7 @@ export class ManagedEtcd {
     if (this.#process) await stop(this.#process)
   }
 
-  /** Removes the members of nodes that leave the cluster. `nodes` returns those that belong to it. */
+  /** Removes the etcd members of nodes that leave the cluster. `nodes` returns the nodes that belong to the cluster. */
   async follow(nodes: () => readonly Pick<Member, 'name' | 'role'>[]): Promise<void> {
     const { name, logger } = this.#options
     this.#isRemoved = () => nodes().every((node) => node.name !== name)
@@ -230,7 +230,7 @@ export class ManagedEtcd {
               this.#isLeftOut = true
               this.#trouble = null
             },
-            // A removed node may still run, and must leave a free place to a spare one.
+            // A removed node may still be running, and must not take the place that a spare node should get.
             staysOut: () => this.#isRemoved() || this.#options.staysOut?.() === true,
             isReplaced: (name) => this.#replaced.includes(name),
             onWait: (reason, isLeftOut = false) => {
@@ -282,7 +282,7 @@ export class ManagedEtcd {
   }
 
   /**
-   * Updates the address of this member at the others, and promotes it if it is a learner. Then saves the ids and
+   * Updates this member's address in the etcd cluster, and promotes it if it is a learner. Then saves the ids and
    * addresses of the members.
    */
   async #becomeVoter(folder: Folder, started: EtcdProcess): Promise<void> {
@@ -304,7 +304,8 @@ export class ManagedEtcd {
       try {
         if (!self.peerURLs.includes(peerUrl)) await this.#etcd.moveMember([...others, own.client], self.ID, peerUrl)
         else if (self.isLearner) await this.#etcd.promoteLearner(others, self.ID)
-        // The others also list a member whose process is about to fail.
+        // Require an answer from our own etcd too, because the other members also list one whose process is about to
+        // fail.
         else if (self.clientURLs?.length && local && this.#process === started) {
           const { cluster, list } = members
           folder.note({ member: { cluster, id: self.ID }, cluster, clients: clientsOf(list), isRescued: false })
@@ -324,9 +325,9 @@ export class ManagedEtcd {
    * start is refused.
    */
   async #isOwnCluster({ notes, path }: Folder, local: EtcdMembers | null): Promise<boolean> {
-    // A restored member waits for the others to join it, and `#waitForCopies` tells what they need.
+    // A restored member waits for the other nodes to join it, and `#waitForCopies` reports what they need.
     if (notes.isRestored) return true
-    // Without a majority, etcd does not answer, so the notes have to do.
+    // Without a majority, etcd does not answer, so fall back to the folder's notes.
     const own = local
       ? { cluster: local.cluster, id: local.asked, isAlone: local.list.length === 1 }
       : notes.member && { ...notes.member, isAlone: false }
@@ -367,14 +368,14 @@ export class ManagedEtcd {
     }
   }
 
-  /** A new cluster is used when most of the nodes in `join` have a copy, so that nothing is lost with one disk. */
+  /** Waits until most of the nodes in `join` have a copy of a new cluster, so that losing one disk loses no data. */
   async #waitForCopies(): Promise<void> {
     const { founders, others, own } = this.#options.topology
     const { isRestored } = this.#folder!.notes
     const advice = isRestored ? ': this folder has a restored backup, so the other nodes need empty ones' : ''
     const needed = Math.floor(Math.min(founders.length || others.length, this.#options.size?.() ?? MAX_MEMBERS) / 2) + 1
     for (;;) {
-      // After a restore, the others may still be members of the former cluster.
+      // After a restore, the other nodes may still be members of the former cluster.
       const members = await this.#etcd.readMembers(isRestored ? [own.client] : this.#clients())
       const copies = members?.list.filter(({ isLearner }) => !isLearner).length ?? 0
       if (members && copies >= needed) {
@@ -390,7 +391,8 @@ export class ManagedEtcd {
   }
 
   /**
-   * Once all nodes in `join` are ready, the cluster must survive the loss of one. So each waits until its member votes.
+   * Waits for a new cluster. Once all nodes in `join` are ready, it must survive the loss of one, so each of them also
+   * waits until its own member votes.
    */
   async #waitForNew(): Promise<void> {
     await this.#waitForCopies()

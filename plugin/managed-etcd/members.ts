@@ -15,21 +15,24 @@ export interface EtcdMember {
 
 export interface EtcdMembers {
   readonly cluster: string
-  /** The member that has answered. */
+  /** The id of the member that has answered. */
   readonly asked: string
   readonly list: readonly EtcdMember[]
 }
 
-/** A node without data, with the links in its `join`. */
+/** The answer of a node without data. `waits` lists the link addresses in its `join`. */
 export interface Waiting {
   readonly waits: readonly string[]
-  /** It has been in a cluster before. */
+  /** Whether the node has been in a cluster before. */
   readonly returns: boolean
-  /** If the group has enough members without it: the client address that it would have in a further one. */
+  /**
+   * The client address that the node would have in a further group. Set only if this group has enough members without
+   * it.
+   */
   readonly spareAt?: string | undefined
 }
 
-/** What answers at the address of a member. Null if nothing does, or an etcd without a leader. */
+/** What answers at the address of a member. Null if nothing does, or only an etcd without a leader. */
 export type Answer = EtcdMembers | Waiting | null
 
 interface Header {
@@ -55,7 +58,7 @@ async function waitingAt(address: string): Promise<Waiting | 'other' | null> {
 export class MemberClient {
   readonly #tls: TlsFiles | null
 
-  /** @param tls null: etcd is not encrypted */
+  /** @param tls null if etcd is not encrypted */
   constructor(tls: TlsFiles | null) {
     this.#tls = tls
   }
@@ -108,7 +111,9 @@ export class MemberClient {
     return Promise.any(lists).catch(() => null)
   }
 
-  /** Lets the first address that can change the members do so. Rejects with etcd's reason if none can. */
+  /**
+   * Sends a change of the members to each address in turn, until one succeeds. Rejects with etcd's reason if none does.
+   */
   async #change<T>(addresses: readonly string[], call: Call, request: object): Promise<T> {
     let reason = new Error('no member of etcd answers')
     for (const address of addresses) {
@@ -125,7 +130,7 @@ export class MemberClient {
     return this.#change(addresses, 'Cluster/MemberAdd', { peerURLs: [peerUrl], isLearner: true })
   }
 
-  /** Refused until the learner has nearly the whole log. */
+  /** Promotes a learner to a voter. etcd refuses this until the learner has nearly the whole log. */
   promoteLearner(addresses: readonly string[], ID: string): Promise<unknown> {
     return this.#change(addresses, 'Cluster/MemberPromote', { ID })
   }

@@ -61,17 +61,17 @@ export class NodeEtcd {
     return founders < 2 * GROUP_SIZE ? Math.max(GROUP_SIZE, founders) : GROUP_SIZE
   }
 
-  /** Resolves with the URL of the first store. Rejects with SEATA_STORE_OPEN_FAILED. */
+  /** Starts the member of the first group, and resolves with the store's URL. Rejects with SEATA_STORE_OPEN_FAILED. */
   start(): Promise<string> {
     return this.#first.start()
   }
 
-  /** To be called when the first store is open. */
+  /** Starts this node's part in the further groups. Call this when the first store is open. */
   startGroups(): Promise<void> {
     return this.#groups.start()
   }
 
-  /** To be called when the node has joined the cluster. */
+  /** Starts removing the members of nodes that leave. Call this when the node has joined the cluster. */
   follow(): void {
     void this.#first.follow(() => [...this.#options.log.state.members.values()])
   }
@@ -80,7 +80,7 @@ export class NodeEtcd {
     await Promise.all([this.#first.stop(), this.#groups.stop()])
   }
 
-  /** Operators check `trouble` before they stop the next node, so it also tells of the members that other nodes run. */
+  /** Operators check `trouble` before they stop the next node, so it also covers the members that other nodes run. */
   health(stores: readonly StoreHealth[]): EtcdHealth {
     const [first, further] = [this.#first.health, this.#groups.health]
     const others = stores.flatMap((store) => store.trouble ?? memberTrouble(store) ?? [])

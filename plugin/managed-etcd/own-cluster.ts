@@ -10,9 +10,10 @@ export interface OwnMember {
 }
 
 /**
- * Why the node must not use its etcd; null if it may.
+ * Returns why the node must not use its etcd, or null if it may.
  * @param expected the id of the cluster that the node has used before
- * @param answers of the other nodes. One of them with wrong data does not keep this one from starting
+ * @param answers the answers of the other nodes. Unless this member is alone, one node with wrong data does not keep it
+ * from starting
  */
 export function foreignData(own: OwnMember, expected: string | undefined, answers: readonly Answer[]): string | null {
   if (expected && own.cluster !== expected)

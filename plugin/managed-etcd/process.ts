@@ -19,9 +19,9 @@ const FULL_BYTES = 1024 * 1024
 
 export interface EtcdProcess {
   readonly pid: number
-  /** Resolves with the reason when it has ended. */
+  /** Resolves with the reason when the process has ended. */
   readonly ended: Promise<string>
-  /** Size of the log when it was started, or taken over. */
+  /** The size of the log when the process was started or adopted. */
   readonly logFrom: number
 }
 
@@ -46,7 +46,8 @@ export async function launch(args: readonly string[], env: NodeJS.ProcessEnv, lo
   const logFrom = sizeOf(log)
   // etcd would send the traffic between its members through the proxy that is meant for outside services.
   const direct = { ...env, NO_PROXY: '*', no_proxy: '*' }
-  // In its own process group: Ctrl-C stops the node, which needs etcd until its leads are transferred.
+  // etcd gets its own process group, so that Ctrl-C stops only the node, which needs etcd until it has transferred its
+  // leads.
   const child = spawn('etcd', args, { detached: true, stdio: ['ignore', output, output], env: direct })
   closeSync(output)
   const ended = new Promise<string>((resolve) =>

@@ -1,4 +1,4 @@
-// Makes the member in a node's folder the only one of its group, when most of the others are lost for good.
+// Makes the member in a node's folder the only one of its group, when most other members are lost for good.
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { clientsIn, type Defer, flagIn, isServing, runAlone, tlsIn } from './fol
 import { adopt, commandOf, stop } from './process.ts'
 
 export interface Survivor {
-  /** 0 is the first one. */
+  /** The number of the group. The first group is 0. */
   readonly group: number
   readonly folder: Folder
   /** `host:port` of the members that a rescue removes. */

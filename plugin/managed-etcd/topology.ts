@@ -23,9 +23,9 @@ export interface EtcdPorts {
 export interface EtcdTopology {
   /** The address on which this machine listens. */
   readonly ip: string
-  /** The addresses at which others reach this node's member. */
+  /** The addresses at which other nodes reach this node's member. */
   readonly own: EtcdPorts
-  /** The same for a member of a further group; missing if its ports would be out of range. */
+  /** The addresses for a member of a further group; missing if its ports would be out of range. */
   readonly further?: EtcdPorts | undefined
   /** The other nodes in `join`. */
   readonly others: readonly EtcdPorts[]
@@ -40,7 +40,10 @@ export interface EtcdTopology {
 
 type Ports = Pick<Config, 'etcdPort'>
 
-/** Finds the own address among those in `join`: one that belongs to this machine and has the port of the own link. */
+/**
+ * Derives the topology. This node's own entry in `join` is one that belongs to this machine, and has the port of its
+ * link.
+ */
 export async function findTopology(config: Pick<Config, 'join' | 'link'> & Ports): Promise<EtcdTopology> {
   const own = splitAddress(config.link, 0)
   const listed = config.join === '' ? [] : config.join.split(',').map((text) => splitAddress(text, own.port))
@@ -119,7 +122,7 @@ function furtherPortsOf({ host, port }: HostPort, { etcdPort }: Ports): EtcdPort
   return peer > 65_535 ? undefined : { link: client, client, peer: textOf({ host, port: peer }) }
 }
 
-/** Empty while the name cannot be resolved. */
+/** Resolves a host name. The list is empty while the name cannot be resolved. */
 async function addressesOf(host: string): Promise<string[]> {
   if (isIP(host)) return [host]
   const found = await lookup(host, { all: true }).catch(() => [])

@@ -21,7 +21,7 @@ export type AccessFile = WatchedFiles<AccessRules>
 
 let compiled: ValidateFunction<AccessRules> | undefined
 
-/** Throws SEATA_OPTION_INVALID. */
+/** Reads the access file and watches it for changes. Throws SEATA_OPTION_INVALID. */
 export function openAccessFile(path: string, logger: Logger): AccessFile {
   compiled ??= new Ajv({ allErrors: true, verbose: true, allowUnionTypes: true }).compile<AccessRules>(SCHEMA)
   const validate = compiled

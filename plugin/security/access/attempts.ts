@@ -5,7 +5,7 @@ import { RecentMap } from '../../../tc-core/base/collections.ts'
 const WINDOW_MS = 60_000
 /** Wrong passwords from one address, or for one user from a known address. */
 export const MAX_OF_ADDRESS = 10
-/** Wrong passwords for one user from all unknown addresses together. It takes several of them to reach this limit. */
+/** Wrong passwords for one user from all unknown addresses together. It takes several addresses to reach this limit. */
 export const MAX_OF_USER = 50
 /** Each map remembers this many recent entries, and at most twice as many. */
 const ENTRIES = 10_000
@@ -21,7 +21,7 @@ export class Attempts {
   /** The pairs of user and address that have logged in successfully. */
   readonly #known = new RecentMap<string, true>(ENTRIES)
 
-  /** @param now in ms */
+  /** @param now returns the time in ms */
   constructor(now: () => number) {
     this.#now = now
   }

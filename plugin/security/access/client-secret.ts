@@ -15,7 +15,7 @@ export class ClientSecret {
   readonly #secret: string
   #method: Method
 
-  /** @param supported without a list, the standard's default is HTTP Basic */
+  /** @param supported the methods that the provider lists. Without a list, the standard's default is HTTP Basic */
   constructor(id: string, secret: string, supported: unknown) {
     this.#id = id
     this.#secret = secret

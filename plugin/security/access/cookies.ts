@@ -36,7 +36,7 @@ export function basePathOf(request: FastifyRequest): string {
   return String(request.headers[PATH_HEADER] ?? pathOf(request).replace(/\/api\/v1\/auth\/.*$/i, ''))
 }
 
-/** @param ms how long the browser keeps it; 0 removes it */
+/** @param ms how long the browser keeps the cookie; 0 removes it */
 export function setCookie(reply: FastifyReply, { name, value }: Cookie, path: string, ms: number): void {
   // The provider of OpenID Connect is another site, and sends the browser back with this cookie.
   const site = name.startsWith(PENDING_COOKIE) ? 'Lax' : 'Strict'

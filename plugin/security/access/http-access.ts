@@ -16,9 +16,8 @@ const RECHECK_MS = 5_000
 
 export interface HttpAccessOptions {
   readonly rules: () => HttpRules
-  /** Keys of the cluster that are accepted. */
+  /** The cluster keys that are accepted. */
   readonly keys: readonly string[]
-  /** The name of the cluster. */
   readonly cluster: string
   readonly audit: Audit
 }

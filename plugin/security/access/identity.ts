@@ -24,14 +24,14 @@ export class Identities {
   readonly #refusalLog = new RateLimited()
   #provider: { readonly of: Oidc; readonly provider: Provider } | undefined
 
-  /** @param keys of the cluster that are accepted */
+  /** @param keys the cluster keys that are accepted */
   constructor(rules: () => HttpRules, keys: readonly string[], cluster: string) {
     this.#rules = rules
     this.#keys = keys
     this.sessions = new Sessions(keys, cluster)
   }
 
-  /** Null if OpenID Connect is not configured. */
+  /** The provider of OpenID Connect; null if none is configured. */
   get provider(): Provider | null {
     const { oidc } = this.#rules()
     if (!oidc) return null
@@ -39,7 +39,7 @@ export class Identities {
     return this.#provider.provider
   }
 
-  /** Null if the request has no credentials, or none that are valid. */
+  /** Identifies the caller. Resolves with null if the request has no valid credentials. */
   async find(request: FastifyRequest): Promise<Identity | null> {
     for (const key of this.#keys) {
       const caller = signedCaller(key, request)
@@ -97,7 +97,7 @@ export class Identities {
     return callerOf(user && this.sessions.markOf(user.password) === mark ? user : undefined)
   }
 
-  /** Null if none of the groups has a role any more. */
+  /** Identifies a user of OpenID Connect by their groups. Returns null if none of the groups has a role any more. */
   ofGroups(name: string, groups: readonly unknown[]): Caller | null {
     const { oidc, users = [], tokens = [] } = this.#rules()
     const role = oidc && roleOf(oidc, groups)

@@ -16,7 +16,7 @@ export function signJwt(secret: Buffer, claims: Claims): string {
   return `${signed}.${signatureOf(secret, signed).toString('base64url')}`
 }
 
-/** Null if the token is not signed with the secret, or is too old. */
+/** Returns a token's claims, or null if the token is not signed with the secret, or has expired. */
 export function readJwt(secret: Buffer, token: string, now = Date.now()): Claims | null {
   const [head, body, signature = ''] = token.split('.')
   const [given, expected] = [Buffer.from(signature, 'base64url'), signatureOf(secret, `${head}.${body}`)]

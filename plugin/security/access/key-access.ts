@@ -1,5 +1,5 @@
-// Without logins, the cluster key alone protects what changes something over HTTP. This recognises requests that are
-// signed with it, and records refusals.
+// Without logins, only the cluster key protects the HTTP routes that change something. This class recognizes requests
+// that are signed with the key, and records refusals.
 
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { Audit } from '../../../tc-core/base/audit.ts'
@@ -13,13 +13,13 @@ export class KeyAccess {
   readonly #keys: readonly string[]
   readonly #audit: Audit
 
-  /** @param keys of the cluster that are accepted */
+  /** @param keys the cluster keys that are accepted */
   constructor(keys: readonly string[], audit: Audit) {
     this.#keys = keys
     this.#audit = audit
   }
 
-  /** The routes decide themselves whether they need the key. */
+  /** Identifies signed requests in a scope, but refuses none: each route decides whether it needs the key. */
   guard(scope: FastifyInstance): void {
     // The connection may be closed by the time of the answer, and then its address is not known any more.
     const addresses = new WeakMap<FastifyRequest, string>()

@@ -12,9 +12,9 @@ import { PAGE_HEADER } from '../../http/caller.ts'
 import { refusedRequest } from '../../http/route-name.ts'
 
 interface Site {
-  /** In lower case; an IPv6 address has no brackets. */
+  /** The host name in lower case. An IPv6 address has no brackets. */
   readonly name: string
-  /** Undefined if none was written. */
+  /** Undefined if no port was written. */
   readonly port: number | undefined
 }
 
@@ -26,7 +26,7 @@ const MAX_SHOWN = 300
 export class KnownHosts {
   /** The names of this machine. Other servers may run on it, at other ports. */
   readonly #ownNames: ReadonlySet<string>
-  /** What the operator has listed, such as a proxy. */
+  /** The sites that the operator has listed, such as a proxy. */
   readonly #allowed: readonly Site[]
   readonly #checksHost: boolean
   readonly #checksOrigin: boolean
@@ -62,7 +62,7 @@ export class KnownHosts {
       const subject = value.slice(0, MAX_SHOWN)
       const reason = `the ${header} is not a known name of this server`
       this.#audit.record({ ...refusedRequest(request, scope.prefix, reason), subject })
-      // The option takes no URLs.
+      // Remove the scheme, because `allowedHosts` takes no URLs.
       const name = subject.replace(/^https?:\/\//, '')
       const error = `the ${header} ${subject} is not a known name of this server: if it is one, add ${name} to the option allowedHosts`
       return reply.code(403).header('cache-control', 'no-store').send({ error })
@@ -119,7 +119,9 @@ function isSameOrigin({ name, port }: Site, request: FastifyRequest): boolean {
   return host?.name === name && (host.port === undefined ? port === 80 || port === 443 : host.port === port)
 }
 
-/** Not `request.host`, which may come from X-Forwarded-Host: pages can set that header. */
+/**
+ * Reads the Host header. It avoids `request.host`, which may come from X-Forwarded-Host, a header that pages can set.
+ */
 function hostOf({ headers }: FastifyRequest): string {
   return String(headers.host ?? headers[':authority'] ?? '')
 }
@@ -131,7 +133,7 @@ function siteOf(text: string): Site | null {
   return { name: name.replace(/^\[|\]$/g, ''), port: port === undefined ? undefined : Number(port) }
 }
 
-/** Null for the origin `null`, which sandboxed frames and local files have. */
+/** Parses an origin. Returns null for the origin `null`, which sandboxed frames and local files have. */
 function originOf(text: string): Site | null {
   const [, scheme = '', rest = ''] = /^(https?):\/\/(.*)$/.exec(text) ?? []
   const site = siteOf(rest)

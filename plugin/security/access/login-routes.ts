@@ -1,4 +1,4 @@
-// The routes with which people and Seata clients log in, and out.
+// The routes with which people and Seata clients log in and out.
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Audit, AuditRecord } from '../../../tc-core/base/audit.ts'
@@ -40,7 +40,7 @@ export interface LoginOptions {
 interface Denied {
   readonly status: 401 | 429
   readonly error: string
-  /** In s. */
+  /** Seconds until the next attempt is allowed. */
   readonly wait?: number
 }
 
@@ -79,8 +79,8 @@ function loginOf(request: FastifyRequest, result: AuditRecord['result'], who: st
 }
 
 /**
- * As Seata's console answers it: Java clients with a user in their registry settings, seata-k8s and seata-ctl log in
- * here.
+ * The login route of Seata's console, in its format. Java clients with a user in their registry settings, seata-k8s and
+ * seata-ctl log in here.
  */
 function seataLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: LogIn): void {
   // Pages of other sites can send forms too, but this route sets no cookie, and they cannot read its answer.
@@ -108,8 +108,8 @@ function pageLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: Lo
   app.delete(`${AUTH}/session`, { ...OPEN, ...WITHOUT_BODY }, async (request, reply) => {
     const path = basePathOf(request)
     setCookie(reply, { name: cookieName(request, SESSION_COOKIE), value: '' }, path, 0)
-    // Logins at other gateways of this cluster on the same host. Version 0.2 named no cluster, and set its cookie for
-    // all paths.
+    // Also remove the cookies of this cluster's other gateways on the same host. Version 0.2 named no cluster, and set
+    // its cookie for all paths.
     for (const { name, value } of cookiesOf(request, SESSION_COOKIE)) {
       const claims = identities.sessions.read('session', value)
       if (claims) setCookie(reply, { name, value: '' }, claims.aud === undefined ? '/' : path, 0)

@@ -14,8 +14,8 @@ export function callerOf(request: FastifyRequest): string {
 }
 
 /**
- * The user in a token that is signed with the cluster's key, which the naming server then has as its secret. Null if it
- * is not.
+ * Returns the user in a token that the naming server has signed with the cluster key as its secret. Returns null if the
+ * request has no such token.
  */
 export function namingServerUser(key: string, request: FastifyRequest): string | null {
   const secret = /^[A-Za-z0-9+/]+=*$/.test(key) ? Buffer.from(key, 'base64') : Buffer.alloc(0)

@@ -23,12 +23,12 @@ export async function explain(error: unknown, { clientId, clientSecret = '' }: O
     const fields = cause as Fields
     if (cause instanceof Error) parts.add(cause.message || fields.code)
     parts.add(await answerIn(cause instanceof Response ? cause : fields.response)).add(differenceIn(fields))
-    // A refusal of the provider is complete with this, and its cause only repeats it.
+    // These fields hold the provider's whole refusal, and its cause only repeats them.
     if (typeof fields.error === 'string') {
       parts.add(fields.error).add(fields.error_description)
       break
     }
-    // A challenge in the header WWW-Authenticate.
+    // An array holds the challenges of the header WWW-Authenticate.
     if (Array.isArray(cause)) parts.add(JSON.stringify(cause))
     cause = fields.cause
   }
@@ -57,7 +57,8 @@ async function answerIn(response: unknown): Promise<string> {
 }
 
 /**
- * The libraries name a claim of a token, an attribute of an answer, or the parameters with which the browser came back.
+ * Describes the value that has failed a check. The libraries' errors name a claim of a token, an attribute of an
+ * answer, or the parameters with which the browser came back.
  */
 function differenceIn({ expected, claim, claims, payload, attribute, body, parameters, header }: Fields): string {
   const compared = (name: unknown, found: unknown) =>

@@ -34,7 +34,7 @@ export interface Person {
   readonly name: string
   /** The person's groups that have a role in the access file. */
   readonly groups: readonly string[]
-  /** For the log, if no group has a role: what the provider has said, and what the access file expects. */
+  /** A text for the log if no group has a role: what the provider has said, and what the access file expects. */
   readonly whyNoRole: string
 }
 
@@ -52,15 +52,15 @@ export class Provider {
   #fetchKeysAt = 0
   #finishAt = 0
 
-  /** @param now ms of a clock that never goes back */
+  /** @param now a monotonic clock, in ms */
   constructor(oidc: Oidc, now = () => performance.now()) {
     this.#now = now
     this.#oidc = oidc
   }
 
   /**
-   * What the provider says about itself. If it does not answer, all logins fail for a pause, and the next one asks
-   * again.
+   * Fetches and caches the provider's metadata. If that fails, all logins fail for PAUSE_MS, and the next login then
+   * asks again.
    */
   #discover(): Promise<Configuration> {
     if (this.#configuration && this.#now() < this.#discoverAt) return this.#configuration
@@ -131,7 +131,10 @@ export class Provider {
     return { url: url.href, pending }
   }
 
-  /** @param query with which the browser came back. Rejects if the login has failed */
+  /**
+   * Completes a login. Rejects if it has failed.
+   * @param query the query string with which the browser came back
+   */
   async finish(query: string, { redirect, state, nonce, verifier }: Pending): Promise<Person> {
     const configuration = await this.#discover()
     const { authorizationCodeGrant, fetchUserInfo } = await import('openid-client')
@@ -146,7 +149,7 @@ export class Provider {
     return this.#personOf({ ...claims, ...more })
   }
 
-  /** Rejects if the provider did not make this access token, or not for us. */
+  /** Verifies an access token. Rejects unless the provider has issued it for us. */
   async read(token: string): Promise<Person> {
     const { issuer, jwks_uri: keys } = (await this.#discover()).serverMetadata()
     if (keys === undefined) throw new Error('the provider names no jwks_uri, so its tokens cannot be checked')

@@ -2,7 +2,10 @@
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
 
-/** 32 MiB and a tenth of a second. Java clients that log in wait for one second only, also for a busy gateway. */
+/**
+ * One hash takes 32 MiB and a tenth of a second. It must be quick, because Java clients wait only one second for a
+ * login, even at a busy gateway.
+ */
 const COST = { ln: 15, r: 8, p: 1 } as const
 /** More memory than this would endanger the transactions (bytes). */
 const MAX_MEMORY = 256 * 1024 * 1024

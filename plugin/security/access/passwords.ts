@@ -18,21 +18,21 @@ const PAUSE = 2
 export type Checked =
   | { readonly user: User }
   /**
-   * The user, if there is one of this name. People type passwords into the field for the name, so no other name is
-   * recorded.
+   * The login is wrong. The value is the user with this name, if one exists. Unknown names are not recorded, because
+   * people type passwords into the name field.
    */
   | { readonly wrong: User | undefined }
   /** How long to wait before the next attempt (ms). */
   | { readonly wait: number }
 
 interface Attempt {
-  /** In one Unicode form. */
+  /** The user name, normalized to NFC. */
   readonly name: string
   /** A keyed hash of the name, under which attempts are counted. */
   readonly id: string
   readonly password: string
   readonly address: string
-  /** Undefined if nobody has this name. */
+  /** Undefined if no user has this name. */
   readonly user: User | undefined
   /** What the password is compared with. */
   readonly stored: string

@@ -7,13 +7,13 @@ import { isTokenHash } from './tokens.ts'
 
 export interface User extends Caller {
   readonly role: Role
-  /** As `fastify-seata password` prints it. */
+  /** The hash of the password, as `fastify-seata password` prints it. */
   readonly password: string
 }
 
-/** For a program. */
+/** A token with which a program authenticates. */
 export interface Token extends Caller {
-  /** As `fastify-seata token` prints it. */
+  /** The hash of the token, as `fastify-seata token` prints it. */
   readonly hash: string
 }
 
@@ -22,9 +22,9 @@ export interface Oidc {
   readonly issuer: string
   readonly clientId: string
   readonly clientSecret?: string
-  /** What the provider is asked for. */
+  /** The OAuth scopes that are requested from the provider. */
   readonly scope?: string
-  /** Where the tokens say to which groups a user belongs. */
+  /** The claim of a token that lists the user's groups. */
   readonly claim?: string
   /** The role of each group. */
   readonly roles: Readonly<Record<string, Role>>
@@ -75,7 +75,7 @@ export const HTTP_PROPERTIES = {
   open: { type: 'array', items: { type: 'string', enum: OPENABLE } }
 } as const
 
-/** Without any of these parts, the file does not ask anybody for a login. */
+/** Whether the access file turns logins on, which any of its HTTP keys does. */
 export function asksForLogin(rules: HttpRules): boolean {
   return Object.keys(HTTP_PROPERTIES).some((key) => key in rules)
 }

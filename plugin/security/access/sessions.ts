@@ -11,14 +11,14 @@ export class Sessions {
   readonly #secrets: readonly Buffer[]
   readonly #cluster: string
 
-  /** @param keys of the cluster. Without any, a login ends with this process */
+  /** @param keys the accepted cluster keys. Without any, a login ends with this process */
   constructor(keys: readonly string[], cluster: string) {
     this.#cluster = cluster
     const secrets = keys.map((key) => createHmac('sha256', key).update('fastify-seata logins').digest())
     this.#secrets = secrets.length > 0 ? secrets : [randomBytes(32)]
   }
 
-  /** @param use the purpose of the token. It is not accepted for another one */
+  /** @param use the purpose of the token, which is not accepted for any other purpose */
   issue(use: string, claims: Claims, ms = SESSION_MS): string {
     return signJwt(this.#secrets[0]!, {
       ...claims,

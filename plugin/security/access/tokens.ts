@@ -17,7 +17,6 @@ export function isTokenHash(text: string): boolean {
   return /^sha256:[0-9a-f]{64}$/.test(text)
 }
 
-/** Finds the entry whose hash matches the token. */
 export function findToken<Entry extends { readonly hash: string }>(
   entries: readonly Entry[],
   token: string

@@ -16,7 +16,7 @@ export const MAX_WAITING = 8 * 1024 * 1024
 const MAX_TOGETHER = 1_000
 /** Pause before a line is written again that could not be written (ms). */
 const RETRY_MS = 1_000
-/** How long a stop waits for the rest (ms). */
+/** How long a stop waits for the remaining lines to be written (ms). */
 const CLOSE_MS = 5_000
 
 export interface AuditLogOptions {
@@ -29,7 +29,7 @@ export interface AuditLogOptions {
   readonly maxWaiting?: number
 }
 
-/** For `/health/detail`. */
+/** The state of the audit log, as `/health/detail` shows it. */
 export interface AuditHealth {
   /** Why nothing can be written; null if it works. */
   readonly trouble: string | null
@@ -134,7 +134,7 @@ export class AuditLog implements Audit {
     })
   }
 
-  /** Writes the rest, if that is possible. */
+  /** Writes the remaining lines, if that is possible. */
   async close(): Promise<void> {
     clearInterval(this.#minute)
     this.#writeRefusals()

@@ -73,10 +73,13 @@ export class Refusals {
   }
 }
 
-/** What makes refusals equal, and the shares that one belongs to, with their limits: the widest first. */
+/**
+ * Returns the key under which refusals count as equal, and the shares that this refusal belongs to, with their limits.
+ * The widest share comes first.
+ */
 function keysOf({ action, subject, who, from, reason }: AuditRecord) {
   const [connection = '', forwardedFor = ''] = from.split(/ for (.*)/s)
-  // Each connection has another port.
+  // Ignore the port, which differs for each connection.
   const ip = parseAddress(connection)?.host ?? connection
   const address = JSON.stringify([networkOf(ip), action.split(' ', 1)[0]])
   const caller = JSON.stringify([address, who])

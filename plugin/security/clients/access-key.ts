@@ -57,7 +57,7 @@ export function readSigned(extraData: string): Signed {
 
 /**
  * Returns why the signature does not prove that the client has the key; null if it does.
- * @param address that of the connection
+ * @param address the address from which the client is connected
  * @param now Unix time (ms)
  */
 export function refuteSignature(
@@ -82,7 +82,7 @@ export function refuteSignature(
   return null
 }
 
-/** A client on this machine connects from the loopback address, and signs with one of the others. */
+/** A client on this machine may connect from the loopback address, but sign with another of the machine's addresses. */
 function isFrom(ip: string, address: string): boolean {
   const [signed, actual] = [plainAddress(ip), plainAddress(address)]
   return signed === actual || (isLoopback(actual) && (isLoopback(signed) || isOwn(signed)))

@@ -147,7 +147,10 @@ export class ClientAdmission implements Admission {
     )
   }
 
-  /** Throws an error that says what is wrong with the rules; then the former ones stay in use. */
+  /**
+   * Switches to new rules, and closes the connections that they do not allow. If the rules are wrong, it throws, and
+   * the former rules stay in use.
+   */
   change(to: ClientRules): void {
     const rules = new Rules(to)
     const keys = readAccessKeys(to)

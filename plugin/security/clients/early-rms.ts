@@ -7,7 +7,7 @@ import type { AnyMessage } from '../../../tc-core/base/schema.ts'
 
 /** How long an RM waits for its TM (ms). After 15 s, it would give up by itself, without learning the reason. */
 export const MAX_WAIT_MS = 12_000
-/** How many may wait. Further ones are refused at once. */
+/** The most RMs that may wait. Further ones are refused at once. */
 export const MAX_EARLY = 1_000
 
 interface EarlyRm {
@@ -56,7 +56,7 @@ export class EarlyRms {
     for (const [rm, early] of this.#waiting) if (hasKey(rm, early.applicationId)) early.again()
   }
 
-  /** A TM has shown a key. */
+  /** Called when a TM has shown a key. Retries the RMs of the same address and application. */
   tmCame(tm: ClientSession, applicationId: string): void {
     this.retry((rm, application) => rm.ip === tm.ip && application === applicationId)
   }

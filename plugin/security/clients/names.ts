@@ -12,7 +12,7 @@ export function pattern(written: string): Fits {
   const middle = parts.slice(1, -1).filter((part) => part !== '')
   return (text) => {
     if (text.length < first.length + last.length || !text.startsWith(first) || !text.endsWith(last)) return false
-    // Matching each part as early as possible leaves most of the text for the others.
+    // Matching each part as early as possible leaves the most text for the later parts.
     let at = first.length
     const end = text.length - last.length
     for (const part of middle) {
@@ -31,7 +31,7 @@ export function anyOf(written: readonly string[] | undefined): Fits {
   return (text) => patterns.some((fits) => fits(text))
 }
 
-/** A resource id, by its parts: ids may contain commas. */
+/** The pattern for a resource id, with one matcher for each part between commas, which ids may contain. */
 export type ResourcePattern = readonly Fits[]
 
 /** A star never stands for a comma, because what follows may be another id. */

@@ -12,7 +12,7 @@ export function plainAddress(address: string): string {
 export class Networks {
   readonly #list = new BlockList()
 
-  /** Throws an error that names what is no network. */
+  /** Throws an error that names the entry which is not an address or a network. */
   constructor(networks: readonly string[]) {
     for (const network of networks) this.#add(network)
   }

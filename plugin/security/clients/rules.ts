@@ -18,7 +18,7 @@ export interface Candidate {
 
 /** What an admitted client may do. */
 export interface Admitted {
-  /** The resources that it may use; null: all. */
+  /** The resources that the client may use; null if it may use all. */
   readonly resources: readonly ResourcePattern[] | null
 }
 
@@ -30,7 +30,7 @@ interface Rule {
 }
 
 export class Rules {
-  /** Null: everybody is admitted. */
+  /** Null if there are no rules, so that every client is admitted. */
   readonly #rules: readonly Rule[] | null
 
   /** Throws an error that says what is wrong. */

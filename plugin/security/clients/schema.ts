@@ -34,7 +34,7 @@ export type Sharer = (typeof SHARERS)[number]
 export interface RateLimit extends Pick<ClientRule, 'applications' | 'groups' | 'networks'> {
   readonly each?: Sharer
   readonly perSecond: number
-  /** How many may begin at once after a pause. Default: as many as in a second. */
+  /** How many transactions may begin at once after a pause. Default: as many as in a second. */
   readonly burst?: number
 }
 
@@ -45,7 +45,7 @@ export interface ClientRules {
   readonly rates?: readonly RateLimit[]
 }
 
-/** Entries of a list, and characters of each. */
+/** The most entries of a list, and the most characters of each entry. */
 const MAX_ENTRIES = 1_000
 const MAX_CHARACTERS = 1_000
 

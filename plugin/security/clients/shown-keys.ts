@@ -17,7 +17,7 @@ export interface ShownKey {
  * RM is usually at another one.
  */
 export interface SharedKey extends ShownKey {
-  /** Address and application. */
+  /** The TM's address and application: see `placeOf`. */
   readonly place: string
 }
 
@@ -31,7 +31,7 @@ export function isValid(keys: AccessKeys, { name, mark }: ShownKey): boolean {
   return key !== undefined && markOf(key) === mark
 }
 
-/** Stands for keys that do not exist, so that the answer does not tell which ones do. */
+/** Stands in for a key that does not exist, so that the answer does not reveal which keys exist. */
 const NO_KEY: AccessKey = { secret: randomUUID(), anyAddress: false }
 
 /** Returns the key that a TM has signed with, or why it has none. */
@@ -50,7 +50,7 @@ export function keyOfTm(
 }
 
 export class ShownKeys {
-  /** By application and address. */
+  /** The TMs at this worker with their keys, by address and application. */
   readonly #tms = new Map<string, Map<ClientSession, ShownKey>>()
   readonly #places = new Map<ClientSession, string>()
   /** The cached value of `shared`; null after a change. */
@@ -71,7 +71,7 @@ export class ShownKeys {
     this.#elsewhere = Map.groupBy(keys, ({ place }) => place)
   }
 
-  /** The key of a TM that has registered. */
+  /** Records the key of a TM that has registered. */
   set(tm: ClientSession, applicationId: string, key: ShownKey | null): void {
     this.delete(tm)
     if (key === null) return
@@ -99,8 +99,8 @@ export class ShownKeys {
   }
 
   /**
-   * The keys of the TMs beside an RM. Other workers may have read the access file earlier or later, so theirs are
-   * compared with `keys`.
+   * Returns the keys of the TMs with the RM's address and application. Other workers may have read the access file
+   * earlier or later, so their keys are checked against `keys`.
    */
   beside(rm: ClientSession, applicationId: string, keys: AccessKeys): ShownKey[] {
     const place = placeOf(applicationId, rm.ip)

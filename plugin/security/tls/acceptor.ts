@@ -2,8 +2,8 @@
 // when it is ready for use.
 //
 // Until then it is "unfinished", and takes one of a limited number of places. If all places are taken, the oldest
-// connection is closed, so silent clients cannot keep out those that finish within milliseconds. But when thousands
-// connect at once, as after a restart, they are waiting for this process. So recent connections have a higher limit,
+// connection is closed, so silent clients cannot keep out clients that finish within milliseconds. But when thousands
+// connect at once, as after a restart, the delay is this process's own. So recent connections have a higher limit,
 // `placesInRush`.
 import type { Socket } from 'node:net'
 import { createServer, type Server, TLSSocket } from 'node:tls'
@@ -17,7 +17,7 @@ export interface AcceptorOptions {
    * Whether the other end is asked for a certificate, and whether it needs one that is signed by a trusted authority.
    */
   readonly certificate: 'ignored' | 'welcome' | 'required'
-  /** For ALPN, the preferred one first. */
+  /** The protocols for ALPN, the preferred one first. */
   readonly protocols?: string[]
   readonly logger: Logger
   /** Called for each connection that is refused because it lacks encryption or a valid certificate. */
@@ -77,7 +77,7 @@ export class Acceptor {
     this.#server.setSecureContext(options)
   }
 
-  /** Takes connections as a server accepts them, and those that another port hands over with their bytes put back. */
+  /** Takes a connection that a server has accepted, or that another port hands over with its bytes put back. */
   readonly offer = (socket: Socket): void => {
     if (this.#closed) return void socket.destroy()
     if (socket instanceof TLSSocket) return this.#secure(socket)
@@ -161,7 +161,7 @@ export class Acceptor {
     )
   }
 
-  /** Ends the unfinished connections. Those that were passed on are closed by their new owners. */
+  /** Ends the unfinished connections. Connections that were passed on are closed by their new owners. */
   close(): void {
     this.#closed = true
     for (const { socket } of this.#unfinished.values()) socket.destroy()
@@ -186,7 +186,7 @@ function placeOf({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`
 }
 
-/** Empty if the connection has ended. */
+/** The client's `ip:port`; empty if the connection has ended. */
 function addressOf({ remoteAddress, remotePort }: Socket): string {
   return remoteAddress === undefined ? '' : `${remoteAddress.replace(/^::ffff:/, '')}:${remotePort}`
 }

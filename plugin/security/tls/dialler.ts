@@ -20,7 +20,7 @@ export interface DiallerOptions {
   readonly open?: OpenSocket
 }
 
-/** What OpenSSL says when the answer is of another protocol. */
+/** OpenSSL's error code if the other end does not speak TLS. */
 const IS_PLAIN = 'ERR_SSL_WRONG_VERSION_NUMBER'
 /**
  * The other end verifies our certificate only after the connection is up here. If it closes the connection within this
@@ -37,7 +37,7 @@ export class Dialler {
   }
 
   /**
-   * Calls `then` once, unless the returned function was called before, which gives up.
+   * Opens a connection, and calls `then` once with the result. The returned function cancels the attempt.
    *
    * @param plain whether this connection may be plain
    */

@@ -9,7 +9,7 @@ export interface Expiry {
 }
 
 const DAY_MS = 24 * 60 * 60 * 1000
-/** Checked often, because a certificate may be valid for only an hour. */
+/** The interval of checks (ms). It is short, because a certificate may be valid for only an hour. */
 const CHECK_MS = 60_000
 
 export class ExpiryWatch {

@@ -6,9 +6,9 @@ import { renewalTime } from '../../../tc-core/base/limits.ts'
 
 /** The deadlines of a set of certificates, in Unix ms. */
 export interface Deadlines {
-  /** When the first of them expires. */
+  /** When the first of the certificates expires. */
   readonly expires: number
-  /** From when on one of them should have been renewed. */
+  /** The earliest time at which one of the certificates is due for renewal. */
   readonly renewAt: number
 }
 
@@ -21,15 +21,15 @@ export function deadlinesOf(all: readonly X509Certificate[]): Deadlines {
 
 export interface Identity extends Deadlines {
   readonly options: SecureContextOptions
-  /** For connections that this process opens. */
+  /** The context for connections that this process opens. */
   readonly context: SecureContext
-  /** The certificate of this process; null if it only trusts others. */
+  /** The certificate of this process; null if it has none, and only verifies the other end. */
   readonly certificate: X509Certificate | null
 }
 
 /**
- * Throws an error that says what is wrong. The files may be the same one. Without `ca`, the authorities are those that
- * Node.js trusts.
+ * Parses the files, which may be the same one, and throws an error that says what is wrong. Without `ca`, the
+ * authorities that Node.js trusts are used.
  */
 export function readIdentity(cert: Buffer | null, key: Buffer | null, ca: Buffer | null): Identity {
   const trusted = ca && certificatesIn(ca, 'the file of the authorities')

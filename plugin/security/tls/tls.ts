@@ -19,7 +19,7 @@ import { Dialler } from './dialler.ts'
 import { type Expiry, ExpiryWatch } from './expiry.ts'
 import { type Identity, readIdentity } from './identity.ts'
 
-/** For `/health/detail`. */
+/** The state of TLS, as `/health/detail` shows it. */
 export interface TlsHealth extends Expiry {
   readonly mode: string
 }
@@ -171,7 +171,7 @@ export class Tls {
   }
 }
 
-/** Null if no certificate is configured. Throws SEATA_OPTION_INVALID. */
+/** Sets up TLS. Returns null if no certificate is configured. Throws SEATA_OPTION_INVALID. */
 export function openTls(config: TlsConfig, logger: Logger, audit: Audit): Tls | null {
   const { tls, tlsClients = '', tlsCert, tlsKey, tlsCa } = config
   if (tlsCert !== '') {
