@@ -23,7 +23,9 @@ export interface Asset {
   packed: Promise<Buffer> | null
 }
 
-/** The compiled package has this file in `dist/plugin/ui`, and the pages where they are in the sources. */
+/**
+ * Finds the folder web/. In the compiled package, this file is in `dist/plugin/ui`, but the pages stay in `plugin/ui`.
+ */
 function webFolder(): string {
   const folders = [join(import.meta.dirname, 'web'), join(import.meta.dirname, '../../../plugin/ui/web')]
   const found = folders.find((folder) => existsSync(join(folder, 'index.html')))
@@ -48,7 +50,7 @@ async function read(path: string, name: string): Promise<Asset> {
 }
 
 export interface Assets {
-  /** By path. */
+  /** The files, by their paths. */
   readonly files: ReadonlyMap<string, Asset>
   /** A hash over all files. */
   readonly hash: string

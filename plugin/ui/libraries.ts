@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/** The build fills this folder. */
+/** The folder with the copies, which the build fills. */
 export const COPIES = join(import.meta.dirname, 'lib')
 
 /** Where each library is served, below `lib/`. */
@@ -24,7 +24,8 @@ export const LIBRARIES: Readonly<Record<string, string | undefined>> = {
 }
 
 /**
- * The file in node_modules. Node.js would choose another one for uPlot, and `_u64.js` is not exported by its package.
+ * Locates a library in node_modules. Two need special cases: Node.js would choose another file for uPlot, and `_u64.js`
+ * is not exported by its package.
  */
 export function installedAt(library: string): string {
   const resolve = (name: string) => fileURLToPath(import.meta.resolve(name))

@@ -33,7 +33,7 @@ const YEAR = 'public, max-age=31536000, immutable'
 const OPEN = needs('nobody')
 
 export async function uiRoutes(scope: FastifyInstance, { config }: { config: UiOptions }): Promise<void> {
-  // Read at the first visit, so that a start does not wait for it.
+  // The files are read at the first visit, so that a start does not wait for them.
   let loaded: Promise<Assets & { readonly page: Asset }> | undefined
   const load = () => {
     loaded ??= assetFiles()
@@ -46,7 +46,7 @@ export async function uiRoutes(scope: FastifyInstance, { config }: { config: UiO
     })
   }
   const index = async (request: FastifyRequest, reply: FastifyReply) => {
-    // Relative, because a proxy may serve this under another path.
+    // The redirect is relative, because a proxy may serve our routes under another path.
     if (/\/ui(?:\?|$)/.test(request.url)) return reply.code(302).header('location', 'ui/').send()
     return send(request, reply, (await load()).page, 'no-cache')
   }
@@ -88,8 +88,8 @@ async function send(request: FastifyRequest, reply: FastifyReply, asset: Asset, 
 }
 
 /**
- * The page, with the path of its files. It names all modules, so that the browser loads them at once and not import by
- * import.
+ * Builds index.html with the hashed path of its files. It preloads all modules, so that the browser loads them at once
+ * and not import by import.
  */
 function pageOf({ files, hash }: Assets): Asset {
   const modules = [...files.keys()].filter((name) => name.endsWith('.js'))

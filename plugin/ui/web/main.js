@@ -1,4 +1,4 @@
-// Starts the pages: their settings, the clock, and what is shown.
+// The entry point of the web console: loads the settings, watches the route, and renders the page.
 import { render } from 'htm/preact'
 import { html } from './parts/html.js'
 import { loadSettings } from './server/settings.js'

@@ -34,7 +34,7 @@ const PAGES = /** @type {const} */ ({
 
 /** @typedef {keyof typeof PAGES} PageName */
 
-/** The search has its box instead of a link. */
+/** The pages that have a link in the navigation. The search has its box instead. */
 const NAMES = /** @type {PageName[]} */ (Object.keys(PAGES)).filter((name) => name !== 'search')
 
 /** @param {string} name */
@@ -48,7 +48,7 @@ export function Shell() {
   useEffect(() => {
     document.title = `${title} · fastify-seata`
   }, [title])
-  // Screen readers read on from the new page, as after a real navigation.
+  // Move the focus to the new page, so that screen readers start there, as after a real navigation.
   useEffect(() => {
     if (!isFirst.current) {
       // Leave the focus in the search box, where the user may want to correct the text.
@@ -72,7 +72,8 @@ export function Shell() {
 }
 
 /**
- * After an upgrade the server may answer in a way that a page of the earlier version does not understand.
+ * Shows the page inside an error boundary. After an upgrade, the server may answer in a way that a page of the earlier
+ * version does not understand.
  * @param {{ page: string, id: string }} props
  */
 function Content({ page, id }) {

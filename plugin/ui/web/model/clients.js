@@ -44,7 +44,7 @@ export function applicationsOf(clients) {
 const rank = ({ rms, last }) => (rms === 0 ? 0 : last ? 1 : 2)
 
 /**
- * Resources without an RM first, then those with errors.
+ * Lists the resources. Resources without an RM come first, followed by resources with errors.
  * @param {readonly ClientView[]} clients
  * @param {readonly Troubled[]} troubled
  * @returns {Resource[]}
@@ -62,7 +62,7 @@ export function resourcesOf(clients, troubled) {
   return [...serving]
     .map(([resource, own]) => ({
       resource,
-      // Without an RM: the services to start.
+      // For a resource without an RM, list the services that have to be started.
       applications: distinct(
         own.length > 0
           ? own.map(({ application }) => application)

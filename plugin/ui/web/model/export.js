@@ -1,8 +1,8 @@
 // Exports lists as CSV and JSON.
 
 /**
- * A spreadsheet would read a cell that begins with one of these as a formula. A text from a client could then read
- * other cells or run programs.
+ * A spreadsheet reads a cell that begins with one of these characters as a formula. A text from a client could then
+ * read other cells or run programs.
  */
 const FORMULA = /^[=+\-@\t\r\n＝＋－＠]/
 
@@ -15,7 +15,7 @@ export function csvCell(value) {
 }
 
 /**
- * With a byte order mark, without which Excel takes the text for another encoding.
+ * Formats rows as CSV. It begins with a byte order mark, without which Excel assumes another encoding.
  * @param {readonly string[]} names
  * @param {readonly (readonly unknown[])[]} rows
  */

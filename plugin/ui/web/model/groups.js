@@ -7,8 +7,8 @@
  */
 
 /**
- * One line for a thousand transactions with the same trouble. Numbers in messages differ from one to the next, so they
- * do not count.
+ * Groups transactions by their status, application, name and trouble. Numbers in the trouble are ignored, because they
+ * differ from one transaction to the next.
  * @param {readonly TransactionSummary[]} transactions the oldest first
  * @returns {Group[]}
  */

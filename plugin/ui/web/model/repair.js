@@ -14,7 +14,8 @@ function databaseOf(resource) {
 }
 
 /**
- * A text as a literal of SQL. Backslashes escape in MySQL, and in PostgreSQL if an old setting says so, or after an E.
+ * Quotes a text as an SQL literal. A backslash is an escape in MySQL. In PostgreSQL that depends on a setting, unless
+ * the literal has the prefix E.
  * @param {string} text
  * @param {string} database
  */
@@ -25,8 +26,8 @@ function literal(text, database) {
 }
 
 /**
- * MySQL's clients and our Node client report the plain name, which may be a reserved word. All others report what the
- * application wrote in its SQL.
+ * Quotes a table's name if needed. MySQL's clients and our Node client report the plain name, which may be a reserved
+ * word. All other clients report what the application wrote in its SQL.
  * @param {string} table
  * @param {string} database
  * @param {boolean} isNode
@@ -97,8 +98,9 @@ function nodeDatabaseOf(applicationData = '') {
 }
 
 /**
- * `images` is empty if the database has no such command. `missing` counts the rows that are not in the command
- * `current`. `isEncoded`: some types have other texts in the images than in the database.
+ * Builds the SQL for a branch. `images` is empty if the database has no such command. `missing` counts the rows that
+ * are not in the command `current`. `isEncoded` means that some types have other texts in the images than in the
+ * database.
  * @param {string} xid
  * @param {BranchDetail} branch
  */

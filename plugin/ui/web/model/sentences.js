@@ -17,14 +17,14 @@ export function isRollback(status) {
 }
 
 /**
- * What the data are after a repair: as it was decided.
+ * The outcome to record after a repair by hand, which must match the decision.
  * @param {string} status
  * @returns {'rolled-back' | 'committed'}
  */
 export const outcomeOf = (status) => (isRollback(status) ? 'rolled-back' : 'committed')
 
 /**
- * Null if nothing was decided yet.
+ * Says why the transaction was decided as it was. Returns null if nothing was decided yet.
  * @param {Pick<TransactionSummary, 'cause' | 'status' | 'timeout'>} transaction
  * @param {Marks} [marks]
  */
@@ -66,7 +66,7 @@ export function causeText(transaction) {
 }
 
 /**
- * Whether the transaction will end by itself.
+ * Says what happens next, and whether the transaction will end by itself.
  * @param {TransactionDetail} transaction
  * @param {number} now
  * @param {Marks} [marks]
@@ -95,7 +95,7 @@ export function outlook(
     const time = duration(Math.max(0, nextAttempt - now))
     return rich(nextAttempt > now ? 'next.retry' : 'next.retryNow', { time, attempts, open })
   }
-  // The list has the unfinished branches first, so it lacks some of them only if it has no others.
+  // The list has the unfinished branches first, so it can lack some of them only if it has no finished one.
   const isCut = open === branchList.length && open < branches
   return rich('next.running', { open: atLeast(open, isCut), count: Math.max(branches, branchList.length) })
 }

@@ -9,7 +9,7 @@ const NOTABLE = 0.1
 export const waitOf = ({ critical }) => critical.reduce((sum, { from, to }) => sum + to - from, 0)
 
 /**
- * The ids of the spans that fit, and of those above them.
+ * The ids of the spans that fit, and of their ancestors.
  * @param {readonly SpanRow[]} spans
  * @param {(span: SpanRow) => boolean} fits
  */

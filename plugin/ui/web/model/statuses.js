@@ -1,7 +1,7 @@
 // Seata's names of the statuses that a transaction can have, for the filter. A test compares them with the
 // coordinator's own table.
 
-/** `ended`: the transaction is in the history. */
+/** `ended` is true for the statuses of transactions in the history. */
 export const STATUSES = [
   { name: 'Begin', ended: false },
   { name: 'Committing', ended: false },

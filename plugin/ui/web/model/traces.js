@@ -37,7 +37,7 @@ export const exact = (ms) => (ms < 60_000 ? t('unit.ms', { n: figure(ms) }) : du
 export const percent = (share) => `${(share * 100).toFixed(3)}%`
 
 /**
- * Round values between two others.
+ * Chooses round values between `from` and `to` for the ticks of an axis.
  * @param {number} from
  * @param {number} to
  * @param {number} most

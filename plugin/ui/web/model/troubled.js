@@ -1,5 +1,4 @@
-// Finds the resources in trouble: those without an RM, or with one that fails. This shows only in the transactions that
-// wait for them.
+// Finds the resources that have no RM, or whose RM fails. This shows only in the transactions that wait for them.
 import { useEffect, useState } from 'preact/hooks'
 import { get, transactionPath } from '../server/http.js'
 import { grouped } from './groups.js'
@@ -10,7 +9,7 @@ import { grouped } from './groups.js'
  * `services`: those that are called for its unfinished branches. `last`: the newest error
  */
 
-/** For this many groups of stuck transactions, the page asks what they wait for. */
+/** The most groups of stuck transactions for which the page asks what they wait for. */
 const MAX_ASKED = 20
 
 /**
@@ -36,7 +35,7 @@ export function troubledResources(transactions) {
   return [...found.values()]
 }
 
-/** `application (ip)` of `application:ip:port`. @param {string} client */
+/** Turns `application:ip:port` into `application (ip)`. @param {string} client */
 function serviceOf(client) {
   return client.replace(/:(\[[^\]]*\]|[\d.]+):\d+$/, ' ($1)')
 }

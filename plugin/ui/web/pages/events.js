@@ -31,7 +31,7 @@ const KINDS = [
   'upgrade',
   'settings'
 ]
-/** More rows would slow the page down; the filter finds the others. */
+/** More rows would slow the page down. The filter still finds the remaining events. */
 const MAX_ROWS = 300
 
 export function EventsPage() {
@@ -109,7 +109,7 @@ function detailOf({ kind, text, gateway }) {
 }
 
 /**
- * The text may be anywhere in the row.
+ * Returns the filter for a query, whose text may be anywhere in the row.
  * @param {URLSearchParams} query
  * @returns {(event: RecentEvent) => boolean}
  */

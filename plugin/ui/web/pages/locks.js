@@ -19,7 +19,7 @@ import { named, t, visible } from '../texts/text.js'
  */
 
 const LIMIT = 200
-/** For this many holders, the page asks since when they have the row. */
+/** The most holders for which the page asks since when they have their rows. */
 const MAX_HOLDERS = 40
 const FIELDS = /** @type {const} */ (['table', 'key', 'resource', 'xid'])
 

@@ -1,4 +1,4 @@
-// The results of a search, and what it has covered. The text is in the address, so it can be sent to others.
+// The results of a search, and what it has covered. The search text is in the URL, so a search can be shared.
 import { waterfallLink } from '../model/traces.js'
 import { Incomplete, Name, Notice, Trouble, toneOf, Xid } from '../parts/basic.js'
 import { ExportMenu } from '../parts/export-menu.js'
@@ -13,7 +13,7 @@ import { named, t, visible } from '../texts/text.js'
 
 /** @import { TransactionSummary } from '../../../../tc-core/link/operator.ts' */
 
-/** Always with the date. @param {number} [at] */
+/** Formats a time, always with its date. @param {number} [at] */
 const dated = (at = 0) => time(at, { today: 0 })
 
 export function SearchPage() {

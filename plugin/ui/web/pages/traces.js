@@ -1,4 +1,4 @@
-// Where the time of recent transactions went: all of them at a glance, and the way to each trace.
+// The page Traces: an overview of where the time of recent transactions went, with links to each trace.
 
 import { causeText, exact, filtered, waterfallLink } from '../model/traces.js'
 import { Name, Notice, Time, Trouble } from '../parts/basic.js'

@@ -1,4 +1,4 @@
-// Live and ended transactions. The filter is in the address, so it can be sent to others.
+// Lists live and ended transactions. The filter is in the URL, so a list can be shared.
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { Incomplete, Trouble, toneOf } from '../parts/basic.js'
 import { ExportMenu } from '../parts/export-menu.js'
@@ -28,7 +28,7 @@ export function TransactionsPage() {
   const isEnded = query.get('ended') === 'true'
   const [names, setNames] = useState(chosenColumns)
   const [isMany, setMany] = useState(false)
-  // Rows must not move while somebody points at one of them.
+  // Rows must not move while the user points at one of them.
   const list = useRef(/** @type {HTMLElement | null} */ (null))
   const hold = () => list.current?.matches(':hover, :focus-within') ?? false
   const asked = new URLSearchParams(query)

@@ -1,4 +1,4 @@
-// An action on a transaction: first what it will do, then who does it and why, then the result.
+// The dialog for an action on a transaction. It shows the plan, asks who acts and why, and carries the action out.
 import { useEffect, useState } from 'preact/hooks'
 import { statusText } from '../model/sentences.js'
 import { post, transactionPath } from '../server/http.js'

@@ -78,8 +78,8 @@ export function Copy({ text, label }) {
 }
 
 /**
- * Browsers offer the clipboard only over HTTPS; a selected field works everywhere. False if the clipboard still has
- * something else.
+ * Copies a text, and resolves with false if that has failed. Browsers offer the clipboard API only over HTTPS, but
+ * copying from a selected field works everywhere.
  * @param {string} text
  */
 async function copyText(text) {

@@ -1,4 +1,4 @@
-// Whom a transaction waits for, and who waits for it.
+// Shows the transactions that block this one, and the transactions that wait for its rows.
 import { useData } from '../server/live.js'
 import { rich, t, visible } from '../texts/text.js'
 import { Age, Name, Xid } from './basic.js'

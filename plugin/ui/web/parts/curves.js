@@ -28,7 +28,7 @@ const TIME_STEPS = [
   ...[1, 2, 5, 10, 15, 30, 60, 180, 365].map((days) => days * 86_400)
 ].sort((a, b) => a - b)
 
-/** Gateways count all longer times as this one. */
+/** The last bucket of the latency histogram. Gateways count all longer times as this one. */
 const LAST_BUCKET_MS = 10_000
 
 /** @param {{ range: number }} props how far back (ms) */
@@ -90,7 +90,7 @@ export function Chart({ title, points, series, figures, height = HEIGHT }) {
   ])
   const latest = useRef(data)
   latest.current = data
-  // Colours are read when the curves are made, so a new theme needs new ones.
+  // Colours are read when a chart is created, so a new theme needs a new chart.
   useEffect(() => {
     const element = place.current
     if (!element) return undefined
@@ -156,7 +156,7 @@ export function Chart({ title, points, series, figures, height = HEIGHT }) {
 }
 
 /**
- * A line needs two samples in a row, so the others are drawn as points.
+ * Finds the samples without a neighbor. A line needs two samples in a row, so these are drawn as points.
  * @param {uPlot} chart
  * @param {number} series
  */
@@ -165,7 +165,7 @@ function loneSamples({ data }, series) {
   return values.flatMap((value, i) => (value != null && values[i - 1] == null && values[i + 1] == null ? i : []))
 }
 
-/** With seconds only if the ticks are less than a minute apart. @param {number[]} times Unix seconds */
+/** Labels the ticks, with seconds only if they are less than a minute apart. @param {number[]} times Unix seconds */
 function labelsOf(times) {
   const dates = times.map((seconds) => new Date(seconds * 1_000))
   if (dates.length > 1 && dates.every((date) => date.toTimeString().startsWith('00:00:00')))

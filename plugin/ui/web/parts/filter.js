@@ -24,7 +24,7 @@ export function Filter({ query }) {
       if (text === '') continue
       next.set(key, key === 'from' || key === 'to' ? String(new Date(text).getTime()) : text)
     }
-    // Live or ended: an XID alone names one transaction.
+    // An XID alone names one transaction, whether live or ended, so go straight to its page.
     const xid = next.get('xid')
     go(xid !== null && next.size === (isEnded ? 2 : 1) ? transactionLink(xid) : link('transactions', next))
   }

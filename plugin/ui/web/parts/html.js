@@ -1,4 +1,4 @@
-// Templates. Values become text or properties, never markup.
+// The tag for HTML templates. Their values become text or properties, never markup.
 import { html } from 'htm/preact'
 
 export { html }

@@ -1,4 +1,4 @@
-// The labels of a transaction. Each leads to all transactions that have it.
+// The labels of a transaction. Each links to a search for all transactions that have it.
 import { searchLink } from '../state/route.js'
 import { t } from '../texts/text.js'
 import { Name } from './basic.js'
@@ -16,7 +16,7 @@ export function Labels({ of }) {
   </span>`
 }
 
-/** For a list of facts. @param {{ of: Labelled }} props */
+/** The labels as an entry in a list of facts. @param {{ of: Labelled }} props */
 export function LabelsFact({ of }) {
   return of.labels ? html`<div><dt>${t('column.labels')}</dt><dd><${Labels} of=${of} /></dd></div>` : null
 }

@@ -6,7 +6,7 @@ import { t } from '../texts/text.js'
 import { Notice } from './basic.js'
 import { html } from './html.js'
 
-/** Why a login at the provider has failed, as the server says it in the address. */
+/** The reasons why a login at the provider can fail, as the server names them in the URL. */
 const PROBLEMS = /** @type {const} */ (['no-role', 'late', 'failed'])
 
 function problemOfAddress() {

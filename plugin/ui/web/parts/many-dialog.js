@@ -23,7 +23,7 @@ const MAX_REFUSED = 20
 const MANY_MS = 600_000
 
 /**
- * The filter of the address, as the API wants it.
+ * Converts the filter in the URL to the form that the API needs.
  * @param {URLSearchParams} query
  */
 export function filterOf(query) {
@@ -115,7 +115,7 @@ export function ManyDialog({ query, onClose }) {
 }
 
 /**
- * The answer has a line of JSON for each transaction. A single one is read as JSON already.
+ * Parses the answer, which has a line of JSON for each transaction. An answer with one line arrives already parsed.
  * @param {any} answer
  * @returns {Line[]}
  */

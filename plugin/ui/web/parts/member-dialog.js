@@ -1,4 +1,4 @@
-// Drains, promotes or removes a node, after it has said what that means.
+// The dialog that drains, promotes or removes a node, after explaining what that means.
 import { useState } from 'preact/hooks'
 import { post } from '../server/http.js'
 import { t, visible } from '../texts/text.js'

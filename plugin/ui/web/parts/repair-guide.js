@@ -1,4 +1,4 @@
-// Leads through the repair of a branch whose rollback found dirty rows.
+// Guides an operator through the repair of a branch whose rollback found dirty rows.
 import { commandsFor } from '../model/repair.js'
 import { t } from '../texts/text.js'
 import { Copy, Name } from './basic.js'

@@ -1,4 +1,4 @@
-// The map: applications that begin transactions, those that take part, and their resources.
+// The service graph: applications that begin transactions, applications that take part, and their resources.
 import { exact, figure, filtered } from '../model/traces.js'
 import { t } from '../texts/text.js'
 import { Name } from './basic.js'

@@ -20,7 +20,7 @@ export function Scatter({ of, onPeriod }) {
   const { points, from, to } = of
   const [near, setNear] = useState(/** @type {TraceSummary | null} */ (null))
   const drag = useDrag((a, b) => onPeriod(Math.floor(from + a * (to - from)), Math.ceil(from + b * (to - from))))
-  // Logarithmic, or one timeout would flatten everything else.
+  // The scale is logarithmic, or one timeout would flatten everything else.
   const level = (/** @type {number} */ ms) => Math.log10(Math.max(SHORTEST, ms))
   const levels = points.map(({ ms }) => level(ms))
   const low = Math.floor(Math.min(...levels))

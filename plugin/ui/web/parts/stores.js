@@ -1,4 +1,4 @@
-// The stores of a cluster with their members: who is lost or behind, and how much space is left.
+// The stores of a cluster: which members are lost or behind, and how much space is left.
 import { bytes, count } from '../texts/format.js'
 import { fromServer } from '../texts/server-text.js'
 import { named, t } from '../texts/text.js'

@@ -13,7 +13,7 @@ import { html } from './html.js'
  */
 
 /**
- * `rows` are null while nobody knows whether there are any. The roles are written out, because browsers drop those of
+ * `rows` is null until they have been loaded. The ARIA roles are written out, because browsers drop the roles of
  * elements that are not displayed as a table.
  * @template T
  * @param {{ label: string, columns: readonly Column<T>[], rows: readonly T[] | null, keyOf: (row: T) => string,

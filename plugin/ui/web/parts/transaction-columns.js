@@ -112,7 +112,7 @@ export function transactionColumns(until) {
 }
 
 /**
- * The chosen columns. That of the labels only takes room if there are any.
+ * Returns the chosen columns. The column for labels is shown only if a row has labels.
  * @param {readonly TransactionColumn[]} columns
  * @param {readonly string[]} names
  * @param {readonly TransactionSummary[]} [rows]

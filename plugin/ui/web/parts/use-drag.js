@@ -28,7 +28,7 @@ export function useDrag(onSelect) {
       setPart(null)
       const chosen = event.type === 'pointerup' && partAt(event)
       if (!chosen) return
-      // The browser sends a click as well.
+      // Swallow the click that the browser sends after the drag.
       addEventListener('click', ignore, { capture: true, once: true })
       setTimeout(() => removeEventListener('click', ignore, true))
       onSelect(...chosen)

@@ -1,11 +1,11 @@
-// Who acts: the user who has logged in, or else whoever fills in the field.
+// The name of the person who acts: the user who has logged in, or else the name that is typed into a field.
 import { useState } from 'preact/hooks'
 import { settings } from '../server/settings.js'
 import { saved } from '../state/state.js'
 import { t, visible } from '../texts/text.js'
 import { html, valueTo } from './html.js'
 
-/** @returns {{ by: string, field: unknown, keep: () => void }} keep: the next dialog has the same name */
+/** @returns {{ by: string, field: unknown, keep: () => void }} `keep` saves the name for the next dialog */
 export function useName() {
   const [typed, setTyped] = useState(saved.get('name') ?? '')
   const name = settings.value.user?.name ?? ''

@@ -18,7 +18,10 @@ function textOf(problem, isChange) {
   return code === 0 ? t('error.offline') : visible(/** @type {Failure} */ (problem).message)
 }
 
-/** The same request may succeed soon, for example when a fragment has a leader again. @param {unknown} problem */
+/**
+ * Whether the same request may succeed soon, for example when a fragment has a leader again.
+ * @param {unknown} problem
+ */
 const isTemporary = (problem) => !(problem instanceof Failure) || [...NO_ANSWER, 503].includes(problem.code)
 const AGAIN_MS = 1_000
 

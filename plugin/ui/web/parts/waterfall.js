@@ -17,12 +17,12 @@ const ROW = 26
 const DRAWN = 90
 const ABOVE = 15
 const NARROWEST_MS = 0.02
-/** The events that get a mark. The others are too common, since most spans have some. */
+/** The events that get a mark. All other events are too common, since most spans have some. */
 const MARKED = /retry|leader|trouble|anew/
 
 /** @param {{ of: TraceView }} props */
 export function Waterfall({ of: { spans, ms } }) {
-  // Nobody waits for the last records, so they do not stretch the axis.
+  // No caller waits for the last log records, so their spans do not stretch the axis.
   const total =
     spans.reduce(
       (end, span) => (span.depth === 1 && span.kind !== 'store' ? Math.max(end, span.from + span.ms) : end),
@@ -129,7 +129,7 @@ function placeOf(from, to, [start, end]) {
 }
 
 /**
- * One shape for each colour, because there may be thousands of periods.
+ * Draws the critical path with one shape for each colour, because there may be thousands of periods.
  * @param {{ periods: SpanRow['critical'], view: Period }} props
  */
 function Path({ periods, view: [start, end] }) {

@@ -21,8 +21,8 @@ export class Failure extends Error {
 }
 
 /**
- * Colons stay as they are: nginx can turn `%3A` into them on the way, and then the signature of the path would be
- * wrong.
+ * The API path of a transaction. Colons are not encoded: nginx can decode `%3A` on the way, and then the signature of
+ * the path would be wrong.
  * @param {string} xid
  */
 export function transactionPath(xid) {
@@ -35,7 +35,7 @@ export const keyWanted = signal(
 )
 
 const KEY = 'seata.clusterKey'
-/** Also kept in memory, so that without session storage it lasts until the page is left. */
+/** The key is also kept in memory, so that without session storage it lasts until the page is left. */
 let clusterKey = ''
 try {
   clusterKey = sessionStorage.getItem(KEY) ?? ''

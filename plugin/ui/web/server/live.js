@@ -1,5 +1,4 @@
-// Data that stay up to date while a page shows them: sent by the server when they change, or else read from time to
-// time.
+// Keeps a page's data up to date: the server streams each change, or else the page polls.
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
 import { serverTime } from '../state/state.js'
 import { Failure, get } from './http.js'
@@ -39,7 +38,7 @@ export function useData(path, { every = 5_000, skips, hold, event, stream = '' }
   const keptUntil = useRef(0)
   const take = useCallback(
     (/** @type {T} */ data) => {
-      // An answer that is still on its way is older than this.
+      // Abort a request in flight, because its answer would be older than these data.
       running.current?.abort()
       running.current = null
       newest.current = Date.now()
@@ -56,14 +55,14 @@ export function useData(path, { every = 5_000, skips, hold, event, stream = '' }
     running.current = abort
     try {
       const data = await get(path, abort.signal)
-      // For example the login page of a proxy.
+      // The answer may be the login page of a proxy, for example.
       if (typeof data !== 'object') throw new Failure(200, 'this is no JSON')
       if (!abort.signal.aborted) take(data)
     } catch (error) {
       if (abort.signal.aborted) return
       running.current = null
       const failure = error instanceof Failure ? error : new Failure(0, String(error))
-      // Data of another path, which may be another filter, are no answer to this one.
+      // Keep old data only if they belong to the same path. Another path may be another filter.
       setState((old) => (old.path === path ? { ...old, error: failure } : { data: null, error: failure, at: 0, path }))
     }
   }, [path, take])

@@ -14,7 +14,8 @@ export const loginWanted = signal(/** @type {readonly WayIn[] | null} */ (null))
 const ROLES = ['viewer', 'operator', 'admin']
 
 /**
- * Without logins, everybody may do everything. The server checks it in any case; this only decides what is shown.
+ * Whether the user has this role. Without logins, everybody has every role. This only decides what is shown, because
+ * the server checks the role in any case.
  * @param {Role} role
  */
 export function may(role) {
@@ -22,7 +23,7 @@ export function may(role) {
   return user === null || ROLES.indexOf(user.role) >= ROLES.indexOf(role)
 }
 
-/** The server only takes a cookie together with this header, which pages of others cannot send. */
+/** The server accepts a cookie for a change only together with this header, which pages of other sites cannot send. */
 export const PAGE_HEADERS = { 'x-seata-page': '1' }
 
 /**
@@ -41,11 +42,11 @@ function ask(method, path, body) {
 }
 
 /**
- * Everything on the page is read again afterwards.
+ * Logs in with a password. The caller reloads the page afterwards.
  * @param {string} username
  * @param {string} password
- * @returns {Promise<{ status: number, wait: number }>} the status 200 if it has worked. wait: how long nothing more is
- * accepted (s)
+ * @returns {Promise<{ status: number, wait: number }>} `status` is 200 on success. `wait` is the time until the next
+ * attempt is accepted (s)
  */
 export async function logIn(username, password) {
   const { status, headers } = await ask('POST', 'session', { username, password })
@@ -57,7 +58,7 @@ export async function logOut() {
   location.reload()
 }
 
-/** Leads to the provider, which sends the browser back. False if that is not possible. */
+/** Redirects to the OpenID Connect provider, which sends the browser back. Resolves with false if that fails. */
 export async function logInElsewhere() {
   const base = new URL('..', document.baseURI).href.replace(/\/$/, '')
   const response = await ask('POST', 'oidc', { base })

@@ -44,7 +44,8 @@ export function useSearch(text) {
 }
 
 /**
- * A later page does not make up for a fragment that was unavailable, or a transaction that was searched only in part.
+ * Joins two pages of results. A later page does not make up for a fragment that was unavailable, or a transaction that
+ * was searched only in part.
  * @param {Page} before
  * @param {Page} page
  * @returns {Page}

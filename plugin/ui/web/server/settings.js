@@ -11,7 +11,7 @@ function ownPath() {
 export const settings = signal({
   traceUrl: '',
   path: ownPath(),
-  /** Who has logged in. Null: nobody, or there are no logins. */
+  /** The user who has logged in; null if nobody has, or there are no logins. */
   user: /** @type {{ name: string, role: 'viewer' | 'operator' | 'admin' } | null} */ (null)
 })
 
@@ -25,7 +25,7 @@ export async function loadSettings() {
 }
 
 /**
- * Empty if the address is not configured.
+ * The URL of a trace in the user's tracing system; empty if `traceUrl` is not configured.
  * @param {string} trace
  */
 export function traceLink(trace) {

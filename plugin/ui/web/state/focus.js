@@ -7,7 +7,7 @@ const identityOf = (element) =>
   `${element.tagName} ${element.getAttribute('href') ?? element.getAttribute('name') ?? element.getAttribute('aria-label')}`
 
 export function keepFocus() {
-  /** The focused element, and those around it. @type {HTMLElement[]} */
+  /** The focused element, and its ancestors. @type {HTMLElement[]} */
   let path = []
   addEventListener('focusin', (event) => {
     path = /** @type {HTMLElement[]} */ (event.composedPath().filter((one) => one instanceof Element))

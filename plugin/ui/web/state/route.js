@@ -1,5 +1,5 @@
-// The address of the page: `#/transactions?stage=failed`. It is behind the `#`, so it works below every path and behind
-// every proxy.
+// The route of the page, such as `#/transactions?stage=failed`. It is in the URL's hash, so it works below every path
+// and behind every proxy.
 import { signal } from '@preact/signals'
 
 /** @typedef {{ page: string, id: string, query: URLSearchParams }} Route */

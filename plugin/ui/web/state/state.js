@@ -4,7 +4,7 @@ import { effect, signal } from '@preact/signals'
 /** @typedef {'en' | 'zh'} Language */
 /** @typedef {'auto' | 'light' | 'dark'} Theme */
 
-/** Storage may be switched off; the pages work without it. */
+/** Preferences in `localStorage`. That storage may be switched off, and the pages work without it. */
 export const saved = {
   /** @param {string} key */
   get(key) {
@@ -34,7 +34,7 @@ function firstLanguage() {
 export const language = signal(firstLanguage())
 export const theme = signal(/** @type {Theme} */ (saved.get('theme') ?? 'auto'))
 
-/** What the system wants, for `auto`. */
+/** Whether the system prefers a dark theme, which the theme `auto` follows. */
 export const isSystemDark = signal(false)
 
 /**
@@ -42,7 +42,7 @@ export const isSystemDark = signal(false)
  * server.
  */
 let skew = 0
-/** The header has whole seconds, so smaller differences mean nothing. */
+/** The `date` header has whole seconds, so smaller differences are ignored (ms). */
 const MIN_SKEW = 3_000
 
 /** @param {string | null} header `date` of an answer */

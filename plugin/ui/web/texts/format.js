@@ -8,7 +8,7 @@ const HOUR = 60 * MINUTE
 const DAY = 24 * HOUR
 
 /**
- * Two units at most: `1 h 5 min`, `12 s`, `340 ms`.
+ * Formats a duration with at most two units: `1 h 5 min`, `12 s`, `340 ms`.
  * @param {number} ms
  */
 export function duration(ms) {
@@ -38,7 +38,7 @@ function two(ms, big, bigName, small, smallName) {
 const pad = (value, length = 2) => String(value).padStart(length, '0')
 
 /**
- * Local time in the form that sorts and that logs have, without the date if it is today's.
+ * Formats a local time in the sortable form that logs use, without the date if it is today's.
  * @param {number} ms Unix ms
  * @param {{ precise?: boolean, today?: number }} [options]
  */
@@ -55,7 +55,7 @@ function day(at) {
 }
 
 /**
- * With date and time zone, for titles and exports.
+ * Formats a time with its date and time zone, for tooltips and exports.
  * @param {number} ms
  */
 export function fullTime(ms) {
@@ -69,14 +69,14 @@ export function count(value) {
 
 /**
  * @param {number} value
- * @param {boolean} isCut it comes from a list that was cut, so it is a lower bound
+ * @param {boolean} isCut whether the value comes from a list that was cut, and so is a lower bound
  */
 export function atLeast(value, isCut) {
   return `${isCut ? '≥ ' : ''}${count(value)}`
 }
 
 /**
- * For an input of the type datetime-local.
+ * Formats a time for an input of the type datetime-local.
  * @param {string} ms
  */
 export function toInput(ms) {

@@ -18,7 +18,7 @@ const SENTENCES = Object.entries(en)
   })
 
 /**
- * A sentence that is not known stays as it is.
+ * Translates a sentence of the server. An unknown sentence stays as it is.
  * @param {string} text
  * @returns {string}
  */
@@ -32,7 +32,7 @@ export function fromServer(text) {
   return text
 }
 
-/** @param {readonly string[]} subjects of an alert, such as `fragment 3` */
+/** @param {readonly string[]} subjects the subjects of an alert, such as `fragment 3` */
 export function listFromServer(subjects) {
   return subjects.map(fromServer).join(', ')
 }

@@ -50,15 +50,15 @@ export function named(prefix, name, otherwise = name) {
   return Object.hasOwn(en, key) ? t(/** @type {TextKey} */ (key)) : otherwise
 }
 
-/** Control characters, and those that change the direction of the text after them or are invisible. */
+/** Control characters, invisible characters, and characters that change the direction of the following text. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is replaced
 const HIDDEN = /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff]/g
 /** @type {Record<string, string>} */
 const SHORT = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
 
 /**
- * A text of a client in one line, with its invisible characters written out: nobody can make one transaction look like
- * another.
+ * Formats a client's text as one line, with its invisible characters written out, so that they cannot make one
+ * transaction look like another.
  * @param {string} text
  */
 export function visible(text) {
