@@ -39,7 +39,7 @@ async function seata(app: FastifyInstance, options: SeataOptions): Promise<void>
   const maxWait = pluginTimeout === 0 ? Number.POSITIVE_INFINITY : pluginTimeout * MAX_WAIT_SHARE
   const begin = performance.now()
   const { prefix = '', logLevel, logSerializers, ...given } = options
-  // Fastify itself applies these only to encapsulated plugins.
+  // Fastify itself applies `logLevel` and `logSerializers` only to encapsulated plugins.
   const logging = { level: logLevel, serializers: logSerializers ?? {} }
   const log = logLevel || logSerializers ? app.log.child({}, logging) : app.log
   log.info({ version: VERSION }, 'fastify-seata starts')
@@ -60,8 +60,9 @@ async function seata(app: FastifyInstance, options: SeataOptions): Promise<void>
 }
 
 /**
- * Loading the code takes a second of processor time, which on a small share of a core outlasts `pluginTimeout`. Fastify
- * waits without a limit for a plugin that is still being imported, so the work is given to it in that form.
+ * Runs `work` outside Fastify's `pluginTimeout`. Loading our code takes a second of CPU time, which can outlast that
+ * timeout on a small share of a core. Fastify waits without a limit for a plugin that is still being imported, so the
+ * work poses as such an import.
  */
 function withoutTimeout(app: FastifyInstance, work: () => Promise<void>): void {
   const working = work()

@@ -14,7 +14,7 @@ declare module 'fastify' {
 
 /** What a coordinator offers to a client in its app. */
 export interface LocalCoordinator {
-  /** A connection without a socket, and therefore without TLS. Rules for clients see the address 127.0.0.1. */
+  /** Opens a connection without a socket, and therefore without TLS. Rules for clients see the address 127.0.0.1. */
   connect(): ByteStream
   /** Other apps on the same store share this coordinator. */
   readonly hasPeers?: boolean
@@ -27,7 +27,7 @@ export interface LocalCoordinator {
 
 const COORDINATOR = Symbol.for('fastify-seata.coordinator')
 
-/** Adds members to `app.seata`, including getters. Those added in an encapsulated scope are visible only there. */
+/** Adds members to `app.seata`, including getters. Members added in an encapsulated scope are visible only there. */
 export function extendSeata(app: FastifyInstance, members: object): void {
   const isShared = Object.hasOwn(app, 'seata') && !Object.keys(members).some((name) => Object.hasOwn(app.seata, name))
   // For a plugin that is registered twice, this throws Fastify's own error.

@@ -11,7 +11,7 @@ import type { Shutdown } from '../system/shutdown.ts'
 /** The duration of a watch, as in Java (ms). Java's clients give up after 30 s. */
 const WATCH_MS = 28_000
 
-/** Above every real timeout, and below every term. */
+/** Tells a timeout from a term: every real timeout is below this number, and every term is above it. */
 const LONGEST_TIMEOUT_MS = 1e9
 
 /** An IPv4 client has the same address at every gateway, whether the gateway listens on IPv6 or not. */
@@ -110,7 +110,7 @@ export async function discoveryRoutes(scope: FastifyInstance, options: Discovery
     if (headBytesOf(request) > MAX_WATCH_HEAD_BYTES)
       return reply.code(431).send({ error: `the URL and the headers may have ${MAX_WATCH_HEAD_BYTES} bytes` })
     const { known, ms } = readWatch(request, groups)
-    // Thousands of requests wait at a time, so they do not keep what was parsed.
+    // Thousands of watches may wait at a time, so free the parsed body and query.
     request.body = request.query = {}
     return new Promise<FastifyReply>((resolve) => {
       const cancel = metadata.watch(known, ms, (changed) => resolve(reply.code(changed ? 200 : 304).send()))
@@ -130,7 +130,7 @@ function readWatch({ query, body }: WatchRequest, groups: DiscoveryGroups): { kn
   // All groups have the same gateways, so the oldest term decides.
   const asked = fields.filter((field) => !isTimeout(field))
   const terms = asked.flatMap(([group, term]) => (groups.isServed(group) ? Number(term) || 0 : []))
-  // News about a group that is refused would only make its clients ask again, without a pause.
+  // Refused groups do not count: news about one would only make its clients ask again, without a pause.
   return { known: asked.length === 0 ? 0 : Math.min(...terms), ms: waitOf(fields.findLast(isTimeout)?.[1]) }
 }
 

@@ -11,7 +11,7 @@ import { formatAddress, percentDecoded } from '../../tc-core/base/address.ts'
  */
 export const PAGE_HEADER = 'x-seata-page'
 
-/** Each role may do what the ones before it may. */
+/** The roles in rising order: each may do all that the earlier ones may. */
 export const ROLES = ['viewer', 'operator', 'admin'] as const
 export type Role = (typeof ROLES)[number]
 
@@ -22,12 +22,12 @@ export type Role = (typeof ROLES)[number]
 export const SERVICE = 'service'
 
 export interface Caller {
-  /** Empty if the caller has only proved that it knows the key. Such a caller may name itself. */
+  /** The user's name. It is empty if the caller has only proved that it knows the key, and may then name itself. */
   readonly name: string
   readonly role: Role | typeof SERVICE
 }
 
-/** With this header, a gateway that signs a request says for whom. */
+/** In this header, a gateway that signs a request names the user on whose behalf it does so. */
 export const USER_HEADER = 'x-seata-user'
 
 const callers = new WeakMap<FastifyRequest, Caller>()
@@ -50,8 +50,8 @@ export function actorOf(request: FastifyRequest, by?: string): string {
 }
 
 /**
- * The caller, if the request is signed with the key.
- * For a request to a node, the path at that node is signed.
+ * Returns the caller if the request is signed with the key, and otherwise null. For a request that is forwarded to a
+ * node, the signature may cover the path at that node.
  */
 export function signedCaller(key: string, request: FastifyRequest): Caller | null {
   const { headers, method } = request
@@ -87,8 +87,8 @@ declare module 'fastify' {
 }
 
 /**
- * What a request to `/nodes/NAME/…` asks of the node, as the router has read it; null if it is for this process.
- * Exactly this path is forwarded.
+ * Returns the path that a request to `/nodes/NAME/…` has at the node, as the router has read it. Exactly this path is
+ * forwarded. Returns null if the request is for this process.
  */
 export function pathAtNode({ routeOptions, params }: FastifyRequest): string | null {
   if (!routeOptions.config.seataForwarded) return null

@@ -5,9 +5,9 @@ import { formatAddress, LOOPBACK_HOST, parseAddress, reachable } from '../../tc-
 import type { Config } from '../config/config.ts'
 
 export interface HttpAddress {
-  /** Empty if the app does not listen, or only on a Unix socket. */
+  /** The URL for other machines. Empty if the app does not listen, or only on a Unix socket. */
   readonly url: string
-  /** The same for processes that use the same network interfaces. */
+  /** The URL for processes that use the same network interfaces. */
   readonly localUrl: string
 }
 
@@ -18,7 +18,10 @@ interface Process {
 
 export class RoutesAddress {
   readonly #app: FastifyInstance
-  /** Without a slash at its end. The scope of the app in which the plugin is registered may have a prefix too. */
+  /**
+   * The path of our routes, without a trailing slash. It includes the prefix of the scope in which the plugin is
+   * registered.
+   */
   readonly #path: string
   readonly #host: string
   readonly #scheme: string

@@ -32,7 +32,10 @@ export function useOwnFormats(scope: FastifyInstance): void {
   )
 }
 
-/** Errors go to the error handler. Plugins such as @fastify/rate-limit also throw plain objects with a status code. */
+/**
+ * Serializes a payload into a buffer. Errors are left as they are, for the error handler. That includes plain objects
+ * with an error status, which plugins such as @fastify/rate-limit throw.
+ */
 function serialized(reply: FastifyReply, payload: unknown): unknown {
   if (payload === undefined || [Error, Stream, Uint8Array].some((kind) => payload instanceof kind)) return payload
   const { status, statusCode = status } = Object(payload)

@@ -4,14 +4,14 @@ import type { FastifyRequest } from 'fastify'
 import { addressOf, pathAtNode } from './caller.ts'
 
 /**
- * The path as the route is defined; for a request that is forwarded to a node, the path there.
- * @param prefix of our routes, as it was registered
+ * Returns the path as the route is defined, or the path at the node for a request that is forwarded to one.
+ * @param prefix the prefix of our routes, as it was registered
  */
 export function routeOf(request: FastifyRequest, prefix: string): string {
   return pathAtNode(request) ?? belowPrefix(request.routeOptions.url ?? '', prefix)
 }
 
-/** If the prefix ends with a slash, Fastify does not repeat it for the route. */
+/** Removes the prefix from a route's URL. If the prefix ends with a slash, Fastify does not repeat that slash. */
 export function belowPrefix(url: string, prefix: string): string {
   return url.slice(prefix.replace(/\/$/, '').length)
 }

@@ -1,4 +1,4 @@
-// What a route says of itself in its options: the role that it needs, and its description for OpenAPI.
+// Helpers for a route's options: the role that the route needs, and its description for OpenAPI.
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { object, type Schema, text } from '../../tc-core/base/json-schema.ts'
 import type { Caller } from './caller.ts'
@@ -29,7 +29,7 @@ export function needOf(request: FastifyRequest): Need {
   return typeof seataRole === 'function' ? seataRole(request) : seataRole
 }
 
-/** OpenAPI shows the routes that have a tag. */
+/** Describes a route for OpenAPI, which shows only the routes that have a tag. */
 export function about(summary: string, answer: Schema, tag = 'operators') {
   return { summary, tags: [tag], response: { 200: answer } }
 }

@@ -13,8 +13,8 @@ const TEXT = 'the HTTP server of this process does not listen on this address\n'
 const UNAVAILABLE = `HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\ncontent-length: ${TEXT.length}\r\n\r\n${TEXT}`
 
 /**
- * Null if the app's server speaks HTTPS or HTTP/2: plain HTTP on the Seata port would bypass the encryption that the
- * app asks for.
+ * Returns null if the app's server speaks HTTPS or HTTP/2: plain HTTP on the Seata port would bypass the encryption
+ * that the app asks for.
  */
 export function httpOnSeataPort(app: FastifyInstance): SeataPortHttp | null {
   return app.server instanceof Server ? new SeataPortHttp(app) : null
@@ -24,7 +24,7 @@ export class SeataPortHttp {
   readonly #app: FastifyInstance
   /** The connections, each with its last answer. */
   readonly #connections = new Map<Socket, ServerResponse | null>()
-  /** Connections of the HTTP server over both ports. */
+  /** The number of open HTTP connections on both ports. */
   #open = 0
   #closing = false
 
@@ -36,7 +36,7 @@ export class SeataPortHttp {
     })
   }
 
-  /** Node.js itself counts only the connections that it accepted on the HTTP port. */
+  /** Enforces `maxConnections`. Node.js itself counts only the connections that it accepted on the HTTP port. */
   #count(socket: Socket): void {
     const { server } = this.#app
     this.#open++
@@ -58,7 +58,7 @@ export class SeataPortHttp {
       socket.off(event, socket.listeners(event).at(-1) as () => void)
     this.#connections.set(socket, null)
     socket.once('close', () => this.#connections.delete(socket))
-    // Paused, because the bytes must wait until the HTTP server reads.
+    // Pause the socket, so that the bytes wait until the HTTP server reads them.
     socket.pause()
     socket.unshift(first)
     this.#app.server.emit('connection', socket)
@@ -66,15 +66,15 @@ export class SeataPortHttp {
   }
 
   /**
-   * The Seata port must not open the app to anybody who cannot reach its HTTP port. Before the HTTP server listens, it
-   * also has no routes and no time limits yet.
+   * Whether the HTTP server listens on this address. The Seata port must not open the app to callers that cannot reach
+   * its HTTP port. Before the HTTP server listens, it also has no routes and no time limits yet.
    */
   #listensOn(address = ''): boolean {
     const same = ['0.0.0.0', '::', address, address.replace(/^::ffff:/, '')]
     return this.#app.addresses().some((own) => typeof own === 'object' && same.includes(own.address))
   }
 
-  /** Ends the connections, those with a request in flight after their answer. */
+  /** Ends all connections. One with a request in flight is ended after its answer, or after CLOSE_MS. */
   async close(logger: Logger): Promise<void> {
     this.#closing = true
     const ended = [...this.#connections].map(async ([socket, answer]) => {

@@ -8,7 +8,7 @@ import { neverCache } from './route-options.ts'
 
 const options = { useDefaults: true, strict: false, validateSchema: false } as const
 const bodies = new Ajv(options)
-/** Everything in a URL is text. */
+/** Validates queries and path parameters. Their values are strings, so it converts them. */
 const texts = new Ajv({ ...options, coerceTypes: true })
 /** Converts types as Fastify does by default. */
 const lenient = new Ajv({ ...options, coerceTypes: 'array' })
@@ -41,10 +41,10 @@ export function useValidation(scope: FastifyInstance): void {
 /** Validates queries and path parameters, whose values are converted from strings. */
 export const checkOfTexts = (schema: object) => checkOf(texts, schema)
 
-/** For the routes outside of the API. */
+/** Validates with Fastify's default conversions, for the routes outside the API. */
 export const checkLeniently = (schema: object) => checkOf(lenient, schema)
 
-/** Schemas are compiled at the first request: all of them would take a tenth of the time of a start. */
+/** Compiles the schema at its first use, because compiling all schemas would take a tenth of the startup time. */
 function checkOf(ajv: Ajv, schema: object) {
   let validate: ValidateFunction | undefined
   return (data: unknown) => {

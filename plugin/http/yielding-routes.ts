@@ -76,7 +76,7 @@ export function yieldToApp(scope: FastifyInstance, logger: Logger): void {
   })
 }
 
-/** `shared`: the app would answer this URL without the plugin, but it stays ours. */
+/** Who answers a URL. `shared` means that the app would answer it without the plugin, but the plugin keeps it. */
 type Owner = 'app' | 'shared' | 'plugin'
 
 function ownerOf(scope: FastifyInstance, method: string, url: string, host: string): Owner {

@@ -6,12 +6,14 @@ import type { Branch } from '../client/connection/resource.ts'
 export type Decision = 'commit' | 'rollback'
 
 export interface Callback {
-  /** The same in each attempt, from any gateway. */
+  /** The id is the same in each attempt, from any gateway. */
   readonly id: string
   readonly body: string
 }
 
-/** Undefined if the application data is not JSON: any Seata client can write it. */
+/**
+ * Builds a branch's callback. Returns undefined if its application data, which any Seata client can write, is not JSON.
+ */
 export function callbackOf(type: Decision, { xid, branchId, applicationData }: Branch): Callback | undefined {
   try {
     JSON.parse(applicationData)

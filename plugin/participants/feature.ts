@@ -38,7 +38,7 @@ const COMMIT_MS = 10_000
  */
 const LAST_CALLBACKS_MS = 1_000
 
-/** Rejects with SEATA_OPTION_INVALID. */
+/** Sets up the participants and the routes for services. Rejects with SEATA_OPTION_INVALID for a wrong file. */
 export async function httpParticipants(scope: FastifyInstance, context: ParticipantsContext): Promise<void> {
   const { config, logger, shutdown, routes, connectLocally } = context
   const file = new WatchedFiles([config.participants], ([bytes]) => parseParticipants(bytes!), logger)

@@ -34,7 +34,7 @@ export class Pacing {
   #callbacks = new RecentMap<string, Failures>(REMEMBERED)
   #down = NONE
   /**
-   * The callbacks that have been tried ("had their turn") while the participant is down. The others go first, so that
+   * The callbacks that have been tried ("had their turn") while the participant is down. Untried ones go first, so that
    * callbacks which never succeed cannot take all attempts.
    */
   readonly #hadTurn = new Set<string>()

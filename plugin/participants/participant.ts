@@ -16,7 +16,7 @@ export interface ParticipantOptions {
   readonly transport: Transport
 }
 
-/** What overloaded services and the proxies in front of dead ones answer. */
+/** The HTTP statuses with which overloaded services, and proxies in front of dead ones, answer. */
 const DOWN = [429, 502, 503, 504]
 /** The body of an answer means nothing. A short one is read, so that the connection can be used again. */
 const MAX_ANSWER_BYTES = 16 * 1024
@@ -27,7 +27,10 @@ export class Participant implements Resource {
   readonly #name: string
   readonly #options: ParticipantOptions
   readonly #pacing: Pacing
-  /** By branch id: why its last callback failed. Most calls of the coordinator come in the pauses between callbacks. */
+  /**
+   * Why the last callback of each branch failed, by branch id. It is kept because most calls of the coordinator come in
+   * the pauses between callbacks.
+   */
   readonly #reasons = new RecentMap<string, string>(REMEMBERED)
   readonly #failureLog = new RateLimited()
   #endpoint: Endpoint | undefined
@@ -39,13 +42,13 @@ export class Participant implements Resource {
     this.#pacing = new Pacing(options.clock)
   }
 
-  /** Undefined while the file does not name the participant. */
+  /** Where callbacks are sent; undefined while the file does not name the participant. */
   get endpoint(): Endpoint | undefined {
     return this.#endpoint
   }
 
   set endpoint(endpoint: Endpoint | undefined) {
-    // The change may be the remedy for what has failed.
+    // End the pauses, because the change may fix what has failed.
     if (!isDeepStrictEqual(endpoint, this.#endpoint)) this.#pacing.reset()
     this.#endpoint = endpoint
   }

@@ -16,7 +16,6 @@ export interface Endpoint {
 
 export interface ParticipantsFile {
   readonly endpoints: ReadonlyMap<string, Endpoint>
-  /** The files from which secrets were read. */
   readonly secretFiles: readonly string[]
 }
 

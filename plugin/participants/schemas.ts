@@ -1,4 +1,4 @@
-// What the routes for services are asked and what they answer, as JSON schemas.
+// The JSON schemas of the requests and answers of the routes for services.
 import { flag, object, oneOf, type TypeOf, text, whole } from '../../tc-core/base/json-schema.ts'
 
 const XID = text('Id of the transaction. Send it to other services in the headers TX_XID and Seata-Xid')

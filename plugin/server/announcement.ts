@@ -85,7 +85,7 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
 }
 
 function hasSuccessor({ config, deployment, backend }: GatewayContext): boolean {
-  // A gateway of Java servers does not know the others.
+  // A gateway of Java servers does not know the other gateways, so it assumes that there are some.
   return (
     hasAlternatives(deployment) &&
     (config.upstream !== '' || backend.gateways().some(({ name }) => name !== backend.name))
@@ -111,7 +111,7 @@ async function linger(context: GatewayContext, most: number): Promise<void> {
   while (hasSlowClients(context) && systemRuntime.steady() < until) await systemRuntime.sleep(LOOK_MS)
 }
 
-/** Null if there are none. Several workers have one address, which the first one registers. */
+/** Opens the service registries; null if there are none. Workers share one address, which only the first registers. */
 async function registriesOf({ config, gateway, logger, worker }: GatewayContext) {
   if (config.registry === '' || worker.number > 1) return null
   const { Registries } = await import('../../gateway/discovery/registry/registries.ts')

@@ -1,4 +1,4 @@
-// Chooses what the gateway sends requests to, and loads only that: a node in this process, the nodes of a cluster, Java
+// Chooses the gateway's backend, and loads only its code: a node in this process, the nodes of a cluster, or Java
 // servers.
 import type { Backend, NodesBackend } from '../backend/backend-port.ts'
 import type { LocalOptions } from '../backend/local-node.ts'

@@ -22,14 +22,14 @@ export interface MountOptions extends RegisterOptions {
   readonly log?: FastifyBaseLogger
   /** The app is that of a command, and has no routes of its own. */
   readonly isCommand?: boolean
-  /** In a worker of `start`. */
+  /** Set only in a worker of `start`. */
   readonly wiring?: Wiring | undefined
-  /** No transaction begins while a server of Seata serves with this database. */
+  /** Seata's database. New transactions are refused while a Java server is seen to use it. */
   readonly watched?: SeataDatabase | undefined
 }
 
 export interface Coordinator {
-  /** For the HTTP server of a command. That of an app has its own encryption. */
+  /** The TLS for a command's HTTP server. An app's server has its own encryption. */
   readonly tls: Security['tls']
   /** Opens the store; rejects with SEATA_STORE_OPEN_FAILED. */
   open(): Promise<void>

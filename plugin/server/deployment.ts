@@ -9,7 +9,7 @@ export type Deployment =
   /** One of the workers of `start`, which together have all nodes and gateways of their cluster. */
   | { readonly kind: 'worker'; readonly wiring: Wiring }
 
-/** @param wiring only in a worker of `start` */
+/** @param wiring set only in a worker of `start` */
 export function deploymentOf({ peers, nodes, kv }: Config, wiring?: Wiring): Deployment {
   if (wiring) return { kind: 'worker', wiring }
   if (peers) return { kind: 'peer' }

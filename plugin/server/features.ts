@@ -27,7 +27,7 @@ export interface Context {
   readonly security: Security
   readonly audit: Audit
   readonly shutdown: Shutdown
-  /** The metrics. Features add theirs. */
+  /** The metric families, to which features add their own. */
   readonly families: Family[]
   readonly otherWorkers: OtherWorkers | undefined
   readonly openAlerts: OpenAlerts
@@ -81,9 +81,10 @@ export function registerFeatures<C extends Context>(
 }
 
 /**
- * The first worker warns for all. An access file without users has a warning of its own.
- * @param host of our own HTTP server; null if the routes are in an app, which a proxy may publish whatever it listens
- * on
+ * Warns if the routes for operators can be reached without a login. The first worker warns for all, and an access file
+ * without users has a warning of its own.
+ * @param host the host of our own HTTP server; null if the routes are in an app, which a proxy may publish whatever it
+ * listens on
  */
 export function warnIfOpen(
   { config, logger, worker }: Pick<Context, 'config' | 'worker'> & { readonly logger: Logger },

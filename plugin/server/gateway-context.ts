@@ -63,7 +63,7 @@ export async function openGateway(
     if (kind === 'peer') await backend.stop(0)
     throw error
   })
-  // For a client in this process. It needs no socket, and so no certificate.
+  // Connects a client in this process, which needs no socket, and so no certificate.
   const connectLocally = () => runtime.connect({ host: address.address, port: address.port })
   const routesAddress = new RoutesAddress(server, prefix, gateway.advertised, common)
 

@@ -34,7 +34,7 @@ export interface ServerTls {
   protect(server: Server): () => void
 }
 
-/** @param fields for each line of the log, beside the usual ones */
+/** @param fields further fields for each log line */
 export function createApp(logLevel: string, stream: { write(line: string): void }, fields?: object): FastifyInstance {
   const base = fields && { pid: process.pid, hostname: hostname(), ...fields }
   return createServer({ logger: { level: logLevel, stream, ...(base && { base }) } })
@@ -67,18 +67,19 @@ export function createServer(logging: Pick<FastifyServerOptions, 'logger' | 'log
 }
 
 /**
- * Probes and bookmarks of Seata's console ask for `/`. Only for a port of our own: on an app's port, the path belongs
- * to the app.
+ * Redirects `/` to the console, because probes and bookmarks of Seata's console ask for it. Use this only on a port of
+ * our own: on an app's port, the path belongs to the app.
  */
 export function leadToConsole(app: FastifyInstance, { routes }: { routes: string }, prefix = ''): void {
   if (!routeGroupsOf(routes).has('console')) return
-  // Relative, because a proxy may serve this under another path.
+  // The redirect is relative, because a proxy may serve our routes under another path.
   app.get('/', (_request, reply) => reply.redirect(`${prefix}/ui/`.replace(/\/+/g, '/').replace(/^\//, '')))
 }
 
 /**
- * Call this last before the app is ready, so that everything else has ended when the connections are closed.
- * @param isShared the workers of a command listen together, and each connection goes to one of them
+ * Starts the HTTP server. Call this last before the app is ready, so that on close, everything else has ended before
+ * the connections are closed.
+ * @param isShared whether the workers of a command listen together, so that each connection goes to one of them
  */
 export async function listen(
   app: FastifyInstance,
@@ -87,7 +88,7 @@ export async function listen(
   tls: ServerTls | null,
   isShared = true
 ): Promise<void> {
-  // On close, Node.js ends connections that had an answer, but waits forever for those that have sent nothing yet.
+  // On close, Node.js ends connections that had an answer, but waits forever for any that have sent nothing yet.
   const idle = new Set<Socket>()
   const addIdle = (socket: Socket) => {
     if (!socket.destroyed) idle.add(socket)
@@ -107,7 +108,7 @@ export async function listen(
     for (const socket of idle) socket.destroy()
     setTimeout(() => app.server.closeAllConnections(), CLOSE_MS).unref()
   })
-  // For this name, Fastify opens a server for each address, and only the first would be encrypted.
+  // For `localhost`, Fastify opens a server for each address, and only the first would be encrypted.
   if (tls && host === 'localhost') host = (await lookup(host)).address
   const listenTextResolver = (url: string) => `HTTP listens on ${url.replace('http', tls?.scheme ?? 'http')}`
   await app.listen({ host, port, exclusive: !isShared, listenTextResolver })

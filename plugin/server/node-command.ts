@@ -39,7 +39,7 @@ import { WorkerContext } from './worker-context.ts'
 
 /** How long a stop waits for the node's own etcd member, which also has to transfer its leadership (ms). */
 const ETCD_STOP_MS = 6_000
-/** How long a start waits for further stores (ms). The others work without them. */
+/** How long a start waits for further stores (ms). The node can use its other stores meanwhile. */
 const FURTHER_STORES_MS = 2_000
 const NOTHING = () => {}
 
@@ -55,7 +55,7 @@ export interface NodeCommand {
 /** What else runs in the process of a node. */
 export interface Surroundings {
   readonly worker?: WorkerContext
-  /** Only beside a gateway. */
+  /** Set only if the node runs in the same process as a gateway. */
   readonly wiring?: Wiring | undefined
 }
 
@@ -226,7 +226,8 @@ export async function openNode(
 }
 
 /**
- * Rejects if a store has a wrong URL, or refuses the login. If that shows only later, the health of the node tells it.
+ * Opens the further stores. Rejects if one has a wrong URL, or refuses the login. A failure after FURTHER_STORES_MS
+ * appears in the node's health instead.
  */
 async function openFurther(stores: readonly DeferredStorage[], logger: Logger): Promise<void> {
   const opened = Promise.all(stores.map((store) => store.open(logger)))

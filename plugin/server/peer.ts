@@ -1,5 +1,5 @@
-// The backend of a peer: a node in the process of the gateway, as in a worker. The node finds the others in the cluster
-// log, and tells its gateway.
+// The backend of a peer: a node in the process of the gateway, as in a worker. The node finds the other peers in the
+// cluster log, and tells its gateway.
 
 import { randomBytes } from 'node:crypto'
 import type { FastifyBaseLogger } from 'fastify'

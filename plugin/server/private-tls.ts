@@ -1,5 +1,5 @@
-// Protects the HTTP ports at which workers or peers reach each other. Others can reach them too, even on 127.0.0.1, so
-// connections use TLS with a pre-shared key that only these processes know. That needs no certificate.
+// Protects the HTTP ports at which workers or peers reach each other. Other programs can reach these ports too, even on
+// 127.0.0.1, so connections use TLS with a pre-shared key that only our processes know. That needs no certificate.
 
 import { createHash } from 'node:crypto'
 import type { Server } from 'node:http'
@@ -10,8 +10,8 @@ import { type Opened, type OpenSocket, openTcp, whenReady } from '../../tc-core/
 import { type Secret, secretOf } from '../../tc-core/base/secrets.ts'
 
 /**
- * No shorter than the timeout of any request between workers (ms). A handshake needs several round trips between two
- * processes that may be busy.
+ * The timeout of a handshake (ms), which is no shorter than that of any request between workers. A handshake needs
+ * several round trips between two processes that may be busy.
  */
 const HANDSHAKE_MS = 4_000
 const PROTOCOL = { ciphers: 'ECDHE-PSK-AES128-CBC-SHA256', maxVersion: 'TLSv1.2' } as const

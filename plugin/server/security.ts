@@ -14,7 +14,7 @@ import type { WorkerContext } from './worker-context.ts'
 
 export type { Tls }
 
-/** What is not configured is null, and its code is not loaded. */
+/** A part that is not configured is null, and its code is not loaded. */
 export interface Security {
   readonly tls: Tls | null
   readonly loginRoutes: FastifyPluginAsync | null
@@ -24,7 +24,7 @@ export interface Security {
    * Refuses requests to the routes of this scope before their bodies are read. Call this before the routes are added.
    */
   guard(scope: FastifyInstance): void
-  /** For `/health/detail`. */
+  /** The state of TLS and of the audit log, for `/health/detail`. */
   health(): { readonly tls?: TlsHealth; readonly audit?: AuditHealth }
 }
 

@@ -4,7 +4,7 @@ import type { FastifyInstance } from 'fastify'
 import type { LocalCoordinator } from '../decorator/decorator.ts'
 import type { Shutdown } from '../system/shutdown.ts'
 
-/** Fastify has this from its plugin loader. Unlike `addHook`, it also works after the start. */
+/** A method that Fastify gets from its plugin loader. Unlike `addHook`, it also works after the start. */
 interface Closing {
   onClose(hook: () => Promise<void>): unknown
 }

@@ -8,7 +8,7 @@ import type { PrivateTls } from './private-tls.ts'
 
 export interface Wiring {
   readonly links: { readonly key: Secret; readonly ownNode: NodeBeside; readonly runtime: Runtime }
-  /** For the HTTP ports that only such processes use. Null: the options protect them. */
+  /** The TLS for the HTTP ports that only peers or workers use. Null if the configured options protect these ports. */
   readonly privateTls: PrivateTls | null
   readonly atGateway: AtGateway
 }

@@ -1,5 +1,5 @@
-// What this process knows as one of the workers of a command: its own state, and that of the others. A single process
-// is a worker without others.
+// What this process knows as one of the workers of a command: its own state, and that of the other workers. A single
+// process counts as the only worker.
 
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import type { AuditHealth } from '../security/audit/audit-log.ts'
@@ -9,9 +9,8 @@ import type { ClientsHealth, WorkerState } from './worker-messages.ts'
 const NO_CLIENTS: ClientsHealth = { connections: 0, parked: 0, registries: [] }
 
 export class WorkerContext {
-  /** From 1; 0 in a single process. */
+  /** The number of this worker, from 1; 0 in a single process. */
   readonly number: number
-  /** The state of the other workers. */
   others: readonly WorkerState[] = []
   /** Set during a stop, once the gateways of all workers have completed their requests. */
   areAllIdle = false
@@ -47,7 +46,7 @@ export class WorkerContext {
     return this.areAllIdle
   }
 
-  /** @param url of an HTTP server that only this worker has */
+  /** @param url the URL of an HTTP server that only this worker has */
   addUrl(url: string): void {
     this.#urls.push(url)
   }

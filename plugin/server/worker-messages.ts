@@ -7,37 +7,35 @@ import type { SeataDatabase } from '../config/seata/shared-store.ts'
 import type { AuditHealth } from '../security/audit/audit-log.ts'
 import type { SharedKey } from '../security/clients/shown-keys.ts'
 
-/** What a worker has to do. */
 export interface Assignment {
   readonly command: Command
   readonly config: Config
   /** The name of the whole command, to which each worker adds its number. */
   readonly name: string
-  /** From 1. A worker that replaces a dead one has its number. */
+  /** The worker's number, from 1. A worker that replaces a dead one gets the same number. */
   readonly number: number
-  /** How many workers there are. */
   readonly workers: number
-  /** Where the primary serves the store; empty: there is none. */
+  /** The URL at which the primary serves the store; empty if there is no store. */
   readonly kv: string
   /**
    * The key with which the workers of `start` authenticate each other. Empty if they belong to a cluster with other
    * machines, and use its key.
    */
   readonly linkKey: string
-  /** No transaction begins while a server of Seata serves with this database. */
+  /** Seata's database. New transactions are refused while a Java server is seen to use it. */
   readonly watched?: SeataDatabase | undefined
 }
 
-/** What a worker shares with the others, so that each of them can report on all. */
+/** What a worker shares with the other workers, so that each can report on all. */
 export interface WorkerState {
   /** The HTTP servers that reach only this worker. */
   readonly urls: readonly string[]
-  /** What is wrong with its node, in words. */
+  /** What is wrong with the worker's node, in words. */
   readonly troubles: readonly string[]
   readonly clients: ClientsHealth
-  /** The access keys that its TMs have shown. */
+  /** The access keys that the worker's TMs have shown. */
   readonly keys: readonly SharedKey[]
-  /** Its gateway and its node each write to the audit log, if there is one. */
+  /** The health of the worker's audit logs. Its gateway and its node each have one, if `auditLog` is set. */
   readonly auditLogs: readonly AuditHealth[]
 }
 
@@ -57,7 +55,7 @@ export type ToWorker =
   | { readonly store: true }
   /** All workers stop: each gateway completes the requests that it has. */
   | { readonly stop: true; readonly waitMs: number }
-  /** All gateways have done so, and may leave their clients. */
+  /** All gateways have completed their requests, and may disconnect their clients. */
   | { readonly leave: true }
   /** No gateway needs the nodes any more. */
   | { readonly end: true }
@@ -70,8 +68,8 @@ export type FromWorker =
   | { readonly state: WorkerState }
   /** The worker serves. The text is the line for the command to print, with the addresses. */
   | { readonly ready: string }
-  /** Its gateway has completed its requests. */
+  /** The worker's gateway has completed its requests. */
   | { readonly idle: true }
-  /** Its gateway has stopped. */
+  /** The worker's gateway has stopped. */
   | { readonly quiet: true }
   | { readonly failed: { readonly code: string; readonly message: string } }

@@ -1,5 +1,4 @@
-// Completes the page of metrics of one worker with those of all others, so that Prometheus finds everything at one
-// address.
+// Merges the metrics of all other workers into one worker's page, so that Prometheus finds everything at one address.
 
 import type { FastifyRequest } from 'fastify'
 import { refusalLog } from '../../gateway/http/refusal-log.ts'

@@ -23,7 +23,7 @@ const TROUBLE =
   "this server begins none until Seata's servers are stopped. If they serve other rows, set --kv"
 
 export class JavaWatch {
-  /** Null while no server of Seata is known to serve. */
+  /** Why new transactions are refused; null while no server of Seata is known to serve. */
   trouble: string | null = null
   readonly #database: SeataDatabase
   readonly #logger: Logger
@@ -35,7 +35,7 @@ export class JavaWatch {
     this.#logger = logger
   }
 
-  /** Never rejects. */
+  /** Watches the database until `stop` is called. Never rejects. */
   async run(): Promise<void> {
     while (!this.#isStopped) {
       try {

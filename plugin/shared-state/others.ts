@@ -1,4 +1,5 @@
-// Looks for other coordinators that have the same settings: Seata's servers, peers, and servers with a folder.
+// Looks for other coordinators that have the same settings: Seata's servers, peers, and servers whose store is a local
+// folder.
 import { randomUUID } from 'node:crypto'
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -41,7 +42,10 @@ export interface Findings {
   readonly unfinished: readonly string[]
 }
 
-/** Does not create our table. With `upstream`, Seata's servers are meant to run, and are not looked for. */
+/**
+ * Looks for other coordinators in the database, without creating our table. With `upstream`, Seata's servers are meant
+ * to run, and are not looked for.
+ */
 export async function inspectDatabase(
   config: Config,
   database: SeataDatabase,
@@ -73,7 +77,7 @@ export async function inspectDatabase(
   }
   const first = await whenStoreAnswers(inspect, { logger, signal })
   if (!first.isOnlyListed || first.hasPeers || first.unfinished.length > 0) return first
-  // The entry may be that of a killed server, whose port one of our own starting servers has opened since.
+  // The entry may belong to a killed server, whose port one of our own starting servers has opened since.
   logger.warn({}, `${first.java}: waits for Nacos to drop that entry, in case it is outdated`)
   const until = systemRuntime.steady() + LAPSE_MS
   while (systemRuntime.steady() < until && (await runningServer(config, []))) await sleep(PAUSE_MS, null, { signal })

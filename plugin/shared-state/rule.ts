@@ -12,7 +12,10 @@ const MIGRATE =
   'To migrate while they run, name them in --upstream: see "Migration from Seata\'s server" in the manual. ' +
   'To skip this check, set --kv to the URL of the database'
 
-/** The folder in which this server would keep its row locks from the others. Null also for a trial on one machine. */
+/**
+ * The folder in which this server would keep row locks that other servers do not see. Null if there is none, and for a
+ * trial on one machine.
+ */
 export function unsharedFolder({ needsSharedStore, kv, host, registry }: Config): string | null {
   return needsSharedStore && !(LOOPBACK_HOST.test(host) && registry === '') ? folderOf(kv) : null
 }
@@ -31,7 +34,7 @@ export function refuseNewFolder(config: Config, isUsed: (folder: string) => bool
   )
 }
 
-/** The same for a node that Seata's settings list among several servers. */
+/** Refuses a node with a new store of its own if Seata's settings list several servers. Throws SEATA_OPTION_INVALID. */
 export function refuseLoneNode({ kv, link }: Config, { servers }: Sharing): void {
   if (servers.length < 2 || LOOPBACK_HOST.test(link) || holdsStore(folderOf(kv)!)) return
   throw invalid(
@@ -41,8 +44,8 @@ export function refuseLoneNode({ kv, link }: Config, { servers }: Sharing): void
 }
 
 /**
- * A server with a used folder serves only while it is alone. Call this before it listens. Rejects with
- * SEATA_OPTION_INVALID, and resolves with a function that ends the watch.
+ * Lets a server with a used folder serve only while it is alone. Call this before it listens. Rejects with
+ * SEATA_OPTION_INVALID if another coordinator runs, and otherwise resolves with a function that ends the watch.
  * @param onOther gets the same error if another coordinator appears later
  */
 export async function guardFolder(
@@ -107,7 +110,8 @@ export async function guardDatabase(
 }
 
 /**
- * Call this before a server opens a folder, which Seata may have used in file mode. Rejects with SEATA_OPTION_INVALID.
+ * Rejects with SEATA_OPTION_INVALID if Seata's file mode has left unfinished transactions in the folder. Call this
+ * before a server opens the folder.
  */
 export async function refuseUnfinishedFolder({ kv, upstream }: Config, sharing: Sharing): Promise<void> {
   const folder = sharing === NO_SHARING || upstream !== '' ? null : folderOf(kv)

@@ -9,7 +9,7 @@ import type { SeataDatabase } from '../config/seata/shared-store.ts'
 /** How long to watch for activity (ms). Even an idle server of Seata looks for timeouts every second. */
 const WATCH_MS = 2_000
 const SHOWN_XIDS = 3
-/** Begins our statements, so that two of our servers do not take each other for Seata's. */
+/** This marker begins our statements, so that two of our servers do not mistake each other for Seata's. */
 const OURS = '/* fastify-seata */'
 
 const MYSQL = {
@@ -20,7 +20,7 @@ const MYSQL = {
   lock: (globals: string, locks?: string) => [
     'SET SESSION wait_timeout = 5',
     `LOCK TABLES ${globals} WRITE${locks ? `, ${locks} WRITE` : ''}`,
-    // For a user who may not lock tables.
+    // These statements are the fallback for a user who may not lock tables.
     ...(locks ? ['SET autocommit = 0', `SELECT 1 FROM ${locks} FOR UPDATE`] : [])
   ]
 }
@@ -33,7 +33,7 @@ const POSTGRES = {
   lock: () => []
 }
 
-/** Rejects with SEATA_STORE_OPEN_FAILED. */
+/** Runs `work` on a connection to Seata's database. Any failure rejects with SEATA_STORE_OPEN_FAILED. */
 export function withTables<T>(database: SeataDatabase, work: (tables: SeataTables) => Promise<T>): Promise<T> {
   const kind = database.kv.startsWith('postgres') ? 'postgres' : 'mysql'
   return withConnection(kind, database.kv, (connection) => work(new SeataTables(connection, database, kind)))
@@ -81,8 +81,9 @@ export class SeataTables {
   }
 
   /**
-   * What shows that a server of Seata runs. The tables stay locked until the connection ends, so call this last.
-   * @param isThorough also looks for servers whose sessions are hidden, because they log in as another user
+   * Returns the evidence that a server of Seata runs, if there is any. The tables may stay locked until the connection
+   * ends, so call this last.
+   * @param isThorough whether to also look for servers whose sessions are hidden, because they log in as another user
    */
   async activity(isThorough: boolean): Promise<string | undefined> {
     const { globalTable, distributedLockTable } = this.#database

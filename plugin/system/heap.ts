@@ -18,7 +18,7 @@ const YOUNG_BYTES = 6 * 1024 * 1024
 
 /**
  * Call this once, in a process of our own: V8 flags apply to the whole process. The limit of the heap does not change.
- * @param set, cores only tests pass others than those of the process
+ * @param set, cores only tests pass these
  */
 export function tuneHeap(set: (flag: string) => void = setFlagsFromString, cores = availableParallelism()): void {
   if (cores <= FEW_CORES) set('--no-parallel-scavenge')
@@ -42,7 +42,7 @@ export function tuneHeap(set: (flag: string) => void = setFlagsFromString, cores
   }).observe({ entryTypes: ['gc'] })
 }
 
-/** For one of several processes that together use all cores: there are hardly any for helper threads. */
+/** Turns off parallel scavenging if several processes together leave hardly any cores for helper threads. */
 export function shareCores(processes: number, set = setFlagsFromString, cores = availableParallelism()): void {
   if (cores / processes <= FEW_CORES) set('--no-parallel-scavenge')
 }

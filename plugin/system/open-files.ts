@@ -1,5 +1,5 @@
-// Divides the limit on open files among the kinds of connections. If none are left, the system drops new connections
-// silently. With limits of our own, refused connections are logged.
+// Divides the limit on open files among the kinds of connections. If no file descriptors are left, the system drops new
+// connections silently. With limits of our own, refused connections are logged.
 import { readFileSync } from 'node:fs'
 import type { Server } from 'node:http'
 import type { FastifyInstance } from 'fastify'
@@ -17,7 +17,7 @@ const UNFINISHED_SHARE = 1 / 16
 const MAX_UNFINISHED = 1_000
 const MAX_UNFINISHED_IN_RUSH = 10_000
 
-/** Infinity if the limit is unknown. */
+/** Returns this process's limit on open files, or Infinity if it is unknown. */
 export function openFiles(): number {
   try {
     const [, limit] = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []
@@ -44,7 +44,7 @@ export function limitUnfinished(files = openFiles()): { readonly places: number;
 
 const httpUsages = new WeakMap<Server, Usage>()
 
-/** Undefined for the server of an app, which we do not limit. */
+/** The use of a server's connection limit. Undefined for a server that we do not limit, such as an app's. */
 export const httpUsageOf = (server: Server): Usage | undefined => httpUsages.get(server)
 
 export function limitHttp(app: FastifyInstance, files = openFiles()): void {

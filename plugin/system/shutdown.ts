@@ -4,16 +4,20 @@ import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
 
 /**
- * `background`: timers and alerts end. `withdraw`: clients are sent elsewhere. `linger`: they are served until they
- * have noticed. `drain`: requests in flight are answered. `store`: it is closed. `audit`: last, because everything else
- * may still record something.
+ * The phases, in order:
+ * - `background`: timers and alerts end.
+ * - `withdraw`: clients are sent elsewhere.
+ * - `linger`: clients are served until they have noticed that.
+ * - `drain`: requests in flight are answered.
+ * - `store`: the store is closed.
+ * - `audit`: the audit log is closed last, because everything else may still record something.
  */
 const STOP_PHASES = ['background', 'withdraw', 'linger', 'drain', 'store', 'audit'] as const
 type StopPhase = (typeof STOP_PHASES)[number]
 
 /** How long a stop waits for requests in flight (ms). */
 export const DRAIN_TIMEOUT_MS = 5_000
-/** How much longer it waits for other nodes and the store (ms). */
+/** How much longer a stop waits for other nodes and the store (ms). */
 export const CLOSE_TIMEOUT_MS = 1_000
 
 export class Shutdown {
@@ -49,5 +53,5 @@ export async function withTimeout(ms: number, what: string, work: Promise<unknow
   await withDeadline(systemRuntime, ms, done, () => logger.warn({ ms }, `${what} took too long and was abandoned`))
 }
 
-/** How long a stopping gateway waits for a quiet moment on each connection, if others go on (ms). */
+/** How long a stopping gateway waits for a quiet moment on each connection, if other servers keep running (ms). */
 export const DRAIN_MS = 1_000

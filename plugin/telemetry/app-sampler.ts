@@ -4,7 +4,7 @@ import { isSampled } from '../../tc-core/base/traceparent.ts'
 import { SpanName } from '../../tc-core/telemetry/span-names.ts'
 import { type AppSampler, LIBRARY, openTelemetry } from '../../tc-core/telemetry/tracing.ts'
 
-/** @param isKeepSet the user has asked for traces beyond the sample */
+/** @param isKeepSet whether the user has asked for traces beyond the sample */
 export function appSampler(isKeepSet: boolean): AppSampler {
   const { trace, ROOT_CONTEXT } = openTelemetry()
   const tracer = trace.getTracer(LIBRARY)

@@ -5,7 +5,6 @@ import { text } from '../../tc-core/base/json-schema.ts'
 import { needs, neverCache } from '../http/route-options.ts'
 import { DETAIL, REASONS } from './health-view.ts'
 
-/** What the health routes report. */
 export interface HealthSource {
   /** What is wrong, in words; empty if all is well. */
   troubles(): string[]
@@ -48,12 +47,13 @@ export const HEALTH_DETAIL_ROUTE = {
 /** `GET /health` answers 200 and `"ok"`, like Seata's server, or 503 and the reasons. */
 export async function healthRoutes(scope: FastifyInstance, { health }: { health: HealthSource }): Promise<void> {
   neverCache(scope)
-  // An app logs each request, and every client with examples/load-balancer asks five times a second.
+  // Turn off request logging here: an app logs each request, and every client with examples/load-balancer asks five
+  // times a second.
   const route = { ...HEALTH_ROUTE, ...(scope.log.level === 'info' && { logLevel: 'warn' as const }) }
   scope.get<{ Querystring: { probe?: string } }>(route.url, route, ({ query: { probe } }, reply) => {
-    // examples/load-balancer must tell us from Seata's server, whose answer is the same.
+    // With this header, examples/load-balancer tells us from Seata's server, whose answer is the same.
     reply.header('x-coordinator', 'fastify-seata')
-    // Not a 503, at which a load balancer would cut the connections that are still being served.
+    // Use a header instead of a 503, at which a load balancer would cut the connections that are still being served.
     if (health.isLeaving?.()) reply.header('x-leaving', 'true')
     const refusal = probe === 'ready' ? health.whyNoClients?.() : null
     const isEnough = probe === 'live' || (probe === 'ready' && !refusal && health.servesAnyway?.())

@@ -11,7 +11,7 @@ interface Metric {
   readonly samples: Map<string, string>
 }
 
-/** @param pages as Prometheus or as OpenMetrics reads them, all in the same format */
+/** @param pages the pages to merge, all in the format of Prometheus or all in that of OpenMetrics */
 export function mergePages(pages: readonly string[]): string {
   const metrics = new Map<string, Metric>()
   for (const page of pages) readPage(page, metrics)

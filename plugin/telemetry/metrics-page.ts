@@ -30,7 +30,10 @@ function metricOf({ name, help, type, samples }: Family): Metric {
   }
 }
 
-/** The gateway and the node of a peer have some gauges in common. Of samples with equal labels, the highest counts. */
+/**
+ * Merges families with the same name, because a peer's gateway and node have some gauges in common. Among samples with
+ * equal labels, the highest counts.
+ */
 function merged(families: readonly Family[]): Family[] {
   return [...Map.groupBy(families, ({ name }) => name).values()].map((same) => {
     const samples = () => {
@@ -44,7 +47,7 @@ function merged(families: readonly Family[]): Family[] {
   })
 }
 
-/** Labels may contain names from clients. */
+/** Sanitizes the labels, which may contain names from clients. */
 function safeLabels(labels: Labels): Labels {
   return Object.fromEntries(
     Object.entries(labels).map(([name, value]) => [name, typeof value === 'string' ? safeLabel(value) : value])

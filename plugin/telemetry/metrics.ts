@@ -5,11 +5,11 @@ import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import { about, needs } from '../http/route-options.ts'
 import type { registriesOf } from './metrics-page.ts'
 
-/** The other workers of the same command. Their metrics are on the same page, those of each with its label `worker`. */
+/** The other workers of the same command. Their metrics appear on the same page, told apart by the label `worker`. */
 export interface OtherWorkers {
   /** The label of this process. */
   readonly label: string
-  /** Adds the metrics of the others to a page. */
+  /** Adds the metrics of the other workers to a page. */
   complete(page: string, request: FastifyRequest): Promise<string>
 }
 
@@ -33,9 +33,8 @@ export async function metricsRoutes(scope: FastifyInstance, options: MetricsOpti
   let loaded: ReturnType<typeof registriesOf> | undefined
   const load = () =>
     (loaded ??= import('./metrics-page.ts').then((page) => page.registriesOf(families, otherWorkers?.label)))
-  // prom-client has 90 modules, which an app may never need. A command is always scraped, perhaps first when its heap
-  // is full.
-  // The start does not wait for it, and a failure shows at the scrape.
+  // prom-client has 90 modules, which an app may never need. A command loads it now, because its first scrape may come
+  // when its heap is full. The start does not wait for that, and a failure shows at the scrape.
   if (isCommand) scope.addHook('onReady', async () => void load().catch(() => {}))
   scope.get(METRICS_ROUTE.url, METRICS_ROUTE, async (request, reply) => {
     const registry = (await load())(request.headers.accept)

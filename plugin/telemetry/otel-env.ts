@@ -12,7 +12,7 @@ export interface Sampling {
   readonly ratio: number
 }
 
-/** Null: nothing is traced, whatever clients or `traceKeep` say. */
+/** The samplers by name. A null result means that nothing is traced, whatever clients or `traceKeep` say. */
 const SAMPLERS: Readonly<Record<string, (share: number) => Sampling | null>> = {
   parentbased_always_on: () => ({ followsClients: true, ratio: 1 }),
   parentbased_always_off: () => ({ followsClients: true, ratio: 0 }),
@@ -26,7 +26,7 @@ export const PROTOCOLS = ['http/protobuf', 'http/json', 'grpc'] as const
 export type Protocol = (typeof PROTOCOLS)[number]
 
 export class OtelEnv {
-  /** Values that were ignored, with the reason. For the log. */
+  /** Log messages about the values that were ignored, each with the reason. */
   readonly warnings: string[] = []
   readonly #env: Env
 
@@ -77,7 +77,7 @@ export class OtelEnv {
       const values = this.#text(`${prefix}_HEADERS`)
         .split(',')
         .map((header) => header.slice(header.indexOf('=') + 1))
-      // The last word, because a collector may quote a token without its `Bearer`.
+      // Take the last word, because a collector may quote a token without its `Bearer`.
       const tokens = values.map((value) => decoded(value).trim().split(' ').at(-1)!)
       return [...(url ? secretsOf(url) : [endpoint]), ...tokens.filter(mayBeToken)]
     })
@@ -92,7 +92,7 @@ export class OtelEnv {
     return this.#choice('OTEL_TRACES_SAMPLER', Object.keys(SAMPLERS))
   }
 
-  /** Null if nothing is traced. */
+  /** The sampling that the variables choose; null if nothing is traced. */
   get sampling(): Sampling | null {
     const name = this.sampler ?? 'parentbased_always_on'
     return SAMPLERS[name]!(name.endsWith('ratio') ? this.#ratio() : 1)

@@ -40,7 +40,7 @@ const HARMLESS = /^process\.(pid|owner|command|executable\.(name|path)|runtime\.
  */
 let isOwnSdk = false
 
-/** Warns of the values that are ignored, even if tracing stays off: one of them may be the reason. */
+/** Reads the SDK's settings, and warns of ignored values even if tracing stays off: one of them may be the reason. */
 export function readSdkSettings(env: Env, logger: Logger) {
   const otel = new OtelEnv(env)
   const { wanted, protocol, sampling, secrets } = otel
@@ -109,7 +109,7 @@ export async function startSdk(
   return () => withTimeout(SHUTDOWN_MS, 'sending the last spans', end(), logger)
 }
 
-/** @param isShared a gateway and a node in this process have a buffer each */
+/** @param isShared whether this process has both a gateway and a node, which get half of the space each */
 export function spanBufferOf({ consoleTraces }: Pick<Config, 'consoleTraces'>, isShared: boolean): SpanBuffer | null {
   return consoleTraces ? new SpanBuffer(isShared ? BUFFER_BYTES / 2 : BUFFER_BYTES) : null
 }

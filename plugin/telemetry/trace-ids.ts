@@ -7,8 +7,8 @@ const POOL_BYTES = 4096
 
 /**
  * An id generator for OpenTelemetry's SDKs: `new NodeSDK({ idGenerator: transactionIds })`. With it, the span of a
- * transaction has the ids that derive from its XID from the start. Otherwise it gets them a moment later, after
- * samplers and `onStart` have seen others.
+ * transaction starts with the ids that derive from its XID. Otherwise the span gets them a moment later, after samplers
+ * and `onStart` have seen other ids.
  */
 export class TransactionIds implements RootIds {
   next: RootIds['next'] = null

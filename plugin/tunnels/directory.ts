@@ -1,4 +1,5 @@
-// The contacts of peers, in the store. They are not in the cluster log, because version 0.4 must still read that.
+// Keeps the peers' contacts (see protocol.ts) in the store. They are not in the cluster log, because version 0.4 must
+// still read that.
 import { parseAddress } from '../../tc-core/base/address.ts'
 import type { Lane } from '../../tc-core/storage/common/port.ts'
 import type { Contact } from './protocol.ts'
@@ -6,14 +7,14 @@ import { Route } from './route.ts'
 
 /** How often a missing contact is looked for (ms): the read may have been stale. */
 const REREAD_MS = 1_000
-/** How often this peer's contact is rewritten (ms). Others delete it if they take this peer for dead. */
+/** How often this peer's contact is rewritten (ms). Other peers delete it if they take this peer for dead. */
 const REWRITE_MS = 30_000
 
 export interface DirectoryOptions {
   readonly lane: Lane
   readonly cluster: string
   readonly name: string
-  /** Null: others use the ports of this node. */
+  /** This peer's contact; null if other peers should connect directly to its node's ports. */
   readonly contact: Contact | null
   /** The names of all peers in the cluster log. */
   peers(): readonly string[]
@@ -22,7 +23,7 @@ export interface DirectoryOptions {
 
 export class Directory {
   readonly #options: DirectoryOptions
-  /** Null: the peer has no contact. */
+  /** The route to each peer, by name; null for a peer without a contact. */
   readonly #routes = new Map<string, Route | null>()
   #reading: Promise<void> | null = null
   #readAt = 0
@@ -40,7 +41,10 @@ export class Directory {
     return this.#routes.get(name) ?? null
   }
 
-  /** Only the first call for a peer waits for the store, so that links come up again during its outage. */
+  /**
+   * Finds the route to a peer. Only the first call for that peer waits for the store, so that links can come up again
+   * while the store is down.
+   */
   async find(name: string): Promise<Route | null> {
     // A read that is under way may not include this peer.
     if (!this.#routes.has(name)) await this.#reading
@@ -61,7 +65,9 @@ export class Directory {
     this.#readAt = performance.now()
   }
 
-  /** Writes the own contact if that is due, and deletes those of peers that have left. A later call retries. */
+  /**
+   * Writes this peer's contact if that is due, and deletes the contacts of peers that have left. A later call retries.
+   */
   async maintain(): Promise<void> {
     const { lane, name, contact, peers, version } = this.#options
     const now = { at: performance.now(), version: version() }

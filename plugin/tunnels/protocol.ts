@@ -16,9 +16,9 @@ export const NO = 0
 
 /** How a peer is reached. */
 export interface Contact {
-  /** Random, in hex. Only those who read the store know it, so Seata's clients cannot open a tunnel. */
+  /** A random token, in hex. Only processes that read the store know it, so Seata's clients cannot open a tunnel. */
   readonly token: string
-  /** `host:port` that may lead to its Seata port, the most direct first. */
+  /** The `host:port` addresses that may lead to the peer's Seata port, the most direct first. */
   readonly addresses: readonly string[]
 }
 

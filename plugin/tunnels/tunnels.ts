@@ -40,7 +40,6 @@ export class Tunnels {
     this.#logger = logger
   }
 
-  /** Makes the server of the Seata port. */
   readonly seataServer: Runtime['server'] = (accept, max) => {
     const server = systemRuntime.server((stream) => this.#entrance.offer(stream as Socket, accept), max)
     return {
@@ -52,7 +51,6 @@ export class Tunnels {
     }
   }
 
-  /** Makes the node's server for links. */
   readonly linkServer: Runtime['server'] = (accept, max) => {
     const server = systemRuntime.server(accept, max)
     this.#entrance.targets.set('link', accept)
@@ -65,7 +63,7 @@ export class Tunnels {
     }
   }
 
-  /** Call this when the Seata port and the store are open, and before the node joins. */
+  /** Publishes this peer's contact. Call this when the Seata port and the store are open, and before the node joins. */
   async start(log: ClusterLog, lane: Lane, http: Server): Promise<void> {
     this.#log = log
     this.#entrance.targets.set('http', (socket) => http.emit('connection', socket))
@@ -136,7 +134,7 @@ export class Tunnels {
     return this.#directory?.known(name)?.address
   }
 
-  /** Does not wait for the store: if this peer's contact is left there, the others delete it. */
+  /** Stops without waiting for the store. If this peer's contact is left there, the other peers delete it. */
   stop(): void {
     this.#stopping.abort()
     void this.#directory?.leave()

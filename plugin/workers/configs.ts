@@ -15,7 +15,7 @@ import type { Assignment } from '../server/worker-messages.ts'
 
 export const LOOPBACK = '127.0.0.1'
 
-/** The name of the whole command. Those of the workers follow from it. */
+/** The name of the whole command, from which the workers' names are derived. */
 export function nameOf(command: Command, { name, link }: Pick<Config, 'name' | 'link'>): string {
   if (command === 'start') return hostname()
   if (name !== '') return name
@@ -60,8 +60,8 @@ export function gatewayIn({ config, name, number }: Assignment, nodes: string): 
 }
 
 /**
- * One of several nodes of a cluster on this machine. Their link ports are consecutive, so that others know where to
- * find each.
+ * The options for one of several nodes of a cluster on this machine. Their link ports are consecutive, so that other
+ * processes know where to find each.
  */
 export function clusterNode({ config, name, number, kv }: Assignment): Config {
   return {

@@ -1,5 +1,5 @@
-// The process that runs the workers of a command: it opens the store for them, starts them, and replaces those that
-// die. It serves no clients, so nothing that a client sends can reach it.
+// The primary process of a command with workers: it opens the store for them, starts them, and replaces any that die.
+// It serves no clients, so nothing that a client sends can reach it.
 import cluster, { type Worker } from 'node:cluster'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -42,7 +42,7 @@ class WorkerFailed extends Error {
 
 interface Running {
   readonly process: Worker
-  /** Undefined until the worker serves. */
+  /** The state that the worker has last reported; undefined until it serves. */
   state?: WorkerState
   readonly idle: PromiseWithResolvers<void>
   readonly quiet: PromiseWithResolvers<void>
@@ -73,7 +73,7 @@ export class Primary {
       watched: options.watched,
       name: nameOf(command, config),
       config: isStart ? { ...config, clusterKey: commonKey(config, key, logger) } : config,
-      // The nodes of a cluster have links to other machines, and so the key of the cluster.
+      // The nodes of a cluster have links to other machines, and so use the cluster key instead.
       linkKey: isStart ? key : ''
     }
   }
@@ -136,7 +136,10 @@ export class Primary {
     }
   }
 
-  /** Ignores unknown messages, because others use the same channel, such as Node.js itself with `--watch`. */
+  /**
+   * Handles a worker's message. Unknown ones are ignored, because other code uses the same channel, such as Node.js
+   * itself with `--watch`.
+   */
   #receive(number: number, running: Running, message: FromWorker): void {
     if ('hears' in message) send(running.process, { start: this.#assign(number) })
     else if ('listening' in message)
@@ -163,7 +166,8 @@ export class Primary {
   }
 
   /**
-   * Called once a worker listens. If the ports belong to another running coordinator, its store must not be touched.
+   * Opens the store, but only once a worker listens: if the ports belong to another running coordinator, its store must
+   * not be touched.
    */
   #openStore(): Promise<void> {
     const { command, config, workers, logger } = this.#options
@@ -177,8 +181,8 @@ export class Primary {
   }
 
   /**
-   * At the first start, this fails the command. Later, the worker is replaced, because the store may only be
-   * unreachable for a while.
+   * Handles a worker that could not start. At the first start, this fails the command. Later, the worker is replaced,
+   * because the store may only be unreachable for a while.
    */
   #onFailed(number: number, { process }: Running, error: WorkerFailed): void {
     this.#started.reject(error)

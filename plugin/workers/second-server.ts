@@ -11,7 +11,10 @@ export interface SecondAddress {
   readonly isShared: boolean
 }
 
-/** Call this when the app listens. Resolves with the address for others, as `host:port`. */
+/**
+ * Starts the second server. Call this when the app listens. Resolves with the `host:port` at which other processes
+ * reach it.
+ */
 export async function listenAlso(
   app: FastifyInstance,
   { host, port, isShared }: SecondAddress,

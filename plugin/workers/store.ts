@@ -15,7 +15,8 @@ import type { Config } from '../config/config.ts'
 const FRAGMENTS_EACH = 2
 const MAX_FRAGMENTS = 128
 /**
- * A socket's path has at most 103 bytes on some systems. Ours takes 35 of them behind the folder for temporary files.
+ * The longest temporary folder that is used (bytes). A socket's path has at most 103 bytes on some systems, and ours
+ * adds 35 to that folder.
  */
 const MAX_TEMPORARY_BYTES = 68
 
@@ -33,7 +34,7 @@ function socketPath(): string {
 }
 
 export class WorkersStore {
-  /** Empty until the store is open, and for the nodes of a cluster, which read it themselves. */
+  /** The id of the store. Empty until the store is open, and for the nodes of a cluster, which read it themselves. */
   id = ''
   #path = socketPath()
   #served: Storage | null = null
@@ -45,8 +46,9 @@ export class WorkersStore {
   }
 
   /**
-   * Waits for a store that does not answer until `signal` ends the start. Rejects with SEATA_STORE_OPEN_FAILED.
-   * @param workers their number, if they form the whole cluster; null if they are nodes of a larger one
+   * Opens and serves the store. If it does not answer, this waits until `signal` ends the start. Rejects with
+   * SEATA_STORE_OPEN_FAILED.
+   * @param workers the number of workers, if they form the whole cluster; null if they are nodes of a larger one
    */
   async open(config: Config, workers: number | null, logger: Logger, signal: AbortSignal): Promise<void> {
     const { kv, cluster, fragments, lockParts, maxTransactions, storeId } = config

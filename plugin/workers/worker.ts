@@ -26,7 +26,7 @@ import { listenAlso } from './second-server.ts'
 
 /** How often a worker checks whether its state has changed (ms). */
 const REPORT_INTERVAL_MS = 100
-/** How long a worker that starts waits until all others are there and lead their fragments (ms). */
+/** How long a starting worker waits until all other workers have joined and lead their fragments (ms). */
 const BALANCE_TIMEOUT_MS = 30_000
 
 /** Waits for an assignment from the primary, and runs it. */
@@ -51,7 +51,7 @@ const sendToPrimary = (message: FromWorker) => void process.send!(message)
 
 class Worker {
   readonly #context: WorkerContext
-  /** Only under `start`. */
+  /** Set only under `start`. */
   readonly #wiring: Wiring | undefined
   readonly #assignment: Assignment
   /** Holds the gateway, or under `node` the node. */
