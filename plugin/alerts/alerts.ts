@@ -18,7 +18,10 @@ const PERIOD_MS = 500
 const MAX_NOTED = 3
 
 export interface AlertSource {
-  /** True once this process has left its cluster. Other processes then take over the problems that it has reported. */
+  /**
+   * True once this process's node stops, or was removed or replaced. Other processes then take over the problems that
+   * it has reported.
+   */
   readonly isOver?: boolean
   observe(): Omit<Observation, 'now'>
   /** Gets the problems that this process owns, after each observation. */

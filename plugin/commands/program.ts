@@ -109,8 +109,8 @@ export async function runProgram(words: readonly string[], env: NodeJS.ProcessEn
   const command = await loadCommand(name, { args, env, terminal })
   const help = args.findIndex((word, i) => isHelpFlag(word) && !(name === 'start' && isHostFlag(args, i)))
   if (help < 0) return void (await command.parseAsync(args, { from: 'user' }))
-  // Seata's own server and database clients take a host after `-h`. Showing the help would let a script that expects
-  // this end with success.
+  // Seata's own server and database clients take a host after `-h`. If a script passes one, it must fail, and not print
+  // the help and end with success.
   if (isHostFlag(args, help))
     throw invalid('-h shows the help and takes no value: a server listens on --host, and other commands ask --at')
   // Help comes before any mistake in the other arguments.

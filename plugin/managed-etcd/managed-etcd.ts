@@ -368,7 +368,10 @@ export class ManagedEtcd {
     }
   }
 
-  /** Waits until most of the nodes in `join` have a copy of a new cluster, so that losing one disk loses no data. */
+  /**
+   * Waits until most of the nodes in `join` have a copy of a new cluster, so that losing one disk loses no data. If the
+   * group is meant to have fewer members, a majority of those is enough.
+   */
   async #waitForCopies(): Promise<void> {
     const { founders, others, own } = this.#options.topology
     const { isRestored } = this.#folder!.notes

@@ -33,7 +33,8 @@ function certainTimes({ atLeast, times, count }: Values): number {
 }
 
 /**
- * Adds up the findings of each name, and keeps the sums that no other problem explains.
+ * Adds up the rollback findings of each name, and keeps the sums that reach MIN_ROLLBACKS and that no other problem
+ * explains. Findings of other kinds are passed on.
  * @param elsewhere findings that are reported elsewhere, and may explain rollbacks
  */
 export function judgeRollbacks(findings: readonly Finding[], elsewhere: readonly Finding[] = []): Finding[] {

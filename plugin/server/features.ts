@@ -81,8 +81,8 @@ export function registerFeatures<C extends Context>(
 }
 
 /**
- * Warns if the routes for operators can be reached without a login. The first worker warns for all, and an access file
- * without users has a warning of its own.
+ * Warns if the routes for operators can be reached without a login, unless `host` is a loopback address. The first
+ * worker warns for all, and an access file without users has a warning of its own.
  * @param host the host of our own HTTP server; null if the routes are in an app, which a proxy may publish whatever it
  * listens on
  */

@@ -34,7 +34,10 @@ export function refuseNewFolder(config: Config, isUsed: (folder: string) => bool
   )
 }
 
-/** Refuses a node with a new store of its own if Seata's settings list several servers. Throws SEATA_OPTION_INVALID. */
+/**
+ * Refuses a node with a new store of its own if Seata's settings list several servers, unless its link is on a loopback
+ * address. Throws SEATA_OPTION_INVALID.
+ */
 export function refuseLoneNode({ kv, link }: Config, { servers }: Sharing): void {
   if (servers.length < 2 || LOOPBACK_HOST.test(link) || holdsStore(folderOf(kv)!)) return
   throw invalid(
@@ -46,6 +49,7 @@ export function refuseLoneNode({ kv, link }: Config, { servers }: Sharing): void
 /**
  * Lets a server with a used folder serve only while it is alone. Call this before it listens. Rejects with
  * SEATA_OPTION_INVALID if another coordinator runs, and otherwise resolves with a function that ends the watch.
+ * With `upstream`, Seata's servers are meant to run, and are not looked for.
  * @param onOther gets the same error if another coordinator appears later
  */
 export async function guardFolder(
@@ -111,7 +115,8 @@ export async function guardDatabase(
 
 /**
  * Rejects with SEATA_OPTION_INVALID if Seata's file mode has left unfinished transactions in the folder. Call this
- * before a server opens the folder.
+ * before a server opens the folder. The check is skipped if `kv` or `upstream` is given, or if the folder already holds
+ * our store.
  */
 export async function refuseUnfinishedFolder({ kv, upstream }: Config, sharing: Sharing): Promise<void> {
   const folder = sharing === NO_SHARING || upstream !== '' ? null : folderOf(kv)

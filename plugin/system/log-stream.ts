@@ -17,7 +17,7 @@ export function withoutBlocking(stream: Writable): Writable {
   return stream
 }
 
-/** Wraps `stream` with the limit. Once the reader has caught up, a line reports how many lines were lost. */
+/** Wraps `stream` with the limit. Before the next line that fits, a warning reports how many lines were lost. */
 export function logTo(stream: Writable): { write(line: string): void } {
   withoutBlocking(stream)
   let lost = 0

@@ -47,8 +47,8 @@ export const HEALTH_DETAIL_ROUTE = {
 /** `GET /health` answers 200 and `"ok"`, like Seata's server, or 503 and the reasons. */
 export async function healthRoutes(scope: FastifyInstance, { health }: { health: HealthSource }): Promise<void> {
   neverCache(scope)
-  // Turn off request logging here: an app logs each request, and every client with examples/load-balancer asks five
-  // times a second.
+  // Turn off request logging at the level `info`: an app logs each request, and every client with
+  // examples/load-balancer asks five times a second.
   const route = { ...HEALTH_ROUTE, ...(scope.log.level === 'info' && { logLevel: 'warn' as const }) }
   scope.get<{ Querystring: { probe?: string } }>(route.url, route, ({ query: { probe } }, reply) => {
     // With this header, examples/load-balancer tells us from Seata's server, whose answer is the same.

@@ -134,7 +134,10 @@ function actions(app: FastifyInstance, operations: Operator, options: SeataConso
   )
 }
 
-/** Throws if the cluster has a key, unless the caller has logged in or has a token that is signed with that key. */
+/**
+ * Throws if the cluster has a key, unless the caller has logged in or has a token that is signed with `key` or
+ * `acceptedKey`.
+ */
 function requireProof(
   request: FastifyRequest,
   { key, acceptedKey = '', audit = NO_AUDIT }: SeataConsoleOptions,

@@ -44,7 +44,7 @@ function filterOf(query: SessionQuery): TransactionFilter {
   }
 }
 
-/** Reads the first `end` transactions of the list. */
+/** Reads the first `end` transactions of the list. Throws Refused if that would be more than MAX_LISTED. */
 async function read(operations: Operations, filter: TransactionFilter, end: number, ended: boolean) {
   const items: TransactionSummary[] = []
   const missing = new Set<string>()

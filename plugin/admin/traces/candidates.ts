@@ -67,7 +67,8 @@ export async function candidatesOf(
     sources.gather({ since: counts.from })
   ])
   // Leave out traces that seem open, because spans do not show whether a transaction has ended meanwhile. Also leave
-  // out traces without a name and an application, which only the span of the begin or of the transaction itself has.
+  // out traces with neither a name nor an application, which only the span of the begin or of the transaction itself
+  // has.
   const sampled = traces.filter(
     ({ head }) =>
       (head.application !== '' || head.name !== '') &&

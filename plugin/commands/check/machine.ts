@@ -17,7 +17,10 @@ export function notInstalled({ message }: Error): never {
   throw new NotHere(message)
 }
 
-/** Rejects with NotHere if this user cannot listen on the address and port on this machine. */
+/**
+ * Rejects with NotHere if the address is not one of this machine, or the port is too low for this user. It does not
+ * check whether the port is free.
+ */
 export async function checkListener({ host, port, purpose, hostFrom, portFrom }: Listener): Promise<void> {
   const ip = await ipOf(host)
   if (!isIP(ip) || !canListenOn(ip))

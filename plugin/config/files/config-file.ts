@@ -42,8 +42,8 @@ const PARSERS = {
 }
 
 /**
- * Detects the format from the first line, because files are often saved with the wrong extension. The extension matters
- * only for properties, which can look like YAML.
+ * Detects the format from the content, mainly from the first line that is not blank or a comment, because files are
+ * often saved with the wrong extension. The extension matters only for properties, which can look like YAML.
  */
 function formatOf(path: string, text: string): keyof typeof PARSERS {
   const first = text.split('\n').find((line) => !/^\s*([#!]|\/\/|$)/.test(line)) ?? ''

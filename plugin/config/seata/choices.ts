@@ -9,7 +9,7 @@ import { MODES } from './store.ts'
 interface Choice {
   readonly keys: readonly string[]
   readonly words: readonly string[]
-  /** Whether a text is valid. By default, it must be one of the words, in upper or lower case. */
+  /** Whether a text is valid; it gets the text in lower case. By default, the text must be one of the words. */
   readonly accepts?: (text: string) => boolean
   /** Whether a mistake is only a warning, because it cannot lead to another store or registry. */
   readonly isHarmless?: (reader: Reader) => boolean

@@ -18,7 +18,8 @@ export function settingsFolders(home: string): string[] {
 
 /**
  * Chooses the folder for `store.file.dir`. Seata's image has it below its home, so a volume that is mounted there is
- * used, and otherwise our data volume. Outside of containers, the setting stays as it is.
+ * used, and otherwise our data volume. A folder that already holds our store comes first. Outside of containers, and
+ * for a path outside that home, the setting stays as it is.
  */
 export function placeFolder(written: string | undefined, home: string): string | undefined {
   const inHome = resolve(home, written ?? 'sessionStore')
