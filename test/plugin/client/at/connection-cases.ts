@@ -1,5 +1,6 @@
 // The connections of the client: how many it opens, when it holds one, and what it does when their login breaks.
 
+import { once } from 'node:events'
 import { mock } from 'node:test'
 import Fastify from 'fastify'
 import mysql from 'mysql2/promise'
@@ -277,6 +278,30 @@ fullAtTest('no periodic work starts again while its last round waits for the dat
   const step = api.step('step', { ...EXTERNAL, run, compensate() {} })
   await api.transaction({}, () => step())
 })
+
+fullAtTest(
+  "a borrower's running cursor ends before its connection is taken back",
+  async (t, database) => {
+    await prepare(database)
+    const { api, pool, plain } = await database.service()
+    const blocker = await database.pool(1).connect()
+    await blocker.query('BEGIN; LOCK entry')
+    const cursor = new pg.Query('SELECT * FROM entry')
+    const ended = once(cursor, 'end')
+    const work = async () => {
+      const one = await pool.connect()
+      await one.query('BEGIN')
+      one.query(cursor)
+      await pool.query('BEGIN; COMMIT')
+    }
+    await t.throwsAsync(api.transaction({}, work), { code: 'SEATA_STATEMENT_UNSUPPORTED' })
+    await turns()
+    await blocker.query('COMMIT').finally(() => blocker.release())
+    await ended
+    await eventually(() => plain.totalCount === plain.idleCount, 'the return of the connection')
+  },
+  'postgres'
+)
 
 fullAtTest('the round trips of a checkout', async (t, { url, dialect }) => {
   const [step, message, key] = [5, 2, dialect === 'mysql' ? 12 : 7]
