@@ -25,7 +25,6 @@ const COORDINATOR_LAG_MS = 150
 
 export class Launcher extends Scope {
   readonly isLauncher = true
-  isCommittedEarly = false
   labels: LabelSet | undefined
   readonly #timeout: number
   readonly #deadline: number
@@ -69,13 +68,6 @@ export class Launcher extends Scope {
   /** Work that has called `commit()` itself is expected to go on afterwards. */
   override noteLateWork(): void {
     if (!this.isCommittedEarly) super.noteLateWork()
-  }
-
-  override async whenWorkIsOver(): Promise<boolean> {
-    await super.whenWorkIsOver()
-    if (!this.isCommittedEarly) return true
-    await this.pendingOutcome()
-    return this.outcome !== 'committed'
   }
 
   commit(): Promise<void> {

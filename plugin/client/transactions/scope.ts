@@ -50,6 +50,8 @@ export abstract class Scope implements ManagedTransaction {
   route: string | undefined
   handler: Handler | undefined
   hasWorked = false
+  /** The app has called `commit()` itself, which only a launcher allows. */
+  isCommittedEarly = false
   protected readonly shared: Shared
   /** Set when the transaction can no longer commit. */
   #doom: { readonly cause: unknown } | undefined
@@ -141,7 +143,9 @@ export abstract class Scope implements ManagedTransaction {
 
   async whenWorkIsOver(): Promise<boolean> {
     if (!this.isEnded) await (this.#ended ??= Promise.withResolvers()).promise
-    return true
+    if (!this.isCommittedEarly && !this.handler?.isRunning) return true
+    await this.pendingOutcome()
+    return this.outcome !== 'committed'
   }
 
   /** Rolls back when the signal is aborted, or at once if it is aborted already. */

@@ -134,8 +134,8 @@ export interface ManagedTransaction extends Transaction {
    */
   onWait(listener: () => void): () => void
   /**
-   * Resolves with true as soon as `isEnded`, or with false if the app's own `commit()` succeeds, so that its work goes
-   * on.
+   * Resolves with true as soon as `isEnded`. But if the work goes on, as after `commit()` or in a handler that has
+   * answered, it waits for the outcome, and resolves with false after a commit.
    */
   whenWorkIsOver(): Promise<boolean>
   /** The transaction of this process in which this one is nested, or else this one. */

@@ -48,8 +48,12 @@ export class XaConnection implements Interceptor {
   #letGo: (() => void) | undefined
   /** Releases the connection to the original pool, if the application took it from there. */
   #giveBack: (() => void) | undefined
+  /** The XID of the branch that has lent the connection. */
+  readonly #borrower: string | undefined
   #isReleased = false
   #mustClose = false
+  /** The error of a failed SET or RESET. Further statements get it too, because they might run with wrong settings. */
+  #failedSetting: unknown
   #open: OpenLocal | undefined
   /** A local transaction has begun outside of global transactions. */
   #isInPlainLocal = false
@@ -63,6 +67,7 @@ export class XaConnection implements Interceptor {
     this.#branches = branches
     this.#shared = borrowed
     this.#letGo = borrowed?.use()
+    this.#borrower = this.#branch?.transaction.xid
   }
 
   get owner(): ManagedTransaction | undefined {
@@ -82,6 +87,7 @@ export class XaConnection implements Interceptor {
   }
 
   passes(sql: string): boolean {
+    if (this.#failedSetting) return false
     if (this.#queued > 0 || this.#isReleased || this.#open || this.#isShared || this.#branches.transactions.current())
       return false
     this.#notePlain(this.#read(sql))
@@ -179,6 +185,7 @@ export class XaConnection implements Interceptor {
     const { engine, catalog, transactions } = this.#branches
     const transaction = transactions.current() ?? this.owner
     const kind = kindOf(sql)
+    if (this.#failedSetting && !(transaction && isEnd(kind))) throw this.#failedSetting
     if (!transaction || (this.#isInPlainLocal && isEnd(kind))) return this.#stepOutside(sql, send, isStream)
     if (isEnd(kind)) return this.#end(kind === 'commit').then(() => resultOf(engine.dialect, kind.toUpperCase()))
     if (transaction.isEnded && (await this.#isCleanUp(sql))) return send()
@@ -236,6 +243,7 @@ export class XaConnection implements Interceptor {
     const isCleanUp = isOver && (await this.#branches.catalog.effectsOf(sql)).settings.length > 0
     this.#mustClose ||= isCleanUp || isRefusal(error)
     if (this.#shared) this.#shared.mustClose ||= this.#mustClose
+    if (isCleanUp && this.#borrower === transaction.xid && !this.#isInPlainLocal) this.#failedSetting = error
     throw error
   }
 
