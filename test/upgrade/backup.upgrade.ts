@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../support/directory.ts'
 import { longTest } from '../support/long-test.ts'
 import { setTime } from '../support/time-of-day.ts'
 import { StandIn as Redis } from '../tc-core/storage/redis/stand-in.ts'
-import { countsOf, expectAll } from './contents.ts'
+import { countsOf, expectAll, whenClockReaches } from './contents.ts'
 import { RELEASED } from './released.ts'
 import { databaseWith } from './sql-dump.ts'
 import { BACKUPS, DATA_SETS, type DataSet, load, putFiles } from './stored.ts'
@@ -37,6 +37,7 @@ for (const { name, contents, values } of sets.sort((a, b) => a.contents.writtenA
   const declare = isOldestOrNewest || BACKUPS.includes(name) ? test.serial : longTest
   declare(`${name} is restored completely`, async (t) => {
     setTime(contents.writtenAt)
+    await whenClockReaches(contents.writtenAt)
     const folder = temporaryDirectory(t)
     const [file, kv] = [join(folder, 'backup'), `sqlite:${folder}/data`]
     if (BACKUPS.includes(name)) putFiles(folder, values)

@@ -2,6 +2,8 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ExecutionContext } from 'ava'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { STEP_MS } from '../../tc-core/base/wall-clock.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import type { SeataClient } from '../client/client.ts'
 import type { TestContext } from '../support/context.ts'
@@ -204,6 +206,11 @@ export async function fill(t: TestContext, port: number, counts: () => Promise<C
     ),
     counts: await counts()
   }
+}
+
+/** Waits until the product has noticed a jump to this time. A jump after the start would time the transactions out. */
+export function whenClockReaches(time: number): Promise<unknown> {
+  return eventually(() => systemRuntime.now() >= time - STEP_MS, 'the jump of the clock')
 }
 
 /** Nothing of `contents` is missing or changed, and nothing else is there; then all of it comes to its end. */

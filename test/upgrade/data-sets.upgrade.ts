@@ -12,7 +12,7 @@ import { eventually } from '../support/eventually.ts'
 import { setTime } from '../support/time-of-day.ts'
 import { StandIn as Etcd, StandInData } from '../tc-core/storage/etcd/server.ts'
 import { StandIn as Redis } from '../tc-core/storage/redis/stand-in.ts'
-import { type Counts, countsIn, expectAll } from './contents.ts'
+import { type Counts, countsIn, expectAll, whenClockReaches } from './contents.ts'
 import { RELEASED } from './released.ts'
 import { databaseWith } from './sql-dump.ts'
 import { DATA_SETS, type DataSet, load, putFiles } from './stored.ts'
@@ -74,6 +74,7 @@ test('the last release has a data set of every store', (t) => {
 for (const { name, contents, values } of sets) {
   test.serial(`${name} opens completely`, async (t) => {
     setTime(contents.writtenAt)
+    await whenClockReaches(contents.writtenAt)
     const { port, counts } = await OPEN[name.split('-')[1]!]!(t, values)
     await expectAll(t, port, contents, counts)
   })

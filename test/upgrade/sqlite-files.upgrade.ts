@@ -4,7 +4,7 @@ import test from 'ava'
 import { openSqlite } from '../../tc-core/storage/sqlite/sqlite.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { commitsIn, filesIn, folderWith, runSession, WRITES } from '../tc-core/storage/sqlite/folder.ts'
-import { checkout, TESTED } from './released.ts'
+import { checkout, RELEASED, TESTED } from './released.ts'
 
 for (const commit of TESTED) {
   test.serial(`${commit} and this version open each other's folder`, async (t) => {
@@ -17,10 +17,14 @@ for (const commit of TESTED) {
     t.is(await commitsIn(await openSqlite(folder)), 7 * WRITES)
   })
 
-  test.serial(`the old log that a second copy of ${commit}'s folder leaves is refused`, async (t) => {
+  // From 1.0 on, a stop leaves an empty log, which replaces that of the first copy.
+  const leavesEmptyLog = RELEASED.indexOf(commit) >= RELEASED.indexOf('95e5467')
+  const result = leavesEmptyLog ? 'has all commits' : 'is refused, because the old log stays'
+  test.serial(`a second copy of ${commit}'s folder over the first ${result}`, async (t) => {
     const [folder, first] = [temporaryDirectory(t), join(temporaryDirectory(t), 'first')]
     runSession(folder, ['write', `copy=${first}`, 'write', 'grow', 'stop'], checkout(commit))
     const target = folderWith(t, { ...filesIn(first), ...filesIn(folder) })
+    if (leavesEmptyLog) return void t.is(await commitsIn(await openSqlite(target)), 2 * WRITES)
     const before = filesIn(target)
     await t.throwsAsync(openSqlite(target), { message: /seata.db-wal does not belong.*delete seata.db-wal/ })
     t.deepEqual(filesIn(target), before)
