@@ -25,11 +25,18 @@ function hintOf(option: Option): string {
     : `${text.replace(/ Default: .*?\.(?= |$)/, '')}${allowed} Default: \`${byDefault}\`.`
 }
 
+/** The comment of a field, within 120 columns. */
+function commentOf(text: string): string {
+  if (`  /** ${text} */`.length <= 120) return `  /** ${text} */`
+  return ['  /**', ...text.match(/\S.{0,114}(?= |$)|\S+/g)!.map((line) => `   * ${line}`), '   */'].join('\n')
+}
+
 export function pluginOptionsFile(): string {
   const members = optionsFor('plugin').map(
-    (option) => `  /** ${hintOf(option)} */\n  ${option.key}?: ${typeOf(option)}\n`
+    (option) => `${commentOf(hintOf(option))}\n  ${option.key}?: ${typeOf(option)}\n`
   )
-  return `// The options of the plugin, with hints for editors. Do not edit: \`npm run docs\` writes this file from options/options.ts.
+  return `// The options of the plugin, with hints for editors.
+// Do not edit: \`npm run docs\` writes this file from options/options.ts.
 import type { Choice, Choices, Duration, Integer, List, Size, Switch } from './options/written.ts'
 
 export type PluginOptions = {

@@ -20,7 +20,7 @@ const ours = packageOf(root)
 
 test('every option of the plugin has a hint in the built types', (t) => {
   const types = readFileSync(join(ours, 'dist/plugin/config/plugin-options.d.ts'), 'utf8')
-  for (const { key } of optionsFor('plugin')) t.regex(types, new RegExp(`/\\*\\* .+ \\*/\\s+${key}\\?:`), key)
+  for (const { key } of optionsFor('plugin')) t.regex(types, new RegExp(`\\* .+\\s+\\*/\\s+${key}\\?:`), key)
 })
 
 for (const commit of TESTED) {

@@ -3,13 +3,14 @@
 // | reply | engines | the write was |
 // | --- | --- | --- |
 // | MOVED slot h:p | RedisRaft, MemoryDB, ElastiCache, EloqKV | not executed |
-// | MOVED slot h:p | IceFireDB and all others on uhaha | unknown: also sent when the leadership was lost while the entry was in flight |
+// | MOVED slot h:p | IceFireDB and all others on uhaha | unknown: also sent if the lead was lost during the write |
 // | MOVED h:p | Kiwi | not executed |
 // | TRY h:p | SummitDB, redraft, uhaha with --try-errors | not executed |
-// | CLUSTERDOWN, NOCLUSTER, LOADING, READONLY, MASTERDOWN | RedisRaft, uhaha; Redis while it starts; replicas | not executed |
+// | CLUSTERDOWN, NOCLUSTER | RedisRaft, uhaha; Redis while it starts; replicas | not executed |
+// | LOADING, READONLY, MASTERDOWN | the same | not executed |
 // | CLUSTERDOWN with "leadership lost" or "shutdown" in it | uhaha | unknown |
 // | … not leader, not the leader, not cluster leader | Kiwi, uhaha, SugarDB, ZanRedisDB | not executed |
-// | Protocol error: invalid bulk length | Redis: the value is above its proto-max-bulk-len | not executed, and never will be |
+// | Protocol error: invalid bulk length | Redis, above its proto-max-bulk-len | not executed, and never will be |
 // | MOVED 0 h:p, ERR unavailable | QuarkDB | unknown: see quarkdb.ts, which never passes them on as they are |
 // | TIMEOUT, and everything else | all | unknown |
 //
