@@ -64,11 +64,11 @@ lint_packages() {
 
 # The oldest Node.js of `engines`. It runs TypeScript only with a flag.
 on_oldest_node() { # arguments of ava
-  NODE_OPTIONS='--experimental-strip-types --disable-warning=ExperimentalWarning' on_node "$(node -p "require('./package.json').engines.node.slice(2)").0" "$@"
+  options='--experimental-strip-types --disable-warning=ExperimentalWarning' on_node "$(node -p "require('./package.json').engines.node.slice(2)").0" "$@"
 }
 on_node() { # version, arguments of ava
-  NODE_OPTIONS='' npm install --no-audit --no-fund --ignore-scripts --prefix "$work/node-$1" "node-linux-$(node -p process.arch)@$1" || return 1
-  PATH=$(echo "$work/node-$1"/node_modules/node-*/bin):$PATH node_modules/.bin/ava "${@:2}"
+  npm install --no-audit --no-fund --ignore-scripts --prefix "$work/node-$1" "node-linux-$(node -p process.arch)@$1" || return 1
+  PATH=$(echo "$work/node-$1"/node_modules/node-*/bin):$PATH NODE_OPTIONS=${options-} node_modules/.bin/ava "${@:2}"
 }
 
 # Debian's etcd is old, so others are built from their Go module.
