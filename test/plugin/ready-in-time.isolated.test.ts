@@ -22,7 +22,11 @@ test('an app is ready in time although the store does not answer, and its health
   await once(silent, 'listening')
   const asked = once(silent, 'connection')
   // Binding the port takes half a second of the three that Fastify gives.
-  const write = (line: string) => void (line.includes('fastify-seata starts') && clock.pass(500))
+  const waitIsOver = Promise.withResolvers<void>()
+  const write = (line: string) => {
+    if (line.includes('fastify-seata starts')) clock.pass(500)
+    if (line.includes('the coordinator is still starting')) waitIsOver.resolve()
+  }
   const app = Fastify({ pluginTimeout: 3_000, logger: { stream: { write } } })
   t.teardown(() => app.close())
   const clock = new TestClock()
@@ -38,7 +42,9 @@ test('an app is ready in time although the store does not answer, and its health
   })
   const loaded = registered.then(() => {})
   await asked
-  const opening = await timeOf(loaded)
+  const opening = await timeOf(waitIsOver.promise)
+  // The rest takes only real time, during which the virtual clock must stand still.
+  await loaded
   t.true(opening > 1_000 && Math.round(opening) <= 1_900, `${opening} ms: the time for the port counts`)
   const starting = await timeOf(app.ready())
   t.true(starting < 1_000, `${starting} ms: the time is there once, not for each step`)
