@@ -17,22 +17,6 @@ function fails(call: () => Promise<unknown>, reason: RegExp): Promise<void> {
   return eventually(() => call().then(() => false, isIt), `a failure like ${reason}`)
 }
 
-test('a silent connection is closed, so a late answer is not taken for that of another command', async (t) => {
-  const cluster = await start(t)
-  const lane = await laneTo(t, cluster, { commandMs: 100 })
-  cluster.values.set('late', bytes('late'))
-  let answer = (_: null) => {}
-  cluster.fault = ({ name }) => (name === 'SET' ? new Promise((resolve) => (answer = resolve)) : null)
-  const error = await t.throwsAsync(lane.set('k', bytes('v')), { instanceOf: StorageError })
-  t.is(error?.message, `${cluster.name(0)}: no answer within 100 ms`)
-  const before = lane.get('late')
-  answer(null)
-  t.is((await before)?.toString(), 'late')
-  t.is(await lane.get('absent'), null)
-  const connections = cluster.seen.filter(({ name, node }) => /ET$/.test(name) && node === 0)
-  t.true(new Set(connections.map(({ connection }) => connection)).size > 1)
-})
-
 test.serial('an operation rejects within its time limit and reports the last failure', async (t) => {
   const cluster = await start(t)
   const lane = await laneTo(t, cluster, { operationMs: 400 })
