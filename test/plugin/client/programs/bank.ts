@@ -62,7 +62,11 @@ export async function openBank(t: TestContext, released?: string, mode: Mode = '
   )
   const dispatcher = getGlobalDispatcher()
   t.teardown(() => setGlobalDispatcher(dispatcher))
-  setGlobalDispatcher(new Agent().compose(interceptors.retry({ minTimeout: 1, statusCodes: [503], errorCodes: [] })))
+  // With XA, a repeated call can wait for the rows of its first attempt until `lockTimeout`, which gives another 503.
+  // Nested calls multiply these waits.
+  const maxRetries = mode === 'xa' ? 1 : 5
+  const retry = interceptors.retry({ maxRetries, minTimeout: 1, statusCodes: [503], errorCodes: [] })
+  setGlobalDispatcher(new Agent().compose(retry))
 
   /** The program says when its timeout has passed. */
   const timer: Runtime['timer'] = (ms, then) => {
