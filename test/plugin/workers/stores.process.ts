@@ -101,7 +101,7 @@ longTest('a store that cannot be opened ends the start, and the message says why
   writeFileSync(file, '')
   const server = new WorkersProcess(t, 2, `sqlite:${file}/data`)
   t.deepEqual(await server.exited, { code: 1, signal: null })
-  t.regex(server.stderr, /^fastify-seata: cannot open the store sqlite:\S+: EEXIST.*\/file'$/m)
+  t.regex(server.stderr, /^fastify-seata: cannot open the store sqlite:\S+: ENOTDIR.*\/file\/data'$/m)
 })
 
 longTest('a wrong option that only a worker finds ends the start with code 2', async (t) => {
