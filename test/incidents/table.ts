@@ -131,7 +131,8 @@ export const UNEVEN_STORE: Incident = {
   on: ['peers'],
   seconds: 30,
   options: { node: { fragments: 6 } },
-  cause: both(store({ writeMs: 100, jitterMs: 1_400 }), callers({ perSecond: 10 })),
+  // Followers need patience only in a leader's first stall. With much less jitter, that stall is often too short.
+  cause: both(store({ writeMs: 100, jitterMs: 1_800 }), callers({ perSecond: 10 })),
   first: /^store-slow/
 }
 
