@@ -95,6 +95,13 @@ async function alertRaised(httpPort: number): Promise<void> {
     await eventually(async () => /"(kind|subject)":"transactions"/.test(await read(path)), `the alert in ${path}`)
 }
 
+/** A leader samples its load every few seconds, and only then reports it. Early versions take no samples. */
+async function loadSampled(httpPort: number): Promise<void> {
+  const read = async () => (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()
+  if (!(await read()).includes('# TYPE seata_fragment_samples')) return
+  await eventually(async () => /^seata_fragment_samples_total\{/m.test(await read()), 'the first sample of the load')
+}
+
 export interface Ran {
   readonly code: number | null
   readonly stdout: string
@@ -166,6 +173,7 @@ export class Version {
     await eventually(async () => (await fetch(health)).status === 200, 'the gateway serving')
     await use(this.#t, gateway.port)
     await alertRaised(gateway.httpPort)
+    await loadSampled(node.httpPort)
     const at = ['--at', `127.0.0.1:${gateway.httpPort}`]
     for (const words of ['promote n1', 'drain n1', 'leave n1', 'leave nobody'])
       await this.tell([...words.split(' '), ...at], words)
