@@ -33,7 +33,7 @@ const { violationsIn } = await import('./judge.ts')
 const { RULES, violationsInPrometheus } = await import('./promtool.ts')
 const { record } = await import('./record.ts')
 const { DEPLOYMENTS } = await import('./site.ts')
-const { INCIDENTS, UNEVEN_STORE } = await import('./table.ts')
+const { INCIDENTS, ONE_STALL, UNEVEN_STORE } = await import('./table.ts')
 const { OPTIONS } = await import('../../plugin/config/options/options.ts')
 const { WITHOUT_PROBLEM } = await import('./limits.ts')
 const { removeFiles } = await import('./procedures.ts')
@@ -69,20 +69,22 @@ const PLANTED_BUGS = [
   [
     'leaders never wait longer for a slow store',
     () => mock.method(StallLimit.prototype, 'confirmed', () => {}),
+    UNEVEN_STORE,
     /no leader/
   ],
   [
     'followers have no patience with a slow store',
     () => mock.method(Stores.prototype, 'callMs', () => 0),
+    ONE_STALL,
     /leaders have changed/
   ]
 ] as const
 
-for (const [bug, plant, violation] of PLANTED_BUGS)
+for (const [bug, plant, incident, violation] of PLANTED_BUGS)
   longTest(`the judge finds the planted bug that ${bug}`, async (t) => {
     plant()
     t.teardown(() => mock.reset())
-    t.regex(violationsIn(await record(UNEVEN_STORE, 'peers')).join(), violation)
+    t.regex(violationsIn(await record(incident, 'peers')).join(), violation)
   })
 
 test('each rule fires in some incident', (t) => {

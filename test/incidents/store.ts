@@ -31,6 +31,8 @@ export class Store {
   writeMs = 2
   /** Each write takes up to this much longer. */
   jitterMs = 0
+  /** The writes of this host wait until this time, and then take as long as usual. */
+  stall: { host: string; until: number } | null = null
   quotaBytes: number | null = null
   leader = STORE_HOST
   certificateEnd: number | undefined
@@ -74,7 +76,7 @@ export class Store {
     return { name, address: name, role: 'leader', lag: null, trouble, usedBytes, quotaBytes, ...certificate }
   }
 
-  reaction({ host, site }: Host, call: keyof Lane): { ms: number; error: string | null; kind?: StoreFailure['kind'] } {
+  reaction({ host, site, time }: Host, call: keyof Lane): { ms: number; error: string | null; kind?: StoreFailure['kind'] } {
     if (!site.network.isGood(host, STORE_HOST)) return { ms: TIMEOUT_MS, error: `not done within ${TIMEOUT_MS} ms` }
     if (this.only && this.only !== host) return { ms: 1, error: null }
     const isRead = call.startsWith('get')
@@ -82,10 +84,9 @@ export class Store {
     const fails = fault === 'full' ? call.startsWith('set') : fault !== 'read-only' || !isRead
     const isSpared = fault === 'replies' && site.network.random.below(10) > 0
     if (fault && fails && !isSpared) return { ms: 20, error: FAULTS[fault].message, kind: FAULTS[fault].kind }
-    return {
-      ms: isRead ? this.readMs : this.writeMs + (this.jitterMs && site.network.random.below(this.jitterMs)),
-      error: null
-    }
+    if (isRead) return { ms: this.readMs, error: null }
+    const stallMs = this.stall?.host === host ? Math.max(0, this.stall.until - time.now) : 0
+    return { ms: stallMs + this.writeMs + (this.jitterMs && site.network.random.below(this.jitterMs)), error: null }
   }
 }
 

@@ -131,15 +131,29 @@ export const UNEVEN_STORE: Incident = {
   on: ['peers'],
   seconds: 30,
   options: { node: { fragments: 6 } },
-  // Followers need patience only in a leader's first stall. With much less jitter, that stall is often too short.
   cause: both(store({ writeMs: 100, jitterMs: 1_800 }), callers({ perSecond: 10 })),
   first: /^store-slow/
+}
+
+/** The stall is long enough for the leader to give up, but ends before a follower on this store loses patience. */
+export const ONE_STALL: Incident = {
+  ...SLOW,
+  title: 'the store is a little slow, and stalls once for a leader',
+  isLong: true,
+  on: ['peers'],
+  seconds: 30,
+  options: { node: { fragments: 6 } },
+  cause: both(store({ writeMs: 100 }), callers({ perSecond: 10 }), async (site) => {
+    await site.operator.sleep(10_000)
+    return store({ stall: { host: site.victim.address, until: site.time.now + 1_000 } })(site)
+  })
 }
 
 const OF_STORES: readonly Incident[] = [
   { ...SLOW, title: 'the store is slow', cause: store({ readMs: 500, writeMs: 500 }), first: /^store-slow.* 5\d\d ms/ },
   { ...SLOW, title: 'the store flushes slowly', cause: store({ writeMs: 900 }), first: /^store-slow.* 9\d\d ms/ },
   UNEVEN_STORE,
+  ONE_STALL,
   {
     title: 'the store is slow for one process',
     on: SEVERAL,
