@@ -76,7 +76,10 @@ export class Store {
     return { name, address: name, role: 'leader', lag: null, trouble, usedBytes, quotaBytes, ...certificate }
   }
 
-  reaction({ host, site, time }: Host, call: keyof Lane): { ms: number; error: string | null; kind?: StoreFailure['kind'] } {
+  reaction(
+    { host, site, time }: Host,
+    call: keyof Lane
+  ): { ms: number; error: string | null; kind?: StoreFailure['kind'] } {
     if (!site.network.isGood(host, STORE_HOST)) return { ms: TIMEOUT_MS, error: `not done within ${TIMEOUT_MS} ms` }
     if (this.only && this.only !== host) return { ms: 1, error: null }
     const isRead = call.startsWith('get')
