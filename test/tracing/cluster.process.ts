@@ -19,6 +19,8 @@ const TRANSACTIONS = 250
 const SAMPLE = 37
 /** How long processes keep spans before they send them (ms). */
 const DELAY_MS = 100
+/** The hops of transactions are not checked for this long after the kill (ms). */
+const AFTERMATH_MS = 1_000
 
 /** The hops of every transaction with an AT branch that is committed under load, as parent and child. */
 const HOPS = [
@@ -65,6 +67,8 @@ longTest(
     await decided.ask()
     await dead
     cluster.nodes.delete('n1')
+    // On a fast machine, nearly all transactions would otherwise be too close to the kill to be checked.
+    while (Date.now() <= kills[0]!.at + AFTERMATH_MS) await load.more(1)
     await more()
     load.stop()
     await running
@@ -94,7 +98,8 @@ longTest(
     const lost = told.filter(({ rootLost }) => rootLost)
     t.true(lost.length < SAMPLE, `${lost.length} transactions ended just before the kill`)
     const { from, to } = losses(run)[0]!
-    const isUntouched = (spans: Story['spans']) => spans.every(({ start, end }) => start > to + 1000 || end < from)
+    const isUntouched = (spans: Story['spans']) =>
+      spans.every(({ start, end }) => start > to + AFTERMATH_MS || end < from)
     const whole = told.filter(({ rootLost, spans }) => !rootLost && isUntouched(spans))
     const committed = whole.filter((story) => story.root!.attributes['seata.status'] === 'Committed' && called(story))
     t.true(committed.length > SAMPLE, `${committed.length} commits with a branch`)
