@@ -1,6 +1,7 @@
 // Lists in a real browser: filters in the address, columns, pages and exports, with 100,000 transactions.
 import { readFile } from 'node:fs/promises'
 import test from 'ava'
+import { eventually } from '../support/eventually.ts'
 import { closeBrowser, open } from './browser.ts'
 import * as data from './fake-data.ts'
 import { startFake } from './fake-server.ts'
@@ -56,7 +57,7 @@ test.serial('100,000 transactions are as quick as a hundred', async (t) => {
   const top = await first.innerText()
   await page.getByRole('link', { name: 'Next page' }).click()
   await page.getByRole('link', { name: 'First page' }).waitFor()
-  await page.waitForFunction(`document.querySelector('tbody tr').innerText !== ${JSON.stringify(top)}`)
+  await eventually(async () => (await first.innerText()) !== top, 'the second page')
   t.is(await page.locator('tbody tr').count(), 100)
 })
 

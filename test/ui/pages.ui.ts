@@ -22,6 +22,8 @@ for (const [view, options] of Object.entries(VIEWS)) {
     const { page, problems } = await open(t, fake.url, options)
     for (const [name, hash] of Object.entries(PAGES)) {
       await page.goto(`${fake.url}${hash}`)
+      // A new hash is shown only later, and until then the table would be that of the previous page.
+      await page.reload()
       await page.locator('[role=table]').first().waitFor()
       const wide = await page.evaluate('document.documentElement.scrollWidth - innerWidth')
       t.true((wide as number) <= 0, `${name} is ${wide} pixels too wide`)
@@ -34,7 +36,7 @@ for (const [view, options] of Object.entries(VIEWS)) {
 test.serial('texts of clients stay texts', async (t) => {
   const fake = await startFake(t)
   const { page, problems } = await open(t, `${fake.url}${at(data.EVIL_XID)}`)
-  await page.locator('h1').waitFor()
+  await page.locator('.facts').waitFor()
   t.true(
     (await page.locator('h1').innerText()).startsWith(
       `=1+1"'<script>document.title='evil'</script>\\r\\n\\u202egnp.exe`
@@ -54,7 +56,7 @@ longTest('the keyboard reaches everything, and the new page is read out', async 
   t.is(await page.evaluate('document.activeElement.id'), 'main')
   await page.getByRole('link', { name: 'Locks', exact: true }).press('Enter')
   await page.getByRole('heading', { name: 'Locks' }).waitFor()
-  t.is(await page.evaluate('document.activeElement.id'), 'main')
+  await page.locator('#main:focus').waitFor()
   t.is(await page.title(), 'Locks · fastify-seata')
 })
 

@@ -108,7 +108,11 @@ async function trouble(t: TestContext, port: number, otherPort: number, events: 
 /** Playwright waits for each text; a page that does not say it fails the test. */
 const says = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor()
 
-const menu = (page: Page, name: string) => page.getByRole('navigation').getByRole('link', { name, exact: true }).click()
+/** Opens a page of the menu, and waits until it has taken the focus, so that no later key is lost. */
+async function menu(page: Page, name: string): Promise<void> {
+  await page.getByRole('navigation').getByRole('link', { name, exact: true }).click()
+  await page.locator('main:focus').waitFor()
+}
 
 /** A page of the menu, or a click or search. */
 type Step = string | (() => Promise<void>)

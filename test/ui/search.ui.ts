@@ -83,6 +83,7 @@ test.serial('order 4711 and its cause are found in XA and TCC, after both peers 
   await page.getByText('2 transactions found.').waitFor()
   await page.getByRole('searchbox').fill(HOSTILE)
   await page.keyboard.press('Enter')
+  await page.locator('.match', { hasText: 'customer=' }).first().waitFor()
   t.is(await page.locator('mark').first().textContent(), HOSTILE)
   t.deepEqual(problems, [])
 })

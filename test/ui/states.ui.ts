@@ -201,8 +201,11 @@ for (const view of VIEWS) {
       server?.(fake)
       await page.unrouteAll()
       // What was seen of a server in trouble must be forgotten. Otherwise another page is enough, which is quicker.
-      await page.goto(server || isOdd ? 'about:blank' : `${fake.url}#/nothing`)
-      await page.locator('dialog').waitFor({ state: 'detached' })
+      if (server || isOdd) await page.goto('about:blank')
+      else {
+        await page.goto(`${fake.url}#/nothing`)
+        await page.locator('main > p > a[href="#/overview"]').waitFor()
+      }
       isOdd = server !== undefined
       await page.goto(`${fake.url}${hash}`)
       try {

@@ -16,6 +16,8 @@ test.serial('the pages show texts of clients, and run none of them', async (t) =
   const { page, problems } = await open(t, url)
   for (const path of [...PAGES, ...xids.map((xid) => `transactions/${encodeURIComponent(xid)}`)]) {
     await page.goto(`${url}#/${path}`)
+    // The network counts as idle only once for each load, and a new hash is no load.
+    await page.reload()
     await page.locator('main h1').waitFor()
     await page.waitForLoadState('networkidle')
     t.notRegex(await page.title(), /evil/, path)

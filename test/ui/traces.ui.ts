@@ -160,9 +160,11 @@ test.serial('traces of a few spans and of 2,000 can be filtered, opened, searche
   await pictures(page, 'small')
 
   await page.goto(url)
+  // A new page takes the focus before it shows data. Otherwise it could take it between the text and the Enter key.
+  const dots = page.locator('.scatter .dot')
+  await dots.nth(1).waitFor()
   await page.getByLabel('Name', { exact: true }).fill('IMPORT')
   await page.keyboard.press('Enter')
-  const dots = page.locator('.scatter .dot')
   await eventually(async () => (await dots.count()) === 1, 'the filter')
   await dots.click()
   await unfold()
