@@ -31,7 +31,8 @@ export const RELEASES = {
   '0.9.0': 'e925023',
   '0.10.0': '15b2637',
   '0.11.0': 'cc0edce',
-  '1.0.0-rc.1': '95e5467'
+  '1.0.0-rc.1': '95e5467',
+  '1.0.0': '4b1c3b7'
 } as const
 export const RELEASED = Object.values(RELEASES)
 /** The releases that the tests run: the last one, and all of them with LONG_TESTS=1. */
@@ -60,7 +61,8 @@ const MODULES = {
   e925023: LAYERED,
   '15b2637': LAYERED,
   cc0edce: LAYERED,
-  '95e5467': LAYERED
+  '95e5467': LAYERED,
+  '4b1c3b7': LAYERED
 }
 
 /** All exports of one part of a release. @param folder its checkout */

@@ -1,9 +1,8 @@
-// The clients of earlier releases. The judges ask them whether a case that is refused now used to work.
+// The client of the last release. The judges ask it whether a case that is refused now used to work.
 import { join } from 'node:path'
 import type { NeedsOperator } from '../../../plugin/client/index.ts'
 import type { addClient } from '../../../plugin/client/routes/plugin.ts'
-import { firstOrAll } from '../../support/runs.ts'
-import { checkout } from '../../upgrade/released.ts'
+import { checkout, RELEASES } from '../../upgrade/released.ts'
 
 export type AddClient = typeof addClient
 export interface Client {
@@ -11,18 +10,9 @@ export interface Client {
   readonly NeedsOperator: typeof NeedsOperator
 }
 
-const COMMITS = {
-  '0.6': '643f1b9',
-  '0.7': '6fe744f',
-  '0.8': '1959ea5',
-  '0.9': 'e925023',
-  '0.10': '15b2637',
-  '0.11': 'cc0edce',
-  '1.0-rc': '95e5467'
-}
+const COMMITS = { '1.0': RELEASES['1.0.0'] }
 export type Version = keyof typeof COMMITS
-/** The last release, and all of them with LONG_TESTS=1. */
-export const VERSIONS = firstOrAll(Object.keys(COMMITS).toReversed() as Version[])
+export const VERSIONS = Object.keys(COMMITS) as Version[]
 /** Where timing decides, any version is right now and then. So only a difference that shows in every round counts. */
 const ROUNDS = 8
 /** A release hangs in some cases. Giving up too early on it can hide a break, but never fails a test. */

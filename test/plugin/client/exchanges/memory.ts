@@ -7,12 +7,6 @@ import { beginsTransaction, type Seen } from './judge.ts'
 import type { Ledger } from './ledger.ts'
 import { run } from './run.ts'
 
-/** A request that works is repeated after a 5xx or a lost answer, so its branches may belong to either attempt. */
-function isListed(version: Version, exchange: Exchange, { attempts }: Seen): boolean {
-  const isPlainRead = isOwnRead(exchange) && exchange.onlyReads
-  return version === '0.6' && attempts.length > 1 && exchange.firstStatus !== 429 && !isPlainRead
-}
-
 /** Whether the caller gets the success that a plain proxy gives. */
 const succeeds = (plain: Seen, { status, body }: Seen): boolean => status === plain.status && body === plain.body
 
@@ -35,7 +29,7 @@ export function createMemory(ledger: Ledger, current: Gateway, start: (add: AddC
     const isCut = plain.hadMishap && plain.attempts.length === 1 && /afterHead|inBody/.test(exchange.mishap!.at)
     if (isCut && exchange.answer.size > 0) return []
     const faults: string[] = []
-    for (const version of VERSIONS.filter((one) => !isListed(one, exchange, seen))) {
+    for (const version of VERSIONS) {
       const old = (gateways[version] ??= await start(await clientOf(version)))
       const wasRight = async () => isRight(exchange, plain, await run(exchange, old, ledger, RELEASE_PATIENCE_MS))
       if (await isBroken(wasRight, async () => !succeeds(plain, await run(exchange, current, ledger))))

@@ -7,27 +7,7 @@ import { createJudge, type Judge, type Verdict } from './judge.ts'
 import type { Program } from './program.ts'
 
 /** The errors of the listed cases. */
-const LISTED: Record<Version, readonly RegExp[]> = {
-  '0.6': [
-    /may also read earlier writes of the request/,
-    /needs the request's session or snapshot/,
-    /cannot tell what the statement does/,
-    /another connection of the same request, whose settings/,
-    /A local setting may affect the statement/,
-    /a key may be taken by a local transaction/,
-    /a local transaction with a snapshot would see/,
-    /take the id or count from the result/,
-    /a local rollback would also undo/,
-    // 0.6 refused it too, but a program could catch that error.
-    /^SEATA_ROLL\w+ < .*the isolation level .* cannot be honored/
-  ],
-  '0.7': [],
-  '0.8': [],
-  '0.9': [],
-  '0.10': [],
-  '0.11': [],
-  '1.0-rc': []
-}
+const LISTED: Record<Version, readonly RegExp[]> = { '1.0': [] }
 
 /** Returns a function that finds the releases in which a refused program worked. */
 export function createMemory(t: TestContext, server: DatabaseServer, current: Judge) {
