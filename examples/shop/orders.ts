@@ -36,7 +36,7 @@ await pool.query(`
   CREATE TABLE IF NOT EXISTS mails (key text PRIMARY KEY, "order" text NOT NULL);
   CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY, quantity int NOT NULL, confirmed boolean NOT NULL);
   INSERT INTO stock SELECT item, 10000 FROM generate_series(1, 20) item ON CONFLICT DO NOTHING`)
-await migrate(pool, { adaptTriggers: true })
+await migrate(pool, { mode: 'at', adaptTriggers: true })
 
 const refusal = (statusCode: number, message: string) => Object.assign(new Error(message), { statusCode })
 
@@ -50,6 +50,7 @@ async function takeStock({ item, quantity }: Order): Promise<void> {
 
 /** A TCC action, because an order must not look confirmed before the decision. */
 const record = app.seata.tcc('order', {
+  effects: 'local',
   nested: 'outside',
   async prepare({ order, quantity }: Order, { client }) {
     const sql = 'INSERT INTO orders VALUES ($1, $2, false) ON CONFLICT DO NOTHING'

@@ -13,6 +13,7 @@ export type {
   MessageContext,
   PendingMessage,
   PrepareContext,
+  RollbackContext,
   StepDefinition,
   TccDefinition
 } from './branches/definitions.ts'

@@ -3,7 +3,7 @@ import { Option } from 'commander'
 import { checkDatabase, type Findings } from '../client/at/migration.ts'
 import { databaseOf } from '../client/databases/databases.ts'
 import { OWN_TABLES } from '../client/databases/own-tables.ts'
-import { migrate, migrationSql } from '../client/instance/migrate.ts'
+import { type MigrateOptions, migrate, migrationSql } from '../client/instance/migrate.ts'
 import { checkXa } from '../client/xa/check.ts'
 import { type Format, formatOption, isPostgres, printFindings, scriptOf, withPool } from './common/app-database.ts'
 import type { Command, Context } from './common/command.ts'
@@ -12,19 +12,21 @@ import { plain, type Terminal } from './common/terminal.ts'
 const HELP =
   'Creates and updates the tables and triggers that the client for Node.js needs in the database of a service. Run this command after your own migrations. You can safely run it more than once.'
 
-type Flags = { mode?: 'at' | 'xa' | 'tcc'; print?: boolean; format?: Format; adaptTriggers?: boolean }
+type Flags = { mode: MigrateOptions['mode']; print?: boolean; format?: Format; adaptTriggers?: boolean }
 
 export function defineMigrate(command: Command, { terminal }: Context): void {
   command
     .description(HELP)
-    .example('migrate postgres://app@db/shop')
+    .example('migrate postgres://app@db/shop --mode xa')
     .argument('<url>', 'the URL of the database')
     .argument('[tables...]', 'the tables that get triggers (default: all tables whose changes can be undone)')
     .addOption(
       new Option(
         '--mode <mode>',
-        'only "at" adds triggers. "tcc" creates the tables for TCC actions, saga steps, messages and idempotency keys. "xa" also checks that the database is fit for XA (default: "at")'
-      ).choices(['at', 'xa', 'tcc'])
+        'required. Only "at" adds triggers. "tcc" creates the tables for TCC actions, saga steps, messages and idempotency keys. "xa" also checks that the database is fit for XA'
+      )
+        .choices(['at', 'xa', 'tcc'])
+        .makeOptionMandatory()
     )
     .option('--print', 'print the SQL, and change nothing')
     .addOption(formatOption().implies({ print: true }))

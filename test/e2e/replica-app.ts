@@ -19,6 +19,7 @@ const note =
     client.query(`INSERT INTO notes VALUES ('${crypto.randomUUID()}', ${id}, '${what}')`)
 const pay = app.seata.tcc('pay', {
   fence: plain,
+  effects: 'local',
   prepare(_: number) {},
   commit: note('paid'),
   rollback: note('refunded')

@@ -60,11 +60,17 @@ async function checkActions(t: ExecutionContext, java: JavaServers, mode: Mode, 
     }
   const action = seata.tcc('action', {
     fence: pool,
+    effects: 'local',
     prepare: noting('prepare'),
     commit: noting('commit'),
     rollback: noting('rollback')
   })
-  const step = seata.step('step', { fence: pool, run: noting('run'), compensate: noting('compensate') })
+  const step = seata.step('step', {
+    fence: pool,
+    effects: 'local',
+    run: noting('run'),
+    compensate: noting('compensate')
+  })
   const expect = async (notes: string[], statuses: number[]) => {
     await eventually(
       async () => (await pool.query('SELECT 1 FROM tcc_fence_log WHERE status = 1')).rowCount === 0,

@@ -34,7 +34,7 @@ for (const product of ['MariaDB', 'PostgreSQL'] as const) {
 
     const create = isPostgres ? 'CREATE SCHEMA app; CREATE TABLE app.stock' : 'CREATE TABLE stock'
     await runSql(server.url('shop'), `${create} (id int PRIMARY KEY)`)
-    t.regex(await run('migrate', jdbc('shop')), /1 of 1 tables are ready/)
+    t.regex(await run('migrate', jdbc('shop'), '--mode', 'at'), /1 of 1 tables are ready/)
     await t.throwsAsync(run('at-check', `${jdbc('shop')}&sslmode=require`), { message: /does not support/ })
     await server.restartWithTls(createCertificate())
     t.regex(await run('at-check', `${jdbc('shop')}&sslmode=require`), /1 of 1 tables are ready/)

@@ -19,14 +19,19 @@ test('the store, the outbox and the clean-ups are not traced, and the handlers o
   const url = await (await SqlServer.start(t, 'PostgreSQL')).createDatabase()
   const pool = new pg.Pool({ connectionString: url })
   t.teardown(() => pool.end())
-  await migrate(pool)
+  await migrate(pool, { mode: 'at' })
   const app = Fastify({ pluginTimeout: 0 })
   t.teardown(() => app.close())
   await app.register(coordinator, { port: 0, kv: url, peers: true })
   await app.register(client, { pool, nested: 'outside' })
   const handlers: boolean[] = []
   const handler = () => void handlers.push(isTraced())
-  const reserve = app.seata.tcc<number>('stock', { prepare: handler, commit: handler, rollback: handler })
+  const reserve = app.seata.tcc<number>('stock', {
+    effects: 'local',
+    prepare: handler,
+    commit: handler,
+    rollback: handler
+  })
   const mail = app.seata.afterCommit<number>('mail', { run: handler })
   app.seata.at(pool)
   await app.ready()

@@ -84,7 +84,7 @@ longAtTest(
           await first.charge()
           await first.announce()
         })
-        if (count === 4) await entry.migrate(database.pool())
+        if (count === 4) await entry.migrate(database.pool(), { mode: 'at' })
         while (branches.length > 0) await second.finishLast(decision)
         await eventually(() => events.length === 2, 'the mail')
         const seen = [

@@ -8,13 +8,14 @@ await app.register(client, { applicationId: 'shop' })
 const nothing = () => {}
 
 const reserve = app.seata.tcc('stock', {
+  effects: 'local',
   keepResult: true,
   prepare: (item: string, { signal }) => ({ item, isLate: signal.aborted }),
   commit: (item, { result, key }) => [item, result?.item, key] satisfies (string | undefined)[],
   rollback: () => Promise.reject(new NeedsOperator('the stock is gone'))
 })
-const hold = app.seata.tcc<number>('hold', { prepare: nothing, commit: nothing, rollback: nothing })
-const ship = app.seata.step('ship', { run: nothing, compensate: nothing })
+const hold = app.seata.tcc<number>('hold', { effects: 'local', prepare: nothing, commit: nothing, rollback: nothing })
+const ship = app.seata.step('ship', { effects: 'local', run: nothing, compensate: nothing })
 const mail = app.seata.afterCommit('mail', { run: nothing })
 await Promise.all([mail.retry(), mail.retry('key')])
 

@@ -53,6 +53,7 @@ for (const [title, loadInstaller, loadMigrator, move] of [
             client.query(`INSERT INTO notes VALUES ('${id} ${phase}')`)
         const action = seata.tcc('note', {
           fence: pool,
+          effects: 'local',
           prepare(_id: number) {},
           commit: note('commit'),
           rollback: note('rollback')

@@ -118,6 +118,7 @@ export class PhaseOne implements Branches {
     if (isLockCheck(transaction)) return void (await this.check(transaction, captured))
     for (const { name, problem } of captured.tables) if (problem) throw cannotUndo(name, problem)
     if (captured.changes.length === 0) return undefined
+    transactions.extending(xid)
     const lockKeys = this.#lockKeysOf(captured)
     const locks = await this.#constraintLocksOf(captured)
     try {
@@ -133,7 +134,6 @@ export class PhaseOne implements Branches {
       })
       const branch = { xid, branchType: BranchType.AT, resourceId, lockKeys, applicationData }
       const { branchId, needs } = await this.#checkAndRegister(transaction, branch, locks)
-      transactions.extending(xid)
       transaction.noteBranch()
       transaction.noteWork()
       return { xid, branchId, changes: needs ? encodeChanges(captured.changes, needs) : changes }

@@ -109,7 +109,9 @@ export class Actions {
     if (!this.#keys) {
       this.#keys = {
         database,
-        table: new RequestKeys(database, (handlers) => this.#declare(KEYS_ACTION, { fence: pool }, handlers))
+        table: new RequestKeys(database, (handlers) =>
+          this.#declare(KEYS_ACTION, { fence: pool, effects: 'local' }, handlers)
+        )
       }
       this.#fences.keepClean(KEYS_ACTION, () => deleteExpired(database, 'idempotency'))
     }
@@ -142,7 +144,7 @@ export class Actions {
     const nested = checkNested(`nested of ${name}`, options.nested) ?? this.#settings.nested
     const fence = options.fence === false ? undefined : this.#fences.of(options.fence ?? this.#settings.pool, 'fence')
     if (options.keepResult && !fence) throw invalidOption(`fence of ${name}`, 'a pool, because of keepResult')
-    const isExternal = options.effects === 'external'
+    const isExternal = hasExternalEffects(name, options)
     const action = new TccAction(name, {
       handlers: options.keepResult ? keepingResult(name, handlers, fence!.database) : handlers,
       fence,
@@ -177,16 +179,27 @@ function check(
 ): void {
   if (typeof name !== 'string' || !NAME.test(name))
     throw invalidOption('the name of an action', '1 to 64 characters, without commas, spaces and control characters')
-  // A misspelled `effects` would silently leave external effects without a rollback.
   checkKeys(`the definition of ${name}`, definition, [...options, ...handlers])
   for (const handler of handlers) {
     if (typeof Reflect.get(definition, handler) !== 'function')
       throw invalidOption(`${handler} of ${name}`, 'a function')
   }
-  const { effects = 'local', keepResult = false, retention = DEFAULT_RETENTION_MS } = definition
-  if (effects !== 'local' && effects !== 'external') throw invalidOption(`effects of ${name}`, 'local or external')
+  const { keepResult = false, retention = DEFAULT_RETENTION_MS } = definition
   if (typeof keepResult !== 'boolean') throw invalidOption(`keepResult of ${name}`, 'true or false')
   checkRetention(name, retention)
+}
+
+/**
+ * The option has no default. With `local`, the fence skips the rollback of a phase one that has failed, and an external
+ * effect would stay. With `external`, it runs that rollback, which would undo SQL that was never committed.
+ */
+function hasExternalEffects(name: string, { fence, effects }: ActionOptions<unknown>): boolean {
+  if (effects === 'local' || effects === 'external' || (effects === undefined && fence === false))
+    return effects === 'external'
+  throw invalidOption(
+    `effects of ${name}`,
+    "'local' if its phase one writes only on its client, and 'external' otherwise"
+  )
 }
 
 export function checkRetention(name: string, retention: number): void {

@@ -33,17 +33,33 @@ export interface PrepareContext<Client> extends BranchContext<Client> {
   readonly signal: AbortSignal
 }
 
+export interface RollbackContext<Client> extends BranchContext<Client> {
+  /**
+   * Whether the SQL that phase one has sent on its `client` is committed, and so must be undone. It is false if a
+   * handler with external effects has thrown, or its process has died. Undefined without a fence.
+   */
+  readonly isSqlKept: boolean | undefined
+}
+
+type Effects = 'local' | 'external'
+/** Neither kind of effects is a safe default for the other. Only the fence treats them differently. */
+type StatedEffects = { readonly fence: false } | { readonly effects: Effects }
+
 export interface ActionOptions<Pool> {
   /**
    * The database of the fence. Default: the client's `pool`. With `false`, handlers must cope themselves with repeated
    * calls, and with a rollback before or without phase one.
    */
   readonly fence?: Pool
-  /** `external` if phase one changes anything outside the local transaction of `client`. Default: `local`. */
-  readonly effects?: 'local' | 'external' | undefined
+  /**
+   * Required with a fence: `local` if phase one changes nothing outside the local transaction of `client`, and
+   * `external` otherwise.
+   */
+  readonly effects?: Effects | undefined
   /**
    * With `outside`, this action alone undoes what its phase one does. With `join`, SQL on a wrapped pool, actions and
-   * calls become further branches, which undo themselves. Default: the client's option, or `join` with a warning.
+   * calls become further branches, which undo themselves. Default: the client's option. Without either, such work is
+   * refused.
    */
   readonly nested?: Nested | undefined
   /** Gives phase two the result of phase one, as `result`. It needs a fence, and the tables of `tablesSql`. */
@@ -57,9 +73,9 @@ type PhaseOne<Input, Result, Pool> = (
   context: PrepareContext<ClientOf<Pool>>
 ) => Result | PromiseLike<Result>
 /** A handler of phase two. If it throws, it is called again, unless it throws NeedsOperator. */
-type PhaseTwo<Input, Result, Pool> = (
+type PhaseTwo<Input, Result, Context> = (
   input: AfterJson<NoInfer<Input>>,
-  context: BranchContext<ClientOf<Pool>> & {
+  context: Context & {
     /**
      * What phase one has returned. Set only with `keepResult`, and not if phase one has failed or ran without that
      * option.
@@ -68,16 +84,21 @@ type PhaseTwo<Input, Result, Pool> = (
   }
 ) => unknown
 
-export interface TccDefinition<Input, Result, Pool> extends ActionOptions<Pool> {
+interface TccHandlers<Input, Result, Pool> {
   readonly prepare: PhaseOne<Input, Result, Pool>
-  readonly commit: PhaseTwo<Input, Result, Pool>
-  readonly rollback: PhaseTwo<Input, Result, Pool>
+  readonly commit: PhaseTwo<Input, Result, BranchContext<ClientOf<Pool>>>
+  readonly rollback: PhaseTwo<Input, Result, RollbackContext<ClientOf<Pool>>>
 }
 
-export interface StepDefinition<Input, Result, Pool> extends ActionOptions<Pool> {
+interface StepHandlers<Input, Result, Pool> {
   readonly run: PhaseOne<Input, Result, Pool>
-  readonly compensate: PhaseTwo<Input, Result, Pool>
+  readonly compensate: PhaseTwo<Input, Result, RollbackContext<ClientOf<Pool>>>
 }
+
+export type TccDefinition<Input, Result, Pool> = ActionOptions<Pool> & StatedEffects & TccHandlers<Input, Result, Pool>
+export type StepDefinition<Input, Result, Pool> = ActionOptions<Pool> &
+  StatedEffects &
+  StepHandlers<Input, Result, Pool>
 
 /** Adds a branch to the current transaction, runs its phase one, and resolves with the result of that. */
 export interface Action<Input, Result> {

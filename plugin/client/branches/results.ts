@@ -1,6 +1,7 @@
 // Implements `keepResult`: stores the result of phase one before its branch counts as prepared, and deletes it when the
 // branch has ended.
-import type { Database } from '../databases/database.ts'
+import type { Database, Queries } from '../databases/database.ts'
+import type { BranchContext } from './definitions.ts'
 import { encode } from './input.ts'
 import { asciiJson, checkTable, sqlFor } from './tables.ts'
 import type { Handlers } from './tcc-action.ts'
@@ -8,8 +9,8 @@ import type { Handlers } from './tcc-action.ts'
 export function keepingResult(action: string, handlers: Handlers, database: Database): Handlers {
   const { table } = sqlFor(database.dialect, 'results')
   const withResult =
-    (handler: Handlers['commit']): Handlers['commit'] =>
-    async (input, context, session) => {
+    <Context extends BranchContext<unknown>>(handler: (input: unknown, context: Context) => unknown) =>
+    async (input: unknown, context: Context, session?: Queries): Promise<unknown> => {
       const [row] = await session!.query(`SELECT result FROM ${table} WHERE id = ?`, [context.key])
 
       return handler(input, { ...context, ...(row && JSON.parse(String(row[0]))) })

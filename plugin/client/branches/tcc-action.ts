@@ -1,13 +1,13 @@
 // One TCC action: registers its branches, runs their phase one, and serves their phase two.
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
 import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.ts'
-import { hasCode, NeedsOperator } from '../common/errors.ts'
+import { hasCode, invalidOption, NeedsOperator } from '../common/errors.ts'
 import type { Nested } from '../common/options.ts'
 import { Running } from '../common/running.ts'
 import type { Branch, Explain, PhaseTwoResult, Resource, Resources } from '../connection/resource.ts'
 import type { Queries, Statement } from '../databases/database.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
-import type { BranchContext, PrepareContext } from './definitions.ts'
+import type { BranchContext, PrepareContext, RollbackContext } from './definitions.ts'
 import type { Fence } from './fence/fence.ts'
 import { decodeInput, encodeInput, type Progress, progressOf, withProgress } from './input.ts'
 
@@ -15,7 +15,7 @@ import { decodeInput, encodeInput, type Progress, progressOf, withProgress } fro
 export interface Handlers {
   prepare(input: unknown, context: PrepareContext<unknown>, session?: Queries): unknown
   commit(input: unknown, context: BranchContext<unknown>, session?: Queries): unknown
-  rollback(input: unknown, context: BranchContext<unknown>, session?: Queries): unknown
+  rollback(input: unknown, context: RollbackContext<unknown>, session?: Queries): unknown
   /** The work of `commit` as a statement that may be repeated, and so needs no local transaction. */
   repeatableCommit?(input: unknown, context: BranchContext<unknown>): Statement
   readonly hasEmptyCommit?: boolean
@@ -40,6 +40,9 @@ export interface TccParts {
   readonly log: Logger
 }
 
+/** It gets its arguments from the fence, and none without one. */
+type PhaseTwoHandler = (client?: unknown, session?: Queries, isSqlKept?: boolean) => Promise<unknown>
+
 /** Phase one of a branch, while it runs. */
 interface Attempt {
   readonly transaction: ManagedTransaction
@@ -48,12 +51,10 @@ interface Attempt {
   hasNested: boolean
   hasRun: boolean
   readonly ended: PromiseWithResolvers<void>
-  /**
-   * Set when a handler that declares no external effects has written through a wrapped pool instead of its `client`. It
-   * settles when that has been reported.
-   */
-  strayWrite?: Promise<unknown>
 }
+
+const NESTED_CHOICES =
+  "set, because its phase one writes through a wrapped pool, or calls a service or an action: 'join' if that work undoes itself, or 'outside' if the action undoes it"
 
 export class TccAction implements Resource {
   readonly id: string
@@ -62,7 +63,6 @@ export class TccAction implements Resource {
   /** Limits the warnings about waiting branches, because the coordinator repeats each call every second. */
   readonly #waitLog = new RateLimited()
   readonly #attempts = new Running<string, Attempt>()
-  #hasWarned = false
   #checked: Promise<unknown> | undefined
 
   constructor(name: string, parts: TccParts) {
@@ -158,25 +158,30 @@ export class TccAction implements Resource {
   }
 
   #runPrepare(attempt: Attempt, input: unknown, client: unknown, session?: Queries): Promise<unknown> {
-    const { handlers, nested, transactions } = this.#parts
+    const { fence, handlers, isExternal, nested, transactions } = this.#parts
     const { xid, signal } = attempt.transaction
     attempt.hasRun = true
     // The queries of ORMs start only when they are awaited.
     const run = async () => await handlers.prepare(input, { ...contextOf(attempt.branch, client), signal }, session)
-    if (nested === 'outside')
-      return transactions.outsideWatched(
-        () => this.#noteStrayWrite(attempt),
-        () => transactions.onBehalfOf(xid, run)
-      )
     const onNested = () => {
       attempt.hasNested = true
-      if (!nested)
-        this.#warnOnce(
-          xid,
-          "adds further branches, so a rollback may undo its work twice: set nested: 'outside' if the action undoes that work itself, or else nested: 'join'"
-        )
+      if (!nested) this.#refuse(attempt, 'nested', NESTED_CHOICES)
     }
-    return transactions.inPhaseOne(xid, onNested, run)
+    // If the handler failed after such a write, the fence would skip the rollback, and the write would stay.
+    const onWrite = () => {
+      if (fence && !isExternal && this.#attempts.get(keyOf(attempt.branch)))
+        this.#refuse(attempt, 'effects', "'external', because its phase one writes beside its client")
+    }
+    return nested === 'outside'
+      ? transactions.outsideWatched(onWrite, () => transactions.onBehalfOf(xid, run))
+      : transactions.inPhaseOne(xid, onNested, run)
+  }
+
+  /** A handler that catches this error would succeed without a part of its work, so the commit is forbidden too. */
+  #refuse({ transaction }: Attempt, option: string, expected: string): never {
+    const error = invalidOption(`${option} of ${this.id}`, expected)
+    transaction.setRollbackOnly(error)
+    throw error
   }
 
   /**
@@ -197,33 +202,12 @@ export class TccAction implements Resource {
   }
 
   /**
-   * A write outside the fence's local transaction stays if the handler fails. So the branch reports a row at once, and
-   * phase two asks for an operator if it finds none.
-   */
-  #noteStrayWrite(attempt: Attempt): void {
-    const { fence, isExternal } = this.#parts
-    if (!fence || isExternal || !this.#attempts.get(keyOf(attempt.branch))) return
-    this.#warnOnce(
-      attempt.branch.xid,
-      "writes beside its client, so its failure would need an operator: set effects: 'external'"
-    )
-    attempt.strayWrite ??= this.#report(attempt, { fenced: true })
-  }
-
-  #warnOnce(xid: string, text: string): void {
-    if (!this.#hasWarned) this.#parts.log.warn({ xid, action: this.id }, `phase one of ${this.id} ${text}`)
-    this.#hasWarned = true
-  }
-
-  /**
    * Keeps a branch whose prepare has failed from being committed. The caller may catch the error and go on, and a
    * launcher in another process may never hear of it.
    */
   async #preventCommit(attempt: Attempt, error: unknown): Promise<void> {
     const { transaction, branch } = attempt
-    await attempt.strayWrite
-    if (attempt.strayWrite) transaction.noteBranch()
-    const isWithdrawn = !attempt.strayWrite && (await this.#withdraw(branch))
+    const isWithdrawn = await this.#withdraw(branch)
     if (!isWithdrawn || attempt.hasNested) transaction.setRollbackOnly(error, true)
     if (isWithdrawn || transaction.isLauncher) return
     if (!(await this.#report(attempt, { failed: true }))) transaction.noteBranch()
@@ -324,17 +308,19 @@ export class TccAction implements Resource {
     if (!fence) return rollback().then(() => 'done')
     const result = await fence.rollback(branch, rollback, progressOf(branch.applicationData).fenced)
     // The fence skips the handler if its row was deleted, so run it here. A precondition's rollback may be repeated.
-    if (result === 'done' && this.#parts.handlers.isPrecondition) await rollback(undefined, fence.database)
+    if (result === 'done' && this.#parts.handlers.isPrecondition) await rollback(undefined, fence.database, false)
     return result
   }
 
-  #handler(name: 'commit' | 'rollback', branch: Branch): (client?: unknown, session?: Queries) => Promise<unknown> {
+  #handler(name: 'commit' | 'rollback', branch: Branch): PhaseTwoHandler {
     const { handlers, transactions } = this.#parts
-    return (client, session) =>
-      transactions.onBehalfOf(
-        branch.xid,
-        async () => await handlers[name](inputOf(branch), contextOf(branch, client), session)
-      )
+    return (client, session, isSqlKept) =>
+      transactions.onBehalfOf(branch.xid, async () => {
+        const [input, context] = [inputOf(branch), contextOf(branch, client)]
+        return await (name === 'commit'
+          ? handlers.commit(input, context, session)
+          : handlers.rollback(input, { ...context, isSqlKept }, session))
+      })
   }
 }
 

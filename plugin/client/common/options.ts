@@ -62,7 +62,7 @@ export interface ClientOptions {
   readonly propagateTo?: readonly string[] | undefined
   /** The database for fences, messages and idempotency keys, unless they name another. */
   readonly pool?: DatabasePool | undefined
-  /** The default for the option `nested` of actions. */
+  /** The default for the option `nested` of actions. Without either, their nested work is refused. */
   readonly nested?: Nested | undefined
   /** A logger such as pino. Default: warnings and errors go to the console. */
   readonly logger?: Logger | undefined

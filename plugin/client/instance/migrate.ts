@@ -12,15 +12,18 @@ import { checkXa } from '../xa/check.ts'
 
 export interface MigrateOptions {
   /**
-   * Only `at`, the default, adds triggers. `tcc` is for TCC actions, saga steps, messages and idempotency keys. `xa`
+   * Only `at` adds triggers. `tcc` is for TCC actions, saga steps, messages and idempotency keys. `xa`
    * creates the same tables, and checks that the database is fit for XA.
    */
-  readonly mode?: 'at' | 'xa' | 'tcc' | undefined
+  readonly mode: 'at' | 'xa' | 'tcc'
   /** The tables that get triggers. Default: all that can be undone. */
   readonly tables?: readonly string[] | undefined
   /** Also change the application's own triggers, so that they do not fire in a rollback. */
   readonly adaptTriggers?: boolean | undefined
 }
+
+/** The mode has no default: AT needs triggers on the application's tables, and the other modes must not get them. */
+const MODE_CHOICES = "'at' if a service uses AT on this database, or else 'xa' if one uses XA, or else 'tcc'"
 
 /**
  * The limit for waiting for a table's lock. A statement that waits for a table makes all later queries of that table
@@ -31,13 +34,21 @@ const TABLE_WAIT_SECONDS = 10
 const MIGRATION_LOCK_SECONDS = 600
 
 /** The statements that `migrate` would send, without semicolons. This only reads the database. */
-export async function migrationSql(pool: DatabasePool, options: MigrateOptions = {}): Promise<string[]> {
+export async function migrationSql(pool: DatabasePool, options: MigrateOptions): Promise<string[]> {
+  return statementsFor(pool, readOptions(options))
+}
+
+function readOptions(options: Partial<MigrateOptions> = {}): MigrateOptions {
   checkKeys('the options of the migration', options, ['mode', 'tables', 'adaptTriggers'])
-  const { mode = 'at', tables, adaptTriggers = false } = options
-  if (!['at', 'xa', 'tcc'].includes(mode)) throw invalidOption('mode', 'at, xa or tcc')
+  const { mode, tables, adaptTriggers = false } = options
+  if (mode !== 'at' && mode !== 'xa' && mode !== 'tcc') throw invalidOption('mode', MODE_CHOICES)
   if (mode !== 'at' && (tables || adaptTriggers))
     throw invalidOption('tables and adaptTriggers', `left out with the mode ${mode}, which has no triggers`)
   if (typeof adaptTriggers !== 'boolean') throw invalidOption('adaptTriggers', 'true or false')
+  return { mode, tables: Array.isArray(tables) ? [...tables] : tables, adaptTriggers }
+}
+
+async function statementsFor(pool: DatabasePool, { mode, tables, adaptTriggers }: MigrateOptions): Promise<string[]> {
   const own = tablesSql(databaseOf(pool).dialect).map((sql) => sql.replace(/;$/, ''))
   return mode !== 'at' ? own : [...own, ...(await atSql(pool, tables, { adaptTriggers }))]
 }
@@ -45,13 +56,14 @@ export async function migrationSql(pool: DatabasePool, options: MigrateOptions =
 /**
  * Call it after the application's own migrations. It may be repeated, also under load and by several processes at once.
  */
-export async function migrate(pool: DatabasePool, options: MigrateOptions = {}): Promise<void> {
+export async function migrate(pool: DatabasePool, options: MigrateOptions): Promise<void> {
+  const migration = readOptions(options)
   // Locks and settings end with this connection, even after a failure.
   const database = databaseOf(pool).copy(1)
   const apply = database.dialect === 'mysql' ? applyToMysql : applyToPostgres
   try {
-    await database.withConnection((connection) => apply(connection, () => migrationSql(pool, options)))
-    if (options.mode === 'xa') await checkXa(database)
+    await database.withConnection((connection) => apply(connection, () => statementsFor(pool, migration)))
+    if (migration.mode === 'xa') await checkXa(database)
   } finally {
     await database.close().catch(() => {})
   }

@@ -25,7 +25,7 @@ export async function countRoundTrips(t: TestContext, url: string): Promise<Reco
     }
   })
   await runSql(url, 'CREATE TABLE stock (id INT PRIMARY KEY, free INT); INSERT INTO stock VALUES (1, 0)')
-  await migrate(pool)
+  await migrate(pool, { mode: 'at' })
   const { port } = await startApp(t, { routes: 'none' })
   const app = Fastify({ pluginTimeout: 0 })
   t.teardown(() => app.close())

@@ -34,7 +34,7 @@ async function callOthers(service: Service, order: Order): Promise<number> {
 
 const plain = new pg.Pool({ connectionString: database })
 await plain.query('CREATE TABLE entry (id serial PRIMARY KEY, amount int CHECK (amount > 0))')
-await migrate(plain)
+await migrate(plain, { mode: 'at' })
 
 async function start(service: Service): Promise<void> {
   const app = Fastify({ pluginTimeout: 0 })

@@ -45,7 +45,7 @@ export interface MigrationOptions {
 }
 
 export const NO_KEY = 'it has no primary key, and no unique index on NOT NULL columns: add one'
-export const ADAPT_TRIGGERS = 'run migrate --adapt-triggers, or apply the SQL from at-sql --adapt-triggers'
+export const ADAPT_TRIGGERS = 'run migrate --mode at --adapt-triggers, or apply the SQL from at-sql --adapt-triggers'
 
 export interface Captured {
   /** In the order in which they were made, as far as the database tells it. */
@@ -160,6 +160,6 @@ export function cannotUndo(table: string, reason: string, cause?: unknown): Seat
 export function notInstalled(reason: string): SeataError {
   return new SeataError(
     'SEATA_AT_UNAVAILABLE',
-    `${reason}: run "fastify-seata migrate URL", or apply the SQL from "fastify-seata at-sql URL"`
+    `${reason}: run "fastify-seata migrate URL --mode at", or apply the SQL from "fastify-seata at-sql URL"`
   )
 }

@@ -81,7 +81,8 @@ type Texts = string[][]
  * places, Java writes small numbers with an exponent.
  */
 const JAVA_KEY_TYPE = /^(?!tinyint\(1\))(((tiny|small|medium|big)?int|(var)?char)\b|decimal\(\d+,[0-6]\))/
-export const NO_TRIGGERS = 'it has no triggers for automatic rollback: run migrate, or apply the SQL from at-sql'
+export const NO_TRIGGERS =
+  'it has no triggers for automatic rollback: run migrate --mode at, or apply the SQL from at-sql'
 
 export function pathOf(schema: string, name: string): string {
   return `${schema}.${name}`.toLowerCase()
@@ -221,7 +222,9 @@ function tableOf(
   const defect = defectOf()
   const isCurrent = triggerNamesOf({ signature, index }).every((name) => triggers.includes(name))
   const outdated =
-    triggers.length > 0 ? 'its triggers are outdated: run migrate, or apply the SQL from at-sql again' : NO_TRIGGERS
+    triggers.length > 0
+      ? 'its triggers are outdated: run migrate --mode at, or apply the SQL from at-sql again'
+      : NO_TRIGGERS
   return {
     name: quoted(name!),
     lockName: name!,

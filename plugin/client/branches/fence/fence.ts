@@ -33,7 +33,7 @@ import { RecentMap } from '../../../../tc-core/base/collections.ts'
 import { NeedsOperator, SeataError } from '../../common/errors.ts'
 import { Slots } from '../../common/slots.ts'
 import type { Branch, PhaseTwoResult } from '../../connection/resource.ts'
-import { type Database, type Session, type Statement, WAIT_TIMEOUT_MS } from '../../databases/database.ts'
+import { type Database, type Queries, type Session, type Statement, WAIT_TIMEOUT_MS } from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
 import { explainConflict, limitLockWaits, RESTORE_LOCK_WAITS } from '../../databases/lock-waits.ts'
 import { findOwnTable, isDuplicateKey, isMissingTable } from '../../databases/own-tables.ts'
@@ -46,6 +46,11 @@ import { FENCE_TABLE, FenceStatus } from './table.ts'
 const { Tried, Committed, RolledBack, Suspended, Started, Cancelled } = FenceStatus
 
 export type FencedBranch = Pick<Branch, 'xid' | 'branchId' | 'resourceId'>
+/**
+ * @param isSqlKept the SQL of phase one is committed, and not undone yet. Phase one sets the status Tried in the local
+ * transaction of that SQL, so the status tells this even after a crash
+ */
+type PhaseTwoHandler = (client: unknown, queries: Queries, isSqlKept: boolean) => unknown
 /** Stands in for the status of a row that has a lease, because a handler with external effects may be running. */
 const LEASED = -1
 /**
@@ -130,7 +135,7 @@ export class Fence {
   async finishExternal(
     branch: FencedBranch,
     decision: 'commit' | 'rollback',
-    handler: Handler<unknown>
+    handler: PhaseTwoHandler
   ): Promise<boolean> {
     const [sources, to] = decision === 'commit' ? [[Tried], Committed] : [[Started, Tried], RolledBack]
     const leased = await this.database
@@ -139,7 +144,7 @@ export class Fence {
           if (await session.change(this.#sql.lease, [...keyOf(branch), from])) return { from, sample: session.client }
       })
       .catch(explainMissingTable)
-    if (leased) await this.#lease(branch, leased.from, to, leased.sample).run(handler)
+    if (leased) await this.#lease(branch, leased.from, to, leased.sample).run(startingFrom(leased.from, handler))
     return leased !== undefined
   }
 
@@ -188,13 +193,13 @@ export class Fence {
    * ran the rollback. Only the external effects of the second run count, because the handler's work in the database was
    * committed the first time.
    */
-  async repeatEarlyRollback(branch: FencedBranch, rollback: Handler<unknown>): Promise<boolean> {
+  async repeatEarlyRollback(branch: FencedBranch, rollback: PhaseTwoHandler): Promise<boolean> {
     const status = await this.database.briefly((session) => this.#statusOf(session, branch))
     if (status !== RolledBack && status !== Cancelled) return false
     await this.#phaseTwo(async (session) => {
       const client = session.client as { query(sql: string): Promise<unknown> }
       await client.query('SAVEPOINT seata_repeat')
-      await this.#run(session, rollback)
+      await this.#run(session, startingFrom(status, rollback))
       await client.query('ROLLBACK TO SAVEPOINT seata_repeat')
     })
     return true
@@ -208,7 +213,7 @@ export class Fence {
     return this.database.transaction(async (session) => (await this.#lockOrSuspend(session, branch)) === Suspended)
   }
 
-  commit(branch: FencedBranch, handler: Handler<unknown>): Promise<PhaseTwoResult | 'unprepared'> {
+  commit(branch: FencedBranch, handler: PhaseTwoHandler): Promise<PhaseTwoResult | 'unprepared'> {
     return this.#phaseTwo(async (session) => {
       const status = await this.#lock(session, branch).catch(explainMissingTable)
       if (status === LEASED) return 'again'
@@ -216,7 +221,7 @@ export class Fence {
       if (status === undefined || status === Started || status === Suspended) return 'unprepared'
       if (status !== Tried) return 'needsOperator'
       await this.#update(session, branch, status, Committed)
-      await this.#run(session, handler)
+      await this.#run(session, startingFrom(status, handler))
       return 'done'
     })
   }
@@ -225,7 +230,7 @@ export class Fence {
    * Ends an unprepared branch of a committed transaction, and keeps a late prepare out.
    * @param hadRow whether phase one is known to have written its row. Undefined if it would not have reported that
    */
-  cancel(branch: FencedBranch, rollback: Handler<unknown>, hadRow: boolean | undefined): Promise<PhaseTwoResult> {
+  cancel(branch: FencedBranch, rollback: PhaseTwoHandler, hadRow: boolean | undefined): Promise<PhaseTwoResult> {
     return this.#phaseTwo(async (session) => {
       const status = await (hadRow === undefined
         ? this.#lock(session, branch)
@@ -233,12 +238,12 @@ export class Fence {
       if (status === Suspended) return 'done'
       if (status !== Started) return 'again'
       await this.#update(session, branch, status, Cancelled)
-      await this.#run(session, rollback)
+      await this.#run(session, startingFrom(status, rollback))
       return 'done'
     })
   }
 
-  rollback(branch: FencedBranch, handler: Handler<unknown>, hadRow = false): Promise<PhaseTwoResult> {
+  rollback(branch: FencedBranch, handler: PhaseTwoHandler, hadRow = false): Promise<PhaseTwoResult> {
     return this.#phaseTwo(async (session) => {
       const status = await this.#lockToUndo(session, branch, hadRow)
       if (status === RolledBack || status === Suspended || status === Cancelled) return 'done'
@@ -247,7 +252,7 @@ export class Fence {
       if (status === undefined) return 'again'
       if (status !== Tried && status !== Started) return 'needsOperator'
       await this.#update(session, branch, status, RolledBack)
-      await this.#run(session, handler)
+      await this.#run(session, startingFrom(status, handler))
       return 'done'
     })
   }
@@ -358,6 +363,11 @@ export class Fence {
   async #update(session: Session, branch: FencedBranch, from: number, to: number): Promise<void> {
     await session.query(this.#sql.update, [to, ...keyOf(branch), from])
   }
+}
+
+/** @param status the status in which phase two has found the row */
+function startingFrom(status: number, handler: PhaseTwoHandler): Handler<unknown> {
+  return (client, queries) => handler(client, queries, status === Tried)
 }
 
 function explainMissingTable(cause: unknown): never {

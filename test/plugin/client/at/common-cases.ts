@@ -341,7 +341,7 @@ fullAtTest('a fence on the same pool is no branch of automatic rollback', async 
   await database.migrate(`${STOCK}; ${fenceSql(database.dialect)}`)
   const service = await database.service()
   const run = (_: unknown, { client }: any) => client.query(TAKE)
-  const step = service.api.step('take', { fence: service.pool, run, compensate() {} })
+  const step = service.api.step('take', { fence: service.pool, effects: 'local', run, compensate() {} })
   t.is(await service.rollBack(() => step(1)), 'rolledBack')
   t.deepEqual(await amounts(database), [99, 100, 100])
 })

@@ -21,7 +21,7 @@ const END_LEASES = "UPDATE tcc_fence_log SET gmt_modified = gmt_modified - INTER
 
 async function prepare(database: AtDatabase): Promise<void> {
   await database.sql('CREATE TABLE entry (id INT PRIMARY KEY)')
-  await migrate(database.pool(1))
+  await migrate(database.pool(1), { mode: 'at' })
 }
 
 /** Resolves for all callers when the last has come. */
@@ -54,7 +54,7 @@ fullAtTest(
           .then(() => id),
       compensate: (_, { result }) => refunding().then(() => refunds.add(result))
     })
-    const local = api.step('local', { fence: pool, nested: 'outside', run: read, compensate: read })
+    const local = api.step('local', { fence: pool, effects: 'local', nested: 'outside', run: read, compensate: read })
     const announce = api.afterCommit('announce', { run() {} })
     await Promise.all(
       Array.from({ length: 30 }, (_, id) =>
@@ -86,6 +86,7 @@ fullAtTest(
     let [seen, connections] = [[], 0]
     const step = api.step('step', {
       fence: pool,
+      effects: 'local',
       run() {},
       compensate: async (_, { client }) => ([seen] = await client.query(SETTINGS))
     })

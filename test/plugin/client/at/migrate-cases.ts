@@ -13,25 +13,28 @@ const STOCK = 'CREATE TABLE stock (id INT PRIMARY KEY, free INT); INSERT INTO st
 
 atTest('migrate runs in several processes at once, and again while a transaction is open', async (t, database) => {
   await database.sql(STOCK)
-  await Promise.all([1, 2, 3].map(() => migrate(database.pool(1))))
+  await Promise.all([1, 2, 3].map(() => migrate(database.pool(1), { mode: 'at' })))
   const { pool, rollBack } = await database.service()
   const outcome = await rollBack(async () => {
     await pool.query('UPDATE stock SET free = 9')
     await database.sql('ALTER TABLE stock ADD note INT; CREATE TABLE loose (n INT)')
     t.regex(
-      (await runCommand(['migrate', database.url])).join('\n'),
+      (await runCommand(['migrate', database.url, '--mode', 'at'])).join('\n'),
       /^NOT READY .*loose.*\nready .*stock.*\n1 of 2 tables are ready\nThese tables have the triggers of AT mode: \S*stock\S*\nIf no.*(\nTell.*)?$/
     )
     await pool.query('UPDATE stock SET note = 1')
   })
   t.deepEqual([outcome, await database.sql('SELECT free, note FROM stock')], ['rolledBack', [{ free: 10, note: null }]])
-  await t.throwsAsync(migrate(pool, { table: [] } as never), { code: 'SEATA_OPTION_INVALID' })
-  await t.throwsAsync(runCommand(['migrate', database.url, 'missing']), { message: /missing must be a table/ })
+  await t.throwsAsync(migrate(pool, { mode: 'at', table: [] } as never), { code: 'SEATA_OPTION_INVALID' })
+  await t.throwsAsync(runCommand(['migrate', database.url, 'missing', '--mode', 'at']), {
+    message: /missing must be a table/
+  })
 })
 
 atTest("the printed SQL applies through a driver, where the coordinator's table is missing", async (t, database) => {
   await database.sql(`${STOCK}; CREATE TABLE ${STORE_TABLE} (id INT PRIMARY KEY)`)
-  const print = async (format: string) => (await runCommand(['migrate', database.url, '--format', format])).join('\n')
+  const print = async (format: string) =>
+    (await runCommand(['migrate', database.url, '--mode', 'at', '--format', format])).join('\n')
   const [forDrizzle, forDriver] = [await print('drizzle'), await print('driver')]
   await t.throwsAsync(database.undoLogs())
   await database.sql(`DROP TABLE ${STORE_TABLE}`)
@@ -72,7 +75,7 @@ atTest(
     await runCommand(['migrate', database.url, ...flags!.split(' ')])
     await check()
     t.deepEqual(await triggers(), [])
-    await migrate(pool)
+    await migrate(pool, { mode: 'at' })
     t.notDeepEqual(await triggers(), [])
     for (const sql of await atRemovalSql(pool)) await database.sql(sql)
     await check()

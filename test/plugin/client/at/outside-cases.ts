@@ -42,7 +42,7 @@ atTest(
     await migrate(`${AUDIT}; ${fenceSql(dialect)}`)
     const { api, commit, pool, plain, lines, onConnection } = await service()
     const select = (on: any) => on.query('SELECT 1')
-    const step = api.step('step', { fence: pool, run: () => select(plain), compensate() {} })
+    const step = api.step('step', { fence: pool, effects: 'local', run: () => select(plain), compensate() {} })
     const warnings = () => lines.filter(({ text }) => text.includes('original pool')).length
     await select(plain)
     await commit(() => Promise.all([select(pool), onConnection(select), step()]))
@@ -73,14 +73,14 @@ atTest(
 )
 
 atTest(
-  'a step that fails after an undeclared write beside its client is not called rolled back',
+  'a step with local effects may read beside its client, but not write',
   async (t, { migrate, service, dialect }) => {
     await migrate(`${AUDIT}; ${fenceSql(dialect)}`)
     const { api, pool, rollBack } = await service()
     const run = (sql: string) => pool.query(sql).then(() => Promise.reject(new Error('declined')))
-    const step = api.step('step', { fence: pool, nested: 'outside', run, compensate: () => t.fail() })
-    const attempt = (sql: string) => rollBack(() => t.throwsAsync(step(sql), { message: 'declined' }))
-    t.is(await attempt("SELECT '; delete it' FROM audit FOR UPDATE"), 'rolledBack')
-    t.is(await attempt('INSERT INTO audit VALUES (1)'), 'needsOperator')
+    const step = api.step('step', { fence: pool, effects: 'local', nested: 'outside', run, compensate: () => t.fail() })
+    const attempt = (sql: string, message: RegExp) => rollBack(() => t.throwsAsync(step(sql), { message }))
+    t.is(await attempt("SELECT '; delete it' FROM audit FOR UPDATE", /declined/), 'rolledBack')
+    t.is(await attempt('INSERT INTO audit VALUES (1)', /effects of step must be 'external'/), 'rolledBack')
   }
 )

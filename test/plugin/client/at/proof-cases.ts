@@ -79,7 +79,7 @@ atTest(
   async (t, { migrate, service, sql, dump }) => {
     await migrate(`${STOCK}; ${fenceSql('postgres')}`)
     const { rollBack, pool, api } = await service()
-    const step = api.step('step', { fence: pool, run() {}, compensate() {} })
+    const step = api.step('step', { fence: pool, effects: 'local', run() {}, compensate() {} })
     const before = await dump()
     const result = await rollBack(async () => {
       await Promise.all([step(), pool.query(take(1))])

@@ -107,7 +107,7 @@ atTest('a merge is logged, and refused if a trigger computes from the columns of
   const trigger = 'CREATE TRIGGER compute BEFORE UPDATE ON item FOR EACH ROW'
   await database.sql(`CREATE TABLE item (id INT PRIMARY KEY, on_hand INT, reserved INT, views INT, available BOOLEAN); INSERT INTO item VALUES (1, 5, 3, 0, true);
     ${database.dialect === 'mysql' ? `${trigger} SET ${compute}` : `CREATE FUNCTION compute() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN ${compute}; RETURN NEW; END $$; ${trigger} EXECUTE FUNCTION compute()`}`)
-  await migrate(database.pool(), { adaptTriggers: true })
+  await migrate(database.pool(), { mode: 'at', adaptTriggers: true })
   const service = await database.service()
   const meet = (other: string) =>
     service.rollBack(() =>
@@ -207,7 +207,7 @@ atTest('with respectLocks, a write between ALTER TABLE and migrate does not get 
     await holder.pool.query(add(1, -1))
     await database.sql('ALTER TABLE stock ADD note INT')
     await t.throwsAsync(writer.pool.query('SELECT restock()'), CONFLICT)
-    for (const sql of await migrationSql(holder.plain)) {
+    for (const sql of await migrationSql(holder.plain, { mode: 'at' })) {
       await t.throwsAsync(writer.pool.query(add(1, 5)), CONFLICT, sql)
       await holder.plain.query(sql)
     }
@@ -229,7 +229,7 @@ atTest('with respectLocks and no coordinator, writes fail and reads go on', asyn
 
 atTest('with respectLocks, handlers do not wait for the rows of their own transaction', async (t, database) => {
   await database.sql(STOCK)
-  await migrate(database.pool())
+  await migrate(database.pool(), { mode: 'at' })
   const { api, pool, rollBack } = await database.service({ respectLocks: true, lockRetries: 0 })
   const step = api.step('step', {
     fence: pool,
@@ -366,7 +366,7 @@ atTest(
 
 atTest('no message announces work that was rolled back locally', async (t, database) => {
   await database.sql(STOCK)
-  await migrate(database.pool())
+  await migrate(database.pool(), { mode: 'at' })
   const { api, pool, commit, onConnection } = await database.service()
   const sent: string[] = []
   const announce = api.afterCommit('announce', { outbox: pool, run: (text: string) => sent.push(text) })

@@ -23,7 +23,7 @@ async function start(t: ExecutionContext, options: Partial<ClientOptions> = {}, 
 }
 
 /** Each handler writes its name and the input. The prepare of `fails` then throws. */
-function declareNoting(seata: Client, pool: any, effects?: 'external') {
+function declareNoting(seata: Client, pool: any, effects: 'local' | 'external' = 'local') {
   return seata.tcc('noting', {
     fence: pool,
     effects,
@@ -66,6 +66,7 @@ databaseTest(
     const { seata } = await start(t)
     const step = seata.step('step', {
       fence: database.pool(),
+      effects: 'local',
       async run(_input: null, { client }: any) {
         await note(client, 'run')
         // To the client, this is the same as a COMMIT whose answer is lost.
@@ -117,6 +118,7 @@ databaseTest('another instance compensates the steps of one that is gone', async
   const [step] = [first, second].map((seata) =>
     seata.step('step', {
       fence: database.pool(),
+      effects: 'local',
       run: (n: number, { client }) => note(client, `run ${n}`),
       compensate: (n, { client }) => note(client, `compensate ${n}`)
     })
@@ -142,6 +144,7 @@ databaseTest('200 callers share 2 connections, and each sees its own transaction
   }
   const action = seata.tcc('noting', {
     fence: pool,
+    effects: 'local',
     prepare: (n: number, { client }) => noteXid(client, `prepare ${n}`),
     commit: (n, { client }) => noteXid(client, `commit ${n}`),
     rollback: (n, { client }) => noteXid(client, `rollback ${n}`)
@@ -235,6 +238,7 @@ databaseTest('a caught failure of a prepare that has added further branches roll
   const inner = declareNoting(seata, fence)
   const outer = seata.step('outer', {
     fence,
+    effects: 'local',
     nested: 'join',
     run: () => inner('one').then(() => inner('fails')),
     compensate() {}

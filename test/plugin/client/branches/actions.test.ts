@@ -159,7 +159,7 @@ test('mistakes in a declaration are named', async (t) => {
   for (const fence of [undefined, true, null, {}, { pool: null }])
     refused('a', { ...HANDLERS, fence }, /a pool of pg or mysql2, or false/)
   refused('a', { ...HANDLERS, effect: 'external' }, /effect is unknown/)
-  refused('a', { ...HANDLERS, effects: 'outside' }, /local or external/)
+  refused('a', { ...HANDLERS, effects: 'outside' }, /'local' if .* 'external' otherwise/)
   refused('a', { ...HANDLERS, retention: 3_599_999 }, /from one hour/)
 })
 

@@ -47,6 +47,7 @@ databaseTest(
     const results: unknown[] = []
     const action = seata.tcc('keeps', {
       fence: pool,
+      effects: 'local',
       keepResult: true,
       prepare: (isValid: boolean, { client }) => note(client, `${isValid}`).then(() => (isValid ? TEXT : Number.NaN)),
       commit: (_, { result }) => results.push(result),
@@ -417,9 +418,15 @@ databaseTest(
   'the steps of a transaction share one commit, which skips no handler and hides no lost row',
   async (t, database) => {
     const { app, seata, pool } = await start(t, database)
-    const step = seata.step('step', { fence: pool, run: (_, { branchId }) => branchId, compensate() {} })
+    const step = seata.step('step', {
+      fence: pool,
+      effects: 'local',
+      run: (_, { branchId }) => branchId,
+      compensate() {}
+    })
     const action = seata.tcc('action', {
       fence: pool,
+      effects: 'local',
       prepare() {},
       commit: (_, { client }) => note(client, 'commit'),
       rollback() {}

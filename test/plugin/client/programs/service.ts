@@ -81,7 +81,7 @@ export async function createService({ run, plain, callee, mode, isCurrent, addCl
     },
     rollback: (_: unknown, { key }: { key: string }) => void run().payments.set(key, [])
   }
-  const fenced = { ...actionOptions, fence: pool }
+  const fenced = { ...actionOptions, fence: pool, effects: 'local' } as const
   const writers = {
     external: seata.tcc('external', { ...ofProvider, fence: pool, effects: 'external' }),
     unfenced: seata.tcc('unfenced', { ...ofProvider, fence: false }),

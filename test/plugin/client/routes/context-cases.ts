@@ -19,6 +19,7 @@ databaseTest(
     const { app, listen } = await createService(t, `127.0.0.1:${port}`, { propagateTo: [callee.origin] })
     const write = app.seata.tcc('write', {
       fence: pool,
+      effects: 'local',
       prepare: (label: string, { client }) => note(client, `prepared ${label} ${app.seata.current()?.xid}`),
       commit: (label, { client, xid }) => note(client, `committed ${label} ${xid}`),
       rollback: (label, { client, xid }) => note(client, `rolledBack ${label} ${xid}`)

@@ -84,19 +84,18 @@ test('a commit rolls back the branch of a participant whose prepare has failed',
   t.deepEqual(ends, ['rollback fails', 'commit other'])
 })
 
-for (const [ofClient, nested, joins, warnings] of [
-  [undefined, undefined, true, 1],
-  [undefined, 'outside', false, 0],
-  ['outside', undefined, false, 0],
-  ['outside', 'join', true, 0]
+for (const [ofClient, nested, joins] of [
+  ['join', undefined, true],
+  [undefined, 'outside', false],
+  ['outside', undefined, false],
+  ['outside', 'join', true]
 ] as const) {
   test(`nested: ${nested} for an action, and ${ofClient} for its client`, async (t) => {
-    const { seata, act, lines } = await start(t, { nested: ofClient })
+    const { seata, act } = await start(t, { nested: ofClient })
     const run = () => seata.transaction({}, ({ isLauncher }) => act('inner').then(() => !isLauncher))
     const definition = { fence: false, nested, run, compensate() {} } as const
     const step = seata.step('outer', definition)
     t.deepEqual(await seata.transaction({}, () => Promise.all([step(), step()])), [joins, joins])
-    t.is(lines.filter(({ text }) => text.includes('adds further branches')).length, warnings)
     t.throws(() => seata.step('bad', { ...definition, nested: 'inside' as never }), { message: /outside or join/ })
   })
 }

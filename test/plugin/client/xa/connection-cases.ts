@@ -202,7 +202,13 @@ xaTest('a connection never gets the last id or the setting of another one', asyn
 
 xaTest('a request that has the last connection can work outside its transaction', async (t, { service, entries }) => {
   const { api, pool, plain, rollBack } = await service({ size: 1 })
-  const step = api.step('log', { fence: plain, nested: 'outside', run: () => pool.query(add(3)), compensate() {} })
+  const step = api.step('log', {
+    fence: plain,
+    effects: 'external',
+    nested: 'outside',
+    run: () => pool.query(add(3)),
+    compensate() {}
+  })
   await rollBack(async () => {
     await pool.query(take(1))
     await api.transaction({ propagation: 'requiresNew' }, () => pool.query(add(1)))
@@ -217,7 +223,7 @@ xaTest(
   async (t, { service }) => {
     const { api, pool, plain } = await service({ lockTimeout: 600_000 })
     const run = (_: unknown, { client }: any) => resultOf(client, '@@lock_wait_timeout')
-    const step = api.step('look', { fence: plain, run, compensate() {} })
+    const step = api.step('look', { fence: plain, effects: 'local', run, compensate() {} })
     const limitWith = (timeout: number) => api.transaction({ timeout }, () => pool.query(take(1)).then(() => step({})))
     t.true((await limitWith(600_000)) <= 300)
     t.is(await limitWith(6_000_000), 600)

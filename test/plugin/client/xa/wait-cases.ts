@@ -11,7 +11,12 @@ xaTest('a second call or a step that needs a row of its own transaction is told 
   await call()
   await t.throwsAsync(call(), expected)
   await transactions.requests.commit(xid)
-  const step = api.step('take', { fence: plain, run: (_, { client }: any) => client.query(take(2)), compensate() {} })
+  const step = api.step('take', {
+    fence: plain,
+    effects: 'local',
+    run: (_, { client }: any) => client.query(take(2)),
+    compensate() {}
+  })
   await t.throwsAsync(
     commit(() => pool.query(take(2)).then(() => step())),
     expected
@@ -61,6 +66,7 @@ xaTest(
     const { api, pool, plain, commit, transactions, actions } = await service({ size: 3 })
     const fenced = api.step('fenced', {
       fence: plain,
+      effects: 'local',
       run: (_, { client }: any) => client.query(add(1)),
       compensate() {}
     })

@@ -252,7 +252,7 @@ test('a store that refuses the login is named without it', async (t) => {
     t.is((await server.exited).code, 1)
     const lines = [
       ['kv-check', url],
-      ['migrate', url],
+      ['migrate', url, '--mode', 'at'],
       ['at-check', url],
       ['backup', join(temporaryDirectory(t), 'b'), '--kv', url]
     ]
