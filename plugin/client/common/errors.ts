@@ -42,6 +42,8 @@ export type SeataErrorCode =
   | 'SEATA_XA_UNAVAILABLE'
   /** A statement would control a local transaction in a way that a wrapped pool cannot follow. */
   | 'SEATA_STATEMENT_UNSUPPORTED'
+  /** The client has closed a connection that was not released when its transaction had failed. */
+  | 'SEATA_CONNECTION_TAKEN_BACK'
   /** The Idempotency-Key is missing or malformed. */
   | 'SEATA_KEY_INVALID'
   /** An earlier request with this Idempotency-Key is not finished. */

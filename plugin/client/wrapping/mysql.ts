@@ -1,4 +1,5 @@
 // A pool of `mysql2` whose statements take part in the global transaction of the code that sends them.
+import { argumentsAtCall } from '../databases/arguments.ts'
 import { READ_ONLY } from '../databases/mysql.ts'
 import type { Callback, ConnectionConfig, Pool } from '../databases/mysql-driver.ts'
 import { ownUse, PLAIN_POOL } from '../databases/plain-pool.ts'
@@ -52,9 +53,10 @@ export function mysqlMembers(given: object, pool: Pool, mode: Mode): Record<stri
     ownUse(() => pool.getConnection(connected))
   }
 
-  function send(method: Method, args: Arguments): Command {
-    const text = String((args[0] as Command)?.sql ?? args[0])
-    if (mode.passes(text)) return callPlainly((...args) => (pool as unknown as Sender)[method](...args), args)
+  function send(method: Method, given: Arguments): Command {
+    const text = String((given[0] as Command)?.sql ?? given[0])
+    if (mode.passes(text)) return callPlainly((...args) => (pool as unknown as Sender)[method](...args), given)
+    const args = argumentsAtCall(given, pool)
     const statement = new Statement(commandOf(pool, args), callbackOf(args), mode.transactionFor(text))
     const outcome = mode.statement(text, async (transaction) => {
       const wrapped = await new Promise<WrappedConnection>((resolve, reject) =>
@@ -145,8 +147,9 @@ class WrappedConnection {
     })
   }
 
-  #send(sql: string, args: Arguments, call: Call): Command {
-    if (this.interceptor.passes(sql)) return callPlainly((...args) => call(this.connection, ...args), args)
+  #send(sql: string, given: Arguments, call: Call): Command {
+    if (this.interceptor.passes(sql)) return callPlainly((...args) => call(this.connection, ...args), given)
+    const args = argumentsAtCall(given, this.connection)
     const transaction = this.#mode.current() ?? this.interceptor.owner
     const statement = new Statement(commandOf(this.#pool, args), callbackOf(args), transaction)
     const send = sendOf(statement, this.connection, args, call)

@@ -1,5 +1,6 @@
 // A pool of `pg` whose statements take part in the global transaction of the code that sends them.
 import type { EventEmitter } from 'node:events'
+import { argumentsAtCall } from '../databases/arguments.ts'
 import { ownUse } from '../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
 import { Loan, watched } from './loan.ts'
@@ -76,7 +77,7 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
       const config = args[0] as Config
       if (mode.passes(String(config?.text ?? config), config?.submit !== undefined))
         return pool.query(...withBoundCallback(args))
-      const { sql, callback, send, isStream } = queryOf(args)
+      const { sql, callback, send, isStream } = queryOf(argumentsAtCall(args, pool))
       const result = mode.statement(sql, async (transaction) => {
         if (isStream) throw unsupported('a cursor or a stream needs a client of its own', transaction)
         const { client, interceptor, wrapper } = await take()
@@ -118,8 +119,9 @@ function wrap(client: Client, mode: Mode, inner: Interceptor, isShared = false):
 function clientMembers(client: Client, interceptor: Interceptor) {
   return {
     query(...args: Arguments) {
-      const { sql, callback, send, isStream } = queryOf(args)
+      const { sql, isStream } = queryOf(args)
       if (interceptor.passes(sql, isStream)) return client.query(...withBoundCallback(args))
+      const { callback, send } = queryOf(argumentsAtCall(args, client))
       if (!isStream) return deliver(interceptor.run(sql, send(client)), callback)
       const [stream, bound] = [args[0] as Config, withBoundCallback(args)]
       let isStarted = false

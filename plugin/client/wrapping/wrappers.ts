@@ -13,6 +13,7 @@
 // - A statement belongs to the transaction of the code that sends it. Drivers call back in the context of whichever
 //   request opened the socket, so every callback is bound to its caller's context.
 // - A statement that concerns no global transaction `passes`: it goes to the driver at once, and unchanged.
+// - Any other statement is sent later, with a copy of its arguments (databases/arguments.ts).
 // - Work that comes after the end of its transaction runs outside it if that is known to have committed, and is refused
 //   otherwise. A ROLLBACK or a reset of settings may still pass. While a commit is pending (`pendingOutcome`), the work
 //   waits. It takes no new connection meanwhile, because the decision may need one.

@@ -96,10 +96,8 @@ export class Catalog {
   #rowFinder(sql: Sql, table: string, values: unknown): Effects['findRow'] {
     const [key, second] = this.#byName.get(table)?.filter(([occasion]) => occasion === 'key') ?? []
     if (!key || second) return undefined
-    // The application may reuse its array for the next statement.
-    const kept = Array.isArray(values) ? [...values] : []
     let found: [Row | undefined] | undefined
-    return () => (found ??= [sql.rowOf(table, key[2]!.toLowerCase(), kept)])[0]
+    return () => (found ??= [sql.rowOf(table, key[2]!.toLowerCase(), values)])[0]
   }
 
   #read(definition: Definition): Effects {
