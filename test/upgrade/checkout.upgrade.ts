@@ -1,4 +1,4 @@
-// Replicas of a release and of this version serve one database that 0.4.0 has prepared, and meet in single branches.
+// Replicas of a release and of this version serve one database that the release has prepared, and meet in single branches.
 import type { ExecutionContext } from 'ava'
 import type { Branch, Resource } from '../../plugin/client/connection/resource.ts'
 import * as entry from '../../plugin/client/index.ts'
@@ -6,14 +6,12 @@ import * as ours from '../../plugin/client/instance/client.ts'
 import { type AtDatabase, longAtTest } from '../plugin/client/at/harness.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { silentLog } from '../support/log.ts'
-import { moduleOf } from './released.ts'
-
-const V0_4 = '7acf17e'
+import { LAST, moduleOf, testedSince } from './released.ts'
 
 /** The test itself chooses which replica gets phase two. */
-async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = async () => {}, commit = V0_4) {
+async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = async () => {}, commit: string = LAST) {
   const release = await moduleOf<typeof ours>(commit, 'plugin/client/instance/client.ts')
-  const { atSql, tablesSql } = await moduleOf<typeof entry>(V0_4, 'plugin/client/index.ts')
+  const { atSql, tablesSql } = await moduleOf<typeof entry>(commit, 'plugin/client/index.ts')
   const plain = database.pool()
   await database.sql(
     'CREATE TABLE wallet (id INT PRIMARY KEY, balance INT, version INT); INSERT INTO wallet VALUES (1, 100, 1)'
@@ -53,6 +51,15 @@ async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = as
         run: () => pay().then(() => events.push('charge') && 'receipt'),
         compensate: (_, { result }) => events.push(`refund ${result}`)
       }),
+      take: api.step('take', {
+        fence: plain,
+        effects: 'external',
+        async run(isDeclined: boolean, { client }) {
+          await client.query('UPDATE wallet SET balance = balance - 1')
+          if (isDeclined) throw new Error('declined')
+        },
+        compensate: (_, { client, isSqlKept }) => isSqlKept && client.query('UPDATE wallet SET balance = balance + 1')
+      }),
       open: async (work: () => unknown) => api.join(await transactions.requests.begin('order', 600_000), work),
       tryRollback: () => declared.get('charge')!.rollback(branches.at(-1)!, ''),
       async finishLast(decision: 'commit' | 'rollback') {
@@ -66,16 +73,13 @@ async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = as
   return { old: await start(release), current: await start(ours), events, branches }
 }
 
-longAtTest(
-  'each version ends the steps, messages and keys of the other, before and after migrate',
-  async (t, database) => {
-    const { old, current, events, branches } = await startReplicas(t, database)
+for (const [version, commit] of testedSince('0.4.0'))
+  longAtTest(`the steps, messages and keys of ${version} end, before and after migrate`, async (t, database) => {
+    const { old, current, events, branches } = await startReplicas(t, database, undefined, commit)
+    // Only the last release runs beside this version, and so must also end our branches.
+    const beside = commit === LAST ? ([current, old] as const) : ([old, current] as const)
     let count = 0
-    for (const [first, second] of [
-      [old, current],
-      [current, old],
-      [old, current]
-    ] as const) {
+    for (const [first, second] of [[old, current], beside, [old, current]] as const) {
       for (const decision of ['commit', 'rollback'] as const) {
         const id = String(++count)
         await first.open(async () => {
@@ -95,11 +99,20 @@ longAtTest(
         t.deepEqual(seen, decision === 'commit' ? ['mail', true, 1] : ['refund receipt', undefined, 0])
       }
     }
-  }
-)
+  })
+
+for (const [version, commit] of testedSince('0.4.0'))
+  longAtTest(`a compensation learns from a row of ${version} whether its SQL was kept`, async (t, database) => {
+    const { old, current } = await startReplicas(t, database, undefined, commit)
+    for (const isDeclined of [false, true]) {
+      await old.open(() => old.take(isDeclined)).catch(({ message }) => t.is(message, 'declined'))
+      await current.finishLast('rollback')
+      t.deepEqual(await database.sql('SELECT balance FROM wallet'), [{ balance: 100 }])
+    }
+  })
 
 longAtTest(
-  '0.4.0 undoes an earlier branch after this version has raised the version of its row',
+  'the last release undoes an earlier branch after this version has raised the version of its row',
   async (t, database) => {
     const { old, current } = await startReplicas(t, database)
     const add = () => old.pool.query('UPDATE wallet SET balance = balance + 5, version = version + 1')
@@ -109,8 +122,12 @@ longAtTest(
   }
 )
 
-longAtTest('a payment is refunded although 0.4.0 has ignored its lease', async (t, database) => {
-  const { old, current, events } = await startReplicas(t, database, (): Promise<void> => old.finishLast('rollback'))
+longAtTest('a payment is refunded although the last release has rolled back after its lease', async (t, database) => {
+  async function pay(): Promise<void> {
+    await database.sql('UPDATE tcc_fence_log SET gmt_modified = gmt_create')
+    await old.finishLast('rollback')
+  }
+  const { old, current, events } = await startReplicas(t, database, pay)
   await t.throwsAsync(
     current.open(() => current.charge()),
     { code: 'SEATA_TRANSACTION_ENDED' }
@@ -118,9 +135,9 @@ longAtTest('a payment is refunded although 0.4.0 has ignored its lease', async (
   t.deepEqual(events, ['refund undefined', 'charge', 'refund receipt'])
 })
 
-longAtTest('0.5.0 and this version respect the leases of each other', async (t, database) => {
+longAtTest('the last release and this version respect the leases of each other', async (t, database) => {
   const pay = async (): Promise<void> => void t.is(await other.tryRollback(), 'again')
-  const { old, current, events } = await startReplicas(t, database, pay, '0b6f014')
+  const { old, current, events } = await startReplicas(t, database, pay)
   let other = old
   for (const payer of [current, old]) {
     await payer.open(() => payer.charge())

@@ -16,6 +16,7 @@ const reserve = app.seata.tcc('stock', {
 })
 const hold = app.seata.tcc<number>('hold', { effects: 'local', prepare: nothing, commit: nothing, rollback: nothing })
 const ship = app.seata.step('ship', { effects: 'local', run: nothing, compensate: nothing })
+app.seata.step('log', { fence: false, run: nothing, compensate: nothing })
 const mail = app.seata.afterCommit('mail', { run: nothing })
 await Promise.all([mail.retry(), mail.retry('key')])
 

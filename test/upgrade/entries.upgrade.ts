@@ -1,11 +1,13 @@
 // Each entry of both packages keeps all that the last release exported: its values, its types, and their members.
-import { readFileSync, writeFileSync } from 'node:fs'
+// The exceptions are in intended-changes.ts.
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import test from 'ava'
+import test, { type ExecutionContext } from 'ava'
 import { ROOT } from '../package/project.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { INTENDED_CHANGES } from './intended-changes.ts'
 import { checkTypes, clientPackageOf, compile, manifestOf, packageOf, TYPE_CHECK, typesIn } from './packages.ts'
-import { checkout, RELEASED } from './released.ts'
+import { checkout, LAST } from './released.ts'
 
 /** Types of what programs give us, and lists that may grow. They may become wider, and all others only narrower. */
 const MAY_WIDEN = /(Options|Definition)$|^(DatabasePool|Propagation|RouteTransaction|SeataErrorCode|Trust)$/
@@ -19,6 +21,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   ClientOf: '<unknown>',
   PendingMessage: '<Date>',
   PrepareContext: '<string>',
+  RollbackContext: '<string>',
   StepDefinition: '<Date, number, false>',
   TccDefinition: '<Date, number, false>'
 }
@@ -58,9 +61,22 @@ function checksOfType(name: string): string[] {
 
 const checkOfValue = (name: string) => `(value: Members<typeof now.${name}>): Members<typeof before.${name}> => value`
 
+/** A copy of a released package whose types have got the intended changes. */
+function withIntendedChanges(t: ExecutionContext, released: string): string {
+  const copy = temporaryDirectory(t)
+  cpSync(released, copy, { recursive: true })
+  for (const { what, types = [] } of INTENDED_CHANGES)
+    for (const { file, from, to } of types) {
+      const text = readFileSync(join(copy, 'dist', file), 'utf8')
+      t.true(text.includes(from), what)
+      writeFileSync(join(copy, 'dist', file), text.replaceAll(from, to))
+    }
+  return copy
+}
+
 for (const [name, build] of Object.entries({ 'fastify-seata': packageOf, 'fastify-seata-client': clientPackageOf }))
   test.serial(`each entry of ${name} fits programs written against the last release`, async (t) => {
-    const [theirs, ours] = [build(checkout(RELEASED.at(-1)!)), build(ROOT)]
+    const [theirs, ours] = [withIntendedChanges(t, build(checkout(LAST))), build(ROOT)]
     const { exports, engines } = manifestOf(theirs)
     t.like(manifestOf(ours), { name, exports, engines })
     for (const entry of Object.values(exports).filter((one) => typeof one === 'object')) {
@@ -87,7 +103,7 @@ export default [${checks.join(',\n')}]`
 
 test.serial('a program for the client compiles with the last release, and with this version', (t) => {
   const program = readFileSync(join(import.meta.dirname, 'client-program.ts'), 'utf8')
-  for (const made of [checkout(RELEASED.at(-1)!), ROOT].map(packageOf)) {
+  for (const made of [checkout(LAST), ROOT].map(packageOf)) {
     const file = join(made, 'user/client-program.ts')
     writeFileSync(file, program.replace('../../plugin/client/index.ts', 'fastify-seata/client'))
     t.notThrows(() => checkTypes(made, file))

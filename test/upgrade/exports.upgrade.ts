@@ -1,4 +1,4 @@
-// What `import 'fastify-seata'` gives: every export of a released version is here, with types that fit the programs written against it.
+// What `import 'fastify-seata'` gives: every export of the last release is here, with types that fit the programs written against it.
 import { execFileSync } from 'node:child_process'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import { optionsFor } from '../../plugin/config/options/options.ts'
 import { checkTypes, manifestOf, packageOf, typesIn } from './packages.ts'
-import { checkout, internalsOf, TESTED } from './released.ts'
+import { checkout, internalsOf, LAST } from './released.ts'
 
 const root = join(import.meta.dirname, '../..')
 const PROGRAM = join(import.meta.dirname, 'program.ts')
@@ -23,28 +23,27 @@ test('every option of the plugin has a hint in the built types', (t) => {
   for (const { key } of optionsFor('plugin')) t.regex(types, new RegExp(`\\* .+\\s+\\*/\\s+${key}\\?:`), key)
 })
 
-for (const commit of TESTED) {
-  const released = checkout(commit)
-  const theirs = packageOf(released)
+const released = checkout(LAST)
+const theirs = packageOf(released)
 
-  test(`the package has what that of ${commit} has`, async (t) => {
-    const [before, now] = [manifestOf(theirs), manifestOf(ours)]
-    t.like(now, { bin: before.bin, exports: before.exports, engines: before.engines })
-    const entry = (made: string) => import(pathToFileURL(join(made, 'dist/plugin/index.js')).href)
-    const [old, module] = (await Promise.all([entry(theirs), entry(ours)])) as Record<string, unknown>[]
-    t.true(Object.keys(old!).length > 0)
-    for (const [name, value] of Object.entries(old!)) t.is(typeof module![name], typeof value, name)
-  })
+test('the package has what that of the last release has', async (t) => {
+  const [before, now] = [manifestOf(theirs), manifestOf(ours)]
+  t.like(now, { bin: before.bin, exports: before.exports, engines: before.engines })
+  const entry = (made: string) => import(pathToFileURL(join(made, 'dist/plugin/index.js')).href)
+  const [old, module] = (await Promise.all([entry(theirs), entry(ours)])) as Record<string, unknown>[]
+  t.true(Object.keys(old!).length > 0)
+  for (const [name, value] of Object.entries(old!)) t.is(typeof module![name], typeof value, name)
+})
 
-  test(`its types fit programs written against ${commit}`, (t) => {
-    // Options are what a program gives; see below.
-    const names = typesIn(readFileSync(join(theirs, 'dist/plugin/index.d.ts'), 'utf8')).filter(
-      (name) => name !== 'SeataOptions'
-    )
-    t.true(names.length > 3, names.join())
-    const lines = names.map((name) => `export const of${name} = (ours: now.${name}): before.${name} => ours`)
-    const [before, now] = [theirs, ours].map((made) => JSON.stringify(join(made, 'dist/plugin/index.js')))
-    const text = `import type * as before from ${before}
+test('its types fit programs written against the last release', (t) => {
+  // Options are what a program gives; see below.
+  const names = typesIn(readFileSync(join(theirs, 'dist/plugin/index.d.ts'), 'utf8')).filter(
+    (name) => name !== 'SeataOptions'
+  )
+  t.true(names.length > 3, names.join())
+  const lines = names.map((name) => `export const of${name} = (ours: now.${name}): before.${name} => ours`)
+  const [before, now] = [theirs, ours].map((made) => JSON.stringify(join(made, 'dist/plugin/index.js')))
+  const text = `import type * as before from ${before}
 import type * as now from ${now}
 // What a program gets.
 ${lines.join('\n')}
@@ -54,32 +53,29 @@ type Values<M> = { [K in Exclude<keyof M, 'default'>]: Open<M[K]> }
 export const values = (ours: Values<typeof now>): Values<typeof before> => ours
 // What it gives.
 type OptionsOf<F> = F extends (app: never, options: infer O, ...rest: never[]) => unknown ? O : never
-// These took any string, and now only their words. The next test compiles their released values.
-type Narrowed = 'tls' | 'tlsClients' | 'beginAffinity' | 'traceKeep'
-export const options = (theirs: Omit<OptionsOf<typeof before.default>, Narrowed>): OptionsOf<typeof now.default> => theirs
+export const options = (theirs: OptionsOf<typeof before.default>): OptionsOf<typeof now.default> => theirs
 `
-    const file = join(ours, 'user/types.ts')
-    writeFileSync(file, text)
-    t.notThrows(() => checkTypes(root, file))
-  })
+  const file = join(ours, 'user/types.ts')
+  writeFileSync(file, text)
+  t.notThrows(() => checkTypes(root, file))
+})
 
-  test(`a program that takes everything does with this version what it does with ${commit}`, async (t) => {
-    const { OPTIONS, hasOption, defaultOf } = (await internalsOf(
-      commit,
-      released,
-      'options'
-    )) as typeof import('../../plugin/config/options/options.ts')
-    const all = OPTIONS.filter((option) => hasOption('plugin', option))
-    const defaults = Object.fromEntries(all.map((option) => [option.key, defaultOf('plugin', option)]))
-    const options = { ...defaults, port: 0, kv: 'memory:', prefix: '/seata' }
-    for (const made of [theirs, ours]) {
-      copyFileSync(PROGRAM, join(made, 'user/program.ts'))
-      // Each option by its name, so that the compiler sees it.
-      const typed = `import type { SeataOptions } from 'fastify-seata'\nexport const all: SeataOptions = ${JSON.stringify(options)}\n`
-      writeFileSync(join(made, 'user/options.ts'), typed)
-      const files = ['program.ts', 'options.ts'].map((name) => join(made, 'user', name))
-      t.notThrows(() => checkTypes(made, ...files))
-    }
-    t.deepEqual(run(ours, options), run(theirs, options))
-  })
-}
+test('a program that takes everything does with this version what it does with the last release', async (t) => {
+  const { OPTIONS, hasOption, defaultOf } = (await internalsOf(
+    LAST,
+    released,
+    'options'
+  )) as typeof import('../../plugin/config/options/options.ts')
+  const all = OPTIONS.filter((option) => hasOption('plugin', option))
+  const defaults = Object.fromEntries(all.map((option) => [option.key, defaultOf('plugin', option)]))
+  const options = { ...defaults, port: 0, kv: 'memory:', prefix: '/seata' }
+  for (const made of [theirs, ours]) {
+    copyFileSync(PROGRAM, join(made, 'user/program.ts'))
+    // Each option by its name, so that the compiler sees it.
+    const typed = `import type { SeataOptions } from 'fastify-seata'\nexport const all: SeataOptions = ${JSON.stringify(options)}\n`
+    writeFileSync(join(made, 'user/options.ts'), typed)
+    const files = ['program.ts', 'options.ts'].map((name) => join(made, 'user', name))
+    t.notThrows(() => checkTypes(made, ...files))
+  }
+  t.deepEqual(run(ours, options), run(theirs, options))
+})

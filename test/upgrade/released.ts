@@ -37,8 +37,16 @@ export const RELEASES = {
 export const RELEASED = Object.values(RELEASES)
 /** The releases that the tests run: the last one, and all of them with LONG_TESTS=1. */
 export const TESTED = RELEASED.slice(-runs(1, RELEASED.length))
-/** Those of them that have peers and SQL stores. */
-export const WITH_PEERS = TESTED.filter((commit) => RELEASED.indexOf(commit) >= RELEASED.indexOf('7acf17e'))
+/** Programs and clients are compared only with this release. Of the earlier clients, only the stored data counts. */
+export const LAST = RELEASED.at(-1)!
+
+/** The tested releases from `first` on, each as its version and its commit. */
+export function testedSince(first: keyof typeof RELEASES): [version: string, commit: string][] {
+  const all = Object.entries(RELEASES)
+  return all.slice(RELEASED.indexOf(RELEASES[first])).filter(([, commit]) => TESTED.includes(commit))
+}
+/** The tested releases that have peers and SQL stores. */
+export const WITH_PEERS = testedSince('0.4.0').map(([, commit]) => commit)
 
 const FLAT = {
   options: ['plugin/options.ts', 'plugin/arguments.ts', 'plugin/config.ts'],

@@ -1,11 +1,11 @@
-// What scripts, probes and dashboards see of a released version is there in this one: commands, exit codes, lines, routes, fields and metrics.
+// What scripts, probes and dashboards see of the last release is there in this one: commands, exit codes, lines, routes, fields and metrics.
 
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { flagOf, OPTIONS, variableOf } from '../../plugin/config/options/options.ts'
 import { longTest } from '../support/long-test.ts'
 import { silentServer } from '../support/ports.ts'
-import { checkout, TESTED } from './released.ts'
+import { checkout, LAST } from './released.ts'
 import { type Surface, Version } from './surface.ts'
 
 const root = join(import.meta.dirname, '../..')
@@ -26,8 +26,6 @@ const FILLED_LATER = /(\/api\/v1\/rates|\/cluster\/events)$/
 const isItemField = (word: string) => word.startsWith('.items[].')
 
 function isExcused(of: string, word: string, now: Surface): boolean {
-  // Up to 0.4, kv-check answered both with the list of all commands, and with success.
-  if (of === '$ kv-check' || of === '$ kv-check --help') return true
   // Only the list of commands has to name them.
   if (/\w --help$/.test(of) && word.startsWith('fastify-seata ')) return true
   if (of.endsWith('--help')) return OBSOLETE.includes(word)
@@ -44,43 +42,41 @@ function expectAll(t: ExecutionContext, before: Surface, now: Surface): void {
   t.deepEqual(missing, [])
 }
 
-for (const commit of TESTED) {
-  const folder = checkout(commit)
-  const both = (t: ExecutionContext) => [new Version(t, folder), new Version(t, root)] as const
+const folder = checkout(LAST)
+const both = (t: ExecutionContext) => [new Version(t, folder), new Version(t, root)] as const
 
-  longTest(`every command of ${commit}, how it ends, and what it prints`, async (t) => {
-    const [theirs, ours] = both(t)
-    const { stdout } = await theirs.run(['--help'])
-    const commands = [...stdout.matchAll(/^fastify-seata (\S+)/gm)].map(([, command]) => command!)
-    t.true(commands.length >= 7)
-    // Without an address, commands for operators would ask whatever runs at the usual port of this machine.
-    const at = ['--at', await silentServer(t)]
-    const tell = async (version: Version) => {
-      for (const command of commands) await version.tell([command, '--help'])
-      for (const command of ['--help', '-h', 'help', '--version', 'nonsense', ...commands]) {
-        const words = [command].filter((word) => !['start', 'node', 'gateway'].includes(word))
-        const asksServer = words.length > 0 && version.surface.get(`$ ${command} --help`)?.has('--at')
-        await version.tell(asksServer ? [...words, ...at] : words, words.join())
-      }
-      await version.tell(['kv-check', 'memory:'])
-      await version.tell(['start', '--prt', '1'])
-      await version.tell(['start', '--kv', 'sqlite:/dev/null/x', '--port', '0', '--http-port', '0'])
-      await version.tell(['gateway'])
-      await version.tell(['drain', 'n1', ...at], 'drain, and nobody answers')
+longTest('every command of the last release, how it ends, and what it prints', async (t) => {
+  const [theirs, ours] = both(t)
+  const { stdout } = await theirs.run(['--help'])
+  const commands = [...stdout.matchAll(/^fastify-seata (\S+)/gm)].map(([, command]) => command!)
+  t.true(commands.length >= 7)
+  // Without an address, commands for operators would ask whatever runs at the usual port of this machine.
+  const at = ['--at', await silentServer(t)]
+  const tell = async (version: Version) => {
+    for (const command of commands) await version.tell([command, '--help'])
+    for (const command of ['--help', '-h', 'help', '--version', 'nonsense', ...commands]) {
+      const words = [command].filter((word) => !['start', 'node', 'gateway'].includes(word))
+      const asksServer = words.length > 0 && version.surface.get(`$ ${command} --help`)?.has('--at')
+      await version.tell(asksServer ? [...words, ...at] : words, words.join())
     }
-    await Promise.all([tell(theirs), tell(ours)])
-    expectAll(t, theirs.surface, ours.surface)
-  })
+    await version.tell(['kv-check', 'memory:'])
+    await version.tell(['start', '--prt', '1'])
+    await version.tell(['start', '--kv', 'sqlite:/dev/null/x', '--port', '0', '--http-port', '0'])
+    await version.tell(['gateway'])
+    await version.tell(['drain', 'n1', ...at], 'drain, and nobody answers')
+  }
+  await Promise.all([tell(theirs), tell(ours)])
+  expectAll(t, theirs.surface, ours.surface)
+})
 
-  test(`one process: every route, field and metric of ${commit}`, async (t) => {
-    const [theirs, ours] = both(t)
-    await Promise.all([theirs.start(), ours.start()])
-    expectAll(t, theirs.surface, ours.surface)
-  })
+test('one process: every route, field and metric of the last release', async (t) => {
+  const [theirs, ours] = both(t)
+  await Promise.all([theirs.start(), ours.start()])
+  expectAll(t, theirs.surface, ours.surface)
+})
 
-  test(`a cluster: every route, field and metric of ${commit}`, async (t) => {
-    const [theirs, ours] = both(t)
-    for (const version of [theirs, ours]) await version.cluster()
-    expectAll(t, theirs.surface, ours.surface)
-  })
-}
+test('a cluster: every route, field and metric of the last release', async (t) => {
+  const [theirs, ours] = both(t)
+  for (const version of [theirs, ours]) await version.cluster()
+  expectAll(t, theirs.surface, ours.surface)
+})

@@ -5,20 +5,22 @@ import { longAtTest } from '../plugin/client/at/harness.ts'
 import { add, PREPARED } from '../plugin/client/xa/harness.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { silentLog } from '../support/log.ts'
-import { moduleOf } from './released.ts'
+import { LAST, moduleOf, testedSince } from './released.ts'
 
-const V0_6 = '643f1b9'
+const CHANGES = [
+  ...testedSince('0.6.0').map(
+    ([version, commit]) => [`this version ends the branches that ${version} has prepared`, commit, true] as const
+  ),
+  ['the last release ends the branches that this version has prepared', LAST, false] as const
+]
 
 for (const product of ['postgres', 'MySQL'] as const)
-  for (const [title, isUpgrade] of [
-    ['this version ends the branches that 0.6 has prepared', true],
-    ['0.6 ends the branches that this version has prepared', false]
-  ] as const)
+  for (const [title, commit, isUpgrade] of CHANGES)
     longAtTest(
       title,
       async (t, { sql, pool, port, dialect }) => {
-        const theirs = await moduleOf<typeof ours>(V0_6, 'plugin/client/instance/client.ts')
-        const { migrate } = await moduleOf<typeof entry>(V0_6, 'plugin/client/index.ts')
+        const theirs = await moduleOf<typeof ours>(commit, 'plugin/client/instance/client.ts')
+        const { migrate } = await moduleOf<typeof entry>(commit, 'plugin/client/index.ts')
         const [first, second] = isUpgrade ? [theirs, ours] : [ours, theirs]
         async function start({ openClient }: typeof ours) {
           const servers = [`127.0.0.1:${port}`]
