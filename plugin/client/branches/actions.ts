@@ -156,8 +156,9 @@ export class Actions {
     })
     this.#resources.declare(action)
     this.#actions.push(action)
+    const { retention = DEFAULT_RETENTION_MS } = options
     // Only this action's rows are cleaned, because rows of other actions may belong to other services.
-    if (fence) this.#fences.keepClean(name, () => fence.clean(name, options.retention ?? DEFAULT_RETENTION_MS))
+    if (fence) this.#fences.keepClean(name, () => fence.clean(name, retention))
     const call = async (input: Input) => {
       const transaction = this.#transactions.required(name)
       return transaction.track(() => action.call(transaction, input)) as Promise<Result>
@@ -168,7 +169,8 @@ export class Actions {
 
 /** Binds a handler of the user, so that it gets only its input and context, and not the session. */
 function bound(definition: object, handler: string): (input: unknown, context: object) => unknown {
-  return (input, context) => Reflect.get(definition, handler).call(definition, input, context)
+  const run = Reflect.get(definition, handler)
+  return (input, context) => run.call(definition, input, context)
 }
 
 function check(

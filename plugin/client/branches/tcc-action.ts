@@ -10,6 +10,7 @@ import type { ManagedTransaction, Transactions } from '../transactions/transacti
 import type { BranchContext, PrepareContext, RollbackContext } from './definitions.ts'
 import type { Fence } from './fence/fence.ts'
 import { decodeInput, encodeInput, type Progress, progressOf, withProgress } from './input.ts'
+import { keepInput } from './input-copy.ts'
 
 /** With a fence, each handler also gets `session`, for statements on our own tables. */
 export interface Handlers {
@@ -83,6 +84,7 @@ export class TccAction implements Resource {
   async call(transaction: ManagedTransaction, input: unknown): Promise<unknown> {
     const { fence, handlers, transactions } = this.#parts
     const encoded = encodeInput(this.id, input, transaction.xid)
+    const inputAtCall = keepInput(this.id, input, transaction.xid, encoded)
     // Without the table, the branch could not even be rolled back.
     await this.ready()
     transactions.extending(transaction.xid)
@@ -103,7 +105,7 @@ export class TccAction implements Resource {
     try {
       // The rollback may have run already, and without a fence nothing would undo the prepare.
       if (transaction.signal.aborted) transaction.assertOpen()
-      const result = await this.#prepare(attempt, input)
+      const result = await this.#prepare(attempt, inputAtCall)
       transaction.noteBranch()
       transaction.noteWork()
       if (handlers.hasEmptyCommit) fence?.noteStep(branch)
@@ -142,9 +144,9 @@ export class TccAction implements Resource {
    * The coordinator learns that the fence has a row, so that phase two can tell a lost row from a prepare that never
    * ran.
    */
-  async #prepare(attempt: Attempt, input: unknown): Promise<unknown> {
+  async #prepare(attempt: Attempt, inputAtCall: () => unknown): Promise<unknown> {
     const { fence, isExternal } = this.#parts
-    const run = (client?: unknown, session?: Queries) => this.#runPrepare(attempt, input, client, session)
+    const run = (client?: unknown, session?: Queries) => this.#runPrepare(attempt, inputAtCall(), client, session)
     const reportRow = () => this.#report(attempt, { fenced: true })
     if (!fence) return run()
     if (isExternal)

@@ -19,6 +19,7 @@ const UNNAMED =
 /** Puts the client's functions on `app.seata`. It connects when the app gets ready, and closes with the app. */
 export function attachClient(app: FastifyInstance, options: AttachOptions, environment: Environment = {}): ClientParts {
   const isLocal = options.servers === undefined && options.registry === undefined
+  const isNamed = options.applicationId !== undefined
   const applicationId = options.applicationId ?? (isLocal ? 'app' : '')
   const client = openClient(
     { ...options, applicationId, logger: options.logger ?? app.log },
@@ -29,7 +30,7 @@ export function attachClient(app: FastifyInstance, options: AttachOptions, envir
   app.addHook('onReady', async () => {
     const coordinator = coordinatorOf(app)
     if (isLocal && !coordinator) throw invalidOption('servers or registry', 'given, unless the app has the coordinator')
-    if (isLocal && coordinator?.hasPeers && options.applicationId === undefined) client.log.warn({}, UNNAMED)
+    if (isLocal && coordinator?.hasPeers && !isNamed) client.log.warn({}, UNNAMED)
     coordinator?.beforeStop(client.close)
     client.resources.seal()
     await client.start()

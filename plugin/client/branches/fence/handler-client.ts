@@ -2,7 +2,7 @@
 // could count half of the work as done.
 import { Activity } from '../../common/activity.ts'
 import { SeataError } from '../../common/errors.ts'
-
+import { argumentsAtCall } from '../../databases/arguments.ts'
 import type { Dialect, Queries } from '../../databases/database.ts'
 import { readSql } from '../../databases/sql/sql.ts'
 import { deliver, inCallerContext, withMembers } from '../../databases/wrap.ts'
@@ -50,7 +50,9 @@ export async function runHandler<T>(
       if (submit) throw error
       return deliver(Promise.reject(error), callback)
     }
-    const call = (given: unknown[]) => Reflect.apply(Reflect.get(target, method), target, given) as Promise<unknown>
+    // A statement may wait in the queue of its connection, where the drivers keep some arguments unread.
+    const call = (given: unknown[]) =>
+      Reflect.apply(Reflect.get(target, method), target, argumentsAtCall(given, client as object)) as Promise<unknown>
     if (!callback) {
       const result = call(args)
       return typeof result?.finally === 'function' ? result.finally(activity.begin()) : result

@@ -1,4 +1,6 @@
 // Stands in for a connection that is taken from its pool only when a handler first uses it.
+import { argumentsAtCall } from '../../databases/arguments.ts'
+
 type Method = (...args: unknown[]) => unknown
 
 /** These need no connection of their own. */
@@ -9,7 +11,8 @@ const LISTENERS = /^(on|once|off|addListener|removeListener)$/
 export function lazyClient(sample: object, connect: () => Promise<object>): object {
   let connected: object | undefined
 
-  function callLater(name: PropertyKey, args: unknown[]): unknown {
+  function callLater(name: PropertyKey, given: unknown[]): unknown {
+    const args = name === 'query' || name === 'execute' ? argumentsAtCall(given, sample) : given
     const result = connect().then((client) => {
       connected = client
       const returned = Reflect.apply(Reflect.get(client, name), client, args)

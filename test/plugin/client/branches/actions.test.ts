@@ -43,6 +43,75 @@ test('phase two gets the input as it was at the call, after JSON, with the same 
   t.deepEqual([keys[1], keys[3], new Set(keys).size], [keys[0], keys[2], 2])
 })
 
+test('both phases get the input as it was at the call, although the caller reuses it', async (t) => {
+  const seata = await start(t)
+  class Line {
+    count = 0
+  }
+  const [prepared, committed]: [unknown[], unknown[]] = [[], []]
+  const action = seata.tcc('a', {
+    ...HANDLERS,
+    prepare: (input: unknown) => prepared.push(input),
+    commit: (input) => committed.push(input)
+  })
+  const inputOf = (n: number) => ({
+    n,
+    list: [{ n }],
+    day: new Date(n),
+    bytes: Buffer.of(n),
+    line: Object.assign(new Line(), { count: n })
+  })
+  await seata.transaction({}, () => {
+    const input = inputOf(0)
+    for (const n of [1, 2, 3]) {
+      input.n = input.list[0]!.n = input.bytes[0] = input.line.count = input.day.setTime(n)
+      void action(input)
+    }
+  })
+  const expected = [1, 2, 3].map(inputOf)
+  const sorted = (inputs: any[]) => inputs.toSorted((a, b) => a.n - b.n)
+  t.deepEqual(sorted(prepared), expected)
+  t.deepEqual(sorted(committed), JSON.parse(JSON.stringify(expected)))
+})
+
+test('phase one gets what JSON hides, and no changed object that cannot be copied', async (t) => {
+  const seata = await start(t)
+  class Money {
+    #cents = 5
+    add = (cents: number) => (this.#cents += cents)
+    toJSON = () => this.#cents
+  }
+  class Card {
+    readonly #number = '4242'
+    get number() {
+      return this.#number
+    }
+  }
+  const seen: unknown[] = []
+  const action = seata.tcc('a', {
+    ...HANDLERS,
+    prepare: ({ price, card, pin }: any) => seen.push([price.add(0), card.number, pin])
+  })
+  const input = Object.defineProperty({ price: new Money(), card: new Card() }, 'pin', { value: 1 })
+  await seata.transaction({}, () => action(input))
+  await t.throwsAsync(
+    seata.transaction({}, () => Promise.all([action(input), input.price.add(1)])),
+    { code: 'SEATA_INPUT_INVALID', message: /has changed since the call/ }
+  )
+  t.deepEqual(seen, [[5, '4242', 1]])
+})
+
+test('a definition counts as it was at its declaration', async (t) => {
+  const seata = await start(t)
+  const calls: string[] = []
+  const definition = { ...HANDLERS }
+  const actions = ['a', 'b'].map((name) =>
+    seata.tcc(name, Object.assign(definition, { commit: () => calls.push(name) }))
+  )
+  for (const action of actions) await seata.transaction({}, () => action())
+  t.deepEqual(calls, ['a', 'b'])
+})
+
 test('steps are compensated in reverse order, and only after a rollback', async (t) => {
   const seata = await start(t)
   const undone: number[] = []

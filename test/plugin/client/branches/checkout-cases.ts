@@ -97,6 +97,34 @@ databaseTest(
 )
 
 databaseTest(
+  'a message and a kept result count with the values that they had when they were given',
+  async (t, database) => {
+    const { app, seata, pool } = await start(t, database)
+    const [sent, kept]: [number[], unknown[]] = [[], []]
+    const announce = seata.afterCommit('announce', { outbox: pool, run: ({ n }: { n: number }) => sent.push(n) })
+    const step = seata.step('step', {
+      fence: pool,
+      effects: 'local',
+      keepResult: true,
+      run: () => ({ n: 1 }),
+      compensate: (_, { result }) => kept.push(result)
+    })
+    await app.ready()
+    const message = { n: 0 }
+    await seata.transaction({}, () => Promise.all([1, 2, 3].map((n) => announce(Object.assign(message, { n })))))
+    await eventually(() => sent.length === 3, 'the messages')
+    await t.throwsAsync(
+      seata.transaction({}, () =>
+        step()
+          .then((result) => result.n++)
+          .then(declined)
+      )
+    )
+    t.deepEqual([sent.sort(), kept], [[1, 2, 3], [{ n: 1 }]])
+  }
+)
+
+databaseTest(
   'a message has one sender until its lease ends, and is not added again until it expires',
   async (t, database) => {
     const own = databaseOf((await start(t, database)).pool)

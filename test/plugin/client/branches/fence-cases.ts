@@ -2,7 +2,7 @@
 
 import type { ExecutionContext } from 'ava'
 import { Fence } from '../../../../plugin/client/branches/fence/fence.ts'
-import { CLEAN_BATCH } from '../../../../plugin/client/branches/fence/statements.ts'
+import { CLEAN_BATCH, statementsOf } from '../../../../plugin/client/branches/fence/statements.ts'
 import { FenceStatus, fenceSql } from '../../../../plugin/client/branches/fence/table.ts'
 import { Databases } from '../../../../plugin/client/databases/databases.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -132,6 +132,21 @@ databaseTest('a prepare with external effects that has failed is never committed
   t.is(await fence.cancel(BRANCH, writes('rollback'), true), 'done')
   t.is(await fence.commit(BRANCH, writes('commit')), 'done')
   t.deepEqual(await database.notes(), ['rollback'])
+})
+
+databaseTest("a call that finds a lease does not extend it, so a dead holder's lease runs out", async (t, database) => {
+  const fence = fenceOf(t, database)
+  const sql = statementsOf(database.dialect, 'tcc_fence_log')
+  const key = [BRANCH.xid, String(BRANCH.branchId)]
+  const leaseEnd = async () => (await database.sql("SELECT CONCAT(gmt_modified, '') AS at FROM tcc_fence_log"))[0].at
+  await fence.database.query(sql.insertLeased, [...key, BRANCH.resourceId, Started])
+  // A renewal would then show even within the same millisecond.
+  await database.sql("UPDATE tcc_fence_log SET gmt_modified = gmt_modified - INTERVAL '1' SECOND")
+  const before = await leaseEnd()
+  // Neither call changes a row that is Started, so the lease may run out on a slow machine.
+  t.not(await fence.commit(BRANCH, () => t.fail()), 'done')
+  t.false(await fence.suspend(BRANCH))
+  t.is(await leaseEnd(), before)
 })
 
 databaseTest('the rollback of a failed prepare is certain only if nothing of it was committed', async (t, database) => {
@@ -319,3 +334,33 @@ databaseTest('a setting whose reset would come after its handler reaches no othe
     t.deepEqual(await tenant(), [[null]])
   }
 })
+
+databaseTest(
+  "a handler's statements count with the values that their arguments had at the call",
+  async (t, database) => {
+    const fence = fenceOf(t, database)
+    const isMysql = database.dialect === 'mysql'
+    const sql = `INSERT INTO notes (note) VALUES (${isMysql ? '?' : '$1'})`
+    type Send = (client: any, values: string[]) => unknown
+    const sends: Send[] = [
+      (client, values) => client.query(sql, values),
+      (client, values) => client.query({ sql, text: sql, values })
+    ]
+    if (isMysql)
+      sends.push(
+        (client, values) => client.execute(sql, values),
+        // Some ORMs use the connection with callbacks.
+        (client, values) => new Promise((resolve) => client.connection.query(sql, values, resolve))
+      )
+    let number = 0
+    for (const method of ['prepare', 'prepareExternal'] as const)
+      for (const send of sends) {
+        await fence[method](branchOf(number++), (client) => {
+          const values: string[] = []
+          return Promise.all(['1', '2', '3'].map((value) => send(client, Object.assign(values, [value]))))
+        })
+        t.deepEqual(await database.notes(), ['1', '2', '3'], `${method}, ${send}`)
+        await database.sql('DELETE FROM notes')
+      }
+  }
+)
