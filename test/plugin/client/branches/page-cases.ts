@@ -1,5 +1,6 @@
 // The example of docs/guides/node/tcc.md and the SQL of docs/guides/http-participants.md, on real databases. branches.kv.ts runs these tests.
 import { readFileSync } from 'node:fs'
+import { blocksOf } from '../../../docs/markdown.ts'
 import { startApp } from '../../../support/app.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { databaseTest, note } from './drivers.ts'
@@ -29,6 +30,35 @@ databaseTest(
     await t.throwsAsync(order('tea', 9), { message: 'sold out' })
     t.deepEqual(await database.sql('SELECT free, held FROM stock'), [{ free: 8, held: 0 }])
     t.deepEqual([...charges.values()], [10])
+  },
+  'postgres'
+)
+
+databaseTest(
+  'the compensation in guides/node/tcc.md gives back only stock that was taken',
+  async (t, database) => {
+    await database.sql("CREATE TABLE stock (item TEXT, free INT); INSERT INTO stock VALUES ('tea', 10), ('oil', 10)")
+    const { api } = await startClient(t, (await startApp(t, { routes: 'none' })).port)
+    const bookings = new Set<string>()
+    const carrier = {
+      async book(item: string, key: string) {
+        bookings.add(key)
+        if (item === 'oil') throw new Error('no answer')
+      },
+      cancelIfBooked: (key: string) => bookings.delete(key)
+    }
+    const example = new Function(
+      'seata',
+      'pool',
+      'carrier',
+      `${blocksOf('docs/guides/node/tcc.md', 'js')[1]}\nreturn ship`
+    )
+    const ship = example(api, database.pool(), carrier)
+    const order = (item: string) =>
+      api.transaction({}, () => ship(item).then(() => Promise.reject(new Error('declined'))))
+    await t.throwsAsync(order('tea'), { message: 'declined' })
+    await t.throwsAsync(order('oil'), { message: 'no answer' })
+    t.deepEqual([await database.sql('SELECT free FROM stock'), bookings.size], [[{ free: 10 }, { free: 10 }], 0])
   },
   'postgres'
 )
