@@ -5,7 +5,7 @@ import { Database } from './database.ts'
 import { LocalTransactions } from './local-transactions.ts'
 import { MysqlConnections, mysqlPoolOf } from './mysql.ts'
 import { plainPoolOf } from './plain-pool.ts'
-import { isPgPool, PgConnections } from './postgres.ts'
+import { checkPgPool, isPgPool, PgConnections } from './postgres.ts'
 import { RowHolders } from './row-holders.ts'
 
 /** The pools through which the client reaches one database. All but `app` are copies that the client opens itself. */
@@ -35,7 +35,10 @@ const MAX_OWN_CONNECTIONS = 32
 export function databaseOf(given: unknown, option = 'the pool'): Database {
   const pool = plainPoolOf(given)
   if (typeof pool === 'object' && pool !== null) {
-    if (isPgPool(pool)) return new Database(new PgConnections(pool))
+    if (isPgPool(pool)) {
+      checkPgPool(pool, option)
+      return new Database(new PgConnections(pool))
+    }
     const mysqlPool = mysqlPoolOf(pool)
     if (mysqlPool) return new Database(new MysqlConnections(mysqlPool))
   }

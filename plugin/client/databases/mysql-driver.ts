@@ -2,6 +2,7 @@
 
 import type { EventEmitter } from 'node:events'
 import type { Session } from './database.ts'
+import { ownUse } from './plain-pool.ts'
 
 export type Callback = (error: unknown, ...results: unknown[]) => void
 
@@ -44,11 +45,12 @@ const AS_TEXT = {
 export function query<T = Rows>(target: Queryable, sql: string): Promise<T> {
   return new Promise((resolve, reject) => {
     if ('getConnection' in target) {
-      return (target as Pool).getConnection((error, result) => {
+      const connected: Callback = (error, result) => {
         if (error) return reject(error)
         const connection = result as Queryable & { release(): void }
         resolve(query<T>(connection, sql).finally(() => connection.release()))
-      })
+      }
+      return ownUse(() => (target as Pool).getConnection(connected))
     }
     // No option of a query turns off the application's own placeholders. The driver replaces them before `query`
     // returns.

@@ -1,6 +1,6 @@
 // Local transactions on a pool of `pg`. The driver is never imported: these types describe the part of it that is used.
 import type { EventEmitter } from 'node:events'
-import { SeataError } from '../common/errors.ts'
+import { invalidOption, SeataError } from '../common/errors.ts'
 import { answeredWithin, type Connection, type Connections, LOGIN_TIMEOUT_MS, type Values } from './database.ts'
 import { ownUse } from './plain-pool.ts'
 
@@ -11,6 +11,7 @@ interface PgClient extends EventEmitter {
 
 export interface PgPool extends EventEmitter {
   readonly options: { readonly password?: unknown; readonly max?: number; readonly connectionTimeoutMillis?: number }
+  readonly Client?: new (options: object) => { readonly binary?: boolean }
   readonly totalCount: number
   readonly idleCount: number
   readonly waitingCount: number
@@ -20,6 +21,14 @@ export interface PgPool extends EventEmitter {
 
 export function isPgPool(pool: object): pool is PgPool {
   return 'totalCount' in pool && 'connect' in pool && 'options' in pool
+}
+
+/** Our own statements would inherit the option `binary`, with which the driver garbles their results. */
+export function checkPgPool({ Client, options }: PgPool, option: string): void {
+  // A client that is not connected also knows `pg.defaults`. Without these two options, making it opens nothing.
+  const settings = { ...options, connectionString: undefined, stream: undefined }
+  if (Client && new Client(settings).binary)
+    throw invalidOption(option, 'a pool without the option binary: set that option in the queries that need it')
 }
 
 const ignore = () => {}

@@ -103,7 +103,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   const databases = new Databases()
   if (settings.pool !== undefined) databases.of(settings.pool, 'pool')
   const actions = new Actions(transactions, resources, databases, settings)
-  const wrappers = new Wrappers(transactions, log)
+  const wrappers = new Wrappers(transactions)
   const pools = new AtPools(transactions, resources, databases, wrappers, log)
   const xaPools = new XaPools({ transactions, resources, databases, wrappers, clock: runtime, log })
   const outgoing = new Outgoing(transactions, log, options.propagateTo)

@@ -141,7 +141,7 @@ export class TransactionManager implements Transactions {
   readonly noteLateWork = (): void => this.#shared.storage.getStore()?.noteLateWork()
 
   get isInPhaseOne(): boolean {
-    return this.#phaseOne.getStore() !== undefined
+    return this.current() !== undefined && this.#phaseOne.getStore()?.xid === this.current()?.xid
   }
 
   extending(xid: string): void {

@@ -5,10 +5,11 @@
 // - It was borrowed inside a global transaction, and the work of that transaction is over.
 // - It has run nothing outside that transaction, and has taken no session lock. Such a connection may be long-lived.
 // - We have refused a statement of that transaction or connection, and the connection has since got only clean-up.
+//   A lock conflict does not count if the work has succeeded, because a plain pool has lock conflicts too.
 // - The borrower has had one turn of the event loop to react, and has no statement running.
 // From then on, nothing that the borrower does reaches the connection or the pool.
 import { setImmediate } from 'node:timers/promises'
-import { SeataError } from '../common/errors.ts'
+import { hasCode, SeataError } from '../common/errors.ts'
 import type { Dialect } from '../databases/database.ts'
 import { readSql } from '../databases/sql/sql.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
@@ -29,7 +30,8 @@ export class Loan implements Interceptor {
   /** Our last refusal, until the borrower sends further work or releases the connection. */
   #refusal: SeataError | undefined
   #last: Promise<unknown> = Promise.resolve()
-  isTakenBack = false
+  /** The answer to all further work, once the connection is taken back. */
+  #takenBack: SeataError | undefined
 
   /** @param close closes the driver's connection, and removes it from its pool */
   constructor(inner: Interceptor, mode: Mode, dialect: Dialect, close: () => void) {
@@ -45,6 +47,10 @@ export class Loan implements Interceptor {
     if (transaction) loans.set(transaction, (loans.get(transaction) ?? new Set<Loan>()).add(this))
   }
 
+  get isTakenBack(): boolean {
+    return this.#takenBack !== undefined
+  }
+
   get owner(): ManagedTransaction | undefined {
     return this.#inner.owner
   }
@@ -58,7 +64,7 @@ export class Loan implements Interceptor {
   run(sql: string, send: Send, isStream?: boolean): Promise<unknown> {
     if (!this.isTakenBack) return this.#watch(sql, () => this.#inner.run(sql, send, isStream))
     // Closing the connection has ended its local transaction and its settings.
-    return this.#isCleanUp(sql) ? Promise.resolve(resultOf(this.#dialect, 'ROLLBACK')) : Promise.reject(this.#refusal)
+    return this.#isCleanUp(sql) ? Promise.resolve(resultOf(this.#dialect, 'ROLLBACK')) : Promise.reject(this.#takenBack)
   }
 
   runOnce(...args: Parameters<Interceptor['runOnce']>): Promise<unknown> {
@@ -66,11 +72,11 @@ export class Loan implements Interceptor {
   }
 
   stream(sql: string, start: () => void): Promise<unknown> {
-    return this.isTakenBack ? Promise.reject(this.#refusal) : this.#watch(sql, () => this.#inner.stream(sql, start))
+    return this.isTakenBack ? Promise.reject(this.#takenBack) : this.#watch(sql, () => this.#inner.stream(sql, start))
   }
 
   refuse(reason: string): Error {
-    if (this.isTakenBack) return this.#refusal!
+    if (this.#takenBack) return this.#takenBack
     const error = this.#inner.refuse(reason)
     noteFailure(this.#mode.current(), error)
     return error
@@ -85,14 +91,17 @@ export class Loan implements Interceptor {
   #watch(sql: string, start: () => Promise<unknown>): Promise<unknown> {
     if (this.#refusal && !this.#isCleanUp(sql)) this.#refusal = undefined
     const transaction = this.#mode.current() ?? this.owner
+    const isOutside = transaction?.outermost !== this.#transaction
+    // Only the borrower's own `requiresNew` or `notSupported` may still give the connection up after a refusal.
+    if (isOutside && !this.#mode.transactions.suspendedXids.includes(this.#transaction?.xid ?? '')) this.#end()
     const failed = (error: unknown) => {
       noteFailure(transaction, error)
-      // The refusal may also belong to a `requiresNew` inside the borrower's transaction.
-      if (this.#transaction?.isEnded === false) noteFailure(this.#transaction, error)
+      if (isOutside && error instanceof SeataError) noteFailure(this.#transaction, error)
+      else if (isOutside) this.#end()
     }
     try {
       const result = start()
-      this.#last = result.then(() => SESSION_LOCK.test(sql) && this.#end(), failed)
+      this.#last = result.then(() => (isOutside || SESSION_LOCK.test(sql)) && this.#end(), failed)
       return result
     } catch (error) {
       failed(error)
@@ -102,11 +111,19 @@ export class Loan implements Interceptor {
 
   /** Takes the connection back in due course, unless its borrower goes on or releases it. */
   async noteRefusal(refusal: SeataError): Promise<void> {
+    const transaction = this.#transaction!
+    const isConflict = hasCode(refusal, 'SEATA_LOCK_CONFLICT')
+    if (isConflict && this.#refusal) return
     this.#refusal = refusal
-    if (!(await this.#transaction!.whenWorkIsOver())) return
+    if (!(await transaction.whenWorkIsOver()) || (isConflict && !transaction.isRollbackOnly)) return
     for (let last: unknown; last !== this.#last; await setImmediate()) await (last = this.#last)
     if (this.#refusal !== refusal || !this.#leaveLoans()) return
-    this.isTakenBack = true
+    // The refusal is not the cause of this error, or a conflict that is long over would invite a retry.
+    this.#takenBack = new SeataError(
+      'SEATA_CONNECTION_TAKEN_BACK',
+      `this connection was closed, because its transaction ended after ${refusal.code} without releasing it: take a new one from the pool`,
+      { xid: transaction.xid }
+    )
     this.#inner.release(this.#close, true)
   }
 
@@ -134,7 +151,7 @@ export function watched<T>(transaction: ManagedTransaction | undefined, result: 
 }
 
 /** A refusal concerns all connections of its transaction, because the error passes through the code that holds them. */
-function noteFailure(transaction: ManagedTransaction | undefined, error: unknown): void {
+export function noteFailure(transaction: ManagedTransaction | undefined, error: unknown): void {
   if (transaction && error instanceof SeataError)
     for (const loan of loans.get(transaction.outermost) ?? []) void loan.noteRefusal(error)
 }

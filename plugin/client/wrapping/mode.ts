@@ -1,7 +1,7 @@
 // What a wrapped pool asks of its mode, AT or XA, whatever its driver. wrappers.ts shows how the parts fit.
 import { SeataError } from '../common/errors.ts'
 import type { Dialect } from '../databases/database.ts'
-import type { ManagedTransaction } from '../transactions/transaction.ts'
+import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 
 /** Sends a statement of the user. */
 export interface Send {
@@ -42,6 +42,7 @@ export interface Borrowed {
 }
 
 export interface Mode {
+  readonly transactions: Transactions
   current(): ManagedTransaction | undefined
   /** The transaction that waits for this statement of the pool. */
   transactionFor(sql: string): ManagedTransaction | undefined

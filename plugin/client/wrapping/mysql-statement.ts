@@ -15,6 +15,8 @@ export interface Command extends EventEmitter {
   readonly _queryOptions?: object
   /** A stream of the rows pauses this. */
   _connection?: unknown
+  /** Opens the file that the server asks for in LOAD DATA LOCAL. */
+  _streamFactory?: (path: string) => unknown
   stream(options?: object): EventEmitter
 }
 
@@ -50,6 +52,7 @@ export class Statement {
   readonly #transaction: ManagedTransaction | undefined
   #stream: EventEmitter | undefined
   #hasRows = false
+  #hasOpenedFile = false
 
   constructor(command: Command, callback: Callback | undefined, transaction: ManagedTransaction | undefined) {
     this.command = command
@@ -65,12 +68,26 @@ export class Statement {
   }
 
   /** Resolves with the arguments of the callback after the error, or with the headers that are still to be emitted. */
-  async send(connection: PausableConnection, start: Start): Promise<unknown[]> {
+  async send(connection: PausableConnection, startPlainly: Start): Promise<unknown[]> {
+    // The mode repeats no import that it recognizes, but the text of a statement can hide one.
+    if (this.#hasOpenedFile)
+      throw unsupported('a statement that has read a local file cannot be repeated after a conflict')
+    const start: Start = (callback) => this.#watchFile(startPlainly(callback))
     if (this.#callback)
       return new Promise((resolve, reject) => start((error, ...results) => (error ? reject(error) : resolve(results))))
     if (this.#hasRows) throw unsupported('a statement that has streamed rows cannot be repeated after a conflict')
     const flow = new RowFlow(connection, this.#transaction)
     return this.#emitRows(connection, start, flow).finally(() => flow.end())
+  }
+
+  #watchFile(sent: Command): Command {
+    const open = sent._streamFactory
+    if (open)
+      sent._streamFactory = (path) => {
+        this.#hasOpenedFile = true
+        return open(path)
+      }
+    return sent
   }
 
   #emitRows(connection: EventEmitter, start: Start, flow: RowFlow): Promise<unknown[]> {

@@ -1,4 +1,4 @@
-// Wraps the pools of one client, and warns when a global transaction bypasses a wrapper.
+// Wraps the pools of one client, and guards their originals.
 //
 // A wrapped pool is a proxy of the application's pool (databases/wrap.ts), because ORMs test its class. A statement
 // passes these layers:
@@ -22,16 +22,16 @@
 // - A connection goes back to its pool only after its intercepted statements have ended. If it is released in the
 //   middle of a local transaction that belongs to a global one, the global transaction rolls back.
 //
-// The original pool takes no part, so a rollback does not undo what is written through it.
+// The original pool takes no part, so a global transaction may not use it (bypass.ts).
 
 import type { EventEmitter } from 'node:events'
 import { formatAddress } from '../../../tc-core/base/address.ts'
-import type { Logger } from '../../../tc-core/base/logger.ts'
 import { mysqlPoolOf } from '../databases/mysql.ts'
 import type { Pool as MysqlPool } from '../databases/mysql-driver.ts'
-import { PLAIN_POOL, watchUse } from '../databases/plain-pool.ts'
+import { PLAIN_POOL } from '../databases/plain-pool.ts'
 import { withMembers } from '../databases/wrap.ts'
 import type { Transactions } from '../transactions/transaction.ts'
+import { BypassGuard } from './bypass.ts'
 import type { Mode } from './mode.ts'
 import { mysqlMembers } from './mysql.ts'
 import { type Pool as PgPool, pgMembers } from './postgres.ts'
@@ -40,40 +40,24 @@ import { Prisma } from './prisma.ts'
 export class Wrappers {
   readonly prisma: Prisma
   readonly #transactions: Transactions
-  readonly #log: Logger
-  readonly #unwatch: (() => void)[] = []
+  readonly #guards: BypassGuard[] = []
 
-  constructor(transactions: Transactions, log: Logger) {
+  constructor(transactions: Transactions) {
     this.prisma = new Prisma(transactions)
     this.#transactions = transactions
-    this.#log = log
   }
 
-  wrap<Pool extends object>(pool: Pool, mode: Mode, name: 'at' | 'xa', resourceId: string): Pool {
+  wrap<Pool extends object>(pool: Pool, mode: Mode, name: 'at' | 'xa'): Pool {
     const inner = mysqlPoolOf(pool) as MysqlPool | undefined
     const members = inner ? mysqlMembers(pool, inner, mode) : pgMembers(pool as PgPool, mode)
     const on = this.prisma.watch(pool as unknown as EventEmitter, (): unknown => wrapper)
     const wrapper = withMembers(pool, { ...members, on, [PLAIN_POOL]: pool })
-    this.#unwatch.unshift(this.#warnOfUse(inner ?? pool, name, resourceId))
+    this.#guards.unshift(new BypassGuard(inner ?? pool, inner ? 'mysql' : 'postgres', name, this.#transactions))
     return wrapper
   }
 
-  #warnOfUse(original: object, name: string, resourceId: string): () => void {
-    let hasWarned = false
-    return watchUse(original, () => {
-      const transaction = this.#transactions.current()
-      // An action undoes its work itself.
-      if (hasWarned || !transaction || transaction.isEnded || this.#transactions.isInPhaseOne) return
-      hasWarned = true
-      this.#log.warn(
-        { xid: transaction.xid, resourceId, stack: new Error('first use').stack },
-        `the original pool is used in a global transaction, and a rollback will not undo its writes: use the pool that ${name}() returns`
-      )
-    })
-  }
-
   close(): void {
-    for (const unwatch of this.#unwatch) unwatch()
+    for (const guard of this.#guards) guard.close()
   }
 }
 

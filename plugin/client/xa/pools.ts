@@ -49,7 +49,7 @@ export class XaPools {
         )
         this.#timer ??= setInterval(() => this.scan(), SCAN_INTERVAL_MS).unref()
       })
-      return parts.wrappers.wrap(pool, new XaMode(resource, parts), 'xa', resourceId)
+      return parts.wrappers.wrap(pool, new XaMode(resource, parts), 'xa')
     },
     xaMetrics: () =>
       metricsOf(this.#wrapped.flatMap(({ resource, recovery: { ages } }) => (ages ? [[resource.id, ages]] : [])))

@@ -225,7 +225,8 @@ class AtConnection implements Interceptor {
     await this.#branches.ready()
     if (kind === 'other') {
       const alone = () => this.#alone(transaction, sql, send)
-      return retries ? this.#branches.retry(transaction, 'connection', alone) : alone()
+      const mayRepeat = retries && !readSql(sql, this.#dialect).isImport
+      return mayRepeat ? this.#branches.retry(transaction, 'connection', alone) : alone()
     }
     const result = await this.#orRollback(() => this.#capture.begin(isLockCheck(transaction), sql))
     this.#local = this.#branches.locals.begin(transaction)
@@ -334,7 +335,11 @@ class AtConnection implements Interceptor {
   }
 }
 
-export function atMode(branches: Branches, dialect: Dialect, captureOf: (connection: object) => Capture): Mode {
+export function atMode(
+  branches: Branches,
+  dialect: Dialect,
+  captureOf: (connection: object) => Capture
+): Omit<Mode, 'transactions'> {
   const transactionFor = (sql: string) => branches.current() ?? branches.lockCheckFor(sql)
   return {
     current: () => branches.current(),
@@ -353,6 +358,8 @@ export function atMode(branches: Branches, dialect: Dialect, captureOf: (connect
       if (pending) await pending
       const transaction = transactionFor(sql)
       if (!transaction) return run()
+      // The source of an import is used up by the first attempt.
+      if (readSql(sql, dialect).isImport) return transaction.track(() => run(transaction))
       return transaction.track(() => branches.retry(transaction, 'nothing', () => run(transaction)))
     }
   }

@@ -1,5 +1,7 @@
 // Reads what the functions in objects.ts return: descriptions of tables, and rows in PostgreSQL's text for records.
+
 import { SeataError } from '../../common/errors.ts'
+import { ownUse } from '../../databases/plain-pool.ts'
 import type { Change, Row } from '../common/changes.ts'
 import type { Table } from '../common/engine.ts'
 import { REFUSED } from './objects.ts'
@@ -50,7 +52,7 @@ export const AS_TEXT = { getTypeParser: () => String }
 
 /** Resolves with the rows of the last statement. */
 export async function select(client: PgClient, text: string, values?: readonly string[]): Promise<PgResult['rows']> {
-  const results = await client.query({ text, values, rowMode: 'array', types: AS_TEXT })
+  const results = await ownUse(() => client.query({ text, values, rowMode: 'array', types: AS_TEXT }))
   return [results].flat().at(-1)!.rows
 }
 

@@ -39,6 +39,7 @@ const KINDS: Readonly<Record<Dialect, readonly (readonly [Kind, RegExp])[]>> = {
 const ORDINARY = /^\s*(select|insert|update|delete|with)\b/i
 const WRITING = /(^|[;()])\s*(insert|update|delete|replace|merge|truncate)(\s+[^\s(]|\?)/i
 const LOCKING = /\bfor\s+((no\s+key\s+)?update|(key\s+)?share)\b|\block\s+in\s+share\s+mode\b/i
+const IMPORT = /\bload (data|xml)\b.*\binfile\b|^copy\b(?! ?\().*\bfrom\b/i
 /** Words before a parenthesis that are syntax, or built-in functions that write nothing. */
 export const HARMLESS: ReadonlySet<string> = new Set(
   `select from join on using where and or not in exists any all some as by having when then else case over filter values
@@ -117,6 +118,11 @@ export class Sql {
 
   get isLockingRead(): boolean {
     return this.has(LOCKING)
+  }
+
+  /** Whether the text loads rows from a stream, a file or a program, which may deliver them only once. */
+  get isImport(): boolean {
+    return this.statements.some((statement) => IMPORT.test(statement))
   }
 
   get isDdl(): boolean {

@@ -1,14 +1,22 @@
 // Borrowers that skip their release after a statement that only we refuse. at.kv.ts and xa.kv.ts both run these cases.
 import type { ExecutionContext } from 'ava'
 import { SeataError } from '../../../../plugin/client/index.ts'
+import { isTemporary } from '../../../../plugin/client/routes/busy.ts'
 import { eventually, turns } from '../../../support/eventually.ts'
 import { connect, countsOf, firstValue } from '../requests/pools.ts'
 import type { AtDatabase, Service } from './harness.ts'
 
 /** The pool has one connection, and the database has the table `entry`. */
-type LoanCase = (t: ExecutionContext, service: Service, database: Pick<AtDatabase, 'sql' | 'dialect'>) => Promise<void>
+type LoanCase = (
+  t: ExecutionContext,
+  service: Service,
+  database: Pick<AtDatabase, 'sql' | 'dialect' | 'pool'>
+) => Promise<void>
+type AtLoanCase = (t: ExecutionContext, service: Service, database: AtDatabase) => Promise<void>
 
 const OURS = { instanceOf: SeataError }
+const TAKEN_BACK = { code: 'SEATA_CONNECTION_TAKEN_BACK' }
+const CONFLICT = { code: 'SEATA_LOCK_CONFLICT' }
 const HOUR_MS = 3_600_000
 const isBack = ({ plain }: Service) =>
   eventually(() => countsOf(plain).all === countsOf(plain).idle, 'the return of the connection')
@@ -26,6 +34,28 @@ function withCallback({ pool }: Service): Promise<any> {
   return new Promise((resolve, reject) => {
     const done = (error: unknown, one: any) => (error ? reject(error) : resolve(one.promise?.() ?? one))
     return pool.connect ? pool.connect(done) : pool.pool.getConnection(done)
+  })
+}
+
+/** The borrower keeps its connection beyond a hang-up, if it was used in this way. */
+async function assertKept(t: ExecutionContext, service: Service, use: (connection: any) => Promise<unknown>) {
+  let one: any
+  await withHangUp(service, async (hangUp) => {
+    one = await connect(service.pool)
+    await use(one).catch(() => {})
+    hangUp()
+    await t.throwsAsync(service.pool.query('SELECT 1'), OURS)
+  })
+  await turns()
+  t.is(await firstValue(one, 'SELECT 7').finally(() => one.release()), '7')
+}
+
+/** Runs the work while another transaction holds the row 1 of `entry`. The work gets a service that does not wait. */
+async function whileRowIsHeld(holder: Service, database: AtDatabase, work: (service: Service) => Promise<void>) {
+  const service = await database.service({ size: 2, lockTimeout: 0, lockRetries: 0 })
+  await holder.commit(async () => {
+    await holder.pool.query('INSERT INTO entry VALUES (1)')
+    await work(service)
   })
 }
 
@@ -88,7 +118,7 @@ export const LOAN_CASES: Record<string, LoanCase> = {
     const next = await connect(service.pool)
     await next.query('BEGIN')
     await next.query('INSERT INTO entry VALUES (1)')
-    for (const text of ['INSERT INTO entry VALUES (2)', 'COMMIT']) await t.throwsAsync(former.query(text), OURS)
+    for (const text of ['INSERT INTO entry VALUES (2)', 'COMMIT']) await t.throwsAsync(former.query(text), TAKEN_BACK)
     await former.query('ROLLBACK')
     for (let i = 0; i < 2; i++) former.release()
     if (!service.pool.connect) await new Promise((ended) => former.connection.end(ended))
@@ -108,6 +138,18 @@ export const LOAN_CASES: Record<string, LoanCase> = {
       await turns()
       t.is(await firstValue(one, 'SELECT 7').finally(() => one.release()), '7')
     }
+  },
+
+  async 'a connection that another caller has used stays open after a hang-up of its first'(t, service) {
+    const { api, transactions } = service
+    const uses = [
+      (one: any) => one.query('SELECT 1'),
+      (one: any) => api.respectLocks(() => one.query('DELETE FROM entry')),
+      (one: any) => api.transaction({}, () => one.query('SELECT 1')),
+      (one: any) => api.transaction({}, () => one.query('BEGIN; COMMIT'))
+    ]
+    // XA refuses some of these uses.
+    for (const use of uses) await assertKept(t, service, (one) => transactions.outside(() => use(one)))
   },
 
   async 'a borrower may record its refusal outside the transaction'(t, service, { sql }) {
@@ -148,7 +190,7 @@ export const LOAN_CASES: Record<string, LoanCase> = {
 }
 
 /** For AT only. In XA, such a refusal forbids the commit, and session locks are refused. */
-export const AT_LOAN_CASES: Record<string, LoanCase> = {
+export const AT_LOAN_CASES: Record<string, AtLoanCase> = {
   async 'a borrower that has caught a refusal keeps its connection after its own commit'(t, { api, pool }) {
     await api.transaction({}, async (transaction) => {
       const one = await connect(pool)
@@ -159,16 +201,66 @@ export const AT_LOAN_CASES: Record<string, LoanCase> = {
   },
 
   async 'a borrower keeps a connection that holds a session lock'(t, service, { dialect }) {
-    let one: any
+    const ofPostgres = ['advisory_lock', 'try_advisory_lock', 'advisory_lock_shared', 'try_advisory_lock_shared']
+    for (const lock of dialect === 'mysql' ? ["GET_LOCK('job', 0)"] : ofPostgres.map((name) => `pg_${name}(1)`))
+      await assertKept(t, service, (one) => one.query(`SELECT ${lock}`))
+  },
+
+  async 'a borrower keeps a connection that it has used in a transaction within its own'(t, service) {
+    for (const sql of ['SELECT 1', 'SELECT * FROM missing'])
+      await assertKept(t, service, (one) =>
+        service.api.transaction({ propagation: 'requiresNew' }, () => one.query(sql))
+      )
+  },
+
+  async 'a connection is not taken back while its statement runs'(t, service, { pool, sql, dialect }) {
+    await sql('CREATE TABLE gate (id INT PRIMARY KEY); INSERT INTO gate VALUES (1)')
+    const blocker = await connect(pool(1))
+    await blocker.query('BEGIN')
+    await blocker.query(dialect === 'mysql' ? 'LOCK TABLES gate WRITE' : 'LOCK gate')
     await withHangUp(service, async (hangUp) => {
-      one = await connect(service.pool)
-      await one.query(dialect === 'mysql' ? "SELECT GET_LOCK('job', 0)" : 'SELECT pg_advisory_lock(1)')
+      const one = await connect(service.pool)
+      const reading = firstValue(one, 'SELECT id FROM gate')
       hangUp()
       await t.throwsAsync(service.pool.query('SELECT 1'), OURS)
+      await turns()
+      await blocker.query(dialect === 'mysql' ? 'UNLOCK TABLES' : 'COMMIT').finally(() => blocker.release())
+      t.is(await reading, '1')
+      t.is(await service.transactions.outside(() => firstValue(one, 'SELECT 7')).finally(() => one.release()), '7')
     })
-    await turns()
-    t.is(await firstValue(one, 'SELECT 7').finally(() => one.release()), '7')
   },
+
+  'a borrower that has caught a lock conflict keeps its connection after the commit': (t, holder, database) =>
+    whileRowIsHeld(holder, database, async ({ pool, commit }) => {
+      let one: any
+      await commit(async () => {
+        one = await connect(pool)
+        await t.throwsAsync(pool.query('DELETE FROM entry'), CONFLICT)
+      })
+      await turns()
+      t.is(await firstValue(one, 'SELECT 7').finally(() => one.release()), '7')
+    }),
+
+  'a caught lock conflict does not hide an earlier refusal': (t, holder, database) =>
+    whileRowIsHeld(holder, database, async (service) => {
+      await service.commit(async () => {
+        await t.throwsAsync((await connect(service.pool)).query('BEGIN; COMMIT'), OURS)
+        await t.throwsAsync(service.pool.query('DELETE FROM entry'), CONFLICT)
+      })
+      await isBack(service)
+    }),
+
+  'a connection that was taken back after a lock conflict invites no retry': (t, holder, database) =>
+    whileRowIsHeld(holder, database, async (service) => {
+      let one: any
+      const work = async () => {
+        one = await connect(service.pool)
+        await service.pool.query('DELETE FROM entry')
+      }
+      await t.throwsAsync(service.commit(work), CONFLICT)
+      await isBack(service)
+      t.false(isTemporary(await t.throwsAsync(one.query('SELECT 1'), TAKEN_BACK)))
+    }),
 
   async 'a borrower is not affected by the refusals of other calls of respectLocks'(t, { api, pool }) {
     const one = await api.respectLocks(() => connect(pool))

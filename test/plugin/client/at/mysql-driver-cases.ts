@@ -1,6 +1,7 @@
 // Each way in which `mysql2` sends a statement takes part in the global transaction, or is refused.
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
+import { Readable } from 'node:stream'
 import type { ExecutionContext } from 'ava'
 import mysql from 'mysql2'
 import { type AtDatabase, atTest } from './harness.ts'
@@ -218,4 +219,58 @@ mysqlTest(
     t.is(await count(), 1)
     await commit(async () => t.is(await count(), version.includes('MariaDB') ? 5 : 8))
   }
+)
+
+mysqlTest('an import is not repeated after a conflict, because its source may be used up', async (t, database) => {
+  const { pool, commit, transactions } = await start(t, database, { multipleStatements: true })
+  await database.sql('SET GLOBAL local_infile = 1')
+  const promises = pool.promise()
+  const csv = "LOAD DATA LOCAL INFILE 'upload' REPLACE INTO TABLE stock FIELDS TERMINATED BY ','"
+  const imports = [
+    [csv, '1,7\n'],
+    [`/* prices */ ${csv.toLowerCase()}`, '1,7\n'],
+    [`/*!50000 ${csv} */`, '1,7\n'],
+    [`DO 1; ${csv}`, '1,7\n'],
+    ["LOAD XML LOCAL INFILE 'upload' REPLACE INTO TABLE stock", '<row id="1" amount="7"/>']
+  ]
+  for (const [sql, content] of imports)
+    for (const isOnPool of [true, false]) {
+      let reads = 0
+      const infileStreamFactory = () => Readable.from(reads++ === 0 ? [Buffer.from(content!)] : [])
+      async function load(): Promise<unknown> {
+        if (isOnPool) return promises.query({ sql, infileStreamFactory })
+        const one = await promises.getConnection()
+        return one.query({ sql, infileStreamFactory }).finally(() => one.release())
+      }
+      await commit(async () => {
+        await promises.query(TAKE)
+        await t.throwsAsync(
+          transactions.outside(() => commit(load)),
+          { code: 'SEATA_LOCK_CONFLICT' },
+          sql
+        )
+      })
+      t.is(reads, 1, sql)
+      reads = 0
+      await commit(load)
+      t.is(await amountOf(database), 7)
+    }
+})
+
+atTest(
+  'an import that its text hides is not repeated either',
+  async (t, database) => {
+    const { pool, commit, transactions } = await start(t, database)
+    const sql = "/*M! LOAD DATA LOCAL INFILE 'upload' REPLACE INTO TABLE stock */"
+    const lines = [Buffer.from('1\t7\n')].values()
+    const load = () => pool.promise().query({ sql, infileStreamFactory: () => Readable.from(lines) })
+    await commit(async () => {
+      await pool.promise().query(TAKE)
+      await t.throwsAsync(
+        transactions.outside(() => commit(load)),
+        { ...UNSUPPORTED, message: /local file/ }
+      )
+    })
+  },
+  'MariaDB'
 )

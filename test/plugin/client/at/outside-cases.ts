@@ -1,4 +1,4 @@
-// SQL at the edge of a transaction: during its commit, on the original pool, and in streams that outlive its work.
+// SQL at the edge of a transaction: during its commit, and in streams that outlive its work.
 import { once } from 'node:events'
 import type { Readable } from 'node:stream'
 import { fenceSql } from '../../../../plugin/client/index.ts'
@@ -35,22 +35,6 @@ atTest('SQL during and after a commit runs outside, unless the commit fails', as
   }
   t.is((await sql('SELECT id FROM audit')).length, 3)
 })
-
-atTest(
-  'the original pool gets one warning when it is used in a transaction',
-  async (t, { migrate, service, dialect }) => {
-    await migrate(`${AUDIT}; ${fenceSql(dialect)}`)
-    const { api, commit, pool, plain, lines, onConnection } = await service()
-    const select = (on: any) => on.query('SELECT 1')
-    const step = api.step('step', { fence: pool, effects: 'local', run: () => select(plain), compensate() {} })
-    const warnings = () => lines.filter(({ text }) => text.includes('original pool')).length
-    await select(plain)
-    await commit(() => Promise.all([select(pool), onConnection(select), step()]))
-    t.is(warnings(), 0)
-    await commit(() => Promise.all([select(plain), select(plain)]))
-    t.is(warnings(), 1)
-  }
-)
 
 atTest(
   'a stream that nobody reads before the decision frees its connection',

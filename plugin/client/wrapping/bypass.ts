@@ -1,0 +1,130 @@
+// Refuses the work of a global transaction on the original of a wrapped pool, because no rollback would undo it.
+//
+// The async context tells whose work it is. But a driver calls back in the context of whichever caller has opened the
+// socket, or has released the connection, so the code of another caller could seem to be in that caller's transaction.
+// Hence the pool does its own work outside of all transactions.
+import type { Dialect } from '../databases/database.ts'
+import { isOwnUse } from '../databases/plain-pool.ts'
+import { readSql } from '../databases/sql/sql.ts'
+import { inCallerContext } from '../databases/wrap.ts'
+import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
+import { noteFailure } from './loan.ts'
+import { unsupported } from './mode.ts'
+
+type Method = (...args: unknown[]) => unknown
+type Statement = { readonly text?: unknown; readonly sql?: unknown; readonly [option: string]: unknown } | undefined
+
+/** The methods that hand out a connection, that serve the next caller in the queue, and that send a statement. */
+const METHODS = {
+  postgres: { take: 'connect', serve: '_pulseQueue', send: ['query'] },
+  mysql: { take: 'getConnection', serve: 'releaseConnection', send: ['query', 'execute'] }
+} as const
+
+const ignore = () => {}
+const isFunction = (value: unknown): value is Method => typeof value === 'function'
+
+export class BypassGuard {
+  readonly #dialect: Dialect
+  readonly #name: string
+  readonly #transactions: Transactions
+  readonly #restore: (() => void)[]
+  /** For each connection that the application has ever taken, whether it is the last that has taken it. */
+  readonly #isWithApp = new WeakMap<object, boolean>()
+
+  /**
+   * @param pool the original. For mysql2, it is the form with callbacks
+   * @param name the method that has wrapped it
+   */
+  constructor(pool: object, dialect: Dialect, name: 'at' | 'xa', transactions: Transactions) {
+    this.#dialect = dialect
+    this.#name = name
+    this.#transactions = transactions
+    const { take, serve } = METHODS[dialect]
+    this.#restore = [
+      intercept(pool, take, (send, args) => this.#take(send, args)),
+      ...[serve, 'emit'].map((name) => intercept(pool, name, (send, args) => transactions.outside(() => send(...args))))
+    ]
+  }
+
+  close(): void {
+    for (const restore of this.#restore) restore()
+  }
+
+  /**
+   * The transaction that the calling code would bypass. An action undoes its work itself. Code that outlasts its
+   * transaction, such as a hook that saves a session, is no part of it.
+   */
+  get #bypassed(): ManagedTransaction | undefined {
+    const transaction = this.#transactions.current()
+    return transaction && !transaction.isEnded && !this.#transactions.isInPhaseOne ? transaction : undefined
+  }
+
+  /** Each query of the pool comes here too. */
+  #take(take: Method, [callback]: unknown[]): unknown {
+    const isOwn = isOwnUse()
+    const transaction = isOwn ? undefined : this.#bypassed
+    if (transaction) {
+      const error = this.#refuse(transaction, 'the original pool was used')
+      return isFunction(callback) ? process.nextTick(callback, error, undefined, ignore) : Promise.reject(error)
+    }
+    const note = (connection: unknown) => this.#noteTaker(connection as object | undefined, !isOwn)
+    if (!isFunction(callback)) return this.#transactions.outside(() => take() as Promise<unknown>).then(note)
+    const report = isOwn ? callback : inCallerContext(callback)
+    const taken: Method = (error, connection, ...rest) => report(error, note(connection), ...rest)
+    return this.#transactions.outside(() => take(taken))
+  }
+
+  #noteTaker(connection: object | undefined, isApp: boolean): unknown {
+    if (!connection) return connection
+    const isKnown = this.#isWithApp.has(connection)
+    if (isApp || isKnown) this.#isWithApp.set(connection, isApp)
+    if (isApp && !isKnown)
+      for (const name of METHODS[this.#dialect].send)
+        intercept(connection, name, (send, args) => this.#send(connection, send, args))
+    return connection
+  }
+
+  /**
+   * A connection that was taken before the transaction may not write in it. All else passes, because a job may keep such
+   * a connection for a cursor or a lock while it runs transactions.
+   */
+  #send(connection: object, send: Method, args: unknown[]): unknown {
+    const transaction = this.#isWithApp.get(connection) && this.#bypassed
+    if (!transaction) return send(...args)
+    const statement = args[0] as Statement
+    const sql = readSql(String(statement?.text ?? statement?.sql ?? statement), this.#dialect)
+    // A callback stays in the transaction, because it may write next.
+    if (!sql.isWriting && !sql.isImport && !sql.has(/(^|;)\s*call\b/i)) return send(...args.map(inCallerContext))
+    const error = this.#refuse(transaction, 'a connection of the original pool was used for a write')
+    const callback = [...args, statement?.callback, statement?.onResult].find(isFunction)
+    if (callback) return process.nextTick(callback, error)
+    // The caller expects a stream or a command, and no promise.
+    if (statement?.submit || this.#dialect === 'mysql') throw error
+    return Promise.reject(error)
+  }
+
+  /** The transaction must not commit without this work, even if the caller catches the error. */
+  #refuse(transaction: ManagedTransaction, what: string): Error {
+    const error = unsupported(
+      `${what} in a global transaction, whose rollback would not undo that: use the pool that ${this.#name}() returns. ` +
+        "For work that must commit alone, use another pool, or seata.transaction({ propagation: 'notSupported' }, work)",
+      transaction
+    )
+    transaction.setRollbackOnly(error)
+    noteFailure(transaction, error)
+    return error
+  }
+}
+
+/** Replaces a method of one object. Returns a function that undoes it. */
+function intercept(target: object, name: string, run: (original: Method, args: unknown[]) => unknown): () => void {
+  const original = Reflect.get(target, name) as Method | undefined
+  if (!original) return ignore
+  const install = (value: Method) =>
+    void Object.defineProperty(target, name, { value, writable: true, configurable: true })
+  const replacement: Method = (...args) => run(original.bind(target), args)
+  install(replacement)
+  return () => {
+    if (Reflect.get(target, name) === replacement) install(original)
+  }
+}
