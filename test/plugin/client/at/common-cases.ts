@@ -95,7 +95,7 @@ atTest('outside a global transaction nothing is recorded', async (t, database) =
   const service = await database.service({ size: 1 })
   await service.rollBack(async () => {
     await service.pool.query(TAKE)
-    await service.plain.query('UPDATE stock SET amount = 5 WHERE id = 3')
+    await service.transactions.outside(() => service.plain.query('UPDATE stock SET amount = 5 WHERE id = 3'))
   })
   await service.pool.query(TAKE)
   await inLocalTransaction(service, TAKE)

@@ -209,7 +209,7 @@ atTest('with respectLocks, a write between ALTER TABLE and migrate does not get 
     await t.throwsAsync(writer.pool.query('SELECT restock()'), CONFLICT)
     for (const sql of await migrationSql(holder.plain, { mode: 'at' })) {
       await t.throwsAsync(writer.pool.query(add(1, 5)), CONFLICT, sql)
-      await holder.plain.query(sql)
+      await holder.transactions.outside(() => holder.plain.query(sql))
     }
   })
   await database.sql('ALTER TABLE stock ADD color INT')

@@ -26,6 +26,8 @@ export async function createService({ run, plain, callee, mode, isCurrent, addCl
   addClient(app)
   await app.after()
   const { seata } = app
+  const writeAlone = (sql: string, values: unknown[]) =>
+    seata.transaction({ propagation: 'notSupported' }, () => plain.query(sql, values))
   const pool =
     mode === 'xa'
       ? seata.xa(plain, { lockTimeout: PATIENCE_MS })
@@ -115,7 +117,7 @@ export async function createService({ run, plain, callee, mode, isCurrent, addCl
         `UPDATE account SET version = version + 1, balance = balance + amount FROM (VALUES ${rows}) AS entry (number, amount) WHERE seed = ${run().program.seed} AND id = number RETURNING id, version, balance`
       )
       if (isCurrent) {
-        const viewing = plain.query('UPDATE account SET views = views + 1 WHERE seed = $1 AND id = $2', [
+        const viewing = writeAlone('UPDATE account SET views = views + 1 WHERE seed = $1 AND id = $2', [
           run().program.seed,
           write.entries[0]!.account
         ])
@@ -130,7 +132,7 @@ export async function createService({ run, plain, callee, mode, isCurrent, addCl
       if (write.trouble !== 'spent') return
       const sql =
         'UPDATE account SET version = version + 1, balance = balance - 10 WHERE seed = $1 AND id = $2 AND balance = 10 RETURNING id'
-      for (const { id } of (await plain.query(sql, [run().program.seed, write.entries.at(-1)!.account])).rows)
+      for (const { id } of (await writeAlone(sql, [run().program.seed, write.entries.at(-1)!.account])).rows)
         run().spent.push(id)
     }
   }
