@@ -41,7 +41,7 @@ await migrate(pool, { mode: 'at', adaptTriggers: true })
 const refusal = (statusCode: number, message: string) => Object.assign(new Error(message), { statusCode })
 
 /** Whatever a global transaction changes through this pool is undone with it. */
-const db = app.seata.at(pool, { respectLocks: true })
+const db = app.seata.at(pool)
 
 async function takeStock({ item, quantity }: Order): Promise<void> {
   const sql = 'UPDATE stock SET available = available - $2 WHERE item = $1 AND available >= $2'

@@ -3,7 +3,7 @@ import { SqlServer } from './sql-server.ts'
 
 export { runSql } from './sql-server.ts'
 
-export type DatabaseServer = Pick<SqlServer, 'dialect' | 'port' | 'createDatabase' | 'stop'>
+export type DatabaseServer = Pick<SqlServer, 'dialect' | 'port' | 'createDatabase' | 'bouncer' | 'stop'>
 
 const NO_FLUSH = '--innodb-flush-log-at-trx-commit=0'
 

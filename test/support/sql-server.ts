@@ -206,7 +206,7 @@ export class SqlServer {
   }
 
   /** Starts PgBouncer in transaction mode, and resolves with its port. */
-  async bouncer(): Promise<number> {
+  async bouncer(...further: string[]): Promise<number> {
     const port = await freePort()
     const settings = [
       '[databases]',
@@ -218,6 +218,7 @@ export class SqlServer {
       'pool_mode = transaction',
       'server_round_robin = 1',
       'auth_type = trust',
+      ...further,
       `auth_file = ${this.file('users', '"postgres" ""')}`
     ]
     const running = this.#processes.start(

@@ -6,11 +6,11 @@ import type { DatabasePool } from '../databases/database.ts'
 
 export interface AtOptions {
   /**
-   * Equal in all services that write to this database, and different for each database. Default: its JDBC URL without
-   * parameters.
+   * Equal in all services that write to this database, and different for each database. A service with another
+   * id than the one in use is refused. Default: the database's JDBC URL without parameters.
    */
   readonly resourceId?: string | undefined
-  /** Writes outside global transactions also wait for undecided rows. Recommended. Default: false. */
+  /** Writes outside global transactions also wait for undecided rows. Default: true. */
   readonly respectLocks?: boolean | undefined
   /**
    * Java services write to the same tables. Keys that they would lock under another text are then refused. Default:
@@ -21,7 +21,10 @@ export interface AtOptions {
    * Columns that every writer sets. A rollback keeps a later value in them. Default: usual names such as `updated_at`.
    */
   readonly sharedColumns?: readonly string[] | undefined
-  /** Counters for optimistic locking, which a rollback raises. Default: usual names such as `version`. */
+  /**
+   * Counters for optimistic locking, which a rollback raises, each as `column` or `table.column`. Required if a table
+   * has a column `version`, which may also be data. Default: usual names such as `lock_version`.
+   */
   readonly versionColumns?: readonly string[] | undefined
   /** Also lock the unique values and parent rows on which a rollback depends. Default: true. */
   readonly lockConstraints?: boolean | undefined
@@ -98,8 +101,7 @@ export type AtSettings = Record<keyof typeof NUMBERS, number> &
   Pick<AtOptions, 'resourceId'> & {
     respectLocks: boolean
     versionColumns: readonly string[]
-    /** The user has not named the version columns. */
-    guessesVersions: boolean
+    hasStatedVersions: boolean
     sharedWithJava: boolean
     lockConstraints: boolean
     sharedColumns: readonly string[]
@@ -116,7 +118,7 @@ export function readAtOptions(options: AtOptions = {}): AtSettings {
     ...Object.keys(NUMBERS)
   ])
   const { resourceId, sharedWithJava = false, lockConstraints = true, sharedColumns = SHARED_COLUMNS } = options
-  const { respectLocks = false, versionColumns = VERSION_COLUMNS } = options
+  const { respectLocks = true, versionColumns = VERSION_COLUMNS } = options
   for (const [name, value] of Object.entries({ respectLocks, sharedWithJava, lockConstraints }))
     if (typeof value !== 'boolean') throw invalidOption(name, 'true or false')
   for (const [name, value] of Object.entries({ sharedColumns, versionColumns }))
@@ -133,10 +135,10 @@ export function readAtOptions(options: AtOptions = {}): AtSettings {
     ...Object.fromEntries(numbers),
     resourceId,
     respectLocks,
-    versionColumns,
-    guessesVersions: options.versionColumns === undefined,
+    versionColumns: [...versionColumns],
+    hasStatedVersions: options.versionColumns !== undefined,
     sharedWithJava,
     lockConstraints,
-    sharedColumns
+    sharedColumns: [...sharedColumns]
   }
 }

@@ -21,7 +21,7 @@ export async function atSql(
   checkKeys('the options of atSql', options, ['adaptTriggers', 'changedOnly'])
   if (tables !== undefined && !(Array.isArray(tables) && tables.every((table) => typeof table === 'string')))
     throw invalidOption('tables', 'an array of names')
-  return driverOf(pool).migration(tables, options)
+  return driverOf(pool).migration(tables && [...tables], { ...options })
 }
 
 /**

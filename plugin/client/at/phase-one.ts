@@ -8,15 +8,25 @@ import type { LocalTransactions } from '../databases/local-transactions.ts'
 import { readSql } from '../databases/sql/sql.ts'
 import { isLockCheck, type ManagedTransaction, type Transactions } from '../transactions/transaction.ts'
 import type { Prisma } from '../wrapping/prisma.ts'
-import { encodeChanges, type LoggedChanges, netOf, type Row } from './common/changes.ts'
+import {
+  type Change,
+  decodeChanges,
+  encodeChanges,
+  type LoggedChanges,
+  netOf,
+  type Row,
+  UNDO_CONTEXT
+} from './common/changes.ts'
 import type { Branches, Held } from './common/connection.ts'
 import { type ConstraintLocks, constraintLocksOf, keysAbout, spell } from './common/constraint-locks.ts'
-import { type Captured, cannotUndo, type Table, type UndoRecord } from './common/engine.ts'
-import { lockKeysOf } from './common/lock-keys.ts'
+import { type Captured, cannotUndo, type Reader, type Table, type UndoRecord } from './common/engine.ts'
+import { lockKeysOf, rowsIn } from './common/lock-keys.ts'
 import type { AtSettings, RowKey } from './definitions.ts'
+import type { Identity } from './identity.ts'
 import { LockQueries } from './lock-queries.ts'
 import { RowWaits } from './row-waits.ts'
 import type { Schema } from './schema.ts'
+import { markVersions } from './versions.ts'
 
 /** Our coordinator accepts 512 KiB of lock keys for a branch. */
 const MAX_LOCK_BYTES = 500_000
@@ -27,6 +37,7 @@ export interface AtParts {
   readonly resourceId: string
   readonly settings: AtSettings
   readonly schema: Schema
+  readonly identity: Identity
   readonly transactions: Transactions
   readonly resources: Resources
   readonly prisma: Prisma
@@ -62,8 +73,8 @@ export class PhaseOne implements Branches {
   lockCheckFor(sql: string): ManagedTransaction | undefined {
     const { transactions, settings, schema } = this.#parts
     if (!settings.respectLocks) return undefined
-    const { mayWriteRows, kinds } = readSql(sql, schema.dialect)
-    return mayWriteRows || kinds.includes('begin') ? transactions.standingLockCheck : undefined
+    const read = readSql(sql, schema.dialect)
+    return read.mayWriteRows || read.leavesOpen ? transactions.standingLockCheck : undefined
   }
 
   /**
@@ -88,55 +99,67 @@ export class PhaseOne implements Branches {
     if (transactions.onWrite && readSql(String(sql), schema.dialect).isWriting) transactions.onWrite()
   }
 
-  async ready(): Promise<void> {
-    this.#parts.prisma.check('SEATA_AT_UNAVAILABLE')
+  async ready(transaction: ManagedTransaction): Promise<void> {
+    if (transaction !== this.#parts.transactions.standingLockCheck) this.#parts.prisma.check('SEATA_AT_UNAVAILABLE')
     await this.#parts.schema.installation()
+    await this.#parts.identity.load()
   }
 
-  async check(transaction: ManagedTransaction, captured: Captured): Promise<void> {
+  isInstalled(isInDoubt?: boolean): Promise<boolean> {
+    return this.#parts.schema.isInstalled(isInDoubt)
+  }
+
+  async check(transaction: ManagedTransaction, captured: Captured, reader: Reader): Promise<void> {
     const { xid } = transaction
-    for (const table of captured.unrecorded ?? []) await this.#checkWholeTable(table)
-    if (captured.changes.length === 0) return
+    const { changes, unrecorded = [] } = captured
+    if (changes.length + unrecorded.length > 0) this.#parts.identity.assertConfirmed()
+    if (unrecorded.length > 0) await this.#checkWholeTables(unrecorded, reader)
+    if (changes.length === 0) return
     const lockKeys = this.#lockKeysOf(captured)
-    const { checked, held } = await this.#constraintLocksOf(captured)
+    const { checked, held } = await this.#constraintLocksOf(captured, reader)
     const what = 'a row that this change needs'
+    if (isLockCheck(transaction) && !this.#parts.resources.knowsServers)
+      return this.#checkByLog(joinKeys(lockKeys, checked), reader)
     if (isLockCheck(transaction)) return this.#checkForWait(lockKeys, joinKeys(lockKeys, checked), what)
     const needed = joinKeys(lockKeys, checked, held)
     if (this.#parts.resources.mayRollBackOldestFirst) return this.#checkForWait(lockKeys, needed, what, xid)
     // Unlike a query, a registration fails fast if the holder of the row is rolling back. If the registration succeeds,
     // it leaves a branch with nothing to undo.
-    if (!(await this.#areFree(xid, needed))) await this.register(transaction, captured, true)
+    if (!(await this.#areFree(xid, needed))) await this.register(transaction, captured, reader, true)
   }
 
   async register(
     transaction: ManagedTransaction,
     captured: Captured,
+    reader: Reader,
     holdsRows: boolean
   ): Promise<UndoRecord | undefined> {
-    const { resourceId, schema, transactions } = this.#parts
+    const { resourceId, schema, settings, identity, transactions } = this.#parts
     const { xid } = transaction
-    if (isLockCheck(transaction)) return void (await this.check(transaction, captured))
+    if (isLockCheck(transaction)) return void (await this.check(transaction, captured, reader))
     for (const { name, problem } of captured.tables) if (problem) throw cannotUndo(name, problem)
     if (captured.changes.length === 0) return undefined
     transactions.extending(xid)
+    identity.assertConfirmed()
+    const installation = await schema.installation()
+    const logged = markVersions(captured, installation, settings)
     const lockKeys = this.#lockKeysOf(captured)
-    const locks = await this.#constraintLocksOf(captured)
+    const locks = await this.#constraintLocksOf(captured, reader)
     try {
-      const changes = this.#encode(captured)
+      const changes = this.#encode({ ...captured, changes: logged })
       // With `autoCommit: false`, the coordinator fails fast if the holder of a row is rolling back, because that
       // rollback needs our database locks. The console chooses the SQL of its repair guide by `undoLog`.
-      const { id: database } = await schema.installation()
       const applicationData = JSON.stringify({
         autoCommit: !holdsRows,
         undoLog: `node-${schema.dialect}`,
-        database,
-        log: await schema.logId()
+        database: installation.id,
+        log: identity.logId
       })
       const branch = { xid, branchType: BranchType.AT, resourceId, lockKeys, applicationData }
       const { branchId, needs } = await this.#checkAndRegister(transaction, branch, locks)
       transaction.noteBranch()
       transaction.noteWork()
-      return { xid, branchId, changes: needs ? encodeChanges(captured.changes, needs) : changes }
+      return { xid, branchId, changes: needs ? encodeChanges(logged, needs) : changes }
     } catch (error) {
       if (hasCode(error, 'SEATA_LOCK_CONFLICT'))
         this.#waits.note(error, {
@@ -148,10 +171,38 @@ export class PhaseOne implements Branches {
     }
   }
 
-  /** Between an ALTER TABLE and its new triggers, a write may have met any row that earlier branches have changed. */
-  async #checkWholeTable(table: Table): Promise<void> {
-    const lockKeys = this.#lockKeysOf({ changes: await this.#parts.schema.loggedChanges(table.name), tables: [table] })
-    await this.#checkForWait(lockKeys, lockKeys, `a row of ${table.name}, which lacks current triggers`)
+  /** A write that was not recorded may have met any row of these tables that a branch has changed. */
+  async #checkWholeTables(tables: readonly Table[], reader: Reader): Promise<void> {
+    const names = tables.map(({ name }) => name)
+    const changes = (await this.#undecided(reader)).flat().filter(({ table }) => names.includes(table))
+    const lockKeys = this.#lockKeysOf({ changes, tables })
+    const what = `a row of ${names.join(' or ')}, and the rows of this write are not known, because they are too many or the triggers cannot record them`
+    if (changes.length > 0 && !this.#parts.resources.knowsServers) throw conflictBeforeStart()
+    await this.#checkForWait(lockKeys, lockKeys, what)
+  }
+
+  /** Before the client has started, it cannot ask the coordinator. Every record in the undo log then counts as open. */
+  async #checkByLog(lockKeys: string, reader: Reader): Promise<void> {
+    const needed = new Set(rowsIn(lockKeys))
+    for (const logged of await this.#undecided(reader)) {
+      const { tables } = await this.#parts.schema.installation()
+      const branch = { tables, changes: logged.filter(({ table }) => tables.some(({ name }) => name === table)) }
+      const locks = await this.#ownConstraintLocksOf(branch)
+      // A change that removes a parent checks all of its stripes, so any XID will do.
+      const held = joinKeys(this.#lockKeysOf(branch), locks.held, spell(locks.needed('').striped))
+      if (rowsIn(held).some((row) => needed.has(row))) throw conflictBeforeStart()
+    }
+  }
+
+  /**
+   * The changes of each branch that may still be rolled back. A branch commits its record together with its changes, so
+   * a writer that holds a row in the database finds every record about that row.
+   */
+  async #undecided(reader: Reader): Promise<(readonly Change[])[]> {
+    const records = await (await this.#parts.schema.undoLog()).open(reader)
+    if (records.some(({ context }) => context !== UNDO_CONTEXT))
+      throw new SeataError('SEATA_LOCK_CONFLICT', 'undo_log has a record of a Java service, which may hold any row')
+    return records.map(({ changes }) => decodeChanges(changes).changes)
   }
 
   /**
@@ -211,16 +262,28 @@ export class PhaseOne implements Branches {
     throw new SeataError('SEATA_LOCK_CONFLICT', `another global transaction holds ${what}`, { xid: xid || undefined })
   }
 
-  async #constraintLocksOf({ changes, tables }: Captured): Promise<ConstraintLocks> {
+  async #ownConstraintLocksOf({ changes, tables }: Captured): Promise<ConstraintLocks> {
     const { schema, settings } = this.#parts
     const byName = new Map(tables.map((table) => [table.name, table]))
     const net = netOf(settings.lockConstraints ? changes : [], (name) => byName.get(name)!.key)
     const named = Array.from(net.values(), (change) => ({ ...change, table: byName.get(change.table)!.lockName }))
-    const locks = constraintLocksOf(named, (await schema.installation()).constraints)
+    return constraintLocksOf(named, (await schema.installation()).constraints)
+  }
+
+  /** Also checks the keys that other branches hold in place of a stripe (see constraint-locks.ts). */
+  async #constraintLocksOf(captured: Captured, reader: Reader): Promise<ConstraintLocks> {
+    const locks = await this.#ownConstraintLocksOf(captured)
     if (locks.removed.length === 0) return locks
     // The database lets a parent be deleted only after the removal of its children is committed, so their undo logs are
-    // visible by now.
-    return { ...locks, checked: joinKeys(locks.checked, spell(keysAbout(locks.removed, await schema.ownParentKeys()))) }
+    // committed too.
+    const records = await (await this.#parts.schema.undoLog()).withNeeds(reader)
+    if (await reader.hasMissedRemoval(captured.changes))
+      throw new SeataError(
+        'SEATA_LOCK_CONFLICT',
+        'another transaction has removed children of a row that this change removes: repeat the local transaction'
+      )
+    const ownKeys = records.flatMap(({ changes }) => decodeChanges(changes).needs ?? [])
+    return { ...locks, checked: joinKeys(locks.checked, spell(keysAbout(locks.removed, ownKeys))) }
   }
 
   async reportStayed(transaction: ManagedTransaction, error: SeataError): Promise<void> {
@@ -257,20 +320,29 @@ export class PhaseOne implements Branches {
     return this.#locks.afterOutage(held, () => this.#waits.retry(transaction, held, work))
   }
 
-  async waitForRows(name: string, keys: readonly RowKey[]): Promise<void> {
-    const { settings, schema } = this.#parts
+  async waitForRows(name: string, given: readonly RowKey[]): Promise<void> {
+    const { settings, schema, identity } = this.#parts
+    if (!Array.isArray(given) || given.length > settings.maxRows)
+      throw invalidOption('keys', 'an array of at most maxRows keys')
+    // The caller may reuse its array and its objects.
+    const keys: RowKey[] = Array.from(given, (key) => (typeof key === 'object' ? { ...key } : key))
     await this.current()?.pendingOutcome()
     const transaction = this.current()
     transaction?.assertOpen()
-    if (!Array.isArray(keys) || keys.length > settings.maxRows)
-      throw invalidOption('keys', 'an array of at most maxRows keys')
     const table = (await schema.installation()).tables.find((one) => one.lockName === name || one.name === name)
     if (!table) throw invalidOption(String(name), 'the name of a table with the triggers for automatic rollback')
     this.#usesWaitForRows.add(transaction ?? this.#parts.transactions.standingLockCheck)
     if (keys.length === 0) return
+    await identity.load()
+    identity.assertConfirmed()
     const lockKeys = lockKeysOf([[table, keys.map((key) => rowOf(table, key))]], settings.sharedWithJava)
     await this.retry(transaction, 'rows', () => this.#check(transaction?.xid ?? '', lockKeys, `a row of ${name}`))
   }
+}
+
+function conflictBeforeStart(): SeataError {
+  const text = 'another global transaction may hold a row that this change needs: write it when the app is ready'
+  return new SeataError('SEATA_LOCK_CONFLICT', text)
 }
 
 /** Joins lists of lock keys. A further list is left out if it would exceed MAX_LOCK_BYTES, as in a bulk change. */

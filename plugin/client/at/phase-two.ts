@@ -7,7 +7,6 @@ import { hasCode, SeataError } from '../common/errors.ts'
 import type { Branch, Explain, PhaseTwoResult, Resource } from '../connection/resource.ts'
 import { type Session, unflushed } from '../databases/database.ts'
 import { isMissingTable } from '../databases/own-tables.ts'
-import { AMBIGUOUS_COLUMN } from './common/assigned-versions.ts'
 import { decodeChanges, encodeChanges, UNDO_CONTEXT } from './common/changes.ts'
 import type { Engine } from './common/engine.ts'
 import { BATCH, type LoggedBranch, type UndoLog, UndoStatus } from './common/undo-log.ts'
@@ -27,8 +26,6 @@ export class PhaseTwo implements Resource {
   /** The commits that wait for the running deletion to end. Their undo logs are then deleted in one statement. */
   #batch: { readonly branches: LoggedBranch[]; readonly deleted: Promise<void> } | undefined
   #lastDeletion: Promise<unknown> = Promise.resolve()
-  /** The tables about whose version column the log has warned. */
-  readonly #guessed = new Set<string>()
 
   constructor(parts: AtParts, engine: Engine, log: Logger) {
     this.id = parts.resourceId
@@ -83,17 +80,13 @@ export class PhaseTwo implements Resource {
       const kept = await undo(restorer, decodeChanges(row.changes).changes, {
         ...this.#parts.settings,
         constraints: (await this.#parts.schema.installation()).constraints,
-        passOn: async (raises) => {
-          const isPassed = await passOn(undoLog, session, branch, raises)
-          if (isPassed) this.#warnOfGuesses(branch, raises)
-          return isPassed
-        }
+        passOn: (raises) => passOn(undoLog, session, branch, raises)
       })
       if (kept.size > 0) {
         const rows = [...kept].slice(0, MAX_NAMED).map(([row, values]) => ({ row, columns: Object.keys(values) }))
         this.#log.warn(
           { xid: branch.xid, rows, count: kept.size },
-          'a rollback keeps what another writer has changed in its rows: use respectLocks to make that writer wait'
+          'a rollback keeps what another writer has changed in its rows: that writer does not respect global locks'
         )
       }
       await undoLog.delete(session, [branch])
@@ -101,29 +94,17 @@ export class PhaseTwo implements Resource {
     })
   }
 
-  #warnOfGuesses({ xid }: Branch, raises: readonly Raise[]): void {
-    for (const { table, column } of raises) {
-      if (!this.#parts.settings.guessesVersions || column !== AMBIGUOUS_COLUMN || this.#guessed.has(table.name))
-        continue
-      this.#guessed.add(table.name)
-      this.#log.warn(
-        { xid, table: table.name },
-        "a rollback raises the column version, as optimistic locking needs: confirm that with versionColumns: ['version'], or have it restored with versionColumns: []"
-      )
-    }
-  }
-
   /**
    * A missing record proves that nothing is left to undo only if this is the undo log to which the branch would have
    * written. Otherwise this rejects.
    */
   async #checkSameLog(branch: Branch, logId: string): Promise<void> {
-    const { schema } = this.#parts
+    const { schema, identity } = this.#parts
     const { id } = await schema.installation()
     // Java's branches name neither a database nor a log, and those of 0.3.0 name no log.
     const { database = id, log } = fieldsOf(branch.applicationData)
     if (log === logId) return
-    if (log !== undefined && (database === id || schema.hadLog(log)))
+    if (log !== undefined && (database === id || identity.hadLog(log)))
       throw new SeataError(
         'SEATA_CANNOT_UNDO',
         'undo_log was emptied or replaced, so the record of the branch may be lost'

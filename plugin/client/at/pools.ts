@@ -11,14 +11,15 @@ import { jdbcUrlOf, type Wrappers } from '../wrapping/wrappers.ts'
 import { atMode } from './common/connection.ts'
 import { type AtApi, readAtOptions } from './definitions.ts'
 import { driverOf } from './engines.ts'
-import { PhaseOne } from './phase-one.ts'
+import { Identity } from './identity.ts'
+import { type AtParts, PhaseOne } from './phase-one.ts'
 import { PhaseTwo } from './phase-two.ts'
 import { Schema } from './schema.ts'
+import { checkVersionColumns } from './versions.ts'
 
 export const MAINTENANCE_INTERVAL_MS = 60_000
 
-interface Wrapped {
-  readonly schema: Schema
+interface Wrapped extends AtParts {
   readonly phaseOne: PhaseOne
   readonly phaseTwo: PhaseTwo
 }
@@ -53,6 +54,7 @@ export class AtPools {
         resourceId,
         settings,
         schema,
+        identity: new Identity(schema, resourceId, settings.sharedWithJava),
         transactions: this.#transactions,
         resources: this.#resources,
         prisma: this.#wrappers.prisma,
@@ -64,7 +66,7 @@ export class AtPools {
       this.#resources.declare(phaseTwo)
       const mode = atMode(phaseOne, schema.dialect, (connection) => engine.capture(connection, settings))
       const wrapper = this.#wrappers.wrap(pool, { ...mode, transactions: this.#transactions }, 'at')
-      this.#wrapped.set(wrapper, { schema, phaseOne, phaseTwo })
+      this.#wrapped.set(wrapper, { ...parts, phaseOne, phaseTwo })
       this.#timer ??= this.#transactions.outside(() =>
         setInterval(() => this.maintain(), MAINTENANCE_INTERVAL_MS).unref()
       )
@@ -80,9 +82,12 @@ export class AtPools {
     respectLocks: (work) => this.#transactions.checkingLocks(work)
   }
 
-  /** Checks the migrations of all pools so far. */
+  /** Checks the migrations and options of all pools so far. */
   async ready(): Promise<void> {
-    for (const { schema } of this.#wrapped.values()) await schema.check()
+    for (const { schema, settings, identity } of this.#wrapped.values()) {
+      checkVersionColumns(await schema.check(), settings)
+      await identity.check()
+    }
   }
 
   /** Looks for changes of the schemas, and deletes old undo logs. */
@@ -91,9 +96,10 @@ export class AtPools {
   }
 
   async #maintain(): Promise<void> {
-    for (const { schema, phaseTwo } of this.#wrapped.values()) {
+    for (const { schema, identity, phaseTwo } of this.#wrapped.values()) {
       try {
         await schema.refresh()
+        await identity.refresh()
         await phaseTwo.deleteOld(() => this.#isClosed)
       } catch (error) {
         if (!this.#isClosed) this.#log.warn({ err: error }, 'the check of a database with automatic rollback failed')

@@ -2,10 +2,9 @@
 
 import { type Change, idOf, type NetChange, netOf, type Row } from './common/changes.ts'
 import { type Constraints, cannotUndo, type Restorer, type Table } from './common/engine.ts'
-import type { AtSettings } from './definitions.ts'
-import { type Raise, raisesOf, withRaised } from './versions.ts'
+import { type Raise, raisesOf, type VersionSettings, withRaised } from './versions.ts'
 
-export interface UndoOptions extends Pick<AtSettings, 'sharedColumns' | 'versionColumns' | 'guessesVersions'> {
+export interface UndoOptions extends VersionSettings {
   readonly constraints: Constraints
   /**
    * Tells the earlier branches of the transaction which versions they will find. Resolves with false if that is not
@@ -19,7 +18,7 @@ type Kept = Map<string, Row>
 
 /** Rejects with SEATA_CANNOT_UNDO if only a person can help. The caller must then roll its local transaction back. */
 export async function undo(restorer: Restorer, changes: readonly Change[], options: UndoOptions): Promise<Kept> {
-  const { sharedColumns, versionColumns, constraints, passOn } = options
+  const { sharedColumns, constraints, passOn } = options
   const byTable = Map.groupBy(changes, ({ table }) => table)
   const tables = new Map<string, Table>()
   for (const [name, own] of byTable) tables.set(name, await tableOf(restorer, own[0]!))
@@ -28,13 +27,7 @@ export async function undo(restorer: Restorer, changes: readonly Change[], optio
   const altered = new Set<string>()
   for (const [name, own] of byTable) {
     const later = await lockRows(restorer, tables.get(name)!, own, sharedColumns)
-    const raised = raisesOf(
-      tables.get(name)!,
-      own,
-      versionColumns.filter((one) => !sharedColumns.includes(one)),
-      constraints,
-      options.guessesVersions
-    )
+    const raised = raisesOf(tables.get(name)!, own, options, constraints)
     for (const [id, values] of later) kept.set(id, values)
     raises.push(...raised)
     if (later.size + raised.length > 0) altered.add(name)

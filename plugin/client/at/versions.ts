@@ -1,9 +1,17 @@
 // Version columns in a rollback. Others may have read the undecided version, so it must never come back for another
 // state of the row: the rollback writes the next number instead of the old one. The undo logs of the transaction's
 // earlier branches get that number too, or their rollbacks would mistake it for another writer's change.
-import { AMBIGUOUS_COLUMN } from './common/assigned-versions.ts'
+import { invalidOption, type SeataError } from '../common/errors.ts'
 import { type Change, idOf, netOf, type Row } from './common/changes.ts'
-import type { Constraints, Table } from './common/engine.ts'
+import type { Captured, Constraints, Installation, Table } from './common/engine.ts'
+import type { AtSettings } from './definitions.ts'
+
+export type VersionSettings = Pick<AtSettings, 'versionColumns' | 'hasStatedVersions' | 'sharedColumns'>
+
+/** Unlike the other usual names of counters, this one may be data, such as the revision that a document is at. */
+const AMBIGUOUS = 'version'
+/** The most tables that an error names. */
+const MAX_NAMED = 20
 
 /**
  * A raise of one version column. `rows` has, by the id of each row, the version that the rollback would restore, and
@@ -15,23 +23,72 @@ export interface Raise {
   readonly rows: ReadonlyMap<string, { readonly old: string; readonly next: string }>
 }
 
+/** The columns that the settings name as counters. A column in a key or a foreign key is data, whatever its name. */
+function countersOf(table: Table, settings: VersionSettings, { uniques, foreignKeys }: Constraints): Table['columns'] {
+  const { versionColumns, sharedColumns } = settings
+  const named = table.columns.filter(
+    ({ name }) => versionColumns.includes(name) || versionColumns.includes(`${table.lockName}.${name}`)
+  )
+  if (named.length === 0) return named
+  const keys = [...uniques, ...foreignKeys.map(({ child }) => child)].filter((one) => one.table === table.lockName)
+  const others = [...table.key, ...keys.flatMap(({ columns }) => columns), ...sharedColumns]
+  return named.filter(({ name, isGenerated }) => !others.includes(name) && !isGenerated)
+}
+
+/** Throws if a table has a number `version`, and the settings do not say what it is. */
+export function checkVersionColumns(installation: Installation, settings: VersionSettings): void {
+  if (settings.hasStatedVersions) return
+  const unclear = installation.tables.filter((table) =>
+    countersOf(table, settings, installation.constraints).some(({ name, isNumber }) => name === AMBIGUOUS && isNumber)
+  )
+  if (unclear.length > 0) throw unstated(unclear, installation, settings)
+}
+
 /**
- * Finds the versions to raise. A column in a key or a foreign key is data, whatever its name. So is a column that the
- * branch has not counted up by one.
+ * Returns the changes for the undo log, in which a `version` that is data is marked. Throws if their rollback depends
+ * on what `version` is, and the settings do not say it. That covers the columns that have come since the start.
  */
+export function markVersions(
+  { changes, tables }: Captured,
+  installation: Installation,
+  settings: VersionSettings
+): Change[] {
+  return changes.map((change) => {
+    if (stepOf(change, AMBIGUOUS) !== 1n) return change
+    const table = tables.find(({ name }) => name === change.table)!
+    if (!countersOf(table, settings, installation.constraints).some(({ name }) => name === AMBIGUOUS))
+      return { ...change, assignsVersion: true }
+    if (!settings.hasStatedVersions) throw unstated([table], installation, settings)
+    return change
+  })
+}
+
+/** The option replaces its default, so the error's lists keep the other counters that the database has. */
+function unstated(
+  unclear: readonly Table[],
+  { tables, constraints }: Installation,
+  settings: VersionSettings
+): SeataError {
+  const counters = tables.flatMap((table) => countersOf(table, settings, constraints).map(({ name }) => name))
+  const others = [...new Set(counters)].filter((name) => name !== AMBIGUOUS)
+  const listOf = (names: readonly string[]): string => `[${names.map((name) => `'${name}'`).join(', ')}]`
+  const names = unclear.slice(0, MAX_NAMED).map(({ lockName }) => lockName)
+  return invalidOption(
+    'versionColumns',
+    `stated in the options of at, because the column ${AMBIGUOUS} of ${names.join(', ')} may be a counter or data: use ${listOf([AMBIGUOUS, ...others])} if it is a counter for optimistic locking, which a rollback raises, or ${listOf(others)} if a rollback must restore it. '${names[0]}.${AMBIGUOUS}' names it in one table only`
+  )
+}
+
+/** Finds the versions to raise. A column that the branch has not counted up by one is restored. */
 export function raisesOf(
   table: Table,
   changes: readonly Change[],
-  names: readonly string[],
-  { uniques, foreignKeys }: Constraints,
-  areGuessed: boolean
+  settings: VersionSettings,
+  constraints: Constraints
 ): Raise[] {
-  const keys = [...uniques, ...foreignKeys.map(({ child }) => child)].filter((one) => one.table === table.lockName)
-  const bound = [...table.key, ...keys.flatMap(({ columns }) => columns)]
   const keyOf = () => table.key
-  return table.columns.flatMap(({ name: column, isGenerated }) => {
-    if (!names.includes(column) || bound.includes(column) || isGenerated) return []
-    const isData = (change: Change) => areGuessed && column === AMBIGUOUS_COLUMN && change.assignsVersion
+  return countersOf(table, settings, constraints).flatMap(({ name: column }) => {
+    const isData = (change: Change) => !settings.hasStatedVersions && column === AMBIGUOUS && change.assignsVersion
     const counted = changes.filter(
       (change) => (stepOf(change, column) === 1n && !isData(change)) || change.raised?.includes(column)
     )

@@ -82,6 +82,10 @@ export class ResourceManager implements Resources {
     return this.servers.mayRollBackOldestFirst
   }
 
+  get knowsServers(): boolean {
+    return this.#cluster !== undefined
+  }
+
   get hasResources(): boolean {
     return this.#resources.size > 0
   }

@@ -6,7 +6,7 @@ import type { ManagedTransaction, Transactions } from '../transactions/transacti
 /** Sends a statement of the user. */
 export interface Send {
   /**
-   * @param edit changes the statement's text. Only a connection of mysql2 supports that
+   * @param edit changes the statement's text
    * @param on sends the statement on another connection of the driver
    */
   (edit?: (sql: string) => string, on?: object): Promise<unknown>

@@ -153,8 +153,11 @@ function queryOf([config, values, last]: Arguments) {
   const isStream = typeof (config as Config)?.submit === 'function'
   const parameters = Array.isArray(values) ? values : rest.values
   const send = (client: Client): Send => {
-    const sendOn: Send = (_edit, on = client) =>
-      (on as Client).query(own ? rest : config, typeof values === 'function' ? undefined : values)
+    const sendOn: Send = (edit, on = client) =>
+      (on as Client).query(
+        edit ? { ...rest, text: edit(rest.text!) } : own ? rest : config,
+        typeof values === 'function' ? undefined : values
+      )
     return Object.assign(sendOn, { values: parameters })
   }
   const sql = sqlOf(String(rest.text ?? rest.cursor?.text ?? ''), parameters)

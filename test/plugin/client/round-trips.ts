@@ -33,7 +33,7 @@ export async function countRoundTrips(t: TestContext, url: string): Promise<Reco
   const { seata } = app
   // Periodic work would add its own statements.
   const timers = mock.method(globalThis, 'setInterval', () => ({ unref: () => ({}) }))
-  const db = seata.at(pool, { respectLocks: true })
+  const db = seata.at(pool)
   const charge = seata.step('charge', { effects: 'external', keepResult: true, run: () => 1, compensate() {} })
   const announce = seata.afterCommit('announce', { run() {} })
   app.post('/', { config: { transaction: { idempotency: { scope: () => 'buyer' } } } }, async () => 'ordered')

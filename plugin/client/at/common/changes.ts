@@ -8,7 +8,8 @@
 // - The request to roll back a branch can arrive before the branch's local transaction has committed. The client then
 //   writes a marker row with `log_status = 1`. If the local transaction tries to commit later, the marker makes that
 //   commit fail, so no change is left behind.
-// - One permanent row has the XID `fastify-seata`. It shows whether somebody has emptied or replaced `undo_log`.
+// - Two permanent rows have the XID `fastify-seata`. One shows whether somebody has emptied or replaced `undo_log`, and
+//   the other has the resource id of the database.
 
 /** Each value as the database writes it, by column. No value ever becomes a JavaScript number or date. */
 export type Row = Readonly<Record<string, string | null>>
@@ -26,7 +27,7 @@ export interface Change {
   readonly after: Row | null
   /** The version columns that the rollback of a later branch has raised in these images. */
   readonly raised?: readonly string[]
-  /** See assigned-versions.ts. */
+  /** The column `version` is data. This counts only for a rollback by a service that lacks `versionColumns`. */
   readonly assignsVersion?: boolean
 }
 

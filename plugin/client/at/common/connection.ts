@@ -7,8 +7,7 @@ import type { LocalTransaction, LocalTransactions } from '../../databases/local-
 import { type Kind, readSql, type Sql } from '../../databases/sql/sql.ts'
 import { isLockCheck, type ManagedTransaction } from '../../transactions/transaction.ts'
 import { type Interceptor, isRefusal, type Mode, type Send, unsupported } from '../../wrapping/mode.ts'
-import { AssignedVersions } from './assigned-versions.ts'
-import type { Capture, Captured, UndoRecord } from './engine.ts'
+import { type Capture, type Captured, NotInstalled, type Reader, type UndoRecord, Unrecordable } from './engine.ts'
 
 /** What a caller keeps while it waits for a row: a connection of the pool, or also locks in the database. */
 export type Held = 'nothing' | 'connection' | 'rows'
@@ -26,16 +25,23 @@ export interface Branches {
   noteLockingRead(transaction: ManagedTransaction, sql: string, captured: readonly Captured[]): void
   /** Notes a statement that the calling code sends outside of any global transaction. */
   noteOutside(sql: unknown): void
-  /** Resolves when the migration is known to be there. */
-  ready(): Promise<void>
+  /** Resolves when all is known that a local transaction would otherwise need another connection for. */
+  ready(transaction: ManagedTransaction): Promise<void>
+  /** See `Schema.isInstalled`. */
+  isInstalled(isInDoubt?: boolean): Promise<boolean>
   /**
    * Registers a branch that locks the changed rows at the coordinator, and resolves with its undo log. Resolves with
    * undefined if nothing has changed, and for a lock check.
    * @param holdsRows the caller keeps its database locks while it retries
    */
-  register(transaction: ManagedTransaction, captured: Captured, holdsRows: boolean): Promise<UndoRecord | undefined>
+  register(
+    transaction: ManagedTransaction,
+    captured: Captured,
+    reader: Reader,
+    holdsRows: boolean
+  ): Promise<UndoRecord | undefined>
   /** Rejects if another global transaction holds what these changes need. */
-  check(transaction: ManagedTransaction, captured: Captured): Promise<void>
+  check(transaction: ManagedTransaction, captured: Captured, reader: Reader): Promise<void>
   /** Adds a branch whose rollback needs a person, because a change has stayed without an undo log. Never rejects. */
   reportStayed(transaction: ManagedTransaction, error: SeataError): Promise<void>
   /** Repeats the work after a conflict about a row, as often as the options allow. */
@@ -43,6 +49,10 @@ export interface Branches {
 }
 
 const LATE_COMMIT_MS = 10_000
+const LAST_COMMIT = /\b(commit|end)(\s+(work|transaction))?([\s;]|--.*(\n|$))*$/i
+const PLAIN_REFUSALS: readonly string[] = ['SEATA_STATEMENT_UNSUPPORTED', 'SEATA_CANNOT_UNDO']
+const PLAIN_REMEDY =
+  'The client must check this write for global locks. If no global transaction can hold its rows, use the original pool'
 
 const ignore = () => {}
 
@@ -56,7 +66,6 @@ class AtConnection implements Interceptor {
   #lockingRead: string | undefined
   /** In a lock check: the changes after that read that were checked already, which `take` no longer returns. */
   #checked: Captured[] = []
-  #versions = new AssignedVersions()
   /** The end of the queue. A statement takes several round trips, and the next statement must not come between them. */
   #last: Promise<unknown> = Promise.resolve()
   #queued = 0
@@ -74,10 +83,16 @@ class AtConnection implements Interceptor {
 
   passes(sql: string, isStream = false): boolean {
     if (this.#queued > 0 || this.owner || this.#branches.current()) return false
-    if (this.#branches.lockCheckFor(sql) && (!isStream || readSql(sql, this.#dialect).isWriting)) return false
+    if (this.#lockCheckFor(sql) && !(isStream && isQuery(readSql(sql, this.#dialect)))) return false
+    if (this.#capture.editFor?.(sql)) return false
     this.#branches.noteOutside(sql)
     this.#notePlain(sql)
     return true
+  }
+
+  /** A local transaction that began before the migration stays unchecked to its end. */
+  #lockCheckFor(sql: string): ManagedTransaction | undefined {
+    return this.#local === 'plain' ? undefined : this.#branches.lockCheckFor(sql)
   }
 
   /**
@@ -140,7 +155,7 @@ class AtConnection implements Interceptor {
    */
   runOnce(transaction: ManagedTransaction | undefined, sql: string, send: Send): Promise<unknown> {
     const kind = this.#kindOf(sql)
-    if (kind === 'begin' && transaction && isLockCheck(transaction))
+    if (transaction && isLockCheck(transaction) && readSql(sql, this.#dialect).leavesOpen)
       return Promise.reject(unsupported('send BEGIN on a connection, and not on the pool'))
     return this.#runStep(transaction, sql, send, kind, false)
   }
@@ -158,7 +173,11 @@ class AtConnection implements Interceptor {
   }
 
   async #rethrow(error: unknown, transaction: ManagedTransaction | undefined, kind: Kind): Promise<never> {
-    if (!transaction || isLockCheck(transaction) || !(error instanceof SeataError)) throw error
+    if (!(error instanceof SeataError)) throw error
+    if (!transaction || isLockCheck(transaction)) {
+      if (!PLAIN_REFUSALS.includes(error.code)) throw error
+      throw new SeataError(error.code, `${error.message}. ${PLAIN_REMEDY}`, { cause: error.cause })
+    }
     // Knex ignores the error of a COMMIT, so its caller would report a success.
     if (kind === 'commit') transaction.setRollbackOnly(error)
     if (error.code === 'SEATA_NEEDS_OPERATOR') await this.#branches.reportStayed(transaction, error)
@@ -208,29 +227,71 @@ class AtConnection implements Interceptor {
     retries = true
   ): Promise<unknown> {
     const owner = this.owner
-    const transaction = caller ?? owner ?? this.#branches.lockCheckFor(sql)
-    if (!transaction || (!owner && (kind === 'commit' || kind === 'rollback'))) {
-      this.#notePlain(sql)
-      return send()
-    }
+    const transaction = caller ?? owner ?? this.#lockCheckFor(sql)
+    if (!transaction || (!owner && (kind === 'commit' || kind === 'rollback'))) return this.#sendPlain(sql, send)
     if (isLockCheck(transaction)) this.#branches.noteOutside(sql)
     if (kind === 'rollback') return this.#rollback()
     if (kind === 'setting') return send()
-    if (kind === 'unsupported' || kind === 'prepare' || (owner && kind === 'begin'))
-      throw unsupported('send BEGIN, COMMIT and ROLLBACK alone and in their simple forms, and do not nest them', caller)
-    if (owner && isLockCheck(owner) && kind === 'commit') return this.#commitExplicit(owner)
+    if (!owner && transaction === this.#lockCheckFor(sql))
+      return this.#beginPlain(transaction, sql, send, kind, retries)
+    if (owner && isLockCheck(owner)) {
+      if (kind === 'commit') return this.#commitExplicit(owner)
+      if (kind === 'prepare' && owner === transaction) return this.#commitExplicit(owner, send)
+      // PostgreSQL ignores a second BEGIN, and MySQL commits before it.
+      if (kind === 'begin' && owner === transaction)
+        return this.#dialect === 'postgres' ? send() : this.#commitExplicit(owner).then(() => this.#begin(owner, sql))
+    }
+    if (kind === 'unsupported' || kind === 'prepare' || (owner && kind === 'begin')) throw notAlone(caller)
     if (this.#local && owner !== transaction)
       throw unsupported('the local transaction of this connection began outside of this global transaction', caller)
     if (owner) return kind === 'commit' ? this.#commitExplicit(owner) : this.#inLocal(owner, sql, send)
-    await this.#branches.ready()
-    if (kind === 'other') {
-      const alone = () => this.#alone(transaction, sql, send)
-      const mayRepeat = retries && !readSql(sql, this.#dialect).isImport
-      return mayRepeat ? this.#branches.retry(transaction, 'connection', alone) : alone()
-    }
+    return kind === 'other' ? this.#alone(transaction, sql, send, retries) : this.#begin(transaction, sql)
+  }
+
+  #sendPlain(sql: string, send: Send): Promise<unknown> {
+    this.#notePlain(sql)
+    return send(this.#capture.editFor?.(sql))
+  }
+
+  /**
+   * Runs a write or a BEGIN outside of global transactions. Without our migration no row can be undecided, so the
+   * application's own migrations may come first.
+   */
+  async #beginPlain(
+    check: ManagedTransaction,
+    sql: string,
+    send: Send,
+    kind: Kind,
+    retries: boolean
+  ): Promise<unknown> {
+    if (!(await this.#branches.isInstalled())) return this.#sendPlain(sql, send)
+    if (kind === 'begin') return this.#begin(check, sql)
+    if (kind !== 'other') return this.#script(check, sql, send)
+    return this.#alone(check, sql, send, retries).catch(async (error) => {
+      if (error instanceof NotInstalled && !(await this.#branches.isInstalled(true))) return this.#sendPlain(sql, send)
+      throw error
+    })
+  }
+
+  /**
+   * Runs a text of PostgreSQL that has a BEGIN and further statements, and may end with a COMMIT. The server ignores
+   * that BEGIN after ours, except for its options.
+   */
+  async #script(check: ManagedTransaction, sql: string, send: Send): Promise<unknown> {
+    const commits = readSql(sql, this.#dialect).kinds.at(-1) === 'commit'
+    const bodyOf = (text: string): string => (commits ? text.replace(LAST_COMMIT, '') : text)
+    const [first, ...rest] = readSql(bodyOf(sql), this.#dialect).kinds
+    if (this.#dialect !== 'postgres' || first !== 'begin' || rest.some((kind) => kind !== 'other')) throw notAlone()
+    await this.#begin(check, 'BEGIN')
+    if (!commits) return this.#inLocal(check, sql, send)
+    const results = await this.#orRollback(() => this.#inLocal(check, bodyOf(sql), () => send(bodyOf)))
+    return [results, await this.#commitExplicit(check)].flat()
+  }
+
+  async #begin(transaction: ManagedTransaction, sql: string): Promise<unknown> {
+    await this.#branches.ready(transaction)
     const result = await this.#orRollback(() => this.#capture.begin(isLockCheck(transaction), sql))
     this.#local = this.#branches.locals.begin(transaction)
-    this.#versions = new AssignedVersions()
     this.#checked = []
     return result
   }
@@ -244,14 +305,13 @@ class AtConnection implements Interceptor {
     }
     if (typeof this.#local === 'object') this.#local.noteStatement(read)
     if (read.isLockingRead) this.#lockingRead ??= sql
-    this.#versions.note(sql)
     if (!read.mayWriteRows) return this.#capture.send(send, sql)
     if (!isLockCheck(owner)) (this.#local as LocalTransaction).delayCommit(LATE_COMMIT_MS)
     // Libraries expect a conflict at the statement, and not at the COMMIT. Once the check has passed, the database's
     // row locks keep other transactions from taking the rows before the COMMIT.
     return this.#capture.sendChecked(send, sql, (captured) => {
       if (this.#lockingRead && isLockCheck(owner)) this.#checked.push(captured)
-      return this.#branches.retry(owner, 'rows', () => this.#branches.check(owner, captured))
+      return this.#branches.retry(owner, 'rows', () => this.#branches.check(owner, captured, this.#capture.reader))
     })
   }
 
@@ -259,33 +319,42 @@ class AtConnection implements Interceptor {
    * Runs a single statement in a local transaction of its own. After a conflict the statement is rolled back and
    * repeated, so it holds no row that a rollback of the other transaction would need.
    */
-  #alone(transaction: ManagedTransaction, sql: string, send: Send): Promise<unknown> {
+  async #alone(transaction: ManagedTransaction, sql: string, send: Send, retries: boolean): Promise<unknown> {
+    await this.#branches.ready(transaction)
+    const attempt = (): Promise<unknown> =>
+      this.#attempt(transaction, sql, send, true).catch((error) => {
+        if (!(error instanceof Unrecordable)) throw error
+        return this.#attempt(transaction, sql, send, false)
+      })
+    const mayRepeat = retries && !readSql(sql, this.#dialect).isImport
+    return mayRepeat ? this.#branches.retry(transaction, 'connection', attempt) : attempt()
+  }
+
+  #attempt(transaction: ManagedTransaction, sql: string, send: Send, isRecorded: boolean): Promise<unknown> {
     return this.#orRollback(async () => {
       const read = readSql(sql, this.#dialect).isPlainRead && (await this.#capture.read(send, sql))
       if (read) return read.result
       await this.#capture.begin(isLockCheck(transaction))
-      const result = await this.#capture.send(send, sql)
-      const versions = new AssignedVersions()
-      versions.note(sql)
-      const captured = versions.mark(await this.#capture.take())
+      const result = await this.#capture.send(send, sql, isRecorded)
+      const captured = await this.#capture.take()
       if (readSql(sql, this.#dialect).isLockingRead) this.#branches.noteLockingRead(transaction, sql, [captured])
-      await this.#commit(transaction, await this.#branches.register(transaction, captured, false))
+      await this.#commit(transaction, await this.#branches.register(transaction, captured, this.#capture.reader, false))
       return result
     })
   }
 
-  #commitExplicit(transaction: ManagedTransaction): Promise<unknown> {
+  /** @param prepare ends a lock check's local transaction in place of a COMMIT */
+  #commitExplicit(transaction: ManagedTransaction, prepare?: Send): Promise<unknown> {
     // Statements that arrive from now on are not part of this local transaction.
     const [local, lockingRead] = [this.#local as LocalTransaction, this.#lockingRead]
     this.#local = this.#lockingRead = undefined
     let isCommitted = false
     return this.#orRollback(async () => {
-      const taken = await this.#capture.take()
-      // After a locking read, the application may have compared the version itself.
-      const captured = lockingRead ? taken : this.#versions.mark(taken)
+      const captured = await this.#capture.take()
       if (lockingRead) this.#branches.noteLockingRead(transaction, lockingRead, [...this.#checked.splice(0), captured])
-      const register = () => this.#branches.register(transaction, captured, true)
-      const result = await this.#commit(transaction, await this.#branches.retry(transaction, 'rows', register))
+      const register = () => this.#branches.register(transaction, captured, this.#capture.reader, true)
+      const record = await this.#branches.retry(transaction, 'rows', register)
+      const result = await (prepare ? prepare() : this.#commit(transaction, record))
       isCommitted = true
       return result
     }).finally(() => local.end(isCommitted))
@@ -363,6 +432,16 @@ export function atMode(
       return transaction.track(() => branches.retry(transaction, 'nothing', () => run(transaction)))
     }
   }
+}
+
+function notAlone(transaction?: ManagedTransaction): SeataError {
+  const text = 'send BEGIN, COMMIT and ROLLBACK alone and in their simple forms, and do not nest them'
+  return unsupported(text, transaction)
+}
+
+/** Whether the text is a query that writes nothing, unless through a function. */
+function isQuery(sql: Sql): boolean {
+  return sql.statements.every((statement) => /^[ (]*(select|with|values)\b/i.test(statement)) && !sql.isWriting
 }
 
 /** Whether the statement only changes settings. Any function other than `set_config` might write. */

@@ -1,7 +1,7 @@
 // What automatic rollback needs from a kind of database and its driver.
 
 import { SeataError } from '../../common/errors.ts'
-import type { Database, Session } from '../../databases/database.ts'
+import type { Database, Queries, Session } from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
 import type { Send } from '../../wrapping/mode.ts'
 import type { Change, Row } from './changes.ts'
@@ -13,6 +13,7 @@ export interface Table {
   readonly lockName: string
   readonly columns: readonly {
     readonly name: string
+    readonly isNumber?: boolean
     readonly isGenerated?: boolean
     readonly isUpdatedAutomatically?: boolean
   }[]
@@ -53,8 +54,8 @@ export interface Captured {
   /** All tables that may have been written. */
   readonly tables: readonly Table[]
   /**
-   * Set only for final changes, which are never undone: the written tables whose triggers are outdated or missing, so
-   * that their changed rows are not known.
+   * Set only for final changes, which are never undone: the written tables whose changed rows are not known, because
+   * the rows are too many, or the triggers could not record them.
    */
   readonly unrecorded?: readonly Table[]
   /** The largest undo log that the database accepts, if it has a limit. */
@@ -69,11 +70,27 @@ export interface UndoRecord {
 
 export type Check = (captured: Captured) => Promise<void>
 
+/**
+ * Reads the client's tables for an open local transaction. That must not wait for a further connection: a pooler that
+ * is paused or full gives out none until the local transaction has ended.
+ */
+export interface Reader extends Pick<Queries, 'query'> {
+  /**
+   * Whether the last query has missed a commit that removed children of the parent rows that these changes remove. That
+   * happens if it had to use the snapshot of the local transaction.
+   */
+  hasMissedRemoval(changes: readonly Change[]): Promise<boolean>
+}
+
+/** The triggers cannot record a statement whose changes are final. It may be sent again with `isRecorded: false`. */
+export class Unrecordable extends Error {}
+
 /** The local transactions of one connection. Each method resolves with what the user's statement would have. */
 export interface Capture {
+  readonly reader: Reader
   /**
    * Begins a local transaction whose changes are recorded.
-   * @param isFinal the changes are never undone, so any that cannot be recorded are left out instead of refused
+   * @param isFinal the changes are never undone, so any that cannot be recorded count as `unrecorded`
    * @param sql the user's own BEGIN statement, if there is one
    */
   begin(isFinal: boolean, sql?: string): Promise<unknown>
@@ -83,7 +100,12 @@ export interface Capture {
    */
   read(send: Send, sql: string): Promise<{ result: unknown } | undefined>
   /** Sends a statement in the open local transaction, and explains the errors of our triggers. */
-  send(send: Send, sql: string): Promise<unknown>
+  send(send: Send, sql: string, isRecorded?: boolean): Promise<unknown>
+  /**
+   * Notes a statement outside of our local transactions. Returns the edit that its text needs, if it asks the session
+   * about a statement after which we have sent our own.
+   */
+  editFor?(sql: string): ((sql: string) => string) | undefined
   /**
    * Like `send`, but if `check` rejects the statement's changes, the statement fails as if the database had refused it.
    * Final changes that have passed the check are left out of `take`.
@@ -157,8 +179,11 @@ export function cannotUndo(table: string, reason: string, cause?: unknown): Seat
   return new SeataError('SEATA_CANNOT_UNDO', `changes of ${table} cannot be undone, because ${reason}`, { cause })
 }
 
-export function notInstalled(reason: string): SeataError {
-  return new SeataError(
+/** The migration has not run, so no branch can exist. */
+export class NotInstalled extends SeataError {}
+
+export function notInstalled(reason: string, kind: typeof SeataError = NotInstalled): SeataError {
+  return new kind(
     'SEATA_AT_UNAVAILABLE',
     `${reason}: run "fastify-seata migrate URL --mode at", or apply the SQL from "fastify-seata at-sql URL"`
   )

@@ -34,6 +34,14 @@ export function lockKeysOf(rowsOf: Iterable<readonly [KeyedTable, readonly Row[]
   }).join(';')
 }
 
+/** Each row in the lock keys as `table:key`. It reads only keys that we have spelled. */
+export function rowsIn(lockKeys: string): string[] {
+  return lockKeys.split(';').flatMap((part) => {
+    const start = part.indexOf(':') + 1
+    return start === 0 ? [] : Array.from(part.slice(start).split(','), (key) => part.slice(0, start) + key)
+  })
+}
+
 export function tableInLockKeys(lockName: string): string {
   return lockName.replace(AMBIGUOUS_TABLE, escaped)
 }

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { SeataError } from '../../common/errors.ts'
-import type { Dialect, Session } from '../../databases/database.ts'
+import type { Dialect, Queries, Session } from '../../databases/database.ts'
 import { UNDO_CONTEXT, WITH_NEEDS } from './changes.ts'
 
 export const UndoStatus = {
@@ -23,8 +23,16 @@ export interface UndoRow {
   readonly changes: Buffer
 }
 
+/** A resource id. `shown` lacks any login that the id contains. */
+export interface ResourceRecord {
+  readonly digest: string
+  readonly shown: string
+}
+
 /** The key of the row whose `context` is the id of the log. Its date keeps Java's client from deleting it. */
 const ID_ROW = { xid: 'fastify-seata', branchId: 0n }
+/** The key of the row with the resource id. Its `context` is the digest, and its `rollback_info` the shown text. */
+const RESOURCE_ROW = { xid: 'fastify-seata', branchId: -1n }
 const NEVER_OLD = "'9999-01-01'"
 
 /** How many rows one statement deletes or lists. */
@@ -32,6 +40,10 @@ export const BATCH = 200
 
 export function rollbackCameFirst(xid: string, cause: unknown): SeataError {
   return new SeataError('SEATA_TRANSACTION_ENDED', `${xid} was rolled back before the local commit`, { xid, cause })
+}
+
+export function resourceRemovalSql(table: string): string {
+  return `DELETE FROM ${table} WHERE xid = '${RESOURCE_ROW.xid}' AND branch_id = ${RESOURCE_ROW.branchId}`
 }
 
 export class UndoLog {
@@ -42,11 +54,14 @@ export class UndoLog {
    * numbers, which cannot tell neighbouring ids apart.
    */
   readonly #id: string
+  /** The SQL for bytes that a parameter has as base64. */
+  readonly #bytes: string
 
   constructor(table: string, dialect: Dialect) {
     this.#table = table
     this.#isMysql = dialect === 'mysql'
     this.#id = `CAST(? AS ${this.#isMysql ? 'SIGNED' : 'BIGINT'})`
+    this.#bytes = this.#isMysql ? 'FROM_BASE64(?)' : "decode(?, 'base64')"
   }
 
   /** Tries each kind of write, without changing a row. */
@@ -77,12 +92,37 @@ export class UndoLog {
     return String(found ?? (await read()))
   }
 
-  async #insertGuard(session: Session, branch: LoggedBranch, context: string, created: string): Promise<void> {
+  /** The resource id that the first service has recorded. */
+  async resource(session: Session): Promise<ResourceRecord | undefined> {
+    const [row] = await this.#read(session, `xid = ? AND branch_id = ${this.#id}`, keyOf(RESOURCE_ROW))
+    return row && { digest: row.context, shown: row.changes.toString() }
+  }
+
+  /** MySQL lets administrators write to a replica, but such a row would stop its replication. */
+  async isReadOnly(session: Session): Promise<boolean> {
+    const condition = this.#isMysql
+      ? 'FROM DUAL WHERE @@read_only'
+      : "WHERE current_setting('transaction_read_only')::bool"
+    return (await session.query(`SELECT 1 ${condition}`)).length > 0
+  }
+
+  /** Records the resource id, unless one is recorded. */
+  async offerResource(session: Session, { digest, shown }: ResourceRecord): Promise<void> {
+    await this.#insertGuard(session, RESOURCE_ROW, digest, NEVER_OLD, shown)
+  }
+
+  async #insertGuard(
+    session: Session,
+    branch: LoggedBranch,
+    context: string,
+    created: string,
+    info = '{}'
+  ): Promise<void> {
     const ifAbsent = this.#isMysql ? 'ON DUPLICATE KEY UPDATE log_status = log_status' : 'ON CONFLICT DO NOTHING'
     await session.query(
       `INSERT INTO ${this.#table} (xid, branch_id, context, rollback_info, log_status, log_created, log_modified)
-       VALUES (?, ${this.#id}, ?, '{}', ${UndoStatus.Guard}, ${created}, LOCALTIMESTAMP) ${ifAbsent}`,
-      [...keyOf(branch), context]
+       VALUES (?, ${this.#id}, ?, ${this.#bytes}, ${UndoStatus.Guard}, ${created}, LOCALTIMESTAMP) ${ifAbsent}`,
+      [...keyOf(branch), context, Buffer.from(info).toString('base64')]
     )
   }
 
@@ -104,25 +144,21 @@ export class UndoLog {
     )
   }
 
-  /**
-   * Reads the records that have `needs`, in one round trip. On PostgreSQL, it drops the session's role in the same
-   * transaction, because a role might hide records.
-   */
-  withNeeds(session: Session): Promise<UndoRow[]> {
-    const condition = `log_status = ${UndoStatus.Changes} AND SUBSTR(rollback_info, 1, ${WITH_NEEDS.length}) = '${WITH_NEEDS}'`
-    return this.#read(session, condition, [], this.#isMysql ? '' : 'SET LOCAL ROLE NONE; ')
+  /** The records that have `needs`. */
+  withNeeds(reader: Pick<Queries, 'query'>): Promise<UndoRow[]> {
+    const hasNeeds = `SUBSTR(rollback_info, 1, ${WITH_NEEDS.length}) = '${WITH_NEEDS}'`
+    return this.#read(reader, `log_status = ${UndoStatus.Changes} AND ${hasNeeds}`, [])
   }
 
-  /** Our records that may have changes of this table. Only for MySQL. */
-  about(session: Session, table: string): Promise<UndoRow[]> {
-    const condition = `log_status = ${UndoStatus.Changes} AND context = ? AND INSTR(rollback_info, UNHEX(?)) > 0`
-    return this.#read(session, condition, [UNDO_CONTEXT, Buffer.from(JSON.stringify(table)).toString('hex')])
+  /** The records that phase two has neither undone nor deleted, including those of Java services. */
+  open(reader: Pick<Queries, 'query'>): Promise<UndoRow[]> {
+    return this.#read(reader, `log_status = ${UndoStatus.Changes}`, [])
   }
 
-  async #read(session: Session, condition: string, values: string[], first = ''): Promise<UndoRow[]> {
+  async #read(session: Pick<Queries, 'query'>, condition: string, values: string[]): Promise<UndoRow[]> {
     // The application may have replaced the parser of pg for bytea.
     const changes = this.#isMysql ? 'rollback_info' : "encode(rollback_info, 'base64')"
-    const sql = `${first}SELECT CONCAT(branch_id, ''), log_status, context, ${changes} FROM ${this.#table} WHERE ${condition}`
+    const sql = `SELECT CONCAT(branch_id, ''), log_status, context, ${changes} FROM ${this.#table} WHERE ${condition}`
     return (await session.query(sql, values)).map(([id, status, context, bytes]) => ({
       branchId: BigInt(String(id)),
       status: Number(status),
@@ -132,9 +168,8 @@ export class UndoLog {
   }
 
   async replace(session: Session, branch: LoggedBranch, changes: Buffer): Promise<void> {
-    const bytes = this.#isMysql ? 'FROM_BASE64(?)' : "decode(?, 'base64')"
     await session.query(
-      `UPDATE ${this.#table} SET rollback_info = ${bytes} WHERE xid = ? AND branch_id = ${this.#id}`,
+      `UPDATE ${this.#table} SET rollback_info = ${this.#bytes} WHERE xid = ? AND branch_id = ${this.#id}`,
       [changes.toString('base64'), ...keyOf(branch)]
     )
   }

@@ -4,6 +4,7 @@
 import { randomUUID } from 'node:crypto'
 import { hasCode, SeataError } from '../../common/errors.ts'
 import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from '../../databases/mysql-driver.ts'
+import { readSql } from '../../databases/sql/sql.ts'
 import { type Send, unsupported } from '../../wrapping/mode.ts'
 import type { Change } from '../common/changes.ts'
 import {
@@ -13,11 +14,21 @@ import {
   cannotUndo,
   type Limits,
   notInstalled,
-  type UndoRecord
+  type Reader,
+  type UndoRecord,
+  Unrecordable
 } from '../common/engine.ts'
 import { rollbackCameFirst } from '../common/undo-log.ts'
 import { type Catalog, type MysqlTable, pathOf } from './catalog.ts'
-import { asksForDiagnostics, type Diagnostics, diagnosticsOf, readDiagnostics, withDiagnostics } from './diagnostics.ts'
+import {
+  asksForDiagnostics,
+  type Diagnostics,
+  diagnosticsIn,
+  diagnosticsOf,
+  readDiagnostics,
+  withDiagnostics
+} from './diagnostics.ts'
+import { hasWrongCascades, outdatedTables, reachableTables } from './final-changes.ts'
 import { type Names, namesIn, noNames } from './names.ts'
 import { LOG, REFUSED, STOP_CAPTURE, startCapture, TAKE } from './objects.ts'
 import { imagesBetween } from './recent-images.ts'
@@ -37,6 +48,7 @@ interface Header {
 }
 
 /** Bits of `serverStatus`. */
+const IN_TRANSACTION = 1
 const AUTOCOMMIT = 2
 const NO_BACKSLASH_ESCAPES = 512
 
@@ -46,6 +58,7 @@ const NO_SUCH_TABLE = 1146
 const DEADLOCK = 1213
 const PACKET_OVERFLOW = 1301
 const NO_SUCH_PROCEDURE = 1305
+const NO_SUCH_SAVEPOINT = 1305
 const NO_SUCH_XA = 1397
 const WRONG_XA_STATE = 1399
 const OTHER_TRANSACTION_OPEN = 1400
@@ -54,6 +67,8 @@ const TRANSACTION_IN_PROGRESS = 1568
 const READ_ONLY_TRANSACTION = 1792
 /** XA_RBROLLBACK, XA_RBTIMEOUT and XA_RBDEADLOCK. */
 const XA_ROLLED_BACK = [1402, 1613, 1614]
+/** Our triggers cause these if they are outdated, or cannot follow the statement. */
+const TRIGGER_FAILURES = [NO_SUCH_COLUMN, NO_SUCH_TABLE, TABLE_IN_USE, PACKET_OVERFLOW]
 /** The bytes of a packet that are reserved for the SQL around the images. */
 const PACKET_RESERVE = 65_536
 
@@ -61,12 +76,16 @@ interface Local {
   /** A random number. It names the XA transaction, and its rows in seata_images. */
   readonly id: string
   readonly isFinal: boolean
+  /** It is for a single statement. */
+  readonly isAlone: boolean
+  /** It is only a savepoint in a transaction that the application has begun without BEGIN, and will end itself. */
+  isNested?: boolean
+  /** The names in the last statement, if the triggers are off since then. */
+  unrecorded?: Names | undefined
   /** The names that occur in its statements so far. */
   readonly names: Names
   /** How many of its images need no further check. */
   checked: number
-  /** The diagnostics of its last statement, if our check has overwritten them in the session. */
-  diagnostics?: Diagnostics | undefined
   /** The error with which the server has rolled it back. */
   lostBy?: unknown
 }
@@ -77,6 +96,8 @@ export class MysqlCapture implements Capture {
   readonly #limits: Limits
   #local: Local | undefined
   #statusAtBegin = 0
+  /** The diagnostics of the application's last statement, if our own have overwritten them in the session. */
+  #diagnostics: Diagnostics | undefined
 
   constructor(connection: CapturedConnection, watch: CatalogWatch, limits: Limits) {
     this.#connection = connection
@@ -84,25 +105,43 @@ export class MysqlCapture implements Capture {
     this.#limits = limits
   }
 
+  get reader(): Reader {
+    return this.#watch.reader
+  }
+
   async begin(isFinal: boolean, sql = ''): Promise<unknown> {
+    await this.#watch.connect()
     const id = String(BigInt(`0x${randomUUID().replaceAll('-', '').slice(-15)}`))
     const access = /\bread\s+(only|write)\b/i.exec(sql)
     if (access) await this.#run(`SET TRANSACTION ${access[0]}`)
-    this.#local = { id, isFinal, names: noNames(), checked: 0 }
-    const header = await this.#run(
-      `XA START 'seata${id}'`,
-      startCapture(id, this.#limits.maxRows, this.#maxBytes)
-    ).catch((error) => {
-      if (errnoOf(error) !== OTHER_TRANSACTION_OPEN) throw error
+    if (sql) this.#diagnostics = undefined
+    const local: Local = (this.#local = { id, isFinal, isAlone: !sql, names: noNames(), checked: 0 })
+    const mayNest = isFinal && local.isAlone
+    const start = startCapture(id, this.#limits.maxRows, this.#maxBytes)
+    const header = await this.#run(`XA START 'seata${id}'`, start).catch((error) => {
+      if (!(errnoOf(error) === OTHER_TRANSACTION_OPEN || (mayNest && errnoOf(error) === WRONG_XA_STATE))) throw error
       this.#local = undefined
-      throw unsupported('the connection has a local transaction or table locks from outside this global transaction')
+      if (!mayNest) throw busy()
     })
+    if (!header) return this.#nest(local, start)
     this.#statusAtBegin = header.serverStatus
     // Without BEGIN, we would commit each statement at once, although the application expects to commit them itself.
-    if (!sql && !(header.serverStatus & AUTOCOMMIT))
-      throw unsupported('with autocommit = 0, begin each local transaction explicitly')
+    if (!sql && !(header.serverStatus & AUTOCOMMIT)) {
+      if (!mayNest) throw unsupported('with autocommit = 0, begin each local transaction explicitly')
+      await this.rollback()
+      return this.#nest(local, start)
+    }
     if (/\bconsistent\s+snapshot\b/i.test(sql)) await this.#run('SELECT 1 FROM undo_log LIMIT 1')
     return [header]
+  }
+
+  async #nest(local: Local, start: string): Promise<void> {
+    const { serverStatus } = await this.#run('SAVEPOINT seata_check')
+    // Under LOCK TABLES, a statement would commit before its check.
+    if (serverStatus & AUTOCOMMIT && !(serverStatus & IN_TRANSACTION)) throw busy()
+    this.#local = { ...local, isNested: true }
+    this.#statusAtBegin = serverStatus
+    await this.#run(start)
   }
 
   /**
@@ -110,6 +149,7 @@ export class MysqlCapture implements Capture {
    * would commit a local transaction that began outside the global one.
    */
   async read(send: Send): Promise<{ result: unknown } | undefined> {
+    this.#diagnostics = undefined
     const header = await this.#run('SET TRANSACTION READ ONLY').catch((error) => {
       if (errnoOf(error) !== TRANSACTION_IN_PROGRESS) throw error
     })
@@ -125,46 +165,78 @@ export class MysqlCapture implements Capture {
     }
   }
 
-  async send(send: Send, sql: string): Promise<unknown> {
+  editFor(sql: string): ((sql: string) => string) | undefined {
+    const diagnostics = (this.#diagnostics = asksForDiagnostics(sql) ? this.#diagnostics : undefined)
+    return diagnostics && ((text) => withDiagnostics(text, diagnostics))
+  }
+
+  async send(send: Send, sql: string, isRecorded = true): Promise<unknown> {
+    const local = this.#alive()
+    if (!local.isFinal || !local.isAlone) return this.#send(send, sql, isRecorded, false)
+    const result = await this.#send(send, sql, isRecorded, true)
+    this.#diagnostics = diagnosticsIn(result) ?? (await readDiagnostics(this.#connection, result))[0]
+    return result
+  }
+
+  /** @param mayRepeat the caller answers `Unrecordable` by sending the statement again */
+  async #send(send: Send, sql: string, isRecorded: boolean, mayRepeat: boolean): Promise<unknown> {
     const local = this.#alive()
     const status = this.#connection.serverStatus ?? this.#statusAtBegin
     const names = namesIn(sql, status & NO_BACKSLASH_ESCAPES ? 'standard' : 'backslash')
     if (!local.isFinal) await this.#checkBefore(sql, names)
     for (const name of names.all) local.names.all.add(name)
     for (const name of names.targets) local.names.targets.add(name)
-    const diagnostics = asksForDiagnostics(sql) ? local.diagnostics : undefined
-    local.diagnostics = diagnostics
+    // An import can be sent only once, so it must not fail in a trigger.
+    const skipsTriggers = !isRecorded || (local.isFinal && readSql(sql, 'mysql').isImport)
+    if (skipsTriggers) {
+      local.unrecorded = names
+      await this.#run(STOP_CAPTURE)
+    }
     try {
-      return await send(diagnostics && ((text) => withDiagnostics(text, diagnostics)))
+      return await send(this.editFor(sql))
     } catch (error) {
       if (errnoOf(error) === DEADLOCK) local.lostBy = error
-      throw await this.#explained(error, names)
+      if (!mayRepeat || !isTriggerFailure(error)) throw await this.#explained(error, names)
+      throw skipsTriggers ? error : new Unrecordable()
     }
   }
 
-  async sendChecked(send: Send, sql: string, check: Check): Promise<unknown> {
+  /** Turns the triggers on again, if they were off for the last statement. Resolves with the names in it. */
+  async #resume(local: Local): Promise<Names | undefined> {
+    const names = local.unrecorded
+    local.unrecorded = undefined
+    if (names) await this.#run(`SET @seata_capture = _ascii'${local.id}'`)
+    return names
+  }
+
+  async sendChecked(send: Send, sql: string, check: Check, isRecorded = true): Promise<unknown> {
     const local = this.#alive()
+    await this.#resume(local)
     await this.#run('SAVEPOINT seata_check').catch(async (error) =>
       Promise.reject(await this.#explained(error, local.names))
     )
     let hasRun = false
     try {
-      const result = await this.send(send, sql)
+      const result = await this.#send(send, sql, isRecorded, local.isFinal)
       hasRun = true
       const [[diagnostics, count], catalog] = await Promise.all([
         readDiagnostics(this.#connection, result),
         this.#watch.current()
       ])
+      const unrecorded = await this.#resume(local)
       const images = await imagesBetween(this.#connection, local.id, catalog.database, local.checked, count)
-      await check(finalOf(images, local.isFinal ? local.names : noNames(), catalog))
+      await check(
+        local.isFinal ? finalOf(images, local.names, unrecorded, catalog) : readableOf(images, noNames(), catalog)
+      )
       local.checked = count
-      local.diagnostics = diagnostics
+      this.#diagnostics = diagnostics
       return result
     } catch (error) {
-      local.diagnostics = diagnosticsOf(error)
       // A procedure that fails keeps its earlier changes, which no check has seen.
       if (!local.lostBy && (hasRun || local.isFinal)) await this.#undoStatement(local, error)
       else local.checked = await this.#countImages().catch(() => local.checked)
+      if (error instanceof Unrecordable) return await this.sendChecked(send, sql, check, false)
+      this.#diagnostics = diagnosticsOf(error)
       throw error
     } finally {
       if (local.isFinal) local.names.targets.clear()
@@ -175,6 +247,7 @@ export class MysqlCapture implements Capture {
     try {
       await this.#run('ROLLBACK TO seata_check')
       if (local.isFinal) await this.#run('SET @seata_failed = NULL')
+      await this.#resume(local)
       local.checked = await this.#countImages()
     } catch {
       local.lostBy = cause
@@ -186,7 +259,9 @@ export class MysqlCapture implements Capture {
   }
 
   async take(): Promise<Captured> {
-    const { id, names, isFinal, checked } = this.#alive()
+    const local = this.#alive()
+    const { id, names, isFinal, isAlone, checked } = local
+    const unrecorded = await this.#resume(local)
     const isChecked = isFinal && checked > 0 && checked === (await this.#countImages())
     const call = `CALL ${TAKE}(${id}, ${textLiteral(this.#watch.last.database)})`
     const taken = query<Rows[] | object>(this.#connection, call).catch(async (error) => {
@@ -195,7 +270,8 @@ export class MysqlCapture implements Capture {
     // The transaction holds the metadata locks of its tables, so they stay as this catalog describes them.
     const [results, catalog] = await Promise.all([taken, this.#watch.current()])
     const images: Rows = Array.isArray(results) ? results[0] : []
-    if (isFinal) return finalOf(isChecked ? [] : images, names, catalog)
+    if (isFinal && isAlone) return finalOf(images, names, unrecorded, catalog)
+    if (isFinal) return readableOf(isChecked ? [] : images, names, catalog)
     checkNames(catalog, names)
     const captured = capturedOf(images, catalog)
     checkChanges(catalog, captured.changes)
@@ -208,7 +284,10 @@ export class MysqlCapture implements Capture {
   }
 
   async commit(record?: UndoRecord): Promise<unknown> {
-    const xa = `'seata${this.#local!.id}'`
+    const { id, isAlone, isNested } = this.#local!
+    if (!isAlone) this.#diagnostics = undefined
+    if (isNested) return void (this.#local = undefined)
+    const xa = `'seata${id}'`
     const steps = [`XA END ${xa}`, `XA COMMIT ${xa} ONE PHASE`]
     if (record) {
       const { xid, branchId, changes } = record
@@ -230,14 +309,24 @@ export class MysqlCapture implements Capture {
 
   async rollback(): Promise<unknown> {
     if (!this.#local) return undefined
-    const { id, names, isFinal } = this.#local
-    this.#local = undefined
-    const { header, hasWarned } = await this.#abort(`'seata${id}'`).catch((error) => {
-      this.#connection.destroy()
-      throw error
-    })
+    const { id, names, isFinal, isNested } = this.#local
+    this.#local = this.#diagnostics = undefined
+    const { header, hasWarned } = await (isNested ? this.#abortNested() : this.#abort(`'seata${id}'`)).catch(
+      (error) => {
+        this.#connection.destroy()
+        throw error
+      }
+    )
     if (hasWarned && !isFinal) await this.#checkNothingStays(names)
     return [header]
+  }
+
+  async #abortNested(): Promise<{ header: Header; hasWarned: boolean }> {
+    // After a deadlock, the savepoint is gone together with the whole transaction.
+    await this.#run('ROLLBACK TO seata_check').catch((error) => {
+      if (![NO_SUCH_SAVEPOINT, WRONG_XA_STATE].includes(errnoOf(error))) throw error
+    })
+    return { header: await this.#run(STOP_CAPTURE), hasWarned: false }
   }
 
   async #abort(xa: string): Promise<{ header: Header; hasWarned: boolean }> {
@@ -351,17 +440,27 @@ function lost(cause: unknown): SeataError {
   return new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { cause })
 }
 
-function finalOf(images: Rows, { targets }: Names, catalog: Catalog): Captured {
-  const { signed, tables, database } = catalog
-  const imaged = new Set(images.map(([signature]) => signed.get(signature!)))
-  const isWritten = (table: MysqlTable) =>
-    imaged.has(table) || targets.has(table.lockName.toLowerCase()) || targets.has(pathOf(database, table.lockName))
-  const mayHaveBranches = ({ defect, triggers }: MysqlTable) => !defect || triggers.length > 0
-  const readable = images.filter(([signature]) => signed.get(signature!)?.problem === null)
-  return {
-    ...capturedOf(readable, catalog),
-    unrecorded: [...tables.values()].filter((table) => table.problem && mayHaveBranches(table) && isWritten(table))
-  }
+function busy(): SeataError {
+  return unsupported('the connection has table locks, or a local transaction from outside this global transaction')
+}
+
+function isTriggerFailure(error: unknown): boolean {
+  return (error as { sqlState?: string }).sqlState === REFUSED || TRIGGER_FAILURES.includes(errnoOf(error))
+}
+
+/**
+ * The final changes of one statement.
+ * @param unrecorded the names in the statement, if the triggers were off for it
+ */
+function finalOf(images: Rows, names: Names, unrecorded: Names | undefined, catalog: Catalog): Captured {
+  if (unrecorded) return { changes: [], tables: [], unrecorded: reachableTables(catalog, unrecorded) }
+  if (hasWrongCascades(catalog, images)) throw new Unrecordable()
+  return readableOf(images, names, catalog)
+}
+
+function readableOf(images: Rows, names: Names, catalog: Catalog): Captured {
+  const readable = images.filter(([signature]) => catalog.signed.get(signature!)?.problem === null)
+  return { ...capturedOf(readable, catalog), unrecorded: outdatedTables(catalog, images, names) }
 }
 
 function capturedOf(images: Rows, { signed, database }: Catalog): Captured {

@@ -176,6 +176,7 @@ function tableOf(
   const columns = stored.map(([, name, type, , charset, extra]) => ({
     name: name!,
     codec: codecOf(type!, charset!),
+    isNumber: /^((tiny|small|medium|big)?int|decimal|float|double)$/.test(type!),
     isGenerated: /STORED/i.test(extra!),
     isUpdatedAutomatically: /on update/i.test(extra!)
   }))

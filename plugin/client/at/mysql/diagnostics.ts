@@ -19,6 +19,12 @@ export function asksForDiagnostics(sql: string): boolean {
   return /\b(row_count|found_rows)\s*\(/i.test(sql) || SHOW_WARNINGS.test(sql)
 }
 
+/** The diagnostics that the statement's result shows. Undefined if only the server can tell them. */
+export function diagnosticsIn(result: unknown): Diagnostics | undefined {
+  const { affectedRows, warningStatus } = (result as Header[])[0] ?? {}
+  return warningStatus === 0 ? { rowCount: Number(affectedRows), foundRows: 0, warnings: [] } : undefined
+}
+
 /**
  * Also counts the images, to save a round trip.
  * @param result the result of the statement that has just run

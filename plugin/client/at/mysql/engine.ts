@@ -1,5 +1,6 @@
 // Automatic rollback for MySQL and MariaDB, with the driver `mysql2`.
 
+import { SeataError } from '../../common/errors.ts'
 import type { Session } from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
 import { query, queryableOf } from '../../databases/mysql-driver.ts'
@@ -40,7 +41,7 @@ export class MysqlEngine implements Engine {
     const catalog = await this.#watch.inspect()
     const { id, tables } = catalog
     const { defect } = tables.get('`undo_log`')!
-    if (defect!.includes('InnoDB')) throw notInstalled(`undo_log must be dropped, because ${defect}`)
+    if (defect!.includes('InnoDB')) throw notInstalled(`undo_log must be dropped, because ${defect}`, SeataError)
     const own = [...tables.values()]
       .filter(({ lockName }) => !OWN_TABLES.includes(lockName))
       .map((table) => ({

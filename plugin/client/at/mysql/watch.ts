@@ -1,8 +1,8 @@
 // Keeps the catalog current. Triggers name their columns, so each local commit has to know that no migration has
 // outdated them.
-import { answeredWithin, type Database } from '../../databases/database.ts'
+import { answeredWithin, type Database, type Session } from '../../databases/database.ts'
 import { errnoOf, type Queryable, query, queryableOf, type Rows } from '../../databases/mysql-driver.ts'
-import { notInstalled } from '../common/engine.ts'
+import { notInstalled, type Reader } from '../common/engine.ts'
 import { type Catalog, catalogOf } from './catalog.ts'
 import { DESCRIBE, NEW_ID, REACHABLE, UNIQUE_INDEXES, VERSION } from './objects.ts'
 import { deniedTables } from './privileges.ts'
@@ -25,7 +25,17 @@ const CATALOG_TIMEOUT_MS = 120_000
 export class CatalogWatch {
   /** The result of the last `inspect`: why the user could not undo changes, by table. */
   denied: ReadonlyMap<string, string> = new Map()
+  /**
+   * A local transaction of MySQL would read old rows from its snapshot, or lock the gaps between them. So it reads
+   * through the connection that `connect` has opened.
+   */
+  readonly reader: Reader = {
+    query: (sql, values) => this.#connected((_, session) => session.query(sql, values)),
+    hasMissedRemoval: async () => false
+  }
   readonly #database: Database
+  #isInUse = false
+  #connecting: Promise<void> | undefined
   #catalog: InstalledCatalog | undefined
   #counters: string | undefined
   #isForced = false
@@ -40,6 +50,15 @@ export class CatalogWatch {
   /** The catalog as it was last read. It may be outdated, and exists only after `current` has resolved once. */
   get last(): InstalledCatalog {
     return this.#catalog!
+  }
+
+  /**
+   * Makes sure that our connection is open, which takes no round trip if it is. Call it before a local transaction
+   * begins, so that no rows are held while a full server or proxy keeps the login waiting.
+   */
+  connect(): Promise<void> | undefined {
+    if (this.#isInUse) return undefined
+    return (this.#connecting ??= this.#connected(async () => {}).finally(() => (this.#connecting = undefined)))
   }
 
   /** Also reads the privileges, whose changes no counter shows. */
@@ -72,8 +91,11 @@ export class CatalogWatch {
     return this.#next
   }
 
-  #connected<T>(work: (connection: Queryable) => Promise<T>): Promise<T> {
-    return this.#database.withConnection((one) => answeredWithin(CATALOG_TIMEOUT_MS, one, work(queryableOf(one))))
+  #connected<T>(work: (connection: Queryable, session: Session) => Promise<T>): Promise<T> {
+    return this.#database.withConnection((one) => {
+      this.#isInUse = true
+      return answeredWithin(CATALOG_TIMEOUT_MS, one, work(queryableOf(one), one)).finally(() => (this.#isInUse = false))
+    })
   }
 
   async #look(connection: Queryable): Promise<InstalledCatalog> {

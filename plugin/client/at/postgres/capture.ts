@@ -6,7 +6,15 @@ import type { FoundTable } from '../../databases/own-tables.ts'
 import { readSql } from '../../databases/sql/sql.ts'
 import type { Send } from '../../wrapping/mode.ts'
 import { UNDO_CONTEXT } from '../common/changes.ts'
-import { type Capture, type Captured, type Check, cannotUndo, type Limits, type UndoRecord } from '../common/engine.ts'
+import {
+  type Capture,
+  type Captured,
+  type Check,
+  cannotUndo,
+  type Limits,
+  notInstalled,
+  type UndoRecord
+} from '../common/engine.ts'
 import { rollbackCameFirst, UndoStatus } from '../common/undo-log.ts'
 import {
   AS_TEXT,
@@ -20,6 +28,7 @@ import {
   tableOf
 } from './images.ts'
 import { REFUSED, startCapture } from './objects.ts'
+import { PgReader } from './reader.ts'
 import { tryUndo } from './trial.ts'
 
 export interface CapturedClient extends PgClient {
@@ -49,8 +58,24 @@ const DIVISION_BY_ZERO = '22012'
 const withTables = (images: string) => `SELECT json_build_object('images', images, 'tables', ARRAY(
     SELECT seata.describe(id) FROM (SELECT DISTINCT (image ->> 0)::oid FROM json_array_elements(images) image) AS written (id)))
   FROM ${images} AS found (images)`
-const TAKE_RECORDED = `SET CONSTRAINTS ALL IMMEDIATE; ${withTables('seata.take_images()')}`
-const TAKE_RECENT = `${withTables('seata.take_images()')}; SET LOCAL seata.last_image = ''`
+/** The limits of the trigger for final changes, which are never refused for their size. */
+const UNLIMITED = { maxRows: 2 ** 31 - 1, maxBytes: Number.MAX_SAFE_INTEGER }
+/** A missing function, table or schema. */
+const MISSING_OBJECT = ['42883', '42P01', '3F000']
+
+/**
+ * Takes the images of final changes, and begins to count anew. Images beyond the limits never reach the client, which
+ * gets only their tables.
+ */
+function takeFinal({ maxRows, maxBytes }: Limits): string {
+  const isBulk = `(nullif(current_setting('seata.rows_left'), '')::int < ${UNLIMITED.maxRows - maxRows}
+    OR nullif(current_setting('seata.bytes_left'), '')::bigint < ${UNLIMITED.maxBytes - maxBytes})`
+  return `SELECT CASE WHEN ${isBulk} THEN (
+      SELECT json_build_object('images', '[]'::json, 'tables', '[]'::json, 'unrecorded', json_agg(seata.describe(relation)))
+      FROM (SELECT DISTINCT relation FROM seata.images) AS written)
+    ELSE (${withTables('seata.take_images()')}) END; ${startCapture(UNLIMITED.maxRows, UNLIMITED.maxBytes)}`
+}
+
 /** Reads the images since the last check, and leaves them for the undo log. The savepoint restores the settings. */
 const READ_RECENT = `SAVEPOINT seata_check; SET LOCAL enable_seqscan = off; SET LOCAL jit = off; ${withTables(`(
     WITH RECURSIVE recent (place, age, image) AS (
@@ -63,6 +88,7 @@ const READ_RECENT = `SAVEPOINT seata_check; SET LOCAL enable_seqscan = off; SET 
 const FAIL = `DO $$ BEGIN RAISE 'the last statement has failed its check of global locks' USING ERRCODE = '${REFUSED}'; END $$`
 
 export class PgCapture implements Capture {
+  readonly reader: PgReader
   readonly #client: CapturedClient
   readonly #options: CaptureOptions
   #hasSentDdl = false
@@ -74,12 +100,13 @@ export class PgCapture implements Capture {
   #undoLog = ''
 
   constructor(client: CapturedClient, options: CaptureOptions) {
+    this.reader = new PgReader(client)
     this.#client = client
     this.#options = options
   }
 
   async begin(isFinal: boolean, sql = 'BEGIN'): Promise<unknown> {
-    const { maxRows, maxBytes } = this.#options.limits
+    const { maxRows, maxBytes } = isFinal ? UNLIMITED : this.#options.limits
     this.#hasSentDdl = false
     this.#isFinal = isFinal
     const unguarded = isFinal ? '; SET LOCAL seata.committing = on' : ''
@@ -107,11 +134,8 @@ export class PgCapture implements Capture {
 
   async sendChecked(send: Send, sql: string, check: Check): Promise<unknown> {
     const result = await this.send(send, sql)
-    const text = this.#isFinal ? TAKE_RECENT : READ_RECENT
-    const results = [await this.#client.query({ text, rowMode: 'array', types: AS_TEXT })].flat()
     try {
-      const { tables, images } = JSON.parse(results.find(({ rows }) => rows.length > 0)!.rows[0]![0]!)
-      await check(recordedIn(tables, images))
+      await check(await this.#recorded(this.#isFinal ? takeFinal(this.#options.limits) : READ_RECENT))
       return result
     } catch (error) {
       await this.#client.query(FAIL).catch(() => {})
@@ -119,17 +143,22 @@ export class PgCapture implements Capture {
     }
   }
 
+  /** @param text its first row describes the changes */
+  async #recorded(text: string): Promise<Captured> {
+    const results = [await this.#client.query({ text, rowMode: 'array', types: AS_TEXT }).catch(explainTake)].flat()
+    const { tables, images, unrecorded } = JSON.parse(results.find(({ rows }) => rows.length > 0)!.rows[0]![0]!)
+    if (!unrecorded) return recordedIn(tables, images)
+    await this.#client.query('DELETE FROM seata.images')
+    return { ...NOTHING, unrecorded: recordedIn(unrecorded, []).tables }
+  }
+
   async take(): Promise<Captured> {
+    if (this.#isFinal) return this.#recorded(`SET CONSTRAINTS ALL IMMEDIATE; ${takeFinal(this.#options.limits)}`)
     const { stored, view = stored } = this.#options.undoLog()
     const sql = `SELECT seata.take(), has_table_privilege(to_regclass(${this.#client.escapeLiteral(stored)}), 'INSERT')`
-    const [[json, mayInsert] = []] = await select(this.#client, this.#isFinal ? TAKE_RECORDED : sql).catch((cause) => {
-      if (codeOf(cause) !== IN_FAILED_TRANSACTION) return explain(cause)
-      const text = 'the local transaction is rolled back, because a statement in it had failed'
-      throw new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { cause })
-    })
+    const [[json, mayInsert] = []] = await select(this.#client, sql).catch(explainTake)
     if (!json) return NOTHING
     const taken: { tables: PgTable[]; images: Image[] } = JSON.parse(json)
-    if (this.#isFinal) return recordedIn(taken.tables, taken.images)
     this.#undoLog = mayInsert === 't' ? stored : view
     if (this.#hasSentDdl) throw cannotUndo('the schema', 'DDL is not recorded')
     const tables = this.#options.judge(taken.tables.map(tableOf))
@@ -161,6 +190,14 @@ export class PgCapture implements Capture {
       throw error
     })
   }
+}
+
+function explainTake(cause: unknown): never {
+  if (MISSING_OBJECT.includes(codeOf(cause)) && /\bseata\b/.test((cause as Error).message))
+    throw notInstalled('the database is no longer prepared for automatic rollback')
+  if (codeOf(cause) !== IN_FAILED_TRANSACTION) return explain(cause)
+  const text = 'the local transaction is rolled back, because a statement in it had failed'
+  throw new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { cause })
 }
 
 /** Leaves out the tables that a migration has dropped after writing to them, or whose key it has dropped. */

@@ -1,5 +1,6 @@
 // Automatic rollback for PostgreSQL and the driver `pg`.
 
+import { SeataError } from '../../common/errors.ts'
 import type { Session } from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
 import { type FoundTable, findOwnTable } from '../../databases/own-tables.ts'
@@ -69,7 +70,8 @@ export class PostgresEngine implements Engine {
       const [[installation] = []] = await select(client, "SELECT to_regclass('seata.installation')")
       if (!undoLog || !installation) throw notInstalled('the database is not prepared for automatic rollback')
       const [[id, version] = []] = await readId(client)
-      if (Number(version) !== VERSION) throw notInstalled(`the triggers have version ${version}, and not ${VERSION}`)
+      if (Number(version) !== VERSION)
+        throw notInstalled(`the triggers have version ${version}, and not ${VERSION}`, SeataError)
       // Hosted databases have their own rules for who may turn off triggers, so we simply try it.
       await client.query('SAVEPOINT trial')
       const trial = client.query('SET LOCAL ROLE NONE; SET LOCAL session_replication_role = replica')
@@ -125,5 +127,7 @@ async function readId(client: PgClient): Promise<(string | null)[][]> {
   const sql = 'SELECT id, version FROM seata.installation ORDER BY id'
   const rows = await select(client, sql)
   if (rows.length > 0) return rows
-  return select(client, `${NEW_ID}; ${sql}`).catch(() => Promise.reject(notInstalled('seata.installation is empty')))
+  return select(client, `${NEW_ID}; ${sql}`).catch(() =>
+    Promise.reject(notInstalled('seata.installation is empty', SeataError))
+  )
 }

@@ -47,6 +47,7 @@ export type Image = readonly [relation: string, statement: string, before: strin
 
 /** With more than six decimal places, Java writes small numbers with an exponent. */
 const JAVA_KEY_TYPE = /^(smallint|integer|bigint|numeric\(\d+,[0-6]\)|text|character varying(\(\d+\))?|uuid)$/
+const NUMBER_TYPE = /^(smallint|integer|bigint|numeric(\(.*\))?|real|double precision)$/
 /** The application may have replaced the driver's parsers. */
 export const AS_TEXT = { getTypeParser: () => String }
 
@@ -69,7 +70,11 @@ export function tableOf(described: Omit<PgTable, 'hasJavaKey'> & { firesInUndo?:
   return {
     ...described,
     hasTriggers: described.firesInUndo ?? described.hasTriggers,
-    columns: columns.map((column) => ({ ...column, isGenerated: column.generated !== '' })),
+    columns: columns.map((column) => ({
+      ...column,
+      isNumber: NUMBER_TYPE.test(column.type),
+      isGenerated: column.generated !== ''
+    })),
     hasJavaKey: columns.every(({ name, type }) => !key.includes(name) || JAVA_KEY_TYPE.test(type))
   }
 }

@@ -153,6 +153,7 @@ export class Sql {
 
 function mayWriteRows(statement: string): boolean {
   if (/^\s*(insert|update|delete|replace|merge|call|do|execute|begin\s+not)\b/i.test(statement)) return true
+  if (/^\s*load\s.*\breplace\s+into\b/is.test(statement)) return true
   if (!/^[\s(]*(select|with|values)\b/i.test(statement)) return false
   const calls = statement.matchAll(/(?<![\p{L}\w$?.])([\p{L}\w$?.]+)\s*\(/gu)
   return WRITING.test(statement) || [...calls].some(([, name]) => !HARMLESS.has(name!.toLowerCase()))

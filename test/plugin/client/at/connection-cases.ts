@@ -41,7 +41,7 @@ fullAtTest(
     let connections = 0
     plain.on(database.dialect === 'mysql' ? 'connection' : 'connect', () => connections++)
     const { api } = await startClient(t, database.port, { pool: plain })
-    const pool = api.at(plain, { respectLocks: true })
+    const pool = api.at(plain)
     const read = () => pool.query('SELECT * FROM entry')
     const [charging, refunding] = [barrier(30), barrier(30)]
     const refunds = new Set<unknown>()

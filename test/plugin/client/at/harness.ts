@@ -88,6 +88,7 @@ export interface Service extends TestClient {
 export interface AtDatabase {
   readonly dialect: Dialect
   readonly url: string
+  readonly server: DatabaseServer
   /** The coordinator. */
   readonly app: App['app']
   /** Its port. */
@@ -123,8 +124,9 @@ export function atTest(
     const declareOne = declare ?? longUnless(only !== undefined || driver.name !== 'MariaDB')
     declareOne(`${driver.name}: ${title}`, async (t) => {
       if (!servers.has(driver.name)) servers.set(driver.name, driver.start())
-      const url = await (await servers.get(driver.name)!).createDatabase()
-      await run(t, databaseOf(t, driver, url, await startApp(t, { retryPeriod: 100 })))
+      const server = await servers.get(driver.name)!
+      const url = await server.createDatabase()
+      await run(t, { server, ...databaseOf(t, driver, url, await startApp(t, { retryPeriod: 100 })) })
     })
   }
 }
@@ -135,7 +137,7 @@ export const longAtTest: typeof atTest = (title, run, only) => atTest(title, run
 /** The same for a test that every change must pass on MariaDB too, as those of the fence must. */
 export const fullAtTest: typeof atTest = (title, run, only) => atTest(title, run, only, test.serial)
 
-function databaseOf(t: ExecutionContext, driver: Driver, url: string, { app, port }: App): AtDatabase {
+function databaseOf(t: ExecutionContext, driver: Driver, url: string, { app, port }: App): Omit<AtDatabase, 'server'> {
   const sql = (text: string) => runSql(url, text)
   function pool(size = 4, at = url) {
     const created = driver.pool(at, size)
@@ -196,4 +198,14 @@ export function serviceOf(client: TestClient, pool: any, plain: any): Service {
       return needsOperator ? 'needsOperator' : 'rolledBack'
     }
   }
+}
+
+export const valuesOf = async ({ sql }: AtDatabase, table: string) =>
+  (await sql(`SELECT * FROM ${table} ORDER BY 1`)).map(Object.values)
+
+/** Sends the statements on one connection. */
+export function send(service: Service, ...statements: string[]): Promise<void> {
+  return service.onConnection(async (connection) => {
+    for (const sql of statements) await connection.query(sql)
+  })
 }

@@ -264,7 +264,7 @@ export const AT_LOAN_CASES: Record<string, AtLoanCase> = {
 
   async 'a borrower is not affected by the refusals of other calls of respectLocks'(t, { api, pool }) {
     const one = await api.respectLocks(() => connect(pool))
-    await api.respectLocks(() => t.throwsAsync(one.query('BEGIN; UPDATE entry SET id = 1'), OURS))
+    await api.respectLocks(() => t.throwsAsync(one.query('UPDATE entry SET id = 1; COMMIT'), OURS))
     await turns()
     t.is(await firstValue(one, 'SELECT 7').finally(() => one.release()), '7')
   }

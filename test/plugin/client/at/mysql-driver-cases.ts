@@ -4,7 +4,8 @@ import { connect, createServer } from 'node:net'
 import { Readable } from 'node:stream'
 import type { ExecutionContext } from 'ava'
 import mysql from 'mysql2'
-import { type AtDatabase, atTest } from './harness.ts'
+import { startClient } from '../../../support/node-client.ts'
+import { type AtDatabase, atTest, serviceOf } from './harness.ts'
 
 const STOCK = `CREATE TABLE stock (id INT AUTO_INCREMENT PRIMARY KEY, amount INT NOT NULL);
   INSERT INTO stock VALUES (1, 100), (2, 100), (3, 100)`
@@ -20,10 +21,10 @@ const called = (call: (callback: (error: unknown, result?: any) => void) => unkn
 /** A wrapped pool with callbacks and one connection. */
 async function start(t: ExecutionContext, database: AtDatabase, options: mysql.PoolOptions = {}, schema = STOCK) {
   await database.migrate(schema)
-  const service = await database.service({ resourceId: 'unused' })
+  const client = await startClient(t, database.port)
   const plain = mysql.createPool({ uri: database.url, connectionLimit: 1, ...options })
   t.teardown(() => plain.promise().end())
-  return { ...service, plain, pool: service.api.at(plain) as any }
+  return serviceOf(client, client.api.at(plain), plain)
 }
 
 mysqlTest('callbacks, promises, events and prepared statements are all undone', async (t, database) => {
@@ -167,8 +168,9 @@ mysqlTest("a generated column that depends on the pool's time zone is restored",
     INSERT INTO sales (id, at) VALUES (1, '2020-01-01 01:00');
     SET time_zone = '+00:00'; INSERT INTO sales (id, at) VALUES (2, '2020-01-01 23:00')`
   await database.migrate(schema)
-  const { api, rollBack } = await database.service({ resourceId: 'unused' })
-  const pool = api.at(database.pool().on('connection', (connection: any) => connection.query(zone))) as any
+  const client = await startClient(t, database.port)
+  const plain = database.pool().on('connection', (connection: any) => connection.query(zone))
+  const { pool, rollBack } = serviceOf(client, client.api.at(plain), plain)
   const before = await database.dump()
   for (const sql of [
     'DELETE FROM sales WHERE id = 1',
@@ -194,7 +196,7 @@ mysqlTest('a connection that is killed in a local transaction leaves nothing, an
 })
 
 mysqlTest(
-  'a write takes 5 round trips to MariaDB and 8 to MySQL, and 1 outside a global transaction',
+  'a write takes 5 round trips to MariaDB and 8 to MySQL, and 5 or 7 outside a global transaction',
   async (t, database) => {
     const url = new URL(database.url)
     const port = Number(url.port)
@@ -216,7 +218,7 @@ mysqlTest(
       return trips
     }
     const [{ version }] = await database.sql('SELECT VERSION() AS version')
-    t.is(await count(), 1)
+    t.is(await count(), version.includes('MariaDB') ? 5 : 7)
     await commit(async () => t.is(await count(), version.includes('MariaDB') ? 5 : 8))
   }
 )

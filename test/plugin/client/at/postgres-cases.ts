@@ -5,7 +5,8 @@ import { atSql } from '../../../../plugin/client/at/migration.ts'
 import type { SeataError } from '../../../../plugin/client/common/errors.ts'
 import { runCommand } from '../../../support/command.ts'
 import { runSql } from '../../../support/databases.ts'
-import { type AtDatabase, atTest } from './harness.ts'
+import { startClient } from '../../../support/node-client.ts'
+import { type AtDatabase, atTest, serviceOf } from './harness.ts'
 
 const pgTest: typeof atTest = (title, run) => atTest(title, run, 'postgres')
 
@@ -327,7 +328,7 @@ pgTest(
   }
 )
 
-pgTest('a write takes 4 round trips, and 1 outside a global transaction', async (t, database) => {
+pgTest('a write takes 4 round trips, also outside a global transaction', async (t, database) => {
   await database.migrate(FAMILY)
   const service = await database.service({ size: 1 })
   let trips = 0
@@ -336,9 +337,9 @@ pgTest('a write takes 4 round trips, and 1 outside a global transaction', async 
   await write()
   trips = 0
   await write()
-  t.is(trips, 1)
+  t.is(trips, 4)
   await service.commit(async () => t.like(await write(), { command: 'UPDATE', rowCount: 1, rows: [{ code: 'a' }] }))
-  t.is(trips, 5)
+  t.is(trips, 8)
 })
 
 pgTest('the pool is a pg.Pool, and its callbacks stay in their transactions', async (t, database) => {
@@ -536,9 +537,9 @@ pgTest('the time limits and type parsers of the pool do not stop a rollback', as
   const limits = { statement_timeout: 5_000, query_timeout: 5_000 }
   const plain = new pg.Pool({ connectionString: database.url, types, ...limits })
   t.teardown(() => plain.end())
-  const service = await database.service()
-  const pool = service.api.at(plain, { resourceId: 'impatient' })
-  t.is(await service.rollBack(() => pool.query('DELETE FROM item')), 'rolledBack')
+  const client = await startClient(t, database.port)
+  const { pool, rollBack } = serviceOf(client, client.api.at(plain), plain)
+  t.is(await rollBack(() => pool.query('DELETE FROM item')), 'rolledBack')
   t.is((await database.sql('SELECT FROM item')).length, 10)
 })
 

@@ -8,7 +8,7 @@ const take = (id: number) => `UPDATE stock SET free = free - 1 WHERE id = ${id}`
 
 async function meetLockedRow(t: ExecutionContext, database: AtDatabase, url = database.url): Promise<void> {
   const holder = await database.service()
-  const other = await database.service({ respectLocks: true, lockRetries: 0, url })
+  const other = await database.service({ lockRetries: 0, url })
   const work = () =>
     other.onConnection(async (one) => {
       for (const sql of ['BEGIN', take(2), 'SAVEPOINT mine']) await one.query(sql)
@@ -47,7 +47,7 @@ atTest(
   'the check of a statement does not show in ROW_COUNT(), FOUND_ROWS() and SHOW WARNINGS',
   async (t, database) => {
     await database.migrate(STOCK)
-    const { commit, onConnection, plain } = await database.service({ respectLocks: true })
+    const { commit, onConnection, plain } = await database.service()
     const pairs = [
       [take(9), 'SELECT ROW_COUNT()'],
       ['UPDATE stock SET free = 5', "SELECT row_count() AS n, 'ROW_COUNT()' AS text, ROW_COUNT(), 1"],
@@ -115,7 +115,7 @@ atTest(
   async (t, database) => {
     await database.migrate(STOCK)
     await database.sql('CREATE TABLE notes (id INT PRIMARY KEY)')
-    const { pool, onConnection, resources } = await database.service({ respectLocks: true, size: 4 })
+    const { pool, onConnection, resources } = await database.service({ size: 4 })
     const back = Promise.withResolvers<boolean>()
     resources.isLockable = () => back.promise
     const codes: string[] = []

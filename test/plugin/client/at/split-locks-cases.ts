@@ -9,6 +9,8 @@ const MANUAL = readFileSync(new URL('../../../../docs/guides/operate/on-call.md'
 atTest('two resource ids of one database are a problem, until one has another database id', async (t, db) => {
   await db.migrate('CREATE TABLE stock (id int PRIMARY KEY)')
   const write = async (resourceId: string, id: number) => {
+    // A client of 1.0.0 neither records its resource id nor checks it.
+    await db.sql('DELETE FROM undo_log WHERE branch_id = -1')
     const { commit, pool } = await db.service({ resourceId })
     await commit(() => pool.query(`INSERT INTO stock VALUES (${id})`))
   }

@@ -40,7 +40,7 @@ function undoOn(now: Row[], ours: [Row | null, Row][], sharedColumns: string[] =
   return undo(restorer, changes, {
     sharedColumns,
     versionColumns: [],
-    guessesVersions: false,
+    hasStatedVersions: true,
     constraints: { uniques: [], foreignKeys: [] },
     passOn: async () => true
   })

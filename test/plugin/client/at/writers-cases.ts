@@ -1,24 +1,16 @@
-// A busy shop: version columns, computed columns, plain writers, and buyers who wait for one row.
+// A busy shop: computed columns, plain writers, and buyers who wait for one row.
 import type { ExecutionContext } from 'ava'
 import { migrate, migrationSql } from '../../../../plugin/client/index.ts'
 import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { freePort } from '../../../support/ports.ts'
 import { createService } from '../routes/service.ts'
-import { type AtDatabase, atTest, longAtTest, type Service } from './harness.ts'
+import { type AtDatabase, atTest, longAtTest, type Service, send, valuesOf } from './harness.ts'
 
 const CONFLICT = { code: 'SEATA_LOCK_CONFLICT' }
 const STOCK = 'CREATE TABLE stock (id INT PRIMARY KEY, free INT); INSERT INTO stock VALUES (1, 10), (2, 10)'
 const add = (id: number, count: number) => `UPDATE stock SET free = free + ${count} WHERE id = ${id}`
-const valuesOf = async ({ sql }: AtDatabase, table: string) =>
-  (await sql(`SELECT * FROM ${table} ORDER BY 1`)).map(Object.values)
 const warnings = ({ lines }: Service, part: string) => lines.filter(({ text }) => text.includes(part)).length
-
-function send(service: Service, ...statements: string[]): Promise<void> {
-  return service.onConnection(async (connection) => {
-    for (const sql of statements) await connection.query(sql)
-  })
-}
 
 /** The XIDs of the requests that have met a locked row, one for each time. */
 function refusalsOf({ resources }: Service): string[] {
@@ -36,71 +28,6 @@ function refusalsOf({ resources }: Service): string[] {
   }
   return xids
 }
-
-atTest('a rollback gives a row a version that it has never had, also after several branches', async (t, database) => {
-  await database.migrate(
-    `CREATE TABLE wallet (id INT PRIMARY KEY, balance INT, version INT, tag INT GENERATED ALWAYS AS (version * 2) STORED)`
-  )
-  const service = await database.service()
-  const [counted, uncounted] = [
-    'UPDATE wallet SET balance = balance + 5, version = version + 1',
-    'UPDATE wallet SET balance = 0'
-  ]
-  for (const [version, ...statements] of [
-    [3, counted],
-    [4, 'BEGIN', counted, counted, 'COMMIT'],
-    [7, counted, counted, counted],
-    [3, uncounted, counted, uncounted],
-    [3, counted, 'DELETE FROM wallet'],
-    [3, 'INSERT INTO wallet (id, balance, version) VALUES (2, 0, 1)', counted],
-    [1, 'UPDATE wallet SET version = 7']
-  ] as const) {
-    await database.sql('DELETE FROM wallet; INSERT INTO wallet (id, balance, version) VALUES (1, 100, 1)')
-    t.is(await service.rollBack(() => send(service, ...statements)), 'rolledBack')
-    t.deepEqual(await valuesOf(database, 'wallet'), [[1, 100, version, 2 * version]], statements.join())
-  }
-  const outcome = await service.rollBack(() =>
-    send(service, counted).then(() => database.sql('UPDATE wallet SET version = version + 1'))
-  )
-  t.is(outcome, 'needsOperator')
-})
-
-atTest('versionColumns names the counters, and one in a unique key is data', async (t, database) => {
-  await database.migrate(
-    'CREATE TABLE page (id INT PRIMARY KEY, version INT, edits INT, draft INT UNIQUE); INSERT INTO page VALUES (1, 1, 1, 1)'
-  )
-  const { rollBack, pool } = await database.service({ versionColumns: ['edits', 'draft'] })
-  await rollBack(() => pool.query('UPDATE page SET version = 2, edits = 2, draft = 2'))
-  t.deepEqual(await valuesOf(database, 'page'), [[1, 1, 3, 1]])
-})
-
-atTest('a column named version is restored if the application only assigns it', async (t, database) => {
-  await database.migrate('CREATE TABLE consent (id INT PRIMARY KEY, version INT); INSERT INTO consent VALUES (1, 1)')
-  const service = await database.service()
-  const UPSERT =
-    database.dialect === 'mysql'
-      ? 'DUPLICATE KEY UPDATE version = VALUES(version)'
-      : 'CONFLICT (id) DO UPDATE SET version = excluded.version'
-  const ACCEPT = `UPDATE consent SET ${database.dialect === 'mysql' ? '`version`' : '"version"'} = 2 WHERE id = 1`
-  for (const [version, ...statements] of [
-    [1, database.dialect === 'mysql' ? ACCEPT : `${ACCEPT} RETURNING version`],
-    [1, 'BEGIN', 'SELECT version FROM consent', ACCEPT, 'COMMIT'],
-    [3, `${ACCEPT} AND version = 1`],
-    [3, 'BEGIN', 'SELECT * FROM consent FOR UPDATE', ACCEPT, 'COMMIT'],
-    [3, "UPDATE consent SET version = 2 WHERE 'returning' <> '' AND version IN (1)"],
-    [1, `INSERT INTO consent (id, version) VALUES (1, 2) ON ${UPSERT}`],
-    [1, ACCEPT]
-  ] as const) {
-    await database.sql('UPDATE consent SET version = 1')
-    t.is(await service.rollBack(() => send(service, ...statements)), 'rolledBack')
-    t.deepEqual(await valuesOf(database, 'consent'), [[1, version]], statements.join())
-  }
-  t.is(warnings(service, 'versionColumns'), 1)
-  await service.close()
-  const told = await database.service({ versionColumns: ['version'] })
-  await told.rollBack(() => told.pool.query(ACCEPT))
-  t.deepEqual([await valuesOf(database, 'consent'), warnings(told, 'versionColumns')], [[[1, 3]], 0])
-})
 
 atTest('a merge is logged, and refused if a trigger computes from the columns of both writers', async (t, database) => {
   const compute = 'NEW.available = NEW.on_hand - NEW.reserved > 0'
@@ -140,9 +67,9 @@ const restockFunction = ({ dialect }: AtDatabase) =>
     ? `CREATE FUNCTION restock() RETURNS INT BEGIN ${add(1, 1)}; RETURN 1; END`
     : `CREATE FUNCTION restock() RETURNS INT LANGUAGE sql AS '${add(1, 1)} RETURNING 1'`
 
-atTest('with respectLocks, no kind of write gets past an undecided row', async (t, database) => {
+atTest('outside transactions, no kind of write gets past an undecided row', async (t, database) => {
   await database.migrate(`${STOCK}; ${restockFunction(database)}`)
-  const [holder, writer] = [await database.service(), await database.service({ respectLocks: true, lockRetries: 0 })]
+  const [holder, writer] = [await database.service(), await database.service({ lockRetries: 0 })]
   const writes = [
     () => writer.pool.query(`/* restock */ ${add(1, 1)}`),
     () => writer.pool.query(add(1, 0)),
@@ -175,9 +102,9 @@ atTest('with respectLocks, no kind of write gets past an undecided row', async (
   )
 })
 
-atTest('with respectLocks, migrations and tables without triggers work as on a plain pool', async (t, database) => {
+atTest('outside transactions, migrations and tables without triggers work as on a plain pool', async (t, database) => {
   await database.migrate(STOCK)
-  const service = await database.service({ respectLocks: true })
+  const service = await database.service()
   await send(service, 'BEGIN', add(1, 1), 'CREATE TABLE visit (n INT)', 'INSERT INTO visit VALUES (1)', 'COMMIT')
   await send(
     service,
@@ -200,9 +127,9 @@ atTest('with respectLocks, migrations and tables without triggers work as on a p
   )
 })
 
-atTest('with respectLocks, a write between ALTER TABLE and migrate does not get past a row', async (t, database) => {
+atTest('outside transactions, a write between ALTER TABLE and migrate does not get past a row', async (t, database) => {
   await database.migrate(`${STOCK}; ${restockFunction(database)}`)
-  const [holder, writer] = [await database.service(), await database.service({ respectLocks: true, lockRetries: 0 })]
+  const [holder, writer] = [await database.service(), await database.service({ lockRetries: 0 })]
   const outcome = await holder.rollBack(async () => {
     await holder.pool.query(add(1, -1))
     await database.sql('ALTER TABLE stock ADD note INT')
@@ -217,20 +144,20 @@ atTest('with respectLocks, a write between ALTER TABLE and migrate does not get 
   t.deepEqual([outcome, (await valuesOf(database, 'stock'))[0]], ['rolledBack', [1, 15, null, null]])
 })
 
-atTest('with respectLocks and no coordinator, writes fail and reads go on', async (t, database) => {
+atTest('without a coordinator, writes fail and reads go on', async (t, database) => {
   await database.migrate(STOCK)
   const { api } = await startClient(t, await freePort(), { failFast: false, connectTimeout: 20 })
   const plain = database.pool(1)
-  const pool = api.at(plain, { respectLocks: true })
+  const pool = api.at(plain)
   for (const _ of [1, 2, 3]) await t.throwsAsync(pool.query(add(1, 1)), { code: 'SEATA_UNAVAILABLE' })
   await pool.query('SELECT count(*), sqrt(4) FROM stock')
   t.deepEqual((await valuesOf(database, 'stock'))[0], [1, 10])
 })
 
-atTest('with respectLocks, handlers do not wait for the rows of their own transaction', async (t, database) => {
+atTest('outside transactions, handlers do not wait for the rows of their own transaction', async (t, database) => {
   await database.sql(STOCK)
   await migrate(database.pool(), { mode: 'at' })
-  const { api, pool, rollBack } = await database.service({ respectLocks: true, lockRetries: 0 })
+  const { api, pool, rollBack } = await database.service({ lockRetries: 0 })
   const step = api.step('step', {
     fence: pool,
     effects: 'external',
@@ -256,7 +183,7 @@ atTest('buyers and a restock wait for a row, and leave the pool to others', asyn
   await database.migrate(STOCK)
   const [holder, shop] = [
     await database.service(),
-    await database.service({ size: 2, respectLocks: true, lockTimeout: PATIENCE_MS, lockRetries: 0 })
+    await database.service({ size: 2, lockTimeout: PATIENCE_MS, lockRetries: 0 })
   ]
   const refused = refusalsOf(shop)
   const waiting: Promise<unknown>[] = []
@@ -310,7 +237,7 @@ longAtTest(
 
 async function appOn(t: ExecutionContext, database: AtDatabase) {
   const { app } = await createService(t, `127.0.0.1:${database.port}`)
-  return { app, pool: app.seata.at(database.pool(), { respectLocks: true, lockTimeout: 1 }) }
+  return { app, pool: app.seata.at(database.pool(), { lockTimeout: 1 }) }
 }
 
 atTest(
@@ -352,7 +279,7 @@ atTest(
     } = await database.service({ lockRetries: 0 })
     const xids = await Promise.all(ids.map(() => requests.begin('cart', 600_000)))
     for (const id of ids) await api.join(xids[id]!, () => pool.query(`DELETE FROM cart WHERE id = ${id}`))
-    const { xid: last } = (await database.sql('SELECT * FROM undo_log')).find(
+    const { xid: last } = (await database.sql('SELECT * FROM undo_log WHERE branch_id > 0')).find(
       ({ rollback_info }) => JSON.parse(rollback_info).needs
     )
     for (const xid of xids) if (xid !== last) await requests.commit(xid)

@@ -31,7 +31,7 @@ export async function createService({ run, plain, callee, mode, isCurrent, addCl
   const pool =
     mode === 'xa'
       ? seata.xa(plain, { lockTimeout: PATIENCE_MS })
-      : seata.at(plain, isCurrent ? { respectLocks: true, lockTimeout: PATIENCE_MS } : {})
+      : seata.at(plain, isCurrent ? { versionColumns: ['version'], lockTimeout: PATIENCE_MS } : {})
   const actionOptions = isCurrent ? ({ nested: 'outside' } as const) : {}
   const announce =
     isCurrent && seata.afterCommit('announce', { outbox: pool, run: (account: number) => run().sent.add(account) })

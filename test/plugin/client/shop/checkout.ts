@@ -48,7 +48,7 @@ export async function startCheckout(t: TestContext, server: SqlServer, { mode, p
       trust: () => true,
       ...(port && { servers: [`127.0.0.1:${port}`] })
     })
-    const wrap = (pool: pg.Pool) => (mode === 'xa' ? app.seata.xa(pool) : app.seata.at(pool, { respectLocks: true }))
+    const wrap = (pool: pg.Pool) => (mode === 'xa' ? app.seata.xa(pool) : app.seata.at(pool))
     stock = wrap(stock)
     orders = wrap(orders)
     charge = app.seata.step('charge', { effects: 'external', nested: 'outside', run: pay, compensate() {} })

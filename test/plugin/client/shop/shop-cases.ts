@@ -65,10 +65,7 @@ export async function busyHour(
   // On a busy machine, the page's timeout would decide the result.
   const files = blocksOf(PAGE, 'js').map((code) => code.replace('timeout: 20_000', 'timeout: 600_000'))
   for (const code of files.slice(0, dialect === 'mysql' ? undefined : -1))
-    writeFileSync(
-      join(cwd, /\w+\.js/.exec(code)![0]),
-      mode === 'xa' ? code : code.replace('xa(pool)', 'at(pool, { respectLocks: true })')
-    )
+    writeFileSync(join(cwd, /\w+\.js/.exec(code)![0]), mode === 'xa' ? code : code.replace('xa(pool)', 'at(pool)'))
   writeFileSync(join(cwd, 'providers.js'), provider.module)
   const commands = commandsOf(PAGE).map((line) =>
     line

@@ -44,7 +44,7 @@ async function concurrentRequests(t: ExecutionContext, database: AtDatabase, nam
   const plain = database.pool(2)
   t.teardown(() => app.close())
   await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`] })
-  const orm = await ORMS[name]!(app.seata.at(plain.pool ?? plain, { respectLocks: true }), database.dialect, app.seata)
+  const orm = await ORMS[name]!(app.seata.at(plain.pool ?? plain), database.dialect, app.seata)
 
   const expected: string[] = []
   const logged: string[] = []
@@ -105,11 +105,7 @@ for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
       const [holder, plain, app] = [await database.service(), database.pool(), Fastify({ pluginTimeout: 0 })]
       t.teardown(() => app.close())
       await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`] })
-      const orm = await ORMS[name]!(
-        app.seata.at(plain.pool ?? plain, { respectLocks: true, lockRetries: 0 }),
-        database.dialect,
-        app.seata
-      )
+      const orm = await ORMS[name]!(app.seata.at(plain.pool ?? plain, { lockRetries: 0 }), database.dialect, app.seata)
       for (const transaction of [true, false]) {
         app.get(`/alone/${transaction}`, { config: { transaction } }, async () => orm.insert(orm.db, 1))
         app.get(`/manual/${transaction}`, { config: { transaction } }, () =>
@@ -143,7 +139,7 @@ for (const [name, open] of Object.entries(WALLETS)) {
     await database.migrate(
       'CREATE TABLE wallet (id INT PRIMARY KEY, balance INT, version INT); INSERT INTO wallet VALUES (1, 100, 1)'
     )
-    const { pool, commit, rollBack } = await database.service({ respectLocks: true })
+    const { pool, commit, rollBack } = await database.service({ versionColumns: ['version'] })
     const read = await open(pool.pool ?? pool, database.dialect)
     let stale: Awaited<ReturnType<typeof read>>
     await rollBack(async () => {
