@@ -177,11 +177,11 @@ export class PhaseOne implements Branches {
     const changes = (await this.#undecided(reader)).flat().filter(({ table }) => names.includes(table))
     const lockKeys = this.#lockKeysOf({ changes, tables })
     const what = `a row of ${names.join(' or ')}, and the rows of this write are not known, because they are too many or the triggers cannot record them`
-    if (changes.length > 0 && !this.#parts.resources.knowsServers) throw conflictBeforeStart()
+    if (changes.length > 0 && !this.#parts.resources.knowsServers) throw conflictInLog()
     await this.#checkForWait(lockKeys, lockKeys, what)
   }
 
-  /** Before the client has started, it cannot ask the coordinator. Every record in the undo log then counts as open. */
+  /** Before its start and after its end, the client cannot ask the coordinator, so each record counts as open. */
   async #checkByLog(lockKeys: string, reader: Reader): Promise<void> {
     const needed = new Set(rowsIn(lockKeys))
     for (const logged of await this.#undecided(reader)) {
@@ -190,7 +190,7 @@ export class PhaseOne implements Branches {
       const locks = await this.#ownConstraintLocksOf(branch)
       // A change that removes a parent checks all of its stripes, so any XID will do.
       const held = joinKeys(this.#lockKeysOf(branch), locks.held, spell(locks.needed('').striped))
-      if (rowsIn(held).some((row) => needed.has(row))) throw conflictBeforeStart()
+      if (rowsIn(held).some((row) => needed.has(row))) throw conflictInLog()
     }
   }
 
@@ -340,8 +340,9 @@ export class PhaseOne implements Branches {
   }
 }
 
-function conflictBeforeStart(): SeataError {
-  const text = 'another global transaction may hold a row that this change needs: write it when the app is ready'
+function conflictInLog(): SeataError {
+  const text =
+    'another global transaction may hold a row that this change needs: write it while the app is ready and not closing'
   return new SeataError('SEATA_LOCK_CONFLICT', text)
 }
 

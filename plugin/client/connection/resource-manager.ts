@@ -83,7 +83,7 @@ export class ResourceManager implements Resources {
   }
 
   get knowsServers(): boolean {
-    return this.#cluster !== undefined
+    return this.servers.areKnown
   }
 
   get hasResources(): boolean {

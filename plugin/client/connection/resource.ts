@@ -46,7 +46,7 @@ export interface Resources {
    * branch has restored it.
    */
   readonly mayRollBackOldestFirst: boolean
-  /** False before the client has started, as in an app that is not ready. No request can be sent until then. */
+  /** False before the client has started and after it has closed, when no request can be sent. */
   readonly knowsServers: boolean
   /**
    * Announces the resource to all servers, now and after each reconnect. Throws SEATA_OPTION_INVALID for a bad or

@@ -125,6 +125,11 @@ export class Servers implements ServerOwner {
     return !this.hasAnswering() || this.#servers.some((server) => server.mayRollBackOldestFirst)
   }
 
+  /** False until the client has started and found servers, and after it has closed. */
+  get areKnown(): boolean {
+    return this.#servers.length > 0 && !this.#isClosed
+  }
+
   hasAnswering(): boolean {
     return this.#servers.some((server) => this.#answers(server))
   }

@@ -83,6 +83,7 @@ export class Database implements Queries {
   readonly size: number
   readonly #connections: Connections
   readonly #slots: Slots | undefined
+  isClosed = false
 
   constructor(connections: Connections, slots?: Slots) {
     this.dialect = connections.dialect
@@ -137,6 +138,7 @@ export class Database implements Queries {
   }
 
   close(): Promise<void> {
+    this.isClosed = true
     return this.#connections.close()
   }
 }

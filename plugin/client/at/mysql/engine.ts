@@ -30,7 +30,7 @@ export class MysqlEngine implements Engine {
 
   constructor(pools: Pools) {
     this.pools = pools
-    this.#watch = new CatalogWatch(pools.reserve)
+    this.#watch = new CatalogWatch(pools)
   }
 
   capture(connection: object, limits: Limits): MysqlCapture {

@@ -1,6 +1,7 @@
 // Keeps the catalog current. Triggers name their columns, so each local commit has to know that no migration has
 // outdated them.
-import { answeredWithin, type Database, type Session } from '../../databases/database.ts'
+import { answeredWithin, type Session } from '../../databases/database.ts'
+import type { Pools } from '../../databases/databases.ts'
 import { errnoOf, type Queryable, query, queryableOf, type Rows } from '../../databases/mysql-driver.ts'
 import { notInstalled, type Reader } from '../common/engine.ts'
 import { type Catalog, catalogOf } from './catalog.ts'
@@ -33,7 +34,7 @@ export class CatalogWatch {
     query: (sql, values) => this.#connected((_, session) => session.query(sql, values)),
     hasMissedRemoval: async () => false
   }
-  readonly #database: Database
+  readonly #pools: Pools
   #isInUse = false
   #connecting: Promise<void> | undefined
   #catalog: InstalledCatalog | undefined
@@ -42,9 +43,8 @@ export class CatalogWatch {
   #running: Promise<unknown> = Promise.resolve()
   #next: Promise<InstalledCatalog> | undefined
 
-  /** @param database a pool that never waits for rows, because the callers hold row locks */
-  constructor(database: Database) {
-    this.#database = database
+  constructor(pools: Pools) {
+    this.#pools = pools
   }
 
   /** The catalog as it was last read. It may be outdated, and exists only after `current` has resolved once. */
@@ -91,11 +91,21 @@ export class CatalogWatch {
     return this.#next
   }
 
-  #connected<T>(work: (connection: Queryable, session: Session) => Promise<T>): Promise<T> {
-    return this.#database.withConnection((one) => {
-      this.#isInUse = true
-      return answeredWithin(CATALOG_TIMEOUT_MS, one, work(queryableOf(one), one)).finally(() => (this.#isInUse = false))
-    })
+  /** The callers hold row locks, so this uses the connection that never waits for rows. */
+  async #connected<T>(work: (connection: Queryable, session: Session) => Promise<T>): Promise<T> {
+    const { reserve, app } = this.#pools
+    // The application's hooks for its shutdown may write after the client has closed its own pools.
+    const database = reserve.isClosed ? app.copy(1) : reserve
+    try {
+      return await database.withConnection((one) => {
+        this.#isInUse = true
+        return answeredWithin(CATALOG_TIMEOUT_MS, one, work(queryableOf(one), one)).finally(
+          () => (this.#isInUse = false)
+        )
+      })
+    } finally {
+      if (database !== reserve) await database.close()
+    }
   }
 
   async #look(connection: Queryable): Promise<InstalledCatalog> {

@@ -25,6 +25,7 @@ import {
   type PgClient,
   type PgTable,
   select,
+  selectJson,
   tableOf
 } from './images.ts'
 import { REFUSED, startCapture } from './objects.ts'
@@ -63,19 +64,17 @@ const UNLIMITED = { maxRows: 2 ** 31 - 1, maxBytes: Number.MAX_SAFE_INTEGER }
 /** A missing function, table or schema. */
 const MISSING_OBJECT = ['42883', '42P01', '3F000']
 
-/**
- * Takes the images of final changes, and begins to count anew. Images beyond the limits never reach the client, which
- * gets only their tables.
- */
+/** Takes the images of final changes, and begins to count anew. Beyond the limits, it leaves them and returns null. */
 function takeFinal({ maxRows, maxBytes }: Limits): string {
   const isBulk = `(nullif(current_setting('seata.rows_left'), '')::int < ${UNLIMITED.maxRows - maxRows}
     OR nullif(current_setting('seata.bytes_left'), '')::bigint < ${UNLIMITED.maxBytes - maxBytes})`
-  return `SELECT CASE WHEN ${isBulk} THEN (
-      SELECT json_build_object('images', '[]'::json, 'tables', '[]'::json, 'unrecorded', json_agg(seata.describe(relation)))
-      FROM (SELECT DISTINCT relation FROM seata.images) AS written)
-    ELSE (${withTables('seata.take_images()')}) END; ${startCapture(UNLIMITED.maxRows, UNLIMITED.maxBytes)}`
+  return `SELECT CASE WHEN ${isBulk} THEN NULL ELSE (${withTables('seata.take_images()')}) END;
+    ${startCapture(UNLIMITED.maxRows, UNLIMITED.maxBytes)}`
 }
 
+/** Deletes the images, and returns only their tables. A standby refuses any statement that names `seata.images`. */
+const TAKE_TABLES = `WITH taken AS (DELETE FROM seata.images RETURNING relation)
+  SELECT coalesce(json_agg(seata.describe(relation)), '[]') FROM (SELECT DISTINCT relation FROM taken) AS written`
 /** Reads the images since the last check, and leaves them for the undo log. The savepoint restores the settings. */
 const READ_RECENT = `SAVEPOINT seata_check; SET LOCAL enable_seqscan = off; SET LOCAL jit = off; ${withTables(`(
     WITH RECURSIVE recent (place, age, image) AS (
@@ -146,10 +145,10 @@ export class PgCapture implements Capture {
   /** @param text its first row describes the changes */
   async #recorded(text: string): Promise<Captured> {
     const results = [await this.#client.query({ text, rowMode: 'array', types: AS_TEXT }).catch(explainTake)].flat()
-    const { tables, images, unrecorded } = JSON.parse(results.find(({ rows }) => rows.length > 0)!.rows[0]![0]!)
-    if (!unrecorded) return recordedIn(tables, images)
-    await this.#client.query('DELETE FROM seata.images')
-    return { ...NOTHING, unrecorded: recordedIn(unrecorded, []).tables }
+    const json = results.find(({ rows }) => rows.length > 0)!.rows[0]![0]
+    if (!json) return { ...NOTHING, unrecorded: recordedIn(await selectJson(this.#client, TAKE_TABLES), []).tables }
+    const { tables, images } = JSON.parse(json)
+    return recordedIn(tables, images)
   }
 
   async take(): Promise<Captured> {

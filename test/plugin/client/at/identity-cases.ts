@@ -1,8 +1,10 @@
 // One database has one resource id, under whatever addresses its services reach it.
 import { readFileSync } from 'node:fs'
+import { migrate } from '../../../../plugin/client/index.ts'
 import { jdbcUrlOf } from '../../../../plugin/client/wrapping/wrappers.ts'
 import { startClient } from '../../../support/node-client.ts'
-import { type AtDatabase, atTest, fullAtTest, send, serviceOf, valuesOf } from './harness.ts'
+import { runSql, SqlServer } from '../../../support/sql-server.ts'
+import { type AtDatabase, atTest, fullAtTest, longAtTest, send, serviceOf, valuesOf } from './harness.ts'
 
 const MANUAL = readFileSync(new URL('../../../../docs/reference/at.md', import.meta.url), 'utf8')
 const STOCK = 'CREATE TABLE stock (id INT PRIMARY KEY, free INT); INSERT INTO stock VALUES (1, 10)'
@@ -115,4 +117,21 @@ fullAtTest(
     await setReadOnly('off')
     if (database.dialect === 'mysql') await t.throwsAsync(replica.pool.query(TAKE), OTHER_ID)
   }
+)
+
+longAtTest(
+  'a standby serves queries with functions and local transactions under its own address',
+  async (t, database) => {
+    const primary = await SqlServer.start(t, 'PostgreSQL')
+    const url = await primary.createDatabase()
+    await runSql(url, STOCK)
+    await migrate(database.pool(1, url), { mode: 'at' })
+    await (await database.service({ url })).close()
+    const { port } = await primary.replica(t)
+    const standby = await database.service({ url: Object.assign(new URL(url), { port }).href })
+    const QUERY = 'SELECT sqrt(free) FROM stock'
+    await t.notThrowsAsync(send(standby, QUERY, 'BEGIN', QUERY, 'COMMIT'))
+    await t.notThrowsAsync(standby.commit(() => send(standby, QUERY, 'BEGIN', 'SELECT * FROM stock', 'COMMIT')))
+  },
+  'postgres'
 )

@@ -62,11 +62,19 @@ fullAtTest('before the app is ready, a write fails only if it needs what a branc
   await holder.rollBack(async () => {
     await holder.pool.query('DELETE FROM part')
     for (const sql of ['INSERT INTO part VALUES (2, 7, 1)', 'DELETE FROM stock WHERE id = 2'])
-      await t.throwsAsync(pool.query(sql), { ...CONFLICT, message: /when the app is ready/ })
+      await t.throwsAsync(pool.query(sql), { ...CONFLICT, message: /while the app is ready/ })
   })
   await database.sql(`INSERT INTO undo_log (xid, branch_id, context, rollback_info, log_status, log_created, log_modified)
     VALUES ('java', 1, 'serializer=jackson', '{}', 0, now(), now())`)
   await t.throwsAsync(pool.query(add(1)), { ...CONFLICT, message: /Java/ })
+})
+
+fullAtTest('after the client has closed, a write fails only if it needs what a branch holds', async (t, database) => {
+  await database.migrate(TABLES)
+  const [holder, closed] = [await database.service(), await database.service({ size: 1, lockRetries: 0 })]
+  await closed.close()
+  await waitsFor(t, holder, add(1), () => send(closed, add(2), 'BEGIN', add(1), 'COMMIT'))
+  t.deepEqual(await freeIn(database), [11, 12])
 })
 
 fullAtTest('a write beyond maxRows or maxBytes waits until no row of its table is held', async (t, database) => {
