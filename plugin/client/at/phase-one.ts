@@ -115,6 +115,7 @@ export class PhaseOne implements Branches {
     if (changes.length + unrecorded.length > 0) this.#parts.identity.assertConfirmed()
     if (unrecorded.length > 0) await this.#checkWholeTables(unrecorded, reader)
     if (changes.length === 0) return
+    this.#parts.transactions.extending(xid)
     const lockKeys = this.#lockKeysOf(captured)
     const { checked, held } = await this.#constraintLocksOf(captured, reader)
     const what = 'a row that this change needs'

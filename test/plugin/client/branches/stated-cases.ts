@@ -107,9 +107,27 @@ for (const [mode, only] of [['at'], ['xa', 'postgres']] as const) {
       const assertRefused = await declareRefused(t, client, { fence })
       for (const [what, write] of Object.entries(writesOn(pool, database)))
         await assertRefused(what, write, /nested of step must be set.*'join'.*'outside'/)
+      const promises = pool.promise?.() ?? pool
+      // The caller has begun this local transaction, and would commit it outside of phase one.
+      let connection: any
+      const step = client.seata.step('inside', {
+        fence: false,
+        run: () => note(connection, 'inside'),
+        compensate: nothing
+      })
+      const around = client.seata.transaction({}, async () => {
+        connection = await (database.dialect === 'postgres' ? promises.connect() : promises.getConnection())
+        await connection.query('BEGIN')
+        await step().finally(() => connection.query('ROLLBACK').finally(() => connection.release()))
+      })
+      await t.throwsAsync(around, { message: /nested of inside must be set/ })
       t.deepEqual(await database.notes(), [])
-      const run = () => (pool.promise?.() ?? pool).query('SELECT * FROM notes')
-      await client.seata.transaction({}, () => client.seata.step('read', { fence: false, run, compensate: nothing })())
+      const read = client.seata.step('read', {
+        fence: false,
+        run: () => promises.query('SELECT * FROM notes'),
+        compensate: nothing
+      })
+      await client.seata.transaction({}, () => read())
     },
     only
   )
