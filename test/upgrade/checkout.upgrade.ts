@@ -40,7 +40,7 @@ async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = as
       return branchId
     }
     const replica = {
-      pool: api.at(plain, { versionColumns: ['version'] }),
+      pool: api.at(plain, openClient === ours.openClient ? { versionColumns: ['version'] } : {}),
       keys: actions.requestKeys(plain),
       announce: api.afterCommit('announce', { outbox: plain, run: () => events.push('mail') }),
       charge: api.step('charge', {
