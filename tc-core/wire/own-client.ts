@@ -13,6 +13,12 @@ export const NO_CLIENTS = 'this server takes no clients now'
 /** A gateway appends this to its version if a Java server behind it may roll back the oldest branch first. */
 export const OLDEST_FIRST = '-oldest-first'
 
+/**
+ * A report about this branch, which nobody has registered, keeps its transaction from committing. Its application data
+ * is the reason. Seata's server and nodes of 1.0 answer that they have no such branch.
+ */
+export const VETO = { branchId: 0n, resourceId: 'seata:failed-request' } as const
+
 /** The `extraData` of a rollback may begin with this. The rest says why the application rolls back. */
 export const REASON = 'reason='
 /** The most characters in that reason. */

@@ -3,6 +3,7 @@
 import { stageOf } from '../../tc-core/link/operator.ts'
 import { BranchStatus, GlobalStatus, statusFor } from '../../tc-core/wire/messages/codes.ts'
 import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
+import { VETO } from '../../tc-core/wire/own-client.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import { Excuses } from './excuses.ts'
 import { type Decision, decisionOf, History, type Logged } from './history.ts'
@@ -146,6 +147,13 @@ export class Judges {
   /** The coordinator has acknowledged that the branch cannot be committed. */
   refused(branchId: bigint): void {
     this.#known.get(branchId)!.refused = true
+  }
+
+  /** The coordinator has acknowledged that the transaction will never commit. */
+  vetoed(xid: string): void {
+    const { decision, branches } = this.history.transactions.get(xid)!
+    if (decision !== 'rollback' && !branches.values().some(({ name }) => name === VETO.resourceId))
+      throw new Breach(`${xid}: a veto is acknowledged, and in no log`)
   }
 
   /** The coordinator has acknowledged that the engine compensates the saga. */

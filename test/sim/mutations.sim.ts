@@ -12,6 +12,7 @@ const QUICK: readonly Mutation[] = [
   'late-rollback',
   'told-outcome',
   'only-branches',
+  'logged-veto',
   'remote-action',
   'own-action',
   'one-provider',

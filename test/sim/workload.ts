@@ -9,7 +9,7 @@ import {
   MAY_BE_LATE,
   TELL_OUTCOME
 } from '../../tc-core/wire/messages/codes.ts'
-import { ONLY_BRANCHES } from '../../tc-core/wire/own-client.ts'
+import { ONLY_BRANCHES, VETO } from '../../tc-core/wire/own-client.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import type { Random } from '../tc-core/core/random.ts'
 import { Connection, GROUP, type Message } from './client.ts'
@@ -61,7 +61,7 @@ export interface WorkloadOptions {
   readonly numbers?: CallNumbers | undefined
   /** Most branches are XA's. */
   readonly xa?: boolean
-  /** Status requests ask for the outcome, and some commits list their branches. Older nodes ignore both. */
+  /** Status requests ask for the outcome, and some commits list their branches or follow a veto. Older nodes differ. */
   readonly asksOutcomes?: boolean
   /** A request got no answer, although its connection stayed open. */
   unanswered(name: string, type: number, since: number): void
@@ -195,6 +195,7 @@ export class App {
     if (chance < 0.03) return
     const how = failed || chance < 0.25 ? 'rollback' : 'commit'
     if (this.#options.asksOutcomes && hasBranch && !failed && chance < 0.05) await this.#commitWithoutBranches(xid)
+    if (this.#options.asksOutcomes && how === 'commit' && chance < 0.3) await this.#commitAfterVeto(xid)
     await this.end(xid, how)
     if (random.next() < 0.2) await this.status(xid)
     // A client that missed the answer repeats its request, and must get the same outcome.
@@ -205,6 +206,17 @@ export class App {
     const answer = await this.#ask({ type: 7, xid, extraData: ONLY_BRANCHES })
     if (answer?.resultCode === 1 && isCommitDecided(answer.globalStatus))
       throw new Breach(`${xid} is committed with a branch that its commit did not list`)
+  }
+
+  /** A called service has failed, and the TM tolerates that. */
+  async #commitAfterVeto(xid: string): Promise<void> {
+    const branchStatus = BranchStatus.PhaseOne_PrepareFailed
+    const veto = { type: 13, xid, ...VETO, branchStatus, applicationData: VETO.resourceId, branchType: BranchType.TCC }
+    if ((await this.#ask(veto))?.resultCode !== 1) return
+    this.#options.judges.vetoed(xid)
+    const answer = await this.#ask({ type: 7, xid, extraData: '' })
+    if (answer?.resultCode === 1 && isCommitDecided(answer.globalStatus))
+      throw new Breach(`${xid} is committed in spite of a veto`)
   }
 
   /** For Java 1.4, which takes every result of a commit for a success. It commits after it or `other` has rolled back. */

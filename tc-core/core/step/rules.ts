@@ -48,6 +48,7 @@ export const PHASE_TWO_RULES = {
   'told-outcome': 'an RM that asks for the outcome of an ended transaction hears the one in the log',
   'only-branches': 'a commit that lists its branches commits no other',
   'sure-commit': 'a transaction is committed only when no branch says that it cannot be, or what nobody understands',
+  'logged-veto': 'a veto is confirmed only when the log has it, so that no later leader commits its transaction',
   'remote-action': 'the branch of a remote action is called at its provider',
   'own-action': 'the branch of an application that offers the action itself never goes to another one',
   'one-provider': 'a remote action that several applications offer gets no branch',

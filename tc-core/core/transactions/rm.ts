@@ -29,6 +29,7 @@ import { keeps } from '../step/rules.ts'
 import { callReported } from './call-results.ts'
 import { clientIdOfBranch } from './remote-actions.ts'
 import { engineOf, isSaga } from './saga.ts'
+import { isVeto, veto } from './veto.ts'
 
 type Register = MessageOf<typeof BranchRegister>
 /** Why a request is refused: the error code and its details. */
@@ -272,6 +273,7 @@ export function report(f: Context, request: Request, message: MessageOf<typeof B
   const { xid, branchId, branchStatus, applicationData } = message
   const session = f.state.live(xid)
   if (!session) return refuse(f, request, ['SEATA_GLOBAL_NOT_EXIST', xid])
+  if (isVeto(message)) return veto(f, request, message, session)
   const branch = session.branch(branchId)
   if (!branch) return refuse(f, request, ['SEATA_BRANCH_NOT_EXIST', xid, branchId])
   const bytes = Buffer.byteLength(applicationData)
