@@ -6,17 +6,8 @@ import { XID_SPELLINGS, xidHeaders } from '../outgoing/headers.ts'
 import { isTemporary } from './busy.ts'
 import { READ_METHODS } from './exemptions.ts'
 import { Forwarding, type ForwardingRoute } from './forwarding.ts'
-import {
-  type Base,
-  baseOf,
-  type From,
-  type FromOptions,
-  methodOf,
-  passOn,
-  reportError,
-  rewrite,
-  wrapFrom
-} from './reply-from.ts'
+import { patchFrom } from './patched-reply.ts'
+import { type Base, baseOf, type From, type FromOptions, methodOf, passOn, reportError, rewrite } from './reply-from.ts'
 import { removeHeader, withStatus } from './response.ts'
 import { UpstreamBody } from './upstream-body.ts'
 
@@ -40,7 +31,7 @@ export function forwardInTransaction(route: ForwardingRoute, { transactions, out
     else new Forwarding(route, outgoing, given).start(from)
   }
 
-  wrapFrom(reply, (from, given, source = '/') => {
+  patchFrom(reply, (from, given, source = '/') => {
     if (isProxy) return send(from, given)
     const hasLeft = transaction.outcome === 'committed' || transactions.suspendedXids.includes(transaction.xid)
     if (hasLeft) return from(given)
@@ -111,7 +102,7 @@ export function forbidRetryIfEscaped(reply: FastifyReply, error: Error & { code?
 
 /** Leaves the transaction to the caller and the upstream, as a plain proxy does. */
 export function passXid(reply: FastifyReply, xid: string): void {
-  wrapFrom(reply, (from, given) =>
+  patchFrom(reply, (from, given) =>
     from({
       ...given,
       // A second attempt with the same XID would add the branches of both.

@@ -11,13 +11,13 @@ import type { ManagedTransaction, TransactionOptions } from '../transactions/tra
 import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
 import { inviteRetry, markIfBusy } from './busy.ts'
 import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
-import { Exchange, type ExchangeOptions, isCallerGone } from './exchange.ts'
+import { Exchange, type ExchangeOptions } from './exchange.ts'
 import { checkMethods, exemptionOf, explainExemption, type MethodOptions, READ_METHODS } from './exemptions.ts'
 import { Idempotency, type IdempotencyOptions } from './idempotency.ts'
 import { hideXid, noteArrival, type Trust, trustedXid } from './incoming.ts'
 import { forbidRetryIfEscaped, forwardInTransaction, passXid } from './proxy.ts'
 import { hasReplyFrom } from './reply-from.ts'
-import { withStatus } from './response.ts'
+import { isCallerGone, withStatus } from './response.ts'
 
 /** The transaction options of a route. `name` defaults to the route's method and URL. */
 export type RouteTransaction = Omit<TransactionOptions, 'signal' | 'labels'> &
