@@ -75,7 +75,11 @@ export function registerFeatures<C extends Context>(
     useOwnFormats(scope)
     context.security.guard(scope)
     yieldToApp(scope, context.logger)
-    scope.addHook('onRoute', (route) => void context.routes.push(route))
+    scope.addHook('onRoute', (route) => {
+      // The client's plugin in the same app would otherwise refuse a service that sends its XID with every request.
+      route.config = Object.assign({}, route.config, { transaction: false })
+      context.routes.push(route)
+    })
     for (const feature of features) scope.register<Context>(feature as Feature<Context>, context)
   }, options)
 }

@@ -152,7 +152,7 @@ export class Judges {
   /** The coordinator has acknowledged that the transaction will never commit. */
   vetoed(xid: string): void {
     const { decision, branches } = this.history.transactions.get(xid)!
-    if (decision !== 'rollback' && !branches.values().some(({ name }) => name === VETO.resourceId))
+    if (decision !== 'rollback' && ![...branches.values()].some(({ name }) => name === VETO.resourceId))
       throw new Breach(`${xid}: a veto is acknowledged, and in no log`)
   }
 

@@ -159,7 +159,6 @@ export class PhaseOne implements Branches {
       const branch = { xid, branchType: BranchType.AT, resourceId, lockKeys, applicationData }
       const { branchId, needs } = await this.#checkAndRegister(transaction, branch, locks)
       transaction.noteBranch()
-      transaction.noteWork()
       return { xid, branchId, changes: needs ? encodeChanges(logged, needs) : changes }
     } catch (error) {
       if (hasCode(error, 'SEATA_LOCK_CONFLICT'))
@@ -167,7 +166,7 @@ export class PhaseOne implements Branches {
           lockKeys,
           areFree: () => this.#areFree(xid, joinKeys(lockKeys, locks.checked, locks.held))
         })
-      if (hasCode(error, 'SEATA_NO_ANSWER')) transaction.setRollbackOnly(error)
+      if (hasCode(error, 'SEATA_NO_ANSWER')) transaction.markFailed(error)
       throw error
     }
   }
@@ -290,7 +289,7 @@ export class PhaseOne implements Branches {
   async reportStayed(transaction: ManagedTransaction, error: SeataError): Promise<void> {
     const { resources, resourceId } = this.#parts
     transaction.noteBranch()
-    transaction.setRollbackOnly(error)
+    transaction.markFailed(error)
     const applicationData = JSON.stringify({ stayed: error.message })
     // If this registration fails too, only the caller learns that the change has stayed.
     await resources

@@ -72,6 +72,10 @@ export class RequestKeys {
     )
   }
 
+  async free(id: string, xid: string): Promise<void> {
+    await this.#database.change(`DELETE FROM ${this.#sql.table} WHERE id = ? AND xid = ?`, [id, xid])
+  }
+
   /** To be called before the commit. Rejects if the transaction no longer has the key. */
   async save(id: string, xid: string, response: string): Promise<void> {
     const sql = `UPDATE ${this.#sql.table} SET response = ? WHERE id = ? AND xid = ?`

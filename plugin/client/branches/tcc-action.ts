@@ -106,8 +106,8 @@ export class TccAction implements Resource {
       // The rollback may have run already, and without a fence nothing would undo the prepare.
       if (transaction.signal.aborted) transaction.assertOpen()
       const result = await this.#prepare(attempt, inputAtCall)
-      transaction.noteBranch()
-      transaction.noteWork()
+      // A precondition alone is no work: the route gives it up itself.
+      if (!handlers.isPrecondition) transaction.noteBranch(() => this.#report(attempt, { failed: true }))
       if (handlers.hasEmptyCommit) fence?.noteStep(branch)
       return result
     } catch (error) {
@@ -135,7 +135,7 @@ export class TccAction implements Resource {
     } catch (error) {
       if (!hasCode(error, 'SEATA_NO_ANSWER')) throw error
       transaction.noteBranch()
-      transaction.setRollbackOnly(error, true)
+      transaction.markFailed(error)
       throw error
     }
   }
@@ -182,7 +182,7 @@ export class TccAction implements Resource {
   /** A handler that catches this error would succeed without a part of its work, so the commit is forbidden too. */
   #refuse({ transaction }: Attempt, option: string, expected: string): never {
     const error = invalidOption(`${option} of ${this.id}`, expected)
-    transaction.setRollbackOnly(error)
+    transaction.markFailed(error)
     throw error
   }
 
@@ -210,7 +210,7 @@ export class TccAction implements Resource {
   async #preventCommit(attempt: Attempt, error: unknown): Promise<void> {
     const { transaction, branch } = attempt
     const isWithdrawn = await this.#withdraw(branch)
-    if (!isWithdrawn || attempt.hasNested) transaction.setRollbackOnly(error, true)
+    if (!isWithdrawn || attempt.hasNested) transaction.markFailed(error)
     if (isWithdrawn || transaction.isLauncher) return
     if (!(await this.#report(attempt, { failed: true }))) transaction.noteBranch()
   }

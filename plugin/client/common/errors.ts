@@ -18,6 +18,8 @@ export type SeataErrorCode =
   /** The propagation `never` found a transaction. */
   | 'SEATA_IN_TRANSACTION'
   | 'SEATA_NOT_LAUNCHER'
+  /** A request comes from inside a transaction that it cannot join, so its work would outlast a rollback. */
+  | 'SEATA_NOT_JOINED'
   /** The request was not sent, or the coordinator could not serve it. */
   | 'SEATA_UNAVAILABLE'
   /** The request was sent, and may have been executed. */

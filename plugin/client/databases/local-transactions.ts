@@ -53,7 +53,7 @@ export class LocalTransaction {
     this.#holdOwner()
     const giveUp = () => {
       const text = `a local transaction was still open ${maxMs} ms after the work had ended: commit it first`
-      owner.setRollbackOnly(new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { xid: owner.xid }))
+      owner.markFailed(new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { xid: owner.xid }))
       this.#releaseOwner!()
     }
     this.#stopListening = owner.onWait(() => (this.#timer = setTimeout(giveUp, maxMs)))
@@ -81,6 +81,6 @@ export class LocalTransaction {
   #forbidCommit(): void {
     if (!this.#message) return
     const text = `${this.#message.name} was called during local work that was rolled back: call it after the local commit`
-    this.owner.setRollbackOnly(new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { xid: this.owner.xid }))
+    this.owner.markFailed(new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { xid: this.owner.xid }))
   }
 }

@@ -16,9 +16,9 @@ import { ResourceManager } from '../connection/resource-manager.ts'
 import { tmRole } from '../connection/roles.ts'
 import { type Cluster, Servers } from '../connection/servers.ts'
 import { Databases } from '../databases/databases.ts'
-import { xidHeaders } from '../outgoing/headers.ts'
+import { joinHeaders } from '../outgoing/headers.ts'
 import { Outgoing, type OutgoingApi } from '../outgoing/outgoing.ts'
-import type { Transaction, TransactionOptions, Transactions, Work } from '../transactions/transaction.ts'
+import type { JoinOptions, Transaction, TransactionOptions, Transactions, Work } from '../transactions/transaction.ts'
 import { TransactionManager } from '../transactions/transaction-manager.ts'
 import type { PrismaExtension } from '../wrapping/prisma.ts'
 import { Wrappers } from '../wrapping/wrappers.ts'
@@ -38,7 +38,7 @@ export interface Client extends Declarations, AtApi, XaApi, OutgoingApi {
   transaction<T>(options: AlwaysInTransaction, work: Work<T>): Promise<T>
   transaction<T>(options: TransactionOptions, work: Work<T, Transaction | undefined>): Promise<T>
   /** Runs the work in a transaction of another process. Take XIDs only from callers that you trust. */
-  join<T>(xid: string, work: Work<T>): Promise<T>
+  join<T>(xid: string, work: Work<T>, options?: JoinOptions): Promise<T>
   /** The transaction of the calling code. */
   current(): Transaction | undefined
   /**
@@ -175,19 +175,19 @@ export function openClient(options: ClientOptions, environment: Environment = {}
       outgoing.install()
       return transactions.transaction(options, work as Work<T, Transaction | undefined>)
     },
-    join(xid, work) {
+    join(xid, work, options) {
       outgoing.install()
-      return transactions.join(xid, work)
+      return transactions.join(xid, work, options)
     },
     current: () => transactions.visible(),
     headers() {
-      if (!transactions.current()) return {}
+      if (!transactions.peek() || transactions.isAfterFailure) return {}
       const transaction = transactions.required()
       transactions.extending(transaction.xid)
       transaction.noteBranch()
       transaction.foreignBranches.calls++
       transaction.callLog.lacksCalls = true
-      return xidHeaders(transaction.xid)
+      return joinHeaders(transaction)
     },
     close
   }

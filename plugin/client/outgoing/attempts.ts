@@ -7,8 +7,8 @@ import type { ClientHttp2Stream } from 'node:http2'
 import { CREATE, headersOf, setHeaders, type UndiciRequest } from '../../../tc-core/base/undici-request.ts'
 import { Running } from '../common/running.ts'
 import type { Finding } from '../transactions/foreign-branches.ts'
-import type { Call } from './call.ts'
-import { HAS_WORKED_HEADER, headerIn, removeReport, WORK_HEADER, XID_SPELLINGS } from './headers.ts'
+import { type Call, leavesNothing } from './call.ts'
+import { HAS_WORKED_HEADER, headerIn, isCallHeader, isXidHeader, removeReport, WITHHELD_HEADER } from './headers.ts'
 import { watchStream } from './http2.ts'
 
 /** The header that identifies a call on its way through the dispatcher. It is removed before the request is sent. */
@@ -46,6 +46,7 @@ export class Attempts {
   /** Only over HTTP/2: whether the server has declared that it will never process the last request. */
   isUnread: (() => boolean) | undefined
   #isRedirected = false
+  #hasSeenAnswers = false
   /** The requests that have changed data and then redirected. A retry may start over from one of them. */
   readonly #workedHops: string[] = []
 
@@ -81,13 +82,15 @@ export class Attempts {
 
   answered({ request, response }: Message): void {
     const { statusCode, headers } = response
-    this.checkAnswer(response)
+    const hasLeftNothing = leavesNothing((name) => headerIn(headers, name))
+    this.#check(response)
+    this.#hasSeenAnswers = true
     const isRedirect = statusCode >= 300 && statusCode < 400
     this.#isRedirected ||= isRedirect
     if (isRedirect && headerIn(headers, HAS_WORKED_HEADER)) this.#workedHops.push(hopOf(request))
     if (isRedirect || LOGIN_STATUSES.includes(statusCode)) this.#last = undefined
     else if (statusCode >= 400 && statusCode < 500) this.#last = 'refused'
-    if (this.#last === 'refused' && headerIn(headers, HAS_WORKED_HEADER)) this.#finding = Promise.resolve('found')
+    if (this.#last === 'refused' && hasLeftNothing) this.#finding = Promise.resolve('none')
     // A retry is likely, so ask the coordinator now, before the retry can register a branch of its own.
     if (statusCode === 429) this.#finding ??= this.#findBranches()
   }
@@ -98,7 +101,12 @@ export class Attempts {
     return this.#call.findBranches().then((finding) => (finding === 'found' && isRedirected ? 'unclear' : finding))
   }
 
-  checkAnswer({ statusCode, headers }: Message['response']): void {
+  /** For the answer that the caller gets. Only if undici has not brought it does it still have its report. */
+  checkAnswer(response: Message['response']): void {
+    if (!this.#hasSeenAnswers) this.#check(response)
+  }
+
+  #check({ statusCode, headers }: Message['response']): void {
     this.#call.checkAnswer(statusCode, (name) => headerIn(headers, name))
     removeReport(headers)
   }
@@ -143,17 +151,17 @@ const hopOf = ({ method, path }: UndiciRequest): string => `${method} ${path}`
 function onCreate(message: unknown): void {
   const { request } = message as Message
   const pairs = headersOf(request)
-  const isXid = (name: string) => XID_SPELLINGS.includes(name.toLowerCase())
   const isId = (name: string) => ID_HEADERS.includes(name.toLowerCase())
   // The caller of a proxy may have sent headers with these names too.
   const [attempts] = pairs.flatMap(([name, value]) => (isId(name) && running.get(value)) || [])
   if (!attempts) {
-    if (!pairs.some(([name]) => isXid(name))) for (const watcher of watchers) watcher(request)
+    if (!pairs.some(([name]) => isXidHeader(name) || name === WITHHELD_HEADER))
+      for (const watcher of watchers) watcher(request)
     return
   }
   const carriesXid = attempts.mayCarryXid(request)
   if (carriesXid) byRequest.set(request, attempts)
-  const kept = pairs.filter(([name]) => !isId(name) && (carriesXid || (!isXid(name) && name !== WORK_HEADER)))
+  const kept = pairs.filter(([name]) => !isId(name) && (carriesXid || !isCallHeader(name)))
   setHeaders(request, kept)
 }
 
@@ -177,7 +185,7 @@ const CHANNELS = Object.entries({
 
 /**
  * Subscribes to the diagnostics channels, until the returned function is called.
- * @param withoutXid is told of each request that carries no XID
+ * @param withoutXid is told of each request that says nothing of a transaction
  */
 export function watchAttempts(withoutXid: (request: UndiciRequest) => void): () => void {
   if (watchers.size === 0) for (const channel of CHANNELS) subscribe(...channel)

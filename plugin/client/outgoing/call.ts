@@ -11,7 +11,14 @@ import { withReason } from '../common/reasons.ts'
 import { type LoggedCall, UPSTREAM } from '../transactions/call-log.ts'
 import type { Finding } from '../transactions/foreign-branches.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
-import { HAS_WORKED_HEADER, REASON_HEADER, ROLLBACK_ONLY_HEADER, WORK_HEADER } from './headers.ts'
+import {
+  HAS_WORKED_HEADER,
+  NO_WORK_HEADER,
+  REASON_HEADER,
+  ROLLBACK_ONLY_HEADER,
+  WORK_HEADER,
+  WRITERS_HEADER
+} from './headers.ts'
 
 /**
  * A `forward` is a request of `reply.from`. A `read` is such a request too, but may fail or be repeated as long as it
@@ -20,10 +27,14 @@ import { HAS_WORKED_HEADER, REASON_HEADER, ROLLBACK_ONLY_HEADER, WORK_HEADER } f
 export type CallKind = 'call' | 'forward' | 'read'
 
 const IS_ROLLBACK_ONLY = 'has made the transaction rollback-only'
+const KEEPS_WORK = 'has failed after it had changed data'
 const IS_REPEATED = 'got a request again, and may have done its work twice'
 const NO_RETRIES = 'turn off the retries of this request, and repeat the whole transaction instead'
 const NO_XID = "forward a read without the XID, inside seata.transaction({ propagation: 'notSupported' }, work)"
-const MAY_FAIL = 'to commit whatever a failed call has left, make it inside seata.mayFail'
+const MAY_FAIL = 'to go on without this call, make it inside seata.mayFail'
+/** These system calls come before the first byte of a request. */
+const CONNECTING: readonly unknown[] = ['getaddrinfo', 'connect']
+const MAX_REMEDY = 400
 const DOUBTS = {
   found: 'It has registered a branch',
   unclear: 'The transaction has a branch that may be its work',
@@ -39,7 +50,9 @@ export class Call {
   readonly #mayFail: boolean
   readonly #logged: LoggedCall
   #release: (() => void) | undefined
-  #target: string | undefined
+  /** Undefined until a request has been sent or answered. Only an answer can prove that it has left no work. */
+  #hasLeftNothing: boolean | undefined
+  #mayHaveWorked = false
 
   /** Makes the commit wait for the call. Throws SEATA_TRANSACTION_ENDED. */
   constructor(transaction: ManagedTransaction, origin: string, kind: CallKind, mayFail: boolean) {
@@ -54,6 +67,8 @@ export class Call {
   }
 
   sentTo(url: string): void {
+    this.#mayHaveWorked ||= this.#hasLeftNothing === false
+    this.#hasLeftNothing = false
     if (this.#logged.origin === UPSTREAM) this.#logged.origin = URL.parse(url)?.origin ?? UPSTREAM
   }
 
@@ -65,25 +80,13 @@ export class Call {
     const isAnswer = typeof result === 'number'
     this.#transaction.callLog.end(this.#logged, isAnswer ? result : 0)
     const hasFailed = !isAnswer || result >= 500
-    // A caller with mayFail accepts what a failed callee has left, but a nested transaction is all or nothing.
-    if (!hasFailed || this.#transaction.isNested) this.#transaction.noteBranch()
+    if (this.#mayHaveWorked || !(this.#hasLeftNothing ?? neverConnected(result))) this.#transaction.noteBranch()
     if (hasFailed && !this.#mayFail) {
       const reason = isAnswer ? `answered ${result}` : 'did not answer'
       if (this.kind === 'read') this.#forbidBranches(`${reason}, and may have done a part of its work`)
-      else this.#transaction.setRollbackOnly(this.#error(reason, `: ${MAY_FAIL}`, isAnswer ? undefined : result))
+      else this.#transaction.markFailed(this.#error(reason, `: ${MAY_FAIL}`, isAnswer ? undefined : result))
     }
     release()
-  }
-
-  /**
-   * Notes the call's method and URL. A retry by the app or by a library such as got looks like a new call, so only
-   * these show that it is one. They count only after a 429. After another status, the same URL is as likely a new call,
-   * such as a payment with another card.
-   */
-  setTarget(method: string, path: string): this {
-    this.#target = `${method} ${this.#origin}${path}`
-    if (this.#transaction.foreignBranches.unsafeToRepeat.has(this.#target)) this.#forbidCommit(IS_REPEATED, NO_RETRIES)
-    return this
   }
 
   /**
@@ -96,11 +99,13 @@ export class Call {
       this.#logged.work = String(work)
       this.#logged.reason = inline(querystring.unescape(String(header(REASON_HEADER) ?? '')), MAX_REASON)
     }
-    if (header(ROLLBACK_ONLY_HEADER)) this.#forbidCommit(IS_ROLLBACK_ONLY)
-    if (!header(HAS_WORKED_HEADER)) return
-    // If our own caller repeats its request, this call is made again too.
-    this.#transaction.noteWork()
-    if (status === 429 && this.#target) this.#transaction.foreignBranches.unsafeToRepeat.add(this.#target)
+    this.#transaction.writers.noteAnswer(header(WRITERS_HEADER))
+    this.#hasLeftNothing = leavesNothing(header)
+    this.#mayHaveWorked ||= !this.#hasLeftNothing
+    const verdict = header(ROLLBACK_ONLY_HEADER)
+    if (verdict) this.#forbidCommit(IS_ROLLBACK_ONLY, remedyIn(verdict))
+    // Services of 1.0 and in other languages keep their work after a failure, and say only that.
+    else if (status >= 400 && header(HAS_WORKED_HEADER)) this.#forbidCommit(KEEPS_WORK)
   }
 
   /** The callee has reported a refusal. Its status need not show that, because a hook may have changed it. */
@@ -114,7 +119,7 @@ export class Call {
    */
   #forbidCommit(reason: string, remedy?: string): void {
     this.#transaction.noteBranch()
-    this.#transaction.setRollbackOnly(this.#error(reason, remedy && `: ${remedy}`))
+    this.#transaction.markFailed(this.#error(reason, remedy && `: ${remedy}`))
   }
 
   findBranches(): Promise<Finding> {
@@ -126,7 +131,7 @@ export class Call {
    * it has done any work.
    */
   repeatAfterRefusal(finding: Promise<Finding>): void {
-    // The work before the 4xx of an ordinary call is meant to commit, so a doubt is no reason to refuse that.
+    // Most services do no work before a 4xx, so a doubt is no reason to refuse an ordinary call.
     const judge = (one: Finding) => (this.kind === 'call' && one !== 'found' ? 'none' : one)
     this.#checkBeforeCommit(finding, () => finding.then(judge), IS_REPEATED, NO_RETRIES)
   }
@@ -171,4 +176,28 @@ export class Call {
     this.#logged.failure ||= failure
     return withReason(error, failure)
   }
+}
+
+/** A service of 1.0 may relay the first header from a call of its own, and add the second for its work. */
+export function leavesNothing(header: (name: string) => unknown): boolean {
+  return Boolean(header(NO_WORK_HEADER)) && !header(HAS_WORKED_HEADER)
+}
+
+/** For the answer to a request with WITHHELD_HEADER. The caller may not look at the status of a refusal. */
+export function checkWithheld(transaction: ManagedTransaction, origin: string, verdict: unknown): void {
+  if (!verdict) return
+  const remedy = remedyIn(verdict)
+  const text = `${origin} ${IS_ROLLBACK_ONLY}${remedy ? `: ${remedy}` : ''}`
+  transaction.markFailed(new SeataError('SEATA_CALL_FAILED', text, { xid: transaction.xid }))
+}
+
+function remedyIn(verdict: unknown): string | undefined {
+  return String(verdict) === 'true' ? undefined : inline(String(verdict), MAX_REMEDY)
+}
+
+/** Node.js tries all addresses of a name, and then reports each failure. */
+function neverConnected(result: number | Error): boolean {
+  const { cause = result } = result as Error
+  const { errors = [cause] } = (cause ?? {}) as Partial<AggregateError>
+  return errors.length > 0 && errors.every((error) => CONNECTING.includes(error?.syscall))
 }

@@ -20,14 +20,13 @@ export class Calls {
   }
 
   mayFail<T>(work: () => T | PromiseLike<T>): Promise<T> {
-    return this.#tolerant.run(this.transactions.current(), async () => await work())
+    return this.#tolerant.run(this.transactions.peek(), async () => await work())
   }
 
   /** Makes the commit wait for a call. Throws SEATA_TRANSACTION_ENDED. */
   begin(transaction: ManagedTransaction, origin: string, kind: CallKind = 'call'): Call {
-    const call = new Call(transaction, origin, kind, this.#tolerant.getStore() === transaction)
     this.transactions.extending(transaction.xid)
-    return call
+    return new Call(transaction, origin, kind, this.#tolerant.getStore() === transaction)
   }
 }
 

@@ -1,14 +1,25 @@
 // The headers that carry a transaction to another service.
 import { context, propagation } from '@opentelemetry/api'
 import { XID_HEADERS } from '../common/xid.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
 
 /** Every name that a callee may take for an XID, in lower case. CGI and WSGI servers do not tell `-` from `_`. */
 export const XID_SPELLINGS: readonly string[] = ['tx_xid', 'seata-xid', 'tx-xid', 'seata_xid']
 
-/** In the answer of a participant whose branches must not be committed. */
+/**
+ * In a request from a transaction to an origin outside `propagateTo`, unless the app sends an XID itself. A service of
+ * ours that would have joined refuses such a request. The value is constant, because the XID must stay secret.
+ */
+export const WITHHELD_HEADER = 'seata-withheld'
+/** In requests and answers: see transactions/writers.ts. */
+export const WRITERS_HEADER = 'seata-writers'
+
+/** In an answer after which the transaction must not commit. The value is `true`, or says why. */
 export const ROLLBACK_ONLY_HEADER = 'seata-rollback-only'
-/** In the answer of a participant that has changed data. The coordinator cannot tell which call a branch belongs to. */
+/** In the answer of a participant that has left work. The coordinator cannot tell which call a branch belongs to. */
 export const HAS_WORKED_HEADER = 'seata-has-worked'
+/** In an answer that has certainly left no work. A call with neither of these two headers may have left some. */
+export const NO_WORK_HEADER = 'seata-no-work'
 
 /**
  * In a request, this header asks for a work report. In the answer, it holds the report: see
@@ -18,14 +29,29 @@ export const WORK_HEADER = 'seata-work'
 /** Accompanies the report of a failure: which service has refused, and with which code. */
 export const REASON_HEADER = 'seata-reason'
 /** The client removes these headers from an answer, because the app may relay the answer to an outside caller. */
-export const REPORT_HEADERS: readonly string[] = [WORK_HEADER, REASON_HEADER]
+export const REPORT_HEADERS: readonly string[] = [WORK_HEADER, REASON_HEADER, NO_WORK_HEADER, WRITERS_HEADER]
 
 /**
  * The headers for a call whose answer the client reads. The request for a report has the XID as its value, which an
  * outside caller of a proxy cannot know.
  */
-export function callHeaders(xid: string): Record<string, string> {
-  return { ...xidHeaders(xid), [WORK_HEADER]: xid }
+export function callHeaders(transaction: ManagedTransaction): Record<string, string> {
+  return { ...joinHeaders(transaction), [WORK_HEADER]: transaction.xid }
+}
+
+/** What a callee needs to join. */
+export function joinHeaders({ xid, writers }: ManagedTransaction): Record<string, string> {
+  const names = writers.forCall
+  return { ...xidHeaders(xid), ...(names && { [WRITERS_HEADER]: names }) }
+}
+
+export function isXidHeader(name: string): boolean {
+  return XID_SPELLINGS.includes(name.toLowerCase())
+}
+
+/** Whether a header belongs to a call in a transaction, and so must not reach an origin that gets no XID. */
+export function isCallHeader(name: string): boolean {
+  return isXidHeader(name) || name === WORK_HEADER || name === WRITERS_HEADER
 }
 
 export function xidHeaders(xid: string): Record<string, string> {

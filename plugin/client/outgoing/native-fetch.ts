@@ -3,8 +3,16 @@ import { OTHER_RUNTIME } from '../../../tc-core/base/node-version.ts'
 import type { UndiciRequest } from '../../../tc-core/base/undici-request.ts'
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
+import { checkWithheld } from './call.ts'
 import type { Calls } from './calls.ts'
-import { XID_SPELLINGS, xidHeaders } from './headers.ts'
+import {
+  isXidHeader,
+  joinHeaders,
+  ROLLBACK_ONLY_HEADER,
+  WITHHELD_HEADER,
+  XID_SPELLINGS,
+  xidHeaders
+} from './headers.ts'
 
 const ON_BUN = 'use node:http or the global fetch, and import the client before code that keeps fetch'
 export const UNSEEN_ON_DENO =
@@ -28,16 +36,27 @@ async function send(native: typeof fetch, input: string | URL | Request, init?: 
   const pending = calls?.transactions.current()?.pendingOutcome()
   if (pending) await pending
   const transaction = calls?.transactions.current()
-  if (!url || !calls || !transaction) return native(input, init)
-  const headers = new Headers(init?.headers ?? request?.headers)
-  for (const name of XID_SPELLINGS) headers.delete(name)
-  for (const [name, value] of Object.entries(xidHeaders(transaction.xid))) headers.set(name, value)
-  const method = init?.method ?? request?.method ?? 'GET'
-  const call = calls.begin(transaction, url.origin).setTarget(method, url.pathname + url.search)
-  try {
+  const sendWith = (added: Record<string, string>, removed: readonly string[]) => {
+    const headers = new Headers(init?.headers ?? request?.headers)
+    for (const name of removed) headers.delete(name)
+    for (const [name, value] of Object.entries(added)) headers.set(name, value)
     // A copy would lose the fields of a Request that is given as the options, because they are getters.
-    const options = init instanceof Request ? new Request(init, { headers }) : { ...init, headers }
-    const response = await native(input, options as RequestInit)
+    return native(
+      input,
+      (init instanceof Request ? new Request(init, { headers }) : { ...init, headers }) as RequestInit
+    )
+  }
+  if (!url || !calls || !transaction) {
+    const sender = [...watching].map(({ transactions }) => transactions.working()).find(Boolean)
+    if (!url || !sender || [...new Headers(init?.headers ?? request?.headers).keys()].some(isXidHeader))
+      return native(input, init)
+    const response = await sendWith({ [WITHHELD_HEADER]: 'true' }, [])
+    checkWithheld(sender, url.origin, response.headers.get(ROLLBACK_ONLY_HEADER))
+    return response
+  }
+  const call = calls.begin(transaction, url.origin)
+  try {
+    const response = await sendWith(joinHeaders(transaction), XID_SPELLINGS)
     call.checkAnswer(response.status, (name) => response.headers.get(name))
     call.end(response.status)
     return response
@@ -57,5 +76,5 @@ export function refuseBypass(request: UndiciRequest, transaction: ManagedTransac
   if (request.method === 'GET' || request.method === 'HEAD') return
   const message = `this call to ${request.origin} needs Node.js: on Bun, ${ON_BUN}`
   transaction.noteBranch()
-  transaction.setRollbackOnly(new SeataError('SEATA_OPTION_INVALID', message, { xid }))
+  transaction.markFailed(new SeataError('SEATA_OPTION_INVALID', message, { xid }))
 }

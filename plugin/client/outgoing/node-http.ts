@@ -5,9 +5,18 @@ import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { FORWARD_HEADER, marksForward } from './attempts.ts'
-import type { Call } from './call.ts'
+import { type Call, checkWithheld } from './call.ts'
 import type { Calls } from './calls.ts'
-import { callHeaders, removeReport, traceHeaders, WORK_HEADER, XID_SPELLINGS } from './headers.ts'
+import {
+  callHeaders,
+  isXidHeader,
+  REPORT_HEADERS,
+  ROLLBACK_ONLY_HEADER,
+  removeReport,
+  traceHeaders,
+  WITHHELD_HEADER,
+  XID_SPELLINGS
+} from './headers.ts'
 
 /** Newer versions of Node.js keep the real host and port of a request under a symbol of this name. */
 const AUTHORITY = 'kAuthority'
@@ -17,6 +26,7 @@ const forwarded = new WeakSet<ClientRequest>()
 /** Adds the XID for this client, until the returned function is called. */
 export function watchNodeHttp(calls: Calls): () => void {
   const running = new WeakMap<ClientRequest, Call>()
+  const withheld = new WeakMap<ClientRequest, ManagedTransaction>()
 
   function onRequest(message: unknown): void {
     const { request } = message as { request: ClientRequest }
@@ -25,16 +35,17 @@ export function watchNodeHttp(calls: Calls): () => void {
       if (!request.headersSent) request.removeHeader(FORWARD_HEADER)
     }
     if (forwarded.has(request)) return
-    const transaction = calls.transactions.current()
+    const transaction = calls.transactions.peek()
     if (calls.transactions.isAfterCommit && calls.origins.has(`${request.protocol}//${request.getHeader('host')}`))
       calls.transactions.noteLateWork()
     // CONNECT only opens a tunnel for another request, although its Host names the same target.
     if (!transaction || request.method === 'CONNECT') return
     try {
       const origin = listedOrigin(request, transaction, calls.origins)
-      if (origin === undefined) return
-      const pending = !request.headersSent && transaction.pendingOutcome()
-      if (pending) {
+      if (origin === undefined) return withholdXid(request)
+      const pending = calls.transactions.current()?.pendingOutcome()
+      if (pending && request.headersSent && calls.transactions.isAfterFailure) return
+      if (pending && !request.headersSent) {
         calls.transactions.noteLateWork()
         holdBack(
           request,
@@ -44,8 +55,8 @@ export function watchNodeHttp(calls: Calls): () => void {
       }
       transaction.assertOpen()
       if (request.headersSent) throw refuse(transaction, `a call to ${origin} has Expect, or its headers as an array`)
-      setHeaders(request, transaction.xid)
-      const call = calls.begin(transaction, origin).setTarget(request.method, request.path)
+      setHeaders(request, transaction)
+      const call = calls.begin(transaction, origin)
       running.set(request, call)
       // Listeners of 'response' or 'error' would change what Node.js does if the caller has none.
       request.once(errorMonitor, call.end)
@@ -56,14 +67,23 @@ export function watchNodeHttp(calls: Calls): () => void {
     }
   }
 
+  function withholdXid(request: ClientRequest): void {
+    const transaction = calls.transactions.working()
+    if (!transaction || request.headersSent || request.getHeaderNames().some(isXidHeader)) return
+    request.setHeader(WITHHELD_HEADER, 'true')
+    withheld.set(request, transaction)
+  }
+
   function onResponse(message: unknown): void {
     const { request, response } = message as { request: ClientRequest; response: IncomingMessage }
+    const sender = withheld.get(request)
+    if (sender) checkWithheld(sender, request.host, response.headers[ROLLBACK_ONLY_HEADER])
     const call = running.get(request)
     if (!call) return
     call.checkAnswer(response.statusCode!, (name) => response.headers[name])
     // Node.js builds `headers` and `headersDistinct` from the raw headers at their first use, and relies on the
     // original number of raw headers. So `rawHeaders` is changed last.
-    if (response.headers[WORK_HEADER])
+    if (REPORT_HEADERS.some((name) => response.headers[name]))
       for (const form of [response.headersDistinct ?? {}, response.headers, response.rawHeaders]) removeReport(form)
     call.end(response.statusCode!)
   }
@@ -100,9 +120,9 @@ function holdBack(request: ClientRequest, permit: Promise<unknown>): void {
     .catch((error) => request.destroy(error))
 }
 
-function setHeaders(request: ClientRequest, xid: string): void {
+function setHeaders(request: ClientRequest, transaction: ManagedTransaction): void {
   for (const name of XID_SPELLINGS) request.removeHeader(name)
-  for (const [name, value] of Object.entries(callHeaders(xid))) request.setHeader(name, value)
+  for (const [name, value] of Object.entries(callHeaders(transaction))) request.setHeader(name, value)
   for (const [name, value] of Object.entries(traceHeaders())) {
     if (!request.hasHeader(name)) request.setHeader(name, value)
   }
@@ -169,6 +189,6 @@ function beforeSending(request: ClientRequest, check: (port: number | undefined,
 
 function refuse(transaction: ManagedTransaction, reason: string): SeataError {
   const error = new SeataError('SEATA_CALL_FAILED', `${reason}, so it cannot carry the XID`, { xid: transaction.xid })
-  transaction.setRollbackOnly(error)
+  transaction.markFailed(error)
   return error
 }

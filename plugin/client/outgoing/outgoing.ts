@@ -7,9 +7,11 @@ import type { UndiciRequest } from '../../../tc-core/base/undici-request.ts'
 import { UPSTREAM } from '../transactions/call-log.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { Attempts, watchAttempts } from './attempts.ts'
+import { isIssuersContext, refuseOwnDispatcher } from './bypass.ts'
 import type { CallKind } from './call.ts'
 import { Calls } from './calls.ts'
 import { intercept, stopIntercepting } from './global-dispatcher.ts'
+import { WITHHELD_HEADER } from './headers.ts'
 import { refuseBypass, UNSEEN_ON_DENO, watchNativeFetch } from './native-fetch.ts'
 import { watchNodeHttp } from './node-http.ts'
 import { createInterceptor, type Interceptor } from './undici.ts'
@@ -25,7 +27,6 @@ export class Outgoing {
   readonly api: OutgoingApi
   readonly #calls: Calls
   readonly #log: Logger
-  readonly #warnedOf = new Set<string>()
   readonly #stopMerging: () => void
   #unwatch: (() => void)[] | undefined
   #hasWarnedOfUnlisted = false
@@ -42,7 +43,7 @@ export class Outgoing {
 
   /** To be called before each transaction, because the program may replace the global dispatcher at any time. */
   install(): void {
-    if (this.#isClosed || this.#calls.origins.size === 0) return
+    if (this.#isClosed) return
     intercept(this.api.interceptor)
     this.#watch()
   }
@@ -76,22 +77,19 @@ export class Outgoing {
     )
   }
 
-  /**
-   * Handles a request to a listed origin that carries no XID. On Node.js this only warns, because undici may start a
-   * queued request in the context of another caller.
-   */
+  /** Handles a request that has passed no interceptor. One that another caller may have issued is left alone. */
   #checkMissed(request: UndiciRequest): void {
-    const transaction = this.#calls.transactions.current()
+    const { transactions, origins } = this.#calls
+    const transaction =
+      OTHER_RUNTIME === 'Bun' && !transactions.isAfterFailure ? transactions.peek() : transactions.working()
     if (!transaction) return
-    const origin = URL.parse(String(request.origin))?.origin ?? ''
-    if (!this.#calls.origins.has(origin)) return
-    if (OTHER_RUNTIME === 'Bun') return refuseBypass(request, transaction)
-    if (transaction.isEnded || this.#warnedOf.has(origin)) return
-    this.#warnedOf.add(origin)
-    this.#log.warn(
-      { xid: transaction.xid, origin },
-      'a call in a global transaction carries no XID, because it has its own dispatcher: compose that with seata.interceptor'
-    )
+    const isListed = origins.has(URL.parse(String(request.origin))?.origin ?? '')
+    if (OTHER_RUNTIME === 'Bun') return isListed ? refuseBypass(request, transaction) : undefined
+    if (!isIssuersContext()) return
+    if (!isListed) return void request.addHeader(WITHHELD_HEADER, 'true')
+    // The app may pass on only the callee's refusal, which names no cure.
+    const err = refuseOwnDispatcher(request, transaction)
+    this.#log.error({ xid: transaction.xid }, err.message)
   }
 
   close(): void {

@@ -4,9 +4,19 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { pairsOf } from '../../../tc-core/base/undici-request.ts'
 import { SeataError } from '../common/errors.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { Attempts, CALL_HEADER, marksForward } from './attempts.ts'
+import { checkWithheld } from './call.ts'
 import type { Calls } from './calls.ts'
-import { callHeaders, traceHeaders, WORK_HEADER, XID_SPELLINGS } from './headers.ts'
+import {
+  callHeaders,
+  headerIn,
+  isCallHeader,
+  isXidHeader,
+  ROLLBACK_ONLY_HEADER,
+  traceHeaders,
+  WITHHELD_HEADER
+} from './headers.ts'
 import { bufferIfReady, needsBuffer } from './http2.ts'
 
 interface DispatchOptions {
@@ -21,11 +31,12 @@ type Dispatch = (options: DispatchOptions, handler: object) => boolean
 /** For `dispatcher.compose`. Generic, so that it fits the types of any version of undici. */
 export type Interceptor = <D extends (options: never, handler: never) => boolean>(dispatch: D) => D
 
+type OnAnswer = (answer: { statusCode: number; headers: object }) => void
 type Header = readonly [name: string, value: unknown]
 
 /**
  * Undici has two generations of handlers. These are the methods of both that end a call, with the position of the
- * status or error in their arguments.
+ * status or error in their arguments. The headers follow the status.
  */
 const RESULT_AT: ReadonlyMap<string | symbol, number> = new Map([
   ['onHeaders', 0],
@@ -57,44 +68,47 @@ export function createInterceptor(calls: Calls): Interceptor {
         const isListed = calls.origins.has(originOf(options))
         return dispatch(isListed ? options : { ...options, headers: toObject(withoutXid(options.headers)) }, handler)
       }
-      const transaction = calls.transactions.current()
-      if (calls.transactions.isAfterCommit && calls.origins.has(originOf(options))) calls.transactions.noteLateWork()
-      if (!transaction) return dispatch(options, handler)
-      if (withoutXid(options.headers).some((header) => marksForward(...header))) {
-        const observed = observe(handler, undefined)
-        return calls.transactions.outside(() => dispatch(options, observed))
-      }
+      const { transactions } = calls
+      if (transactions.isAfterCommit && calls.origins.has(originOf(options))) transactions.noteLateWork()
+      if (!transactions.peek()) return dispatch(options, handler)
+      // A socket keeps the context in which it was opened, and later serves other callers.
+      const send = (sent: DispatchOptions, observed: object) => transactions.outside(() => dispatch(sent, observed))
+      if (withoutXid(options.headers).some((header) => marksForward(...header))) return send(options, observe(handler))
       const origin = originOf(options)
-      if (origin === '') {
+      if (origin === '' && calls.origins.size > 0) {
         const message = 'a call in a transaction needs the option origin, also on a Pool or Client'
-        throw new SeataError('SEATA_OPTION_INVALID', message, { xid: transaction.xid })
+        throw new SeataError('SEATA_OPTION_INVALID', message, { xid: transactions.peek()!.xid })
       }
-      const isListed = calls.origins.has(origin)
-      const pending = isListed && transaction.pendingOutcome()
+      if (!calls.origins.has(origin)) {
+        const working = transactions.working()
+        const given = listOf(options.headers)
+        if (!working || given.some(([name]) => isXidHeader(name))) return send(options, observe(handler))
+        const headers = { ...toObject(given), [WITHHELD_HEADER]: 'true' }
+        const check: OnAnswer = (answer) =>
+          checkWithheld(working, origin, headerIn(answer.headers, ROLLBACK_ONLY_HEADER))
+        return send({ ...options, headers }, observe(handler, undefined, check))
+      }
+      const transaction = transactions.current()!
+      const pending = transaction.pendingOutcome()
       if (pending) {
         pending.then(() => intercept(dispatch)(options, handler)).catch((error) => reject(handler, error))
         return true
       }
-      const headers = isListed && toObject(withXid(options.headers, transaction.xid))
-      const call = isListed && calls.begin(transaction, origin).setTarget(options.method, options.path)
-      const attempts = call ? new Attempts(call, calls.origins) : undefined
-      const sent = attempts
-        ? { ...options, [carries]: true, headers: { ...headers, [CALL_HEADER]: attempts.id } }
-        : options
-      const observed = observe(handler, attempts)
-      // A socket keeps the context in which it was opened, and later serves other callers.
-      const send = (options: DispatchOptions) => calls.transactions.outside(() => dispatch(options, observed))
-      if (headers && needsBuffer(origin, headers, options.body)) {
+      const headers = toObject(withXid(options.headers, transaction))
+      const attempts = new Attempts(calls.begin(transaction, origin), calls.origins)
+      const sent = { ...options, [carries]: true, headers: { ...headers, [CALL_HEADER]: attempts.id } }
+      const observed = observe(handler, attempts, (answer) => attempts.checkAnswer(answer))
+      if (needsBuffer(origin, headers, options.body)) {
         bufferIfReady(options.body)
-          .then((body) => send({ ...sent, body }))
+          .then((body) => send({ ...sent, body }, observed))
           .catch((error) => reject(observed, error))
         return true
       }
       try {
-        return send(sent)
+        return send(sent, observed)
       } catch (error) {
-        attempts?.end(error as Error)
-        attempts?.close()
+        attempts.end(error as Error)
+        attempts.close()
         throw error
       }
     }
@@ -114,20 +128,21 @@ function originOf({ origin }: DispatchOptions): string {
 }
 
 /** Undici takes headers as an object, as an iterable of pairs, or as a flat array. */
-function withoutXid(headers: unknown): Header[] {
-  let pairs: Header[]
-  if (Array.isArray(headers) && !Array.isArray(headers[0])) pairs = pairsOf(headers)
-  else if (Symbol.iterator in Object(headers)) pairs = [...(headers as Iterable<Header>)]
-  else pairs = Object.entries(headers ?? {})
-  return pairs.filter(([name]) => !XID_SPELLINGS.includes(name.toLowerCase()) && name !== WORK_HEADER)
+function listOf(headers: unknown): Header[] {
+  if (Array.isArray(headers) && !Array.isArray(headers[0])) return pairsOf(headers)
+  return Symbol.iterator in Object(headers) ? [...(headers as Iterable<Header>)] : Object.entries(headers ?? {})
 }
 
-function withXid(headers: unknown, xid: string): Header[] {
+function withoutXid(headers: unknown): Header[] {
+  return listOf(headers).filter(([name]) => !isCallHeader(name))
+}
+
+function withXid(headers: unknown, transaction: ManagedTransaction): Header[] {
   const given = withoutXid(headers)
   const trace = Object.entries(traceHeaders()).filter(([name]) =>
     given.every(([other]) => other.toLowerCase() !== name)
   )
-  return [...given, ...trace, ...Object.entries(callHeaders(xid))]
+  return [...given, ...trace, ...Object.entries(callHeaders(transaction))]
 }
 
 /** The form that undici's own interceptors understand. A repeated name gets a list of values. */
@@ -142,18 +157,19 @@ function toObject(headers: readonly Header[]): Record<string, unknown> {
  * Reports the result of the call. The handler runs in the caller's context, because it may dispatch a redirect or a
  * retry.
  */
-function observe(handler: object, attempts: Attempts | undefined): object {
+function observe(handler: object, attempts?: Attempts, onAnswer?: OnAnswer): object {
   const inContext = AsyncLocalStorage.snapshot()
   return new Proxy(handler, {
     get(target, key) {
       const member = Reflect.get(target, key)
       if (typeof member !== 'function') return member
       return (...args: unknown[]) => {
+        const at = RESULT_AT.get(key)
+        const result = at === undefined ? undefined : (args[at] as number | Error)
+        if (typeof result === 'number') onAnswer?.({ statusCode: result, headers: Object(args[at! + 1]) })
         try {
           return inContext(() => member.apply(target, args))
         } finally {
-          const at = RESULT_AT.get(key)
-          const result = at === undefined ? undefined : (args[at] as number | Error)
           const isInterim = typeof result === 'number' && result < 200 && result !== 101
           if (result !== undefined && !isInterim) attempts?.end(result)
           if (LAST.includes(key)) attempts?.close()

@@ -10,6 +10,7 @@ export interface MethodOptions {
 }
 
 export const READ_METHODS: readonly string[] = ['GET', 'HEAD', 'OPTIONS']
+const NEVER_JOIN: readonly unknown[] = ['requiresNew', 'notSupported', 'never']
 
 /** A misspelled method would silently run without a transaction. */
 export function checkMethods(methods: MethodOptions['methods']): void {
@@ -29,7 +30,16 @@ export function exemptionOf(
   if (isListed && (propagation === 'mandatory' || propagation === 'never')) return undefined
   if (isPreflight(request) || isUpgrade(request, isProxy)) return 'notSupported'
   if (isListed) return undefined
-  return ['requiresNew', 'notSupported', 'never'].includes(propagation!) ? 'notSupported' : 'supports'
+  return NEVER_JOIN.includes(propagation) ? 'notSupported' : 'supports'
+}
+
+/** Whether the request would not join a transaction anyway, or only reads. */
+export function runsAlone(
+  { method }: FastifyRequest,
+  { propagation }: { readonly propagation?: Propagation | undefined },
+  exemption: ReturnType<typeof exemptionOf>
+): boolean {
+  return exemption ? exemption === 'notSupported' || READ_METHODS.includes(method) : NEVER_JOIN.includes(propagation)
 }
 
 /** For the error of an exempt request whose code has read `request.transaction`. */

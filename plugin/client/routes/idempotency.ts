@@ -11,8 +11,9 @@ import { checkKeys } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
 import { HAS_WORKED_HEADER } from '../outgoing/headers.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
-import { type AnswerOptions, DEFAULT_BUFFER_LIMIT, readBody, type UpstreamAnswer } from './commit-if.ts'
+import { DEFAULT_BUFFER_LIMIT, readBody, type UpstreamAnswer } from './commit-if.ts'
 import type { ExchangeOptions } from './exchange.ts'
+import { noteChunk } from './graphql-request.ts'
 import { discard, removeHeader, withStatus } from './response.ts'
 
 export interface IdempotencyOptions {
@@ -134,8 +135,9 @@ export class Idempotency {
     reply: FastifyReply,
     transaction: ManagedTransaction,
     claim: Claim,
-    { commitIf, bufferLimit = DEFAULT_BUFFER_LIMIT }: AnswerOptions
+    options: ExchangeOptions
   ): Promise<ExchangeOptions> {
+    const { bufferLimit = DEFAULT_BUFFER_LIMIT } = options
     try {
       await Promise.race([
         transaction.run(() => this.#keys.claim(claim)),
@@ -146,6 +148,7 @@ export class Idempotency {
       await transaction.rollback(error)
       throw error instanceof SeataError ? error : unavailable(error as Error)
     }
+    if (!transaction.isLauncher) this.#freeAfterFailure(transaction, claim)
     transaction.commit = () =>
       Promise.reject(
         invalidOption('a request with an Idempotency-Key', 'committed by its response, and not by commit()')
@@ -155,9 +158,8 @@ export class Idempotency {
     const isStored = ([name, value]: [string, unknown]) =>
       !NOT_STORED.includes(name) && (value !== earlier[name] || ABOUT_BODY.includes(name))
     return {
-      bufferLimit,
+      ...options,
       outlivesCaller: transaction.isLauncher,
-      commitIf,
       store: async (answer) => {
         if (answer.body.length > bufferLimit)
           throw new RangeError(`the body is longer than bufferLimit, ${bufferLimit} bytes`)
@@ -173,6 +175,18 @@ export class Idempotency {
         else await save()
       }
     }
+  }
+
+  /**
+   * The caller of a request that has failed without any work may go on, and repeat the request or commit. The key must
+   * then be free, as after a rollback. If this fails, the key stays without a response.
+   */
+  #freeAfterFailure(transaction: ManagedTransaction, { id }: Claim): void {
+    const settle = async () => {
+      if (transaction.isRollbackOnly && !transaction.forbidsCommit)
+        await this.#keys.free(id, transaction.xid).catch(() => {})
+    }
+    transaction.openBranch(this, () => ({ async prepare() {}, async abort() {}, settle }))
   }
 }
 
@@ -194,6 +208,7 @@ async function fingerprintOf(request: FastifyRequest): Promise<string> {
         throw error instanceof RangeError ? withStatus(new Error('the body of the request is too large'), 413) : error
       }
     )
+    noteChunk(request, body as Buffer)
     request.body = Readable.from([body], { objectMode: false })
   }
   return digest.update(Buffer.isBuffer(body) ? body : (JSON.stringify(body, inOneOrder) ?? '')).digest('hex')

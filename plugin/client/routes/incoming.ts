@@ -1,58 +1,115 @@
-// The XID of an incoming request: hidden from the app, and used only if the app trusts the caller.
-import type { FastifyRequest } from 'fastify'
+// What a request says about its caller's transaction. That is hidden from the app, and used only if the app trusts the
+// caller. A request from inside a transaction joins it or is refused, because its work would outlast a rollback.
+import type { FastifyReply, FastifyRequest } from 'fastify'
 import { SeataError } from '../common/errors.ts'
 import { checkXid, XID_HEADERS } from '../common/xid.ts'
-import { WORK_HEADER, XID_SPELLINGS } from '../outgoing/headers.ts'
+import {
+  ROLLBACK_ONLY_HEADER,
+  WITHHELD_HEADER,
+  WORK_HEADER,
+  WRITERS_HEADER,
+  XID_SPELLINGS
+} from '../outgoing/headers.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
+import { withStatus } from './response.ts'
 
 /** Says whether the caller may make this request a part of its transaction. It runs after all `preHandler` hooks. */
 export type Trust = (request: FastifyRequest) => boolean | Promise<boolean>
 
-const NAMES = XID_HEADERS.map((name) => name.toLowerCase())
-const offers = new WeakMap<FastifyRequest, unknown[]>()
-const arrivals = new WeakMap<FastifyRequest, number>()
-
-/**
- * Notes the arrival time of a request that asks for a work report, and removes the header, which a proxy must not pass
- * on. To be called after `hideXid`.
- */
-export function noteArrival(request: FastifyRequest): void {
-  const { headers } = request.raw
-  if (headers[WORK_HEADER] === undefined) return
-  if (offers.get(request)?.includes(headers[WORK_HEADER])) arrivals.set(request, performance.now())
-  delete headers[WORK_HEADER]
+/** The signs that a request comes from inside a transaction. */
+interface Offer {
+  readonly xids: unknown[]
+  /** The caller has a transaction, but does not list this service in `propagateTo`. */
+  isWithheld?: true
+  /** The transaction of this process that has called `app.inject`. */
+  injector?: ManagedTransaction
+  writers?: unknown
+  /** The time of the arrival, if the caller has asked for a work report. */
+  arrival?: number
 }
 
-/** Undefined if the caller has not asked for a report. */
+const NAMES = XID_HEADERS.map((name) => name.toLowerCase())
+const HIDDEN = [...XID_SPELLINGS, WITHHELD_HEADER, WORK_HEADER, WRITERS_HEADER]
+const OUTSIDE = "or make the call with the propagation notSupported, or in an action with nested: 'outside'"
+const REFUSALS = {
+  plainRoute: 'its route does not say whether it joins: set config.transaction to true, or to false if it runs alone',
+  untrusted: 'the option trust does not accept its caller',
+  withheld: `has no XID: list this service in the caller's propagateTo, ${OUTSIDE}`,
+  injected: `has no XID: give app.inject the headers of seata.headers(), ${OUTSIDE}`
+}
+
+const offers = new WeakMap<FastifyRequest, Offer>()
+
+/**
+ * Removes our headers from the request, because a proxy forwards all headers, and Java services join any XID that they
+ * get. An app with several clients calls this once for each.
+ * @param injector the transaction in whose context the request has arrived
+ */
+export function takeOffer(request: FastifyRequest, injector: ManagedTransaction | undefined): void {
+  const { headers } = request.raw
+  if (!injector && HIDDEN.every((name) => headers[name] === undefined)) return
+  // As in Java's filter, an empty header counts as none.
+  const offer = offers.get(request) ?? { xids: NAMES.flatMap((name) => headers[name] || []) }
+  if (injector) offer.injector = injector
+  if (headers[WITHHELD_HEADER]) offer.isWithheld = true
+  if (offer.xids.includes(headers[WORK_HEADER])) offer.arrival = performance.now()
+  offer.writers ??= headers[WRITERS_HEADER]
+  offers.set(request, offer)
+  for (const name of HIDDEN) if (headers[name] !== undefined) delete headers[name]
+}
+
+/** Undefined if the caller has not asked for a report, as every client of ours does that reads the answer's headers. */
 export function msSinceArrival(request: FastifyRequest): number | undefined {
-  const arrival = arrivals.get(request)
+  const arrival = offers.get(request)?.arrival
   return arrival === undefined ? undefined : performance.now() - arrival
 }
 
-/**
- * Removes the XID headers from the request, because a proxy forwards all headers, and Java services join any XID that
- * they get.
- */
-export function hideXid(request: FastifyRequest): void {
-  const { headers } = request.raw
-  for (const name of XID_SPELLINGS) {
-    if (headers[name] === undefined) continue
-    // As in Java's filter, an empty header counts as none.
-    if (NAMES.includes(name) && headers[name] !== '')
-      offers.set(request, [...(offers.get(request) ?? []), headers[name]])
-    delete headers[name]
-  }
+/** See transactions/writers.ts. */
+export function writersOf(request: FastifyRequest): unknown {
+  return offers.get(request)?.writers
 }
 
-/** Throws SEATA_XID_INVALID, but only for a trusted caller. */
+/** Throws SEATA_XID_INVALID, but only for a trusted caller. A transaction may always call its own app. */
 export async function trustedXid(request: FastifyRequest, trust: Trust | undefined): Promise<string | undefined> {
-  const offered = offers.get(request)
-  if (!offered) return undefined
-  if ((await trust?.(request)) !== true) {
-    request.log.info('the XID of the request is ignored, because the option trust does not accept the caller')
-    return undefined
-  }
-  const [xid, other = xid] = offered
+  const offer = offers.get(request)
+  const [xid, other = xid] = offer?.xids ?? []
+  if (xid === undefined || (xid !== offer!.injector?.xid && (await trust?.(request)) !== true)) return undefined
   checkXid(xid)
   if (other !== xid) throw new SeataError('SEATA_XID_INVALID', `${XID_HEADERS.join(' and ')} differ`, { xid })
   return xid
+}
+
+/**
+ * The error for a request that would commit alone, although it has an XID or was injected by a transaction.
+ * @param problem why an XID is of no use
+ */
+export function refuseOffer(reply: FastifyReply, problem: 'plainRoute' | 'untrusted'): Error | undefined {
+  const { xids = [], injector } = offers.get(reply.request) ?? {}
+  if (xids.length > 0 || (injector && problem === 'plainRoute')) return refuse(reply, REFUSALS[problem])
+  return injector && refuse(reply, REFUSALS.injected)
+}
+
+export function isWithheld(request: FastifyRequest): boolean {
+  const offer = offers.get(request)
+  return offer?.isWithheld === true && offer.xids.length === 0
+}
+
+/**
+ * The error for a request that `isWithheld`. To a service that does not trust it, a caller is an outsider, whose
+ * transactions are its own affair.
+ */
+export async function refuseWithheld(reply: FastifyReply, trust: Trust | undefined): Promise<Error | undefined> {
+  return (await trust?.(reply.request)) === true ? refuse(reply, REFUSALS.withheld) : undefined
+}
+
+/**
+ * Anybody can send these headers, so the refusal must concern only the sender: it is no 5xx, no cache keeps it, and the
+ * coordinator hears nothing. A real caller rolls back, even if it ignores the status.
+ */
+function refuse(reply: FastifyReply, problem: string): Error {
+  const message = `the request comes from a transaction, but ${problem}`
+  const error = new SeataError('SEATA_NOT_JOINED', message)
+  reply.header(ROLLBACK_ONLY_HEADER, message).header('cache-control', 'no-store')
+  offers.get(reply.request)?.injector?.markFailed(new SeataError('SEATA_CALL_FAILED', message, { cause: error }))
+  return withStatus(error, 400)
 }

@@ -11,7 +11,10 @@ import { addTransactionalRoutes, optionsOf, type RouteTransaction } from './rout
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** Runs the handler in a global transaction. See docs/guides/node/routes.md. */
+    /**
+     * Runs the handler in a global transaction. With `false`, the route runs alone, even if its caller is in one. See
+     * docs/guides/node/routes.md.
+     */
     transaction?: RouteTransaction | boolean | undefined
   }
 

@@ -2,10 +2,19 @@
 import type { FastifyReply } from 'fastify'
 import { SeataError } from '../common/errors.ts'
 import type { ClientParts } from '../instance/client.ts'
-import { XID_SPELLINGS, xidHeaders } from '../outgoing/headers.ts'
+import { checkWithheld } from '../outgoing/call.ts'
+import {
+  ROLLBACK_ONLY_HEADER,
+  WITHHELD_HEADER,
+  WRITERS_HEADER,
+  XID_SPELLINGS,
+  xidHeaders
+} from '../outgoing/headers.ts'
+import { UPSTREAM } from '../transactions/call-log.ts'
 import { isTemporary } from './busy.ts'
 import { READ_METHODS } from './exemptions.ts'
 import { Forwarding, type ForwardingRoute } from './forwarding.ts'
+import { writersOf } from './incoming.ts'
 import { patchFrom } from './patched-reply.ts'
 import { type Base, baseOf, type From, type FromOptions, methodOf, passOn, reportError, rewrite } from './reply-from.ts'
 import { removeHeader, withStatus } from './response.ts'
@@ -25,7 +34,7 @@ export function forwardInTransaction(route: ForwardingRoute, { transactions, out
     // A request after a failure or after the decision, such as the fallback of an error handler, gets no XID. With the
     // XID, its work would be rolled back.
     const isFallback = exchange.failure !== undefined || (!isProxy && transaction.outcome !== undefined)
-    if (isFallback && isProxy && writes(reply, given)) refuseFallback(route)
+    if (isFallback && (isProxy || !transaction.isLauncher) && writes(reply, given)) refuseFallback(route)
     else if (isFallback) transactions.outside(() => sendUnguarded(route, from, given))
     else if (unlisted !== undefined) sendUnguarded(route, from, given, () => outgoing.warnOfUnlisted(unlisted))
     else new Forwarding(route, outgoing, given).start(from)
@@ -52,7 +61,10 @@ function writes(reply: FastifyReply, given: FromOptions): boolean {
   return !READ_METHODS.includes(methodOf(reply, given))
 }
 
-/** Adds no XID, although the app's own hook may. */
+/**
+ * Adds no XID, although the app's own hook may.
+ * @param onNoXid given if the request belongs to the transaction, as opposed to the handling of its failure
+ */
 function sendUnguarded(
   { reply, exchange }: ForwardingRoute,
   from: From,
@@ -73,17 +85,20 @@ function sendUnguarded(
       if (writes(reply, given)) escaped.add(reply)
       const cause = exchange.failure?.cause
       if (cause instanceof Error) forbidRetryIfEscaped(reply, cause)
-      return sent
+      return onNoXid ? { ...sent, [WITHHELD_HEADER]: 'true' } : sent
     },
-    // This answer waits for the decision too, and a bare HTTP/2 stream would not survive that wait.
-    onResponse: (_request, _reply, answer) => passOn(reply, given, { ...answer, stream: new UpstreamBody(answer) })
+    onResponse(_request, _reply, answer) {
+      if (onNoXid) checkWithheld(exchange.transaction, UPSTREAM, answer.headers[ROLLBACK_ONLY_HEADER])
+      // This answer waits for the decision too, and a bare HTTP/2 stream would not survive that wait.
+      return passOn(reply, given, { ...answer, stream: new UpstreamBody(answer) })
+    }
   })
 }
 
-/** The backend of a proxy relies on the XID, so a write must not reach it without one. */
+/** The backend of a proxy relies on the XID, and so does the caller of a joined route. So no write leaves without it. */
 function refuseFallback({ reply, exchange }: ForwardingRoute): void {
   const { xid } = exchange.transaction
-  const message = `${xid} has failed, so the proxy forwards no further write`
+  const message = `${xid} has failed, so no further write is forwarded`
   // The reply may have the head of the first answer.
   removeHeader(reply.code(502), 'content-encoding')
   reply.send(withStatus(new SeataError('SEATA_CALL_FAILED', message, { xid, cause: exchange.failure?.cause }), 502))
@@ -102,12 +117,14 @@ export function forbidRetryIfEscaped(reply: FastifyReply, error: Error & { code?
 
 /** Leaves the transaction to the caller and the upstream, as a plain proxy does. */
 export function passXid(reply: FastifyReply, xid: string): void {
+  const writers = writersOf(reply.request) as string | undefined
+  const added = { ...xidHeaders(xid), ...(writers && { [WRITERS_HEADER]: writers }) }
   patchFrom(reply, (from, given) =>
     from({
       ...given,
       // A second attempt with the same XID would add the branches of both.
       retryDelay: () => null,
-      rewriteRequestHeaders: (request, headers) => rewrite(request, headers, given, xidHeaders(xid))
+      rewriteRequestHeaders: (request, headers) => rewrite(request, headers, given, added)
     })
   )
 }

@@ -1,9 +1,23 @@
-// What a route that has joined a transaction tells its caller: where its time went, and why it has refused.
+// What a route tells a caller that is in a transaction: whether it has left work, whether the transaction may commit,
+// where its time went, and why it has refused.
 import type { FastifyReply } from 'fastify'
-import { REASON_HEADER, REPORT_HEADERS, WORK_HEADER } from '../outgoing/headers.ts'
+import {
+  HAS_WORKED_HEADER,
+  NO_WORK_HEADER,
+  REASON_HEADER,
+  REPORT_HEADERS,
+  ROLLBACK_ONLY_HEADER,
+  WORK_HEADER,
+  WRITERS_HEADER
+} from '../outgoing/headers.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { msSinceArrival } from './incoming.ts'
 import { removeHeader } from './response.ts'
+
+/** For a request that has not joined its caller's transaction, or has left nothing there. */
+export function reportNoWork(reply: FastifyReply): void {
+  if (msSinceArrival(reply.request) !== undefined) reply.header(NO_WORK_HEADER, 'true')
+}
 
 /**
  * @param error what the route has thrown, if anything
@@ -15,9 +29,16 @@ export function setReport(
   error: unknown,
   refusal: Error | undefined
 ): void {
-  // The reply may have the head of an upstream's answer.
-  if (reply.hasHeader(WORK_HEADER)) for (const name of REPORT_HEADERS) removeHeader(reply, name)
-  const ms = transaction.isLauncher ? undefined : msSinceArrival(reply.request)
+  // The reply may have the head of an upstream's answer, or of an earlier response.
+  for (const name of [...REPORT_HEADERS, HAS_WORKED_HEADER, ROLLBACK_ONLY_HEADER])
+    if (reply.hasHeader(name)) removeHeader(reply, name)
+  if (transaction.isLauncher) return reportNoWork(reply)
+  if (transaction.hasBranches) reply.header(HAS_WORKED_HEADER, 'true')
+  else reportNoWork(reply)
+  if (transaction.forbidsCommit) reply.header(ROLLBACK_ONLY_HEADER, 'true')
+  const writers = !transaction.isRollbackOnly && transaction.writers.forAnswer
+  if (writers) reply.header(WRITERS_HEADER, writers)
+  const ms = msSinceArrival(reply.request)
   if (ms === undefined) return
   reply.header(WORK_HEADER, transaction.callLog.work(ms))
   const { statusCode } = reply

@@ -1,4 +1,4 @@
-// Gives hooks to the routes that ask for a transaction, and to no others.
+// Gives hooks to the routes that ask for a transaction, and keeps the others from writing inside one.
 
 import { context, propagation, trace } from '@opentelemetry/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest, HookHandlerDoneFunction, RouteOptions } from 'fastify'
@@ -6,18 +6,27 @@ import { hasCode, invalidOption, SeataError, type SeataErrorCode } from '../comm
 import { checkKeys } from '../common/options.ts'
 import { withReason } from '../common/reasons.ts'
 import type { ClientParts } from '../instance/client.ts'
+import { NO_WORK_HEADER } from '../outgoing/headers.ts'
 import type { Labels } from '../transactions/labels.ts'
 import type { ManagedTransaction, TransactionOptions } from '../transactions/transaction.ts'
 import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
 import { inviteRetry, markIfBusy } from './busy.ts'
 import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
 import { Exchange, type ExchangeOptions } from './exchange.ts'
-import { checkMethods, exemptionOf, explainExemption, type MethodOptions, READ_METHODS } from './exemptions.ts'
+import {
+  checkMethods,
+  exemptionOf,
+  explainExemption,
+  type MethodOptions,
+  READ_METHODS,
+  runsAlone
+} from './exemptions.ts'
 import { Idempotency, type IdempotencyOptions } from './idempotency.ts'
-import { hideXid, noteArrival, type Trust, trustedXid } from './incoming.ts'
+import { isWithheld, refuseOffer, refuseWithheld, type Trust, takeOffer, trustedXid, writersOf } from './incoming.ts'
 import { forbidRetryIfEscaped, forwardInTransaction, passXid } from './proxy.ts'
 import { hasReplyFrom } from './reply-from.ts'
-import { isCallerGone, withStatus } from './response.ts'
+import { reportNoWork } from './report.ts'
+import { isCallerGone, removeHeader, withStatus } from './response.ts'
 
 /** The transaction options of a route. `name` defaults to the route's method and URL. */
 export type RouteTransaction = Omit<TransactionOptions, 'signal' | 'labels'> &
@@ -41,13 +50,24 @@ interface RouteConfig {
 }
 
 const HAS_HOOKS = Symbol('has the hooks of a transaction')
-const OPTIONS = ['name', 'timeout', 'propagation', 'methods', 'commitIf', 'bufferLimit', 'idempotency', 'labels']
+const OPTIONS = [
+  'name',
+  'timeout',
+  'propagation',
+  'methods',
+  'commitIf',
+  'bufferLimit',
+  'idempotency',
+  'labels',
+  'independent'
+]
 /**
  * The statuses of errors before the handler that are the caller's fault. Our other errors get 503, so that the request
  * may be repeated.
  */
 const STATUSES: Partial<Record<SeataErrorCode, number>> = {
   SEATA_XID_INVALID: 400,
+  SEATA_NOT_JOINED: 400,
   SEATA_NO_TRANSACTION: 400,
   SEATA_IN_TRANSACTION: 400,
   SEATA_KEY_INVALID: 400,
@@ -77,7 +97,8 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
   })
   app.addHook('onRoute', function (route) {
     const asked = askedBy(route.config)
-    if (asked === undefined || served.has(route)) return
+    if (route.config?.transaction === false || served.has(route)) return
+    if (asked === undefined) return services.trust && guardPlainRoute(this, route, services.trust)
     served.add(route)
     addHooks(this, route, optionsOf(asked), services)
   })
@@ -87,13 +108,30 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
     done()
   })
   // On the root, because a proxy outside the plugin's scope must not forward an XID either.
-  rootOf(app).addHook('onRequest', (request, _reply, done) => {
-    hideXid(request)
-    noteArrival(request)
+  rootOf(app).addHook('onRequest', (request, reply, done) => {
     const { transactions } = services
     // A request from app.inject starts in the context of its caller.
-    if (transactions.current()) transactions.outside(() => done(missedRoute(request)))
-    else done(missedRoute(request))
+    takeOffer(request, transactions.working())
+    reportNoWork(reply)
+    const error = missedRoute(request) ?? (isPlainWrite(request) ? refuseOffer(reply, 'plainRoute') : undefined)
+    if (transactions.peek()) transactions.outside(() => done(error))
+    else done(error)
+  })
+}
+
+/** The route does not say whether it joins, and the request may write. */
+function isPlainWrite({ routeOptions, method, is404 }: FastifyRequest): boolean {
+  return !READ_METHODS.includes(method) && routeOptions.config.transaction === undefined && !is404
+}
+
+/** Whether a withheld XID matters depends on `trust`, which can only be asked after the app's own hooks. */
+function guardPlainRoute(scope: FastifyInstance, route: RouteOptions, trust: Trust): void {
+  if ([route.method].flat().every((method) => READ_METHODS.includes(method))) return
+  scope.after(async () => {
+    route.preHandler = [route.preHandler ?? []].flat().concat((request, reply, next) => {
+      if (isWithheld(request) && isPlainWrite(request)) refuseWithheld(reply, trust).then(next, next)
+      else next()
+    })
   })
 }
 
@@ -158,11 +196,18 @@ function addHooks(
     const forwards = isProxy || ('from' in reply && hasReplyFrom(scope))
     let transaction: ManagedTransaction | undefined
     // A proxy asks commitIf about the answer of its upstream.
-    let answerOptions: ExchangeOptions = isProxy ? { bufferLimit: options.bufferLimit } : options
+    let answerOptions: ExchangeOptions = isProxy
+      ? { bufferLimit: options.bufferLimit, isJudged: options.commitIf !== undefined }
+      : options
     try {
       outgoing.install()
       const xid = await trustedXid(request, trust)
       const exemption = exemptionOf(request, options, isProxy)
+      if (xid) removeHeader(reply, NO_WORK_HEADER)
+      else if (!runsAlone(request, options, exemption)) {
+        const refusal = isWithheld(request) ? await refuseWithheld(reply, trust) : refuseOffer(reply, 'untrusted')
+        if (refusal) throw refusal
+      }
       if (isProxy && xid && exemption === 'supports') passXid(reply, xid)
       const propagation = isProxy && exemption ? 'notSupported' : (exemption ?? options.propagation)
       const claim = !exemption && idempotency && (await idempotency.claimOf(request))
@@ -170,7 +215,9 @@ function addHooks(
       // Even without an SDK here, the upstream gets this header and continues its trace.
       const traceparent = forwards ? String(request.headers.traceparent ?? '') : ''
       const labels = typeof given === 'function' ? () => given(request) : given
-      transaction = await transactions.open({ name, timeout: options.timeout, propagation, labels }, xid, traceparent)
+      const { timeout, independent } = options
+      transaction = await transactions.open({ name, timeout, propagation, labels, independent }, xid, traceparent)
+      if (transaction?.isLauncher === false) transaction.writers.noteCaller(writersOf(request))
       if (claim) answerOptions = await idempotency.claim(reply, transaction!, claim, answerOptions)
     } catch (error) {
       if (hasCode(error, 'SEATA_KEY_IN_USE')) inviteRetry(reply)
@@ -197,8 +244,9 @@ function addHooks(
     route.onError = [route.onError ?? []].flat().concat((request, reply, cause, next) => {
       forbidRetryIfEscaped(reply, cause)
       if (askedInVain.has(request) && exemptionOf(request, options, isProxy)) explainExemption(cause)
-      exchanges.get(request)?.fail(cause)
-      next()
+      const exchange = exchanges.get(request)
+      if (exchange) exchange.handleError(cause, next)
+      else next()
     })
     if (options.commitIf && !isProxy)
       route.preSerialization = [route.preSerialization ?? []].flat().concat((request, _reply, payload, next) => {
@@ -213,8 +261,6 @@ function addHooks(
     if (isProxy) return noticeReads(scope, route, options, services)
     if (scope.pluginName.startsWith('@fastify/http-proxy'))
       throw invalidOption('@fastify/http-proxy', 'of version 11.2 or later to pass the XID to its upstream')
-    if (options.bufferLimit !== undefined && !options.commitIf && !idempotency && !hasReplyFrom(scope))
-      throw invalidOption('a route with bufferLimit', 'one of @fastify/http-proxy, or have commitIf or idempotency')
   })
 }
 

@@ -1,12 +1,18 @@
-// Reads a route's whole response before the commit, for `commitIf` and for the store of idempotency keys.
+// Reads a route's whole response before the decision, because a successful status can hide a failure, and because an
+// idempotency key stores the response.
 import type { FastifyRequest } from 'fastify'
+import { invalidOption } from '../common/errors.ts'
 import { withReason } from '../common/reasons.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type AnswerOptions, readBody, type UpstreamAnswer } from './commit-if.ts'
+import { afterRollback, mayHaveResults } from './graphql-answer.ts'
+import { operationOf } from './graphql-request.ts'
 import type { OwnAnswer } from './own-answer.ts'
 import { type Head, type HttpError, withStatus } from './response.ts'
 
 export interface WholeAnswerOptions extends AnswerOptions {
+  /** The `commitIf` of a proxy has already seen the answer of the upstream. */
+  readonly isJudged?: boolean
   /** Gets the response that is about to be committed. If it rejects, the transaction rolls back. */
   readonly store?: (answer: UpstreamAnswer) => Promise<void>
 }
@@ -16,45 +22,95 @@ interface Reading {
   readonly transaction: ManagedTransaction
   readonly own: OwnAnswer
   readonly options: WholeAnswerOptions
+  hasFailed(): boolean
   fail(cause: unknown): void
+  /** Like `fail`, but the response itself tells the caller so, and may keep its status in a joined route. */
+  refuse(cause: Error): void
 }
 
-const refused = () => withReason(new Error('commitIf refused the answer'))
+/** What takes the place of the response's head and body, or an error that takes the place of both. */
+export interface Replacement {
+  readonly head?: Head
+  readonly body?: Buffer
+  readonly error?: HttpError
+}
+
+const MULTI_STATUS = 207
+const NOT_MODIFIED = 304
+const ABOUT_BYTES = ['content-encoding', 'content-length', 'etag']
 
 /**
- * Resolves with the body, which takes the place of a stream, or with an error that replaces the response. A rollback
- * ends the wait, with neither.
+ * Undefined if nobody needs the whole response, so that the decision begins without delay. A rollback ends the wait,
+ * with no replacement.
  */
-export async function readWholeAnswer(
-  reading: Reading,
-  { status, headers }: Head,
-  payload: unknown
-): Promise<{ body?: Buffer; error?: HttpError }> {
+export function readWholeAnswer(reading: Reading, head: Head, payload: unknown): Promise<Replacement> | undefined {
   const { transaction, options } = reading
-  const read = async () => {
-    const body = await readBody(payload, transaction, options.bufferLimit)
-    const answer = { statusCode: status, headers, body } as UpstreamAnswer
-    if (await isAccepted(reading, answer)) await options.store?.(answer)
-    else reading.fail(refused())
-    return payload ? { body } : {}
-  }
-  try {
-    return await Promise.race([read(), new Promise<object>((resolve) => transaction.onAbort(() => resolve({})))])
-  } catch (cause) {
+  // After the app's own call of `commit()`, the response decides nothing.
+  if (transaction.isEnded && !transaction.isRollbackOnly) return undefined
+  const mayCommit = head.status < 400 && !reading.hasFailed() && !transaction.isEnded
+  const isMutation = mayHaveMutated(reading) && mayHaveResults(head as UpstreamAnswer & Head)
+  const isNeeded = mayCommit && (options.commitIf || options.store || head.status === MULTI_STATUS)
+  if (!isNeeded && !isMutation) return undefined
+  const whole = read(reading, head, payload, { mayCommit, isMutation })
+  const stopped = new Promise<Replacement>((resolve) => transaction.onAbort(() => resolve({})))
+  return (transaction.isEnded ? whole : Promise.race([whole, stopped])).catch((cause) => {
     reading.fail(cause)
-    const error = new Error(`the answer cannot be committed: ${(cause as Error)?.message}`, { cause })
-    return { error: withStatus(error, 500) }
-  }
+    return { error: withStatus(new Error(`the answer cannot be committed: ${cause?.message}`, { cause }), 500) }
+  })
 }
 
-async function isAccepted({ request, transaction, own, options }: Reading, answer: UpstreamAnswer): Promise<boolean> {
+/** An operation that the request does not show may be a query, whose partial results must stay if it has no work. */
+function mayHaveMutated({ request, transaction }: Reading): boolean {
+  const operation = operationOf(request)
+  return operation === 'unseen' ? transaction.hasBranches || transaction.writers.hasOwnWrite : operation === 'mutation'
+}
+
+async function read(
+  reading: Reading,
+  head: Head,
+  payload: unknown,
+  { mayCommit, isMutation }: { mayCommit: boolean; isMutation: boolean }
+): Promise<Replacement> {
+  const { transaction, options } = reading
+  const { commitIf, isJudged, bufferLimit } = options
+  const hasJudge = commitIf !== undefined || isJudged
+  if (mayCommit && head.status === MULTI_STATUS && !hasJudge)
+    throw invalidOption('commitIf', 'set on a route that answers 207, because that status can hide failures')
+  if (isJudged && !isMutation && !options.store) return {}
+  const body = await readBody(payload, transaction.isEnded ? undefined : transaction, bufferLimit)
+  const answer = { statusCode: head.status, headers: head.headers, body } as UpstreamAnswer
+  const corrected = isMutation ? afterRollback(answer, bufferLimit) : undefined
+  let isCommitting = mayCommit
+  if (mayCommit && commitIf && !(await isAccepted(reading, answer))) {
+    isCommitting = false
+    reading.fail(withReason(new Error('commitIf refused the answer')))
+  } else if (mayCommit && isMutation && !hasJudge && (corrected || hasHiddenErrors(reading, answer))) {
+    isCommitting = false
+    reading.refuse(withReason(new Error('the mutation has errors')))
+  }
+  if (isCommitting) await options.store?.(answer)
+  else if (corrected) return { head: asJson(head), body: Buffer.from(corrected) }
+  return payload ? { body } : {}
+}
+
+async function isAccepted({ request, own, options }: Reading, answer: UpstreamAnswer): Promise<boolean> {
   const { commitIf } = options
-  if (!commitIf) return true
   // A hook may have removed the body that reports a failure, as it does for a 304 or for HEAD.
   const removed = answer.body.length === 0 && own.serialize()
-  if (removed && (await commitIf({ ...answer, ...removed }, request)) !== true) {
-    own.refuse(refused())
-    if (transaction.isLauncher) return false
-  }
-  return (await commitIf(answer, request)) === true
+  if (removed && (await commitIf!({ ...answer, ...removed }, request)) !== true) return false
+  return (await commitIf!(answer, request)) === true
+}
+
+/** Whether a hook has removed the errors of a mutation. The caller can cause that with If-None-Match. */
+function hasHiddenErrors({ own }: Reading, { statusCode }: UpstreamAnswer): boolean {
+  const sent = own.serialize()
+  if (!sent && statusCode === NOT_MODIFIED) throw new Error('the status 304 hides whether the mutation has errors')
+  return sent !== undefined && afterRollback({ headers: {}, body: sent.body }) !== undefined
+}
+
+function asJson({ status, headers: given }: Head): Head {
+  const headers = { ...given }
+  for (const name of ABOUT_BYTES) delete headers[name]
+  if (!/json/i.test(String(headers['content-type']))) headers['content-type'] = 'application/json; charset=utf-8'
+  return { status, headers }
 }

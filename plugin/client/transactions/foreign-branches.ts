@@ -21,8 +21,6 @@ export class ForeignBranches {
    * The commit must fail if a foreign branch exists, however late it is registered. Only a launcher can ask for that.
    */
   areForbidden = false
-  /** The method and URL of each call that has changed data and then answered 429. */
-  readonly unsafeToRepeat = new Set<string>()
   readonly #owner: { readonly xid: string; readonly isLauncher: boolean }
   readonly #coordinator: Coordinator
   readonly #own: bigint[] = []

@@ -70,6 +70,10 @@ export class Launcher extends Scope {
     if (!this.isCommittedEarly) super.noteLateWork()
   }
 
+  override enterAfterFailure<T>(cause: unknown, callback: () => T): T {
+    return this.shared.storage.run({ failed: this, cause }, inSpan, this.span, callback) as T
+  }
+
   commit(): Promise<void> {
     this.isCommittedEarly = true
     this.endNestedCallers()
@@ -79,7 +83,7 @@ export class Launcher extends Scope {
   protected override beforeDecision(): void {
     this.#stopTimer()
     // The timer is late if the work has blocked the event loop.
-    if (!this.isRollbackOnly && this.shared.clock.steady() >= this.#deadline) this.setRollbackOnly(this.#timedOut())
+    if (!this.isRollbackOnly && this.shared.clock.steady() >= this.#deadline) this.markFailed(this.#timedOut())
   }
 
   protected async succeed(): Promise<Decision> {

@@ -5,6 +5,7 @@ import type { CallLog } from './call-log.ts'
 import type { ForeignBranches } from './foreign-branches.ts'
 import { type Decision, Scope, type Shared } from './scope.ts'
 import type { ManagedTransaction, OpenBranch } from './transaction.ts'
+import type { Writers } from './writers.ts'
 
 const UNDECIDED: Decision = { outcome: 'unknown' }
 /**
@@ -17,6 +18,8 @@ export class Participant extends Scope {
   readonly isLauncher = false
   #hasAsked = false
   #pending: Promise<void> | undefined
+  readonly #cancels: (() => Promise<unknown>)[] = []
+  #vetoing: Promise<void> | 'tried' | undefined
 
   /**
    * Lets a handler that goes on after its answer wait for the outcome. The caller commits what the handler has done
@@ -63,12 +66,29 @@ export class Participant extends Scope {
     return UNDECIDED
   }
 
+  override noteBranch(cancel?: () => Promise<unknown>): void {
+    super.noteBranch()
+    if (cancel) this.#cancels.push(cancel)
+  }
+
+  override veto(): Promise<void> | undefined {
+    if (this.forbidsCommit) this.#vetoing ??= this.#sendVeto()
+    return this.#vetoing === 'tried' ? undefined : this.#vetoing
+  }
+
+  async #sendVeto(): Promise<void> {
+    this.isVetoed = await this.shared.requests.veto(this.xid, this.reasonFor(undefined))
+    if (!this.isVetoed) await Promise.all(this.#cancels.map((cancel) => cancel()))
+    this.#vetoing = 'tried'
+  }
+
   /**
    * No rollback is sent. After one, Java's server would answer the launcher's commit in a way that a Java launcher
    * takes for a success.
    */
   protected async fail(cause: unknown): Promise<Decision> {
     const { xid } = this
+    await this.veto()
     const text = `the transaction ${xid} must be rolled back${cause instanceof Error ? `: ${cause.message}` : ''}`
     return { ...UNDECIDED, error: new SeataError('SEATA_ROLLBACK_ONLY', text, { xid, cause }) }
   }
@@ -113,6 +133,10 @@ export class NestedParticipant extends Participant {
     return this.#outer.foreignBranches
   }
 
+  override get writers(): Writers {
+    return this.#outer.writers
+  }
+
   override get outermost(): Scope {
     return this.#outer.outermost
   }
@@ -125,17 +149,22 @@ export class NestedParticipant extends Participant {
     return this.#hasSucceeded ? this.#outer.effective : this
   }
 
-  override setRollbackOnly(cause?: unknown, isThrown = false): void {
-    super.setRollbackOnly(cause, isThrown)
-    this.#outer.setRollbackOnly(cause, isThrown)
+  override setRollbackOnly(cause?: unknown): void {
+    this.#outer.setRollbackOnly(cause)
+    super.markFailed(cause)
+  }
+
+  override markFailed(cause: unknown): void {
+    super.markFailed(cause)
+    this.#outer.markFailed(cause)
   }
 
   override noteLateWork(): void {
     this.#outer.noteLateWork()
   }
 
-  override noteBranch(): void {
-    this.#outer.noteBranch()
+  override noteBranch(cancel?: () => Promise<unknown>): void {
+    this.#outer.noteBranch(cancel)
   }
 
   override openBranch<T extends OpenBranch>(key: object, create: (owner: ManagedTransaction) => T): T {
@@ -150,7 +179,7 @@ export class NestedParticipant extends Participant {
   }
 
   override abandon(cause: unknown): Promise<Decision> {
-    this.#outer.setRollbackOnly(cause, true)
+    this.#outer.markFailed(cause)
     return super.abandon(cause)
   }
 
@@ -161,7 +190,7 @@ export class NestedParticipant extends Participant {
 
   protected override beforeDecision(): void {
     // The outer work ends first only by a rollback, whose listeners may not have run yet.
-    if (this.#outer.isEnded) super.setRollbackOnly()
+    if (this.#outer.isEnded) super.markFailed(undefined)
     this.#stopFollowing()
     this.#releaseOuter()
   }
@@ -173,7 +202,9 @@ export class LockCheck extends Participant {
     super('', shared, undefined)
   }
 
-  override setRollbackOnly(): void {}
+  override markFailed(): void {}
+
+  override noteBranch(): void {}
 
   override noteLateWork(): void {}
 }

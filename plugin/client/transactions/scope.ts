@@ -18,11 +18,14 @@ import type { WarnOfLabel } from './labels.ts'
 import type { LateWork } from './late-work.ts'
 import type { Requests } from './requests.ts'
 import { checkWork, type Handler, type ManagedTransaction, type OpenBranch, type Work } from './transaction.ts'
+import { Writers } from './writers.ts'
 
 /** What the transactions of one client share. */
 export interface Shared {
   readonly applicationId: string
-  readonly storage: AsyncLocalStorage<Scope | undefined>
+  /** See writers.ts. */
+  readonly writerName: string
+  readonly storage: AsyncLocalStorage<Scope | AfterFailure | undefined>
   readonly open: Running<Scope>
   readonly requests: Requests
   readonly clock: Clock
@@ -31,6 +34,12 @@ export interface Shared {
   readonly warnOfLabel: WarnOfLabel
   /** The outcome that recent phase-two calls to this process have shown. */
   calledFor(xid: string): Outcome
+}
+
+/** The context of code that handles the failure of a launcher's work: see `enterAfterFailure`. */
+export interface AfterFailure {
+  readonly failed: Scope
+  readonly cause: unknown
 }
 
 export interface Decision {
@@ -49,7 +58,9 @@ export abstract class Scope implements ManagedTransaction {
   outcome: Outcome | undefined
   route: string | undefined
   handler: Handler | undefined
-  hasWorked = false
+  isMarked = false
+  hasBranches = false
+  isVetoed = false
   /** The app has called `commit()` itself, which only a launcher allows. */
   isCommittedEarly = false
   protected readonly shared: Shared
@@ -67,11 +78,9 @@ export abstract class Scope implements ManagedTransaction {
   #ended: PromiseWithResolvers<void> | undefined
   #stopWaiting: (() => void) | undefined
   #awaitedLocals: Set<object> | undefined
-  #hasBranches = false
+  #writers: Writers | undefined
   #foreignBranches: ForeignBranches | undefined
   #openBranches: Map<object, OpenBranch> | undefined
-  /** `setRollbackOnly` was called, as opposed to work that has only failed. */
-  #isMarked = false
   /** The first text that the app has given for the rollback. */
   #statedReason = ''
   #callLog: CallLog | undefined
@@ -95,7 +104,9 @@ export abstract class Scope implements ManagedTransaction {
   }
 
   pendingOutcome(): Promise<unknown> | undefined {
-    return this.isLauncher && this.isEnded && !this.#doom && !this.outcome ? this.#decision : undefined
+    if (!this.isLauncher || !this.isEnded || this.outcome) return undefined
+    // The work of an error handler waits for the rollback, because it may need the same rows.
+    return !this.#doom || isAfterFailure(this.shared.storage.getStore()) ? this.#decision : undefined
   }
 
   get timeLeft(): number {
@@ -111,7 +122,11 @@ export abstract class Scope implements ManagedTransaction {
   }
 
   get forbidsCommit(): boolean {
-    return this.#isMarked && this.#hasBranches
+    return this.isRollbackOnly && this.hasBranches
+  }
+
+  veto(): Promise<void> | undefined {
+    return undefined
   }
 
   /** The scope that applies to code that was started in this one. After a commit there is none. */
@@ -156,11 +171,15 @@ export abstract class Scope implements ManagedTransaction {
     this.#stopListening = () => signal.removeEventListener('abort', abort)
   }
 
-  setRollbackOnly(cause?: unknown, isThrown = false): void {
+  setRollbackOnly(cause?: unknown): void {
     if (this.isLauncher && this.isEnded) return
-    if (typeof cause === 'string' && !isThrown) this.#statedReason ||= cause
-    this.#isMarked = true
-    this.#doom ??= { cause }
+    if (typeof cause === 'string') this.#statedReason ||= cause
+    this.isMarked = true
+    this.markFailed(cause)
+  }
+
+  markFailed(cause: unknown): void {
+    if (!this.isLauncher || !this.isEnded) this.#doom ??= { cause }
   }
 
   /**
@@ -198,6 +217,10 @@ export abstract class Scope implements ManagedTransaction {
     }))
   }
 
+  get writers(): Writers {
+    return (this.#writers ??= new Writers(this.shared.writerName))
+  }
+
   get outermost(): Scope {
     return this
   }
@@ -206,12 +229,8 @@ export abstract class Scope implements ManagedTransaction {
     if (this.isNested) this.outermost.label(labels)
   }
 
-  noteWork(): void {
-    this.outermost.hasWorked = true
-  }
-
-  noteBranch(): void {
-    this.#hasBranches = true
+  noteBranch(_cancel?: () => Promise<unknown>): void {
+    this.hasBranches = true
   }
 
   openBranch<T extends OpenBranch>(key: object, create: (owner: ManagedTransaction) => T): T {
@@ -230,6 +249,10 @@ export abstract class Scope implements ManagedTransaction {
 
   enter<T>(callback: () => T): T {
     return this.shared.storage.run(this, inSpan, this.isLauncher ? this.span : undefined, callback) as T
+  }
+
+  enterAfterFailure<T>(_cause: unknown, callback: () => T): T {
+    return this.enter(callback)
   }
 
   run<T>(work: Work<T>): Promise<T> {
@@ -254,7 +277,8 @@ export abstract class Scope implements ManagedTransaction {
   }
 
   endNestedCallers(): void {
-    this.shared.storage.getStore()?.endUpTo(this)
+    const context = this.shared.storage.getStore()
+    if (context instanceof Scope) context.endUpTo(this)
   }
 
   /** Completes this scope and those around it, as far as they are nested in `outermost`. */
@@ -314,7 +338,6 @@ export abstract class Scope implements ManagedTransaction {
 
   #prepare(branch: OpenBranch): Promise<void> {
     return branch.prepare().catch((cause) => {
-      this.#isMarked = true
       this.#doom ??= { cause }
     })
   }
@@ -328,4 +351,8 @@ export abstract class Scope implements ManagedTransaction {
     for (const listener of this.#onAbort ?? []) listener(reason)
     this.#controller?.abort(reason)
   }
+}
+
+export function isAfterFailure(context: Scope | AfterFailure | undefined): context is AfterFailure {
+  return context !== undefined && !(context instanceof Scope)
 }

@@ -13,15 +13,17 @@ import { LateWork } from './late-work.ts'
 import { Launcher } from './launcher.ts'
 import { LockCheck, NestedParticipant, Participant } from './participant.ts'
 import { Requests } from './requests.ts'
-import type { Scope, Shared } from './scope.ts'
+import { isAfterFailure, type Scope, type Shared } from './scope.ts'
 import {
   checkWork,
+  type JoinOptions,
   PROPAGATIONS,
   type Transaction,
   type TransactionOptions,
   type Transactions,
   type Work
 } from './transaction.ts'
+import { writerName } from './writers.ts'
 
 const DEFAULT_TIMEOUT_MS = 60_000
 /**
@@ -31,7 +33,7 @@ const DEFAULT_TIMEOUT_MS = 60_000
 const BEGIN_MS = 100
 /** The length of the column `transaction_name` in the database of Java's server. */
 const MAX_NAME_LENGTH = 128
-const OPTIONS = ['name', 'timeout', 'propagation', 'signal', 'labels']
+const OPTIONS = ['name', 'timeout', 'propagation', 'signal', 'labels', 'independent']
 const IGNORE_OUTER: readonly unknown[] = ['requiresNew', 'notSupported']
 
 export class TransactionManager implements Transactions {
@@ -54,6 +56,7 @@ export class TransactionManager implements Transactions {
     const warned = new Set<string>()
     this.#shared = {
       applicationId: settings.applicationId,
+      writerName: writerName(settings.applicationId),
       storage: new AsyncLocalStorage(),
       open: new Running(),
       requests,
@@ -71,17 +74,41 @@ export class TransactionManager implements Transactions {
   }
 
   current(): Scope | undefined {
-    return this.#shared.storage.getStore()?.effective
+    const context = this.#shared.storage.getStore()
+    // The rollback comes only now, so that an error handler can still call `commit()`.
+    if (isAfterFailure(context) && !context.failed.isCommittedEarly) void context.failed.rollback(context.cause)
+    return this.peek()
   }
 
-  /** Like `current`, but work that has called `commit` itself still finds its transaction. */
+  peek(): Scope | undefined {
+    const context = this.#shared.storage.getStore()
+    if (!isAfterFailure(context)) return context?.effective
+    return context.failed.outcome ? undefined : context.failed
+  }
+
+  working(): Scope | undefined {
+    const scope = this.#entered?.effective
+    return scope?.isEnded ? undefined : scope
+  }
+
+  get isAfterFailure(): boolean {
+    return isAfterFailure(this.#shared.storage.getStore())
+  }
+
+  /** The scope that the calling code has entered, whatever has become of it. */
+  get #entered(): Scope | undefined {
+    const context = this.#shared.storage.getStore()
+    return isAfterFailure(context) ? undefined : context
+  }
+
+  /** Like `peek`, but work that has called `commit` itself still finds its transaction. */
   visible(): Scope | undefined {
-    const scope = this.#shared.storage.getStore()
-    return scope instanceof Launcher && scope.isCommittedEarly ? scope : scope?.effective
+    const scope = this.#entered
+    return scope?.isCommittedEarly ? scope : this.peek()
   }
 
   required(action?: string): Scope {
-    const scope = this.current() ?? this.#shared.storage.getStore()
+    const scope = this.#entered?.effective ?? this.#entered
     if (!scope) throw noTransaction(action)
     scope.assertOpen()
     return scope
@@ -134,14 +161,15 @@ export class TransactionManager implements Transactions {
   }
 
   get isAfterCommit(): boolean {
-    const scope = this.#shared.storage.getStore()
+    const scope = this.#entered
     return scope !== undefined && !scope.effective
   }
 
-  readonly noteLateWork = (): void => this.#shared.storage.getStore()?.noteLateWork()
+  readonly noteLateWork = (): void => this.#entered?.noteLateWork()
 
   get isInPhaseOne(): boolean {
-    return this.current() !== undefined && this.#phaseOne.getStore()?.xid === this.current()?.xid
+    const xid = this.peek()?.xid
+    return xid !== undefined && this.#phaseOne.getStore()?.xid === xid
   }
 
   extending(xid: string): void {
@@ -151,12 +179,12 @@ export class TransactionManager implements Transactions {
 
   /** The trace context for the requests of the calling code. */
   traceparent(): string {
-    return traceparentOf(activeSpan() ?? this.current()?.span)
+    return traceparentOf(activeSpan() ?? this.peek()?.span)
   }
 
   /** Notes that the calling code waits for the coordinator. Returns a function that ends the wait. */
   awaitCoordinator(xid: string | undefined): ((isConflict: boolean) => void) | undefined {
-    const scope = this.current()
+    const scope = this.peek()
     return scope && scope.xid === xid ? scope.callLog.awaitCoordinator() : undefined
   }
 
@@ -172,17 +200,19 @@ export class TransactionManager implements Transactions {
     const pending = !IGNORE_OUTER.includes(options.propagation) && this.current()?.pendingOutcome()
     if (pending) await pending
     if (this.isAfterCommit && !IGNORE_OUTER.includes(options.propagation)) this.noteLateWork()
-    const outer = this.current()
+    const outer = this.peek()
     const scope = await this.#open(options, outer)
     const run = () => (scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined)))
     return await (outer && !scope?.isNested ? this.#suspended.run([...this.#stillSuspended(), outer], run) : run())
   }
 
-  async join<T>(xid: string, work: Work<T>): Promise<T> {
+  async join<T>(xid: string, work: Work<T>, options: JoinOptions = {}): Promise<T> {
     checkXid(xid)
     checkWork(work)
-    const current = this.current()
-    return await runToEnd(this.#join(current?.xid === xid ? current : xid, undefined), work)
+    checkKeys('the options of join', options, ['independent'])
+    checkTransactionOptions(options)
+    const current = this.peek()
+    return await runToEnd(this.#join(current?.xid === xid ? current : xid, options), work)
   }
 
   /** @param outer a transaction of this process, or the XID of another's */
@@ -199,7 +229,7 @@ export class TransactionManager implements Transactions {
       return propagation === 'required' ? unlessAborted(this.#begin(options, traceparent), signal) : undefined
     }
     if (propagation !== 'never') {
-      const scope = this.#join(outer, signal)
+      const scope = this.#join(outer, options)
       if (options.labels !== undefined) scope.label(options.labels)
       return scope
     }
@@ -207,19 +237,20 @@ export class TransactionManager implements Transactions {
     throw new SeataError('SEATA_IN_TRANSACTION', `this work must not run in a transaction, but is in ${xid}`, { xid })
   }
 
-  #join(outer: Scope | string, signal: AbortSignal | undefined): Scope {
+  #join(outer: Scope | string, { signal, independent }: TransactionOptions): Scope {
     if (typeof outer !== 'string') outer.assertOpen()
     else if (this.#isClosing) throw clientClosed(outer)
     const shared = this.#shared
     checkSdk(shared.log)
     const scope =
       typeof outer === 'string' ? new Participant(outer, shared, undefined) : new NestedParticipant(outer, shared)
+    if (independent && !scope.isNested) scope.writers.isIndependent = true
     if (signal) scope.follow(signal)
     return scope
   }
 
   async #begin(
-    { name = 'default', timeout = DEFAULT_TIMEOUT_MS, signal, labels: given }: TransactionOptions,
+    { name = 'default', timeout = DEFAULT_TIMEOUT_MS, signal, labels: given, independent }: TransactionOptions,
     traceparent: string
   ): Promise<Scope> {
     if (this.#isClosing && !this.#isLateWork()) throw clientClosed()
@@ -235,6 +266,7 @@ export class TransactionManager implements Transactions {
       const startedAt = Math.max(sentAt, this.#shared.clock.steady() - BEGIN_MS)
       const scope = new Launcher(xid, this.#shared, span, startedAt, timeout)
       scope.labels = labels
+      if (independent) scope.writers.isIndependent = true
       if (startedAt > sentAt) scope.callLog.hasSlowBegin = true
       if (this.#isAbandoned) void scope.abandon(clientClosed(scope.xid))
       else if (signal) scope.follow(signal)
@@ -249,9 +281,8 @@ export class TransactionManager implements Transactions {
 
   /** The calling code is the rest of a called route whose first part is committed, and `drain` waits for it. */
   #isLateWork(): boolean {
-    const { storage, open } = this.#shared
-    const scope = storage.getStore()
-    return scope?.outcome === 'committed' && open.get(scope) !== undefined
+    const scope = this.#entered
+    return scope?.outcome === 'committed' && this.#shared.open.get(scope) !== undefined
   }
 
   /** Refuses new transactions, and resolves when the running ones have ended. */
@@ -327,12 +358,13 @@ async function errorAfter(scope: Scope, thrown: unknown): Promise<unknown> {
 /** Throws SEATA_OPTION_INVALID. */
 export function checkTransactionOptions(options: TransactionOptions): void {
   checkKeys('the options of a transaction', options, OPTIONS)
-  const { name, timeout, propagation, signal } = options
+  const { name, timeout, propagation, signal, independent = false } = options
   if (name !== undefined && (typeof name !== 'string' || name === '' || name.length > MAX_NAME_LENGTH))
     throw invalidOption('name', `a text of 1 to ${MAX_NAME_LENGTH} characters`)
   if (timeout !== undefined) checkPositive('timeout', timeout)
   if (propagation !== undefined && !PROPAGATIONS.includes(propagation))
     throw invalidOption('propagation', `one of ${PROPAGATIONS.join(', ')}`)
+  if (typeof independent !== 'boolean') throw invalidOption('independent', 'true or false')
   if (signal !== undefined && !(signal instanceof AbortSignal)) throw invalidOption('signal', 'an AbortSignal')
 }
 

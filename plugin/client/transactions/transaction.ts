@@ -4,11 +4,20 @@ import { invalidOption, type Outcome } from '../common/errors.ts'
 import type { CallLog } from './call-log.ts'
 import type { ForeignBranches } from './foreign-branches.ts'
 import type { Labels } from './labels.ts'
+import type { Writers } from './writers.ts'
 
 export const PROPAGATIONS = ['required', 'requiresNew', 'supports', 'notSupported', 'mandatory', 'never'] as const
 export type Propagation = (typeof PROPAGATIONS)[number]
 
-export interface TransactionOptions {
+export interface JoinOptions {
+  /**
+   * The work needs nothing that other calls of its transaction have written in this service. XA hides such writes, so
+   * it otherwise refuses the work's SQL. Default: false.
+   */
+  readonly independent?: boolean | undefined
+}
+
+export interface TransactionOptions extends JoinOptions {
   /** Shown to operators. Default: `default`. */
   readonly name?: string | undefined
   /** Operators can search for these, such as `{ order: 4711 }`. A bad label is left out, and fails nothing. */
@@ -90,15 +99,22 @@ export interface ManagedTransaction extends Transaction {
    * asks for the current transaction again.
    */
   pendingOutcome(): Promise<unknown> | undefined
-  /**
-   * The transaction was made rollback-only, and may have branches. The launcher must learn that, even if it tolerates a
-   * failed call.
-   */
-  readonly forbidsCommit: boolean
   readonly isRollbackOnly: boolean
-  /** A branch of its own or of a callee is known to have changed a row, or prepared an action. */
-  readonly hasWorked: boolean
-  /** Nested transactions share this object, and `callLog`. */
+  /** The app itself has called `setRollbackOnly`. */
+  readonly isMarked: boolean
+  /** See `noteBranch`. */
+  readonly hasBranches: boolean
+  /** The work has failed, and may have left branches. So the launcher must not commit, even if it tolerates that. */
+  readonly forbidsCommit: boolean
+  /** The coordinator has confirmed that it will refuse the commit. */
+  readonly isVetoed: boolean
+  /**
+   * Tells the coordinator of a participant's `forbidsCommit`. Undefined if that is unnecessary, or has been tried.
+   * Never rejects.
+   */
+  veto(): Promise<void> | undefined
+  readonly writers: Writers
+  /** Nested transactions share this object, `writers` and `callLog`. */
   readonly foreignBranches: ForeignBranches
   readonly callLog: CallLog
   /**
@@ -119,11 +135,8 @@ export interface ManagedTransaction extends Transaction {
   /** The method and URL pattern of the route in which the work runs, for warnings. */
   route: string | undefined
   handler: Handler | undefined
-  /**
-   * @param isThrown the cause was thrown, and not passed on purpose, so a string is not sent to the coordinator as the
-   * reason
-   */
-  setRollbackOnly(cause?: unknown, isThrown?: boolean): void
+  /** Makes the work rollback-only, because a part of it has failed. Only the app calls `setRollbackOnly`. */
+  markFailed(cause: unknown): void
   /** Throws SEATA_TRANSACTION_ENDED if `isEnded`. */
   assertOpen(): void
   /** Like a listener of `signal`, which is expensive to create. Returns a function that removes it. */
@@ -140,10 +153,11 @@ export interface ManagedTransaction extends Transaction {
   whenWorkIsOver(): Promise<boolean>
   /** The transaction of this process in which this one is nested, or else this one. */
   readonly outermost: ManagedTransaction
-  /** Notes that the work may have added a branch that a commit would make final, here or in a callee. */
-  noteBranch(): void
-  /** Sets `hasWorked`. Unlike `noteBranch`, it has no effect on what a caller with mayFail may commit. */
-  noteWork(): void
+  /**
+   * Notes that the work may have added a branch that a commit would make final, here or in a callee.
+   * @param cancel makes even a commit undo the branch, for a server that takes no veto. It never rejects
+   */
+  noteBranch(cancel?: () => Promise<unknown>): void
   /**
    * Returns the open branch with this key, and creates it at the first call. Nested transactions share it, and `create`
    * gets the outermost transaction.
@@ -161,6 +175,12 @@ export interface ManagedTransaction extends Transaction {
    * ORM's lazy query needs.
    */
   enter<T>(callback: () => T): T
+  /**
+   * Like `enter`, for the code that handles the failure of the work. In a launcher, the first operation of that code
+   * rolls the transaction back, and then runs outside it. In a participant it stays inside, because it would otherwise
+   * outlast the caller's rollback.
+   */
+  enterAfterFailure<T>(cause: unknown, callback: () => T): T
   /**
    * Runs phase one of a branch, or a call that carries the XID. The commit waits for it. Rejects like `assertOpen`
    * without running it.
@@ -213,8 +233,17 @@ export interface TransactionRequests {
 
 export interface Transactions {
   readonly requests: TransactionRequests
-  /** The transaction of the calling code. It may have ended, but a committed one is not returned. */
+  /**
+   * The transaction for an operation of the calling code. It may have ended, but a committed one is not returned. After
+   * `enterAfterFailure`, this call begins the rollback.
+   */
   current(): ManagedTransaction | undefined
+  /** Like `current`, for code that only looks. It begins no rollback. */
+  peek(): ManagedTransaction | undefined
+  /** The open transaction whose rollback the calling code expects to undo its work. */
+  working(): ManagedTransaction | undefined
+  /** The calling code runs outside its transaction because of `enterAfterFailure`. */
+  readonly isAfterFailure: boolean
   /** Like `current`, but throws SEATA_NO_TRANSACTION or SEATA_TRANSACTION_ENDED. */
   required(action?: string): ManagedTransaction
   /**

@@ -110,7 +110,7 @@ export class BypassGuard {
         "For work that must commit alone, use another pool, or seata.transaction({ propagation: 'notSupported' }, work)",
       transaction
     )
-    transaction.setRollbackOnly(error)
+    transaction.markFailed(error)
     noteFailure(transaction, error)
     return error
   }

@@ -128,7 +128,7 @@ export class Statement {
     const reported = outcome.then(
       (results) => process.nextTick(finish, null, results),
       (error) => {
-        if (!this.#callback && this.command.listenerCount('error') === 0) transaction?.setRollbackOnly(error)
+        if (!this.#callback && this.command.listenerCount('error') === 0) transaction?.markFailed(error)
         // The launcher reports the rollback, which must not also crash a program that only pipes the stream.
         if (transaction?.signal.aborted || transaction?.isRollbackOnly) this.#stream?.on('error', () => {})
         process.nextTick(finish, error)

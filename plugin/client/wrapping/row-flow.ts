@@ -51,7 +51,7 @@ export class RowFlow {
       'a stream has too many rows that nobody reads before the commit: start it after transaction.commit()',
       this.#transaction
     )
-    this.#transaction?.setRollbackOnly(this.failure)
+    this.#transaction?.markFailed(this.failure)
   }
 
   resume(): void {

@@ -28,7 +28,7 @@
 //
 // A missing row is inserted as Suspended, which keeps the branch from beginning later, and still counts as missing. A
 // commit then needs an operator if the branch is known to have prepared (REQUIRED in resource.ts). Otherwise it is the
-// branch of a failed call that the launcher has tolerated, and the commit is done.
+// branch of a failed call without which the launcher has gone on, and the commit is done.
 
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import { type Outcome, SeataError } from '../common/errors.ts'
@@ -44,9 +44,8 @@ import { type Send, unsupported } from '../wrapping/mode.ts'
 import { hasRow, isLookUpByKey, isSelfContained, NEEDS_BRANCH, readAside } from './aside.ts'
 import { type Begun, type Engine, isStronger, type Level, type Link } from './engine.ts'
 import { InitialSettings } from './initial-settings.ts'
-import { KeptWrites } from './kept-writes.ts'
 import { Savepoints } from './savepoints.ts'
-import type { SecondCalls } from './second-calls.ts'
+import { type SecondCalls, STALE_READ } from './second-calls.ts'
 import { isAffected } from './session-state.ts'
 import type { SharedConnection } from './shared-connection.ts'
 import { type Place, type Turn, Turns } from './turns.ts'
@@ -103,7 +102,7 @@ const PREPARE_TIMEOUT_MS = 60_000
  */
 export function refuse(reason: string, transaction: ManagedTransaction | undefined): SeataError {
   const error = unsupported(reason, transaction)
-  if (!transaction?.isEnded) transaction?.setRollbackOnly(error)
+  if (!transaction?.isEnded) transaction?.markFailed(error)
   return error
 }
 
@@ -114,7 +113,6 @@ export class XaBranch implements OpenBranch {
   mayBePrepared = false
   readonly #home: Home
   readonly #turns: Turns
-  readonly #writes = new KeptWrites()
   #connection: SharedConnection | undefined
   #letGo: (() => void) | undefined
   #link: Link | undefined
@@ -157,7 +155,6 @@ export class XaBranch implements OpenBranch {
   async endLocal(local: Local, isCommit: boolean): Promise<void> {
     try {
       await this.#inTurn({ sender: local }, async () => this.#open?.savepoints.end(local, isCommit))
-      this.#writes.end(local, isCommit)
     } catch (error) {
       // Knex ignores the error of a COMMIT. A ROLLBACK has succeeded, because the whole branch is undone now.
       this.lose(error)
@@ -201,7 +198,7 @@ export class XaBranch implements OpenBranch {
 
   async #readAside({ user, send }: Statement, place: Place): Promise<unknown> {
     this.#connection!.session.loseDiagnostics(user)
-    this.#home.secondCalls.noteStatement(this.transaction, false)
+    this.#assertSeesAllWrites()
     const result = await readAside(this.#home, this.transaction, send)
     return place === 'aside' || hasRow(result) ? result : NEEDS_BRANCH
   }
@@ -268,7 +265,7 @@ export class XaBranch implements OpenBranch {
     if (effects.settings.length > 0) await this.#open?.initial.note(user, effects)
     this.#admit(statement)
     this.#assertAlive()
-    secondCalls.noteStatement(this.transaction, this.#open !== undefined && effects.writes)
+    if (this.#open && effects.writes) secondCalls.noteWrite(this.transaction)
     const hidden = this.#hiddenFrom(statement)
     if (hidden.length === 0) return send()
     // ROW_COUNT() would describe our own SET statement afterwards.
@@ -280,6 +277,7 @@ export class XaBranch implements OpenBranch {
     const { local, sql, effects } = statement
     const { engine } = this.#home
     const send = () => this.#send(statement)
+    if (!effects.onlySets) this.#assertSeesAllWrites()
     const isRead = sql.isPlainRead && !sql.has(/\binto\b/i) && (effects.onlyReads || effects.isUnknown)
     if (!this.#open && !local && isRead) return send()
     const { begun, savepoints } = (this.#open ??= await this.#begin(local?.level).catch(this.#fail))
@@ -291,13 +289,15 @@ export class XaBranch implements OpenBranch {
     const refusal = begun.conflictOf(sql, local?.level) ?? begun.refusalOf?.(sql)
     if (refusal) throw this.#refuse(refusal)
     try {
-      const result = await (local ? savepoints.within(local, sql, effects, send) : savepoints.alone(sql, effects, send))
-      this.#writes.note(statement, result)
-      return result
+      return await (local ? savepoints.within(local, sql, effects, send) : savepoints.alone(sql, effects, send))
     } catch (error) {
       explainConflict(error)
       throw engine.isFatal(error) ? this.#fail(error) : error
     }
+  }
+
+  #assertSeesAllWrites(): void {
+    if (this.#home.secondCalls.mustRefuse(this.transaction)) throw this.#refuse(STALE_READ)
   }
 
   async #begin(level: Level | undefined): Promise<Open> {
@@ -335,7 +335,7 @@ export class XaBranch implements OpenBranch {
     if (this.#failure) return
     const text = `the branch of this request is rolled back: ${(cause as Error)?.message}`
     this.#failure = new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { xid: this.transaction.xid, cause })
-    this.transaction.setRollbackOnly(cause)
+    this.transaction.markFailed(cause)
   }
 
   #ended(): SeataError {
@@ -357,8 +357,8 @@ export class XaBranch implements OpenBranch {
     if (!this.#open) return this.#leaveConnection()
     const link = this.#link!
     this.mayBePrepared = true
-    this.transaction.noteBranch()
-    if (this.#writes.exist) this.transaction.noteWork()
+    // A branch with only reads and locks is no work that a failed caller would have to undo.
+    if (this.transaction.writers.hasOwnWrite) this.transaction.noteBranch()
     try {
       await answeredWithin(PREPARE_TIMEOUT_MS, link, this.#open.begun.prepare())
     } catch (error) {
@@ -381,8 +381,7 @@ export class XaBranch implements OpenBranch {
 
   async #abort(): Promise<void> {
     const failure = (this.#failure ??= this.#ended())
-    // A launcher that tolerates this failed call must not commit the call's other branches without this one.
-    if (this.#open) this.transaction.setRollbackOnly(failure)
+    this.#home.secondCalls.forget(this.transaction)
     this.#turns.rejectWaiting(failure)
     // Closing the connection is the only way to end a statement through any proxy.
     if (this.#interrupt) {

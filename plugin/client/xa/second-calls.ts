@@ -1,33 +1,30 @@
-// Warns of routes that are called after an earlier call of their transaction has written. They cannot see that write.
-import type { Logger } from '../../../tc-core/base/logger.ts'
+// Refuses the SQL of a request that cannot see what another request of its transaction has written in this service.
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 
-export class SecondCalls {
-  readonly #log: Logger
-  readonly #resourceId: string
-  /** By XID: the first call that has written, until its branch is finished. */
-  readonly #writers = new Map<string, ManagedTransaction>()
-  readonly #warned = new Set<string | undefined>()
+export const STALE_READ =
+  'another call in this transaction has written in this service, and XA hides that work until the commit: let one call do all the work, or set the option independent if this one needs none of it'
 
-  constructor(log: Logger, resourceId: string) {
-    this.#log = log
-    this.#resourceId = resourceId
+export class SecondCalls {
+  /**
+   * By XID: the requests that have written in this process, until their branches are finished. This also covers
+   * parallel calls, and callers that pass on no names of writers.
+   */
+  readonly #writers = new Map<string, Set<ManagedTransaction>>()
+
+  mustRefuse(call: ManagedTransaction): boolean {
+    const { writers, xid } = call
+    const here = this.#writers.get(xid)
+    const hasRival = here !== undefined && here.size > Number(here.has(call))
+    return !writers.isIndependent && (writers.includesThisService || hasRival)
   }
 
-  noteStatement(call: ManagedTransaction, writes: boolean): void {
-    const { xid, route, isLauncher } = call
-    if (isLauncher) return
-    const writer = this.#writers.get(xid)
-    if (!writer && writes) this.#writers.set(xid, call)
-    if (!writer || writer === call || this.#warned.has(route)) return
-    this.#warned.add(route)
-    this.#log.warn(
-      { xid, route, earlierRoute: writer.route, resourceId: this.#resourceId },
-      `${route ?? 'seata.join'} is a second call in its transaction, and does not see what the first call has written: let one call do all the work on the same rows`
-    )
+  noteWrite(call: ManagedTransaction): void {
+    call.writers.hasOwnWrite = true
+    this.#writers.set(call.xid, (this.#writers.get(call.xid) ?? new Set()).add(call))
   }
 
   forget(call: ManagedTransaction): void {
-    if (this.#writers.get(call.xid) === call) this.#writers.delete(call.xid)
+    const here = this.#writers.get(call.xid)
+    if (here?.delete(call) && here.size === 0) this.#writers.delete(call.xid)
   }
 }

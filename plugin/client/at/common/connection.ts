@@ -179,7 +179,7 @@ class AtConnection implements Interceptor {
       throw new SeataError(error.code, `${error.message}. ${PLAIN_REMEDY}`, { cause: error.cause })
     }
     // Knex ignores the error of a COMMIT, so its caller would report a success.
-    if (kind === 'commit') transaction.setRollbackOnly(error)
+    if (kind === 'commit') transaction.markFailed(error)
     if (error.code === 'SEATA_NEEDS_OPERATOR') await this.#branches.reportStayed(transaction, error)
     throw error.xid
       ? error
@@ -200,7 +200,7 @@ class AtConnection implements Interceptor {
     if (this.#queued > 0 && !isClosing) return void this.#last.then(() => this.release(release))
     const owner = this.owner
     if (owner) {
-      owner.setRollbackOnly(unsupported('a connection was released in the middle of a local transaction', owner))
+      owner.markFailed(unsupported('a connection was released in the middle of a local transaction', owner))
       this.#abandonLocal()
     }
     release(owner !== undefined || this.#hasRefused)
@@ -371,7 +371,7 @@ class AtConnection implements Interceptor {
     } catch (error) {
       // The COMMIT may have succeeded although the caller sees a failure, so a global rollback has to undo it.
       const isCertain = hasCode(error, 'SEATA_TRANSACTION_ENDED') || this.#capture.isRolledBack(error)
-      if (record && !isCertain) transaction.setRollbackOnly(error)
+      if (record && !isCertain) transaction.markFailed(error)
       throw error
     }
   }

@@ -173,7 +173,9 @@ databaseTest(
       action: () => inner(),
       'action in a nested transaction': () => seata.transaction({}, () => inner()),
       message: () => announce(),
-      headers: () => seata.headers()
+      headers: () => seata.headers(),
+      fetch: () => fetch(origin, { method: 'POST' }),
+      mayFail: () => seata.mayFail(() => fetch(origin))
     }))
       await assertRefused(what, work, /nested of step must be set/)
   },

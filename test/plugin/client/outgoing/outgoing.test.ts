@@ -395,16 +395,6 @@ test.serial('a global dispatcher that redirects gives the XID only to listed ori
   })
 })
 
-test.serial('a dispatcher without the interceptor gets one warning', async (t) => {
-  const { origin } = await startCallee(t)
-  const { api, lines } = await startClient(t, Number(server().split(':')[1]), { propagateTo: [origin] })
-  const warnings = () => lines.filter(({ text }) => text.includes('carries no XID')).length
-  await api.transaction({}, () => request(origin))
-  t.is(warnings(), 0)
-  for (const dispatcher of [new Agent(), new Agent()]) await api.transaction({}, () => request(origin, { dispatcher }))
-  t.is(warnings(), 1)
-})
-
 test.serial('mayFail does not tolerate a repeated request, even if all its attempts fail', async (t) => {
   const { origin } = await startEcho(t)
   const seata = await start(t, origin)

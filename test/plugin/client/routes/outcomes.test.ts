@@ -58,21 +58,6 @@ test('a handler may answer from inside a nested transaction', async (t) => {
   t.deepEqual([(await app.inject('/')).body, await fate()], ['done', 'committed'])
 })
 
-test('a participant forbids the commit only if it is rollback-only and has branches', async (t) => {
-  const { app, work } = await createService(t, server(), { trust: () => true })
-  const half = () => work().then(failed)
-  app.get('/half', TRANSACTIONAL, half)
-  app.get('/nested-half', TRANSACTIONAL, () => app.seata.transaction({}, half))
-  app.get('/nested-nothing', TRANSACTIONAL, () => app.seata.transaction({}, failed))
-  await app.ready()
-  const ask = async (url: string) =>
-    (await app.inject({ url, headers: app.seata.headers() })).headers['seata-rollback-only']
-  const headers = await app.seata.transaction({}, () =>
-    Promise.all(['/half', '/nested-half', '/nested-nothing'].map(ask))
-  )
-  t.deepEqual(headers, [undefined, 'true', undefined])
-})
-
 const commitIf = ({ body }: UpstreamAnswer) => JSON.parse(body.toString())
 const ASKING = { config: { transaction: { timeout: HOUR_MS, commitIf, bufferLimit: 10 } } }
 

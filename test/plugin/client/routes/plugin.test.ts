@@ -165,8 +165,10 @@ test('an XID joins only if trust returns true, after authentication', async (t) 
     [trusting, 'false'],
     [trusting, '"yes"']
   ] as const) {
-    t.like(await get(app, '/required', { TX_XID: XID, 'Seata-Xid': 'other' }, user), { isLauncher: true })
-    t.like(await get(app, '/mandatory', { TX_XID: XID }, user), { statusCode: 400, code: 'SEATA_NO_TRANSACTION' })
+    for (const url of ['/required', '/mandatory'])
+      t.like(await get(app, url, { TX_XID: XID, 'Seata-Xid': 'other' }, user), { code: 'SEATA_NOT_JOINED' })
+    t.like(await get(app, '/required', {}, user), { isLauncher: true })
+    t.like(await get(app, '/mandatory', {}, user), { statusCode: 400, code: 'SEATA_NO_TRANSACTION' })
   }
   const { app } = trusting
   for (const headers of [{ TX_XID: XID }, { 'Seata-Xid': XID }, { TX_XID: XID, 'Seata-Xid': XID }])
@@ -191,7 +193,7 @@ test('a participant whose work has failed never answers with a success', async (
   app.post('/:how', TRANSACTIONAL, async ({ url }) => `${(await fetch(origin + url, { method: 'POST' })).status}`)
   const expected: Record<string, Fate> = {
     succeeds: 'committed',
-    409: 'committed',
+    409: 'rolled back',
     throws: 'rolled back',
     doomed: 'rolled back',
     doomed409: 'rolled back'
@@ -238,13 +240,12 @@ test('bad options stop the start', async (t) => {
     { methods: ['post'] },
     { methods: [] },
     { commitIf: true },
+    { independent: 'yes' },
     { bufferLimit: -1 }
   ]) {
     t.throws(() => app.get('/', { config: { transaction: transaction as RouteTransaction } }, describe), invalid)
     t.throws(() => app.seata.proxied({}, transaction as RouteTransaction), invalid)
   }
-  app.get('/', { config: { transaction: { bufferLimit: 1 } } }, describe)
-  await t.throwsAsync(async () => app.ready(), { ...invalid, message: /http-proxy/ })
 })
 
 test('a resource cannot be declared after the start, and close waits for a running request', async (t) => {

@@ -115,9 +115,12 @@ export const PROXY_CASES: Record<string, Case> = {
   async 'an XID of an outsider passes no proxied route, and cannot remove ours'(t, server) {
     const { call, upstream, xids, fate } = await startProxy(t, server, says(200, ''), codeIsZero)
     const foreign = { TX_XID: FOREIGN, 'Seata-Xid': FOREIGN, 'TX-XID': FOREIGN, seata_xid: FOREIGN }
+    for (const path of ['/config', '/shop']) t.is((await call(path, foreign)).status, 400)
     await call('/plain', foreign)
-    await call('/config', foreign)
-    await call('/shop', { ...foreign, connection: 'tx_xid, seata-xid', 'accept-encoding': 'gzip' })
+    // Only a backend could take these two for an XID.
+    const { TX_XID: _, 'Seata-Xid': __, ...lookalikes } = foreign
+    await call('/config', lookalikes)
+    await call('/shop', { ...lookalikes, connection: 'tx_xid, seata-xid', 'accept-encoding': 'gzip' })
     t.deepEqual(
       upstream.requests.map(({ headers }) => xidsIn(headers)),
       [[], [xids[0], xids[0]], [xids[1], xids[1]]]

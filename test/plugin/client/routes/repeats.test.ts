@@ -85,9 +85,12 @@ for (const transport of [undefined, { http: { requestOptions: { timeout: HOUR_MS
 
 test("a joined route cannot keep a late branch out of its caller's commit, so its read must not fail", async (t) => {
   const { send, seata } = await start(t)
-  const { statusCode, body } = await seata.transaction({}, () => send('GET /: 500', seata.headers()))
-  t.is(statusCode, 500)
-  t.regex(body, /mayFail/)
+  const call = async () => {
+    const { statusCode, body } = await send('GET /: 500', seata.headers())
+    t.is(statusCode, 500)
+    t.regex(body, /mayFail/)
+  }
+  await t.throwsAsync(seata.transaction({}, call), { code: 'SEATA_ROLLED_BACK' })
 })
 
 test('with a server that does not tell of branches, only a plain call keeps its retry', async (t) => {
@@ -119,7 +122,7 @@ test('our own service tells of work before a 4xx, so a later call does not commi
       for (const path of paths) await request(origin + path, { dispatcher })
     })
   await call('/first', '/second')
-  await t.throwsAsync(call('/first', '/works'), { message: /twice/ })
+  await t.throwsAsync(call('/first', '/works'), { message: /rollback-only/ })
   t.deepEqual([await back.fate(1), await back.fate(3)], ['committed', 'rolled back'])
   const { statusCode, headers } = await app.inject('/works-behind-a-launcher')
   t.deepEqual([statusCode, headers['seata-has-worked']], [429, undefined])
@@ -154,13 +157,13 @@ for (const way of ['fetch', 'node:http', 'reply.from', 'reply.from over node:htt
         await request(origin + path, { dispatcher })
       })
     await call('/reads')
-    await t.throwsAsync(call('/works'), { message: /twice/ })
+    await t.throwsAsync(call('/works'), { message: /rollback-only/ })
     t.deepEqual([await back.fate(0), await back.fate(2), requests], ['committed', 'rolled back', 4])
     const { statusCode, headers } = await app.inject('/works')
     t.deepEqual([statusCode, headers['seata-has-worked']], [200, undefined])
   })
 
-test('mayFail accepts the work that a failed chain of services has left', async (t) => {
+test('mayFail does not commit the work that a failed chain of services has left', async (t) => {
   const back = await createService(t, server(), { trust: () => true })
   back.app.get('/', TRANSACTIONAL, (_, reply) => back.work().then(() => void reply.code(500)))
   const base = await back.listen()
@@ -169,8 +172,9 @@ test('mayFail accepts the work that a failed chain of services has left', async 
   const origin = await middle.listen()
   const { app } = await createService(t, server(), { propagateTo: [origin] })
   await app.ready()
-  const { status } = await app.seata.transaction({}, () => app.seata.mayFail(() => fetch(origin)))
-  t.deepEqual([status, await back.fate()], [500, 'committed'])
+  const order = app.seata.transaction({}, () => app.seata.mayFail(() => fetch(origin)))
+  await t.throwsAsync(order, { code: 'SEATA_ROLLED_BACK' })
+  t.is(await back.fate(), 'rolled back')
 })
 
 /** `run` makes a transaction, in which the service takes one step for each request. It says when it has worked. */
@@ -187,7 +191,9 @@ async function startTelling(t: ExecutionContext) {
   await app.ready()
   async function run(steps: string, work: () => Promise<unknown>) {
     script = steps.split(', ')
-    await app.seata.transaction({}, work).catch(({ message }) => t.regex(message, /twice.*turn off the retries/))
+    await app.seata
+      .transaction({}, work)
+      .catch(({ message }) => t.regex(message, /rollback-only|twice.*turn off the retries/))
     t.deepEqual(script, [])
     return back.fate(back.xids.length - 1)
   }
@@ -200,7 +206,7 @@ test('work before a 429 does not commit twice if the retry looks like a new call
   const twice = (call: () => Promise<unknown>) => () => call().then(call)
   const ways = {
     fetch: twice(() => fetch(origin)),
-    nested: twice(() => seata.transaction({}, () => seata.mayFail(() => fetch(origin)))),
+    nested: twice(() => seata.transaction({}, () => seata.mayFail(() => fetch(origin))).catch(() => {})),
     'node:http': twice(async () => (await once(get(origin), 'response'))[0].resume()),
     RetryAgent: () => request(origin, { dispatcher: new RetryAgent(inner, { minTimeout: 1 }) }),
     interceptor: () => request(origin, { dispatcher: inner.compose(interceptors.retry({ minTimeout: 1 })) })
@@ -211,12 +217,12 @@ test('work before a 429 does not commit twice if the retry looks like a new call
   }
 })
 
-test('a call with another method or URL is no retry, and neither is one after another status', async (t) => {
+test('work before a refusal does not commit, whichever call comes next', async (t) => {
   const { run, origin } = await startTelling(t)
   const thenCall = (method: string, path: string) => () => fetch(origin).then(() => fetch(origin + path, { method }))
-  t.is(await run('work 429, work 200', thenCall('GET', '/?other')), 'committed')
-  t.is(await run('work 429, work 200', thenCall('DELETE', '/')), 'committed')
-  t.is(await run('work 402, work 200', thenCall('GET', '/')), 'committed')
+  t.is(await run('work 429, work 200', thenCall('GET', '/?other')), 'rolled back')
+  t.is(await run('work 402, work 200', thenCall('DELETE', '/')), 'rolled back')
+  t.is(await run('402, work 200', thenCall('GET', '/')), 'committed')
 })
 
 test('work before a redirect commits only if the retry does not go back to it', async (t) => {

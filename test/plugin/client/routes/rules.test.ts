@@ -311,13 +311,13 @@ for (const [title, status, handler, expected] of [
   test(`a route that ${title} of its upstream is ${expected}`, async (t) => {
     const backend = await createService(t, server(), { trust: () => true })
     addNotModified(backend.app)
-    route(backend, (_, reply) => reply.code(status).send())
+    backend.app.post('/', TRANSACTIONAL, (_, reply) => reply.code(status).send())
     const base = await backend.listen()
-    const { app } = await createService(t, server(), { propagateTo: [base] })
+    const { app, work, fate } = await createService(t, server(), { propagateTo: [base] })
     await app.register(from, { base })
-    app.post('/', TRANSACTIONAL, (request, reply) => handler(base, request, reply))
+    app.post('/', TRANSACTIONAL, (request, reply) => work().then(() => handler(base, request, reply)))
     await app.inject(CONDITIONAL)
-    t.is(await backend.fate(), expected)
+    t.is(await fate(), expected)
   })
 }
 
@@ -360,13 +360,15 @@ test('a proxy with commitIf passes on the condition that nothing exists', async 
   t.is(requests[0]!.headers['if-none-match'], '*')
 })
 
-test('a route that has joined answers as its hook says, and leaves the decision to its caller', async (t) => {
+test('a route that has joined answers as its hook says, but its refused work does not commit', async (t) => {
   const service = await createService(t, server(), { trust: () => true })
   route(service, (_, reply) => reply.code(404).send('none'))
   await lower(service).ready()
   const { seata } = service.app
-  const call = () => service.app.inject({ method: 'POST', url: '/', headers: seata.headers() })
-  t.deepEqual([(await seata.transaction({}, call)).statusCode, await service.fate()], [200, 'committed'])
+  const call = async () =>
+    t.is((await service.app.inject({ method: 'POST', url: '/', headers: seata.headers() })).statusCode, 200)
+  await t.throwsAsync(seata.transaction({}, call), { code: 'SEATA_ROLLED_BACK' })
+  t.is(await service.fate(), 'rolled back')
 })
 
 for (const [title, isEarly, prepare] of [
@@ -399,16 +401,16 @@ for (const [title, isEarly, prepare] of [
   })
 }
 
-for (const [propagation, expected] of [
-  ['required', 'rolled back'],
-  ['requiresNew', 'committed']
-] as const) {
-  test(`a second attempt in an error handler is ${expected} with the propagation ${propagation}`, async (t) => {
+for (const propagation of ['required', 'requiresNew'] as const) {
+  test(`a second attempt in an error handler is committed with the propagation ${propagation}`, async (t) => {
     const service = await createService(t, server())
     const { app, work, fate } = service
     app.setErrorHandler(() => app.seata.transaction({ propagation }, work).then(() => 'placed'))
     route(service, () => Promise.reject(errorWith(500)))
-    t.deepEqual([await (await post(service)).text(), await fate(0), await fate(1)], ['placed', 'rolled back', expected])
+    t.deepEqual(
+      [await (await post(service)).text(), await fate(0), await fate(1)],
+      ['placed', 'rolled back', 'committed']
+    )
   })
 }
 

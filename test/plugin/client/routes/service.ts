@@ -86,6 +86,13 @@ export async function createService(
   }
 }
 
+/** The client of a service that has no routes of its own. */
+export async function startSeata(t: TestContext, server: string, options: Partial<SeataClientOptions> = {}) {
+  const { app } = await createService(t, server, options)
+  await app.ready()
+  return app.seata
+}
+
 export interface Callee {
   readonly origin: string
   readonly requests: { readonly url: string; readonly headers: IncomingHttpHeaders }[]

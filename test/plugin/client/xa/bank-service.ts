@@ -43,7 +43,7 @@ async function book({ ledger, id, account, amount }: any): Promise<void> {
   }
 }
 
-app.post('/book', { config: { transaction: { propagation: 'supports' } } }, ({ body }) => book(body))
+app.post('/book', { config: { transaction: { propagation: 'supports', independent: true } } }, ({ body }) => book(body))
 app.post('/transfer', { config: { transaction: { timeout: 8000 } } }, async ({ body }: any) => {
   await book({ ...body, ledger: 0 })
   const payload = { ...body, ledger: 1, amount: -body.amount }

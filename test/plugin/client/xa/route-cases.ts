@@ -1,11 +1,11 @@
-// What routes with XA answer, and what they warn of.
+// What routes with XA answer, and what stays of their work.
 import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import client from '../../../../plugin/client/index.ts'
-import { eventually } from '../../../support/eventually.ts'
+import { eventually, turns } from '../../../support/eventually.ts'
 import { recordingLog } from '../../../support/log.ts'
 import { connect, countsOf } from '../requests/pools.ts'
-import { add, BROKEN, type XaDatabase, xaTest } from './harness.ts'
+import { add, BROKEN, take, type XaDatabase, xaTest } from './harness.ts'
 
 const config = { transaction: { timeout: 600_000 } }
 
@@ -39,20 +39,24 @@ xaTest(
   'postgres'
 )
 
-xaTest('each route that is called after a write of its transaction warns once', async (t, database) => {
-  const { app, db, lines } = await startService(t, database)
-  app.get('/write/:id', { config }, ({ params }: any) => db.query(add(params.id)).then(() => ''))
-  app.get('/read', { config }, () => db.query('SELECT * FROM stock FOR SHARE').then(() => ''))
-  await app.ready()
-  async function warningsAfter(...urls: string[]) {
-    await app.seata.transaction({}, async () => {
-      for (const url of urls) t.is((await app.inject({ url, headers: app.seata.headers() })).statusCode, 200)
-    })
-    return lines.flatMap(({ text }) => /(GET \S+) is a second call/.exec(text)?.[1] ?? [])
+xaTest('an error handler works outside the failed transaction, also on the same rows', async (t, database) => {
+  const { app, db, plain } = await startService(t, database)
+  async function onConnection(...statements: string[]) {
+    const one = await connect(db)
+    for (const sql of statements) await one.query(sql)
+    one.release()
   }
-  t.deepEqual(await warningsAfter('/read', '/read', '/write/1'), [])
-  t.deepEqual(await warningsAfter('/write/2', '/write/3', '/write/4'), ['GET /write/:id'])
-  t.deepEqual(await warningsAfter('/write/5', '/write/6', '/read'), ['GET /write/:id', 'GET /read'])
+  const attempts: Record<string, () => Promise<unknown>> = {
+    pool: () => db.query(take(1)),
+    connection: () => onConnection(take(1)),
+    local: () => onConnection('BEGIN', take(1), 'COMMIT'),
+    global: () => app.seata.transaction({}, () => db.query(take(1))),
+    original: () => plain.query(take(1))
+  }
+  app.setErrorHandler(async (_, { url }, reply) => attempts[url.slice(1)]!().then(() => reply.code(202).send()))
+  app.get('/*', { config }, () => onConnection(take(1), take(2)).then(() => Promise.reject(BROKEN)))
+  for (const [i, name] of Object.keys(attempts).entries())
+    t.deepEqual([(await app.inject(`/${name}`)).statusCode, await database.stock()], [202, [9 - i, 10]], name)
 })
 
 xaTest(
@@ -72,7 +76,7 @@ xaTest(
     const call = (url: string) => app.seata.transaction({}, () => app.inject({ url, headers: app.seata.headers() }))
     t.like(await call('/1'), { statusCode: 201, body: 'stored' })
     t.like(await call('/2'), { statusCode: 404, body: 'missing' })
-    t.deepEqual([responses, await database.entries()], [2, [1, 2]])
+    t.deepEqual([responses, await database.entries()], [2, [1]])
   },
   'postgres'
 )
@@ -191,14 +195,24 @@ xaTest(
   'a second call gets a connection while a late statement of the first holds the last one',
   async (t, database) => {
     const { app, db } = await startService(t, database, 1)
-    app.get('/:id', { config }, async ({ params: { id } }: any, reply) => {
-      const one = await connect(db)
-      await reply.send()
-      await one.query(add(id)).finally(() => one.release())
-    })
+    const waits = Promise.withResolvers<void>()
+    app.get(
+      '/:id',
+      { config: { transaction: { ...config.transaction, independent: true } } },
+      async ({ params: { id } }: any, reply) => {
+        const one = await connect(db)
+        await reply.send()
+        const late = one.query(add(id))
+        void turns().then(waits.resolve)
+        await late.finally(() => one.release())
+      }
+    )
     await app.ready()
     await app.seata.transaction({}, async () => {
-      for (const url of ['/1', '/2']) t.is((await app.inject({ url, headers: app.seata.headers() })).statusCode, 200)
+      for (const url of ['/1', '/2']) {
+        t.is((await app.inject({ url, headers: app.seata.headers() })).statusCode, 200)
+        await waits.promise
+      }
     })
     await app.close()
     t.deepEqual(await database.entries(), [1, 2])

@@ -7,7 +7,7 @@ xaTest('a second call or a step that needs a row of its own transaction is told 
   const { api, pool, plain, begin, transactions, commit } = await service({ lockTimeout: 1000 })
   const expected = { message: /deadlock across databases, or a second call/ }
   const xid = await begin()
-  const call = () => api.join(xid, () => pool.query(take(1)))
+  const call = () => api.join(xid, () => pool.query(take(1)), { independent: true })
   await call()
   await t.throwsAsync(call(), expected)
   await transactions.requests.commit(xid)
@@ -31,7 +31,7 @@ xaTest('a deadlock that the database cannot see ends with an error', async (t, {
   await Promise.all(
     xids.map((xid, i) =>
       t.throwsAsync(
-        api.join(xid, () => pool.query(take(2 - i))),
+        api.join(xid, () => pool.query(take(2 - i)), { independent: true }),
         { message: /deadlock across/ }
       )
     )

@@ -1,0 +1,78 @@
+// Finds the errors in the answer to a GraphQL mutation, and removes the results that the rollback has undone.
+import zlib from 'node:zlib'
+import { DEFAULT_BUFFER_LIMIT, type UpstreamAnswer } from './commit-if.ts'
+
+interface Result {
+  readonly data?: unknown
+  readonly errors?: unknown
+  /** The later parts of an answer with `@defer` or `@stream` have their results and errors in these lists. */
+  readonly incremental?: unknown
+  readonly completed?: unknown
+}
+type Answer = Pick<UpstreamAnswer, 'headers' | 'body'>
+
+const TYPES = /json|^multipart\/mixed|^text\/event-stream/i
+const IN_PARTS = /^(multipart\/mixed|text\/event-stream)/i
+/** Each part of such an answer is one line of JSON. */
+const PART = /^(?:data: ?)?(\{.*\})\r?$/gm
+const DECODERS = new Map<string, 'unzipSync' | 'brotliDecompressSync' | 'zstdDecompressSync'>([
+  ['gzip', 'unzipSync'],
+  ['deflate', 'unzipSync'],
+  ['br', 'brotliDecompressSync'],
+  ['zstd', 'zstdDecompressSync']
+])
+const ROLLED_BACK = [{ message: 'rolled back, because another operation of the request has failed' }]
+
+export function mayHaveResults({ headers }: Pick<Answer, 'headers'>): boolean {
+  return TYPES.test(String(headers['content-type'] ?? 'json'))
+}
+
+/**
+ * The answer as it is true after a rollback: JSON with all errors, and without data. Undefined if it has no errors.
+ * Throws if the answer cannot be decoded.
+ */
+export function afterRollback(answer: Answer, limit = DEFAULT_BUFFER_LIMIT): string | undefined {
+  const text = decoded(answer, limit).toString()
+  if (!text.includes('"errors"')) return undefined
+  if (IN_PARTS.test(String(answer.headers['content-type']))) {
+    const errors = Array.from(text.matchAll(PART), ([, part]) => errorsIn(parse(part!))).flat()
+    return errors.length > 0 ? JSON.stringify({ data: null, errors }) : undefined
+  }
+  const results = parse(text)
+  if (![results].flat().some((one) => errorsIn(one).length > 0)) return undefined
+  return JSON.stringify(Array.isArray(results) ? results.map(withoutData) : withoutData(results))
+}
+
+function decoded({ headers, body }: Answer, maxOutputLength: number): Buffer {
+  const encoding = String(headers['content-encoding'] ?? 'identity').toLowerCase()
+  if (encoding === 'identity' || body.length === 0) return body
+  const decoder = DECODERS.get(encoding)
+  if (!decoder) throw new TypeError(`the answer to a GraphQL mutation has the unknown encoding ${encoding}`)
+  try {
+    return zlib[decoder](body, { maxOutputLength })
+  } catch (error) {
+    throw error instanceof RangeError
+      ? new RangeError(`the body is longer than bufferLimit, ${maxOutputLength} bytes`)
+      : error
+  }
+}
+
+function parse(text: string): Result | Result[] | null {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return null
+  }
+}
+
+function errorsIn(result: unknown): unknown[] {
+  const { errors, incremental, completed } = (result ?? {}) as Result
+  const later = [incremental, completed].flatMap((list) => (Array.isArray(list) ? list.map((one) => one?.errors) : []))
+  return [errors, ...later].flatMap((list) => (Array.isArray(list) ? list : []))
+}
+
+/** A result without the key `data` tells the client that its operation was not even started. */
+function withoutData(result: Result | null): Result {
+  const errors = errorsIn(result).length > 0 ? result!.errors : ROLLED_BACK
+  return { ...result, ...(result?.data !== undefined && { data: null }), errors }
+}

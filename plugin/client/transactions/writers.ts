@@ -1,0 +1,64 @@
+// Which services have written with XA in a transaction, as far as one request knows.
+//
+// Seata's protocol has no prepare phase, so each request prepares its XA branch before it answers. Any other request
+// to the same service has another branch, and cannot see those rows until the commit. The names of the writers
+// therefore travel with calls and answers, and a service that finds its own name refuses SQL.
+import { hash } from 'node:crypto'
+
+const NAME = /[\w-]+/g
+const NAME_LENGTH = 11
+/** Further names are left out, so that the header stays below 2.4 KB. */
+export const MAX_WRITERS = 200
+
+/** A hash, because an application id may have any length and characters. */
+export function writerName(applicationId: string): string {
+  return hash('sha256', applicationId, 'base64url').slice(0, NAME_LENGTH)
+}
+
+export class Writers {
+  /** The app has declared that this work needs nothing that other requests have written. */
+  isIndependent = false
+  /** This request has written. */
+  hasOwnWrite = false
+  readonly #own: string
+  /** Those that the caller has named, and those that the called services have. */
+  #earlier: readonly string[] = []
+  #called: readonly string[] = []
+
+  constructor(own: string) {
+    this.#own = own
+  }
+
+  /** Another request to this service has written. */
+  get includesThisService(): boolean {
+    return this.#earlier.includes(this.#own) || this.#called.includes(this.#own)
+  }
+
+  noteCaller(header: unknown): void {
+    this.#earlier = namesIn(header)
+  }
+
+  noteAnswer(header: unknown): void {
+    if (header) this.#called = namesIn(`${this.#called},${header}`)
+  }
+
+  /** The header for an answer. It leaves out the caller's names, because the caller would find its own among them. */
+  get forAnswer(): string {
+    return this.#listWith([])
+  }
+
+  get forCall(): string {
+    return this.#listWith(this.#earlier)
+  }
+
+  #listWith(more: readonly string[]): string {
+    return [...new Set([...(this.hasOwnWrite ? [this.#own] : []), ...this.#called, ...more])]
+      .slice(0, MAX_WRITERS)
+      .join()
+  }
+}
+
+function namesIn(header: unknown): string[] {
+  const names = String(header ?? '').match(NAME) ?? []
+  return [...new Set(names.filter(({ length }) => length === NAME_LENGTH))].slice(0, MAX_WRITERS)
+}

@@ -1,0 +1,122 @@
+// The error handler of a launcher works outside the failed transaction. That of a joined route stays inside.
+import from from '@fastify/reply-from'
+import test, { type ExecutionContext } from 'ava'
+import type { FastifyReply, FastifyRequest } from 'fastify'
+import { turns } from '../../../support/eventually.ts'
+import {
+  createService,
+  HOUR_MS,
+  type Service,
+  sharedCoordinator,
+  startCallee,
+  startSeata,
+  TRANSACTIONAL,
+  xidsIn
+} from './service.ts'
+
+const server = sharedCoordinator()
+const POST = { method: 'POST', url: '/' } as const
+const fail = () => Promise.reject(new Error('a passing fault'))
+
+const FAILURES: Record<string, (reply: FastifyReply, service: Service) => unknown> = {
+  'an error': fail,
+  'an error that is sent': (reply) => reply.send(new Error('failed')),
+  'a response that cannot be serialized': () => ({ id: 1n }),
+  'the not-found handler': (reply) => reply.callNotFound(),
+  'a timeout': (_, { expire }) => new Promise(expire)
+}
+
+for (const [title, failure] of Object.entries(FAILURES))
+  test(`after ${title}, a second attempt waits for the rollback, and commits`, async (t) => {
+    const service = await createService(t, server())
+    const { app, work, fate, xids } = service
+    let isUndone = false
+    const take = app.seata.step('take', {
+      fence: false,
+      run() {},
+      compensate: () => turns(20).then(() => (isUndone = true))
+    })
+    const again = () => app.seata.transaction({}, () => t.true(isUndone) && work())
+    app.setErrorHandler(async (_, __, reply) => again().then(() => reply.code(202).send('queued')))
+    app.setNotFoundHandler(async (_, reply) => again().then(() => reply.code(202).send('queued')))
+    app.post('/', TRANSACTIONAL, async (_, reply) => take().then(() => failure(reply, service)))
+    const { statusCode } = await app.inject(POST)
+    // After a timeout, the handler still runs, so no success may leave.
+    t.deepEqual([statusCode, await fate(), xids.length], [title === 'a timeout' ? 503 : 202, 'committed', 1])
+  })
+
+async function start(
+  t: ExecutionContext,
+  handle: (request: FastifyRequest, service: Service, urls: string[]) => unknown
+) {
+  const [listed, unlisted] = [await startCallee(t), await startCallee(t)]
+  const service = await createService(t, server(), { propagateTo: [listed.origin] })
+  service.app.setErrorHandler(async (_, request, reply) => {
+    await handle(request, service, [listed.origin, unlisted.origin])
+    return reply.code(401).send('handled')
+  })
+  service.app.post('/', TRANSACTIONAL, () => service.work().then(fail))
+  t.is((await service.app.inject(POST)).body, 'handled')
+  return { ...service, requests: [...listed.requests, ...unlisted.requests] }
+}
+
+test('the calls of an error handler carry no sign of the transaction, and its actions need a new one', async (t) => {
+  const { requests, fate } = await start(t, async (_, { app, work }, urls) => {
+    t.deepEqual(app.seata.headers(), {})
+    await t.throwsAsync(work(), { code: 'SEATA_NO_TRANSACTION' })
+    for (const url of urls.toReversed()) await fetch(url, POST)
+  })
+  for (const { headers } of requests) t.notRegex(Object.keys(headers).join(), /xid|seata/)
+  t.deepEqual([requests.length, await fate()], [2, 'rolled back'])
+})
+
+test('an error handler can still commit after work that was never a part of the transaction', async (t) => {
+  const { fate } = await start(t, async ({ transaction }, { app }, [listed, unlisted]) => {
+    t.is(app.seata.current(), transaction)
+    await fetch(unlisted!, POST)
+    await app.seata.transaction({ propagation: 'notSupported' }, () => fetch(listed!, POST))
+    await transaction.commit()
+  })
+  t.is(await fate(), 'committed')
+})
+
+test('after its first operation, an error handler cannot commit any more', async (t) => {
+  const { fate } = await start(t, async ({ transaction }, _, [listed]) => {
+    await fetch(listed!, POST)
+    await t.throwsAsync(transaction.commit(), { code: 'SEATA_ROLLED_BACK' })
+  })
+  t.is(await fate(), 'rolled back')
+})
+
+test('a job that an error handler runs in the failed transaction does not commit alone', async (t) => {
+  await start(t, async ({ transaction }, { app, work }) => {
+    await app.seata.transaction({}, () => {})
+    const job = () => app.seata.transaction({}, work)
+    await t.throwsAsync(transaction.run(job), { code: 'SEATA_TRANSACTION_ENDED' })
+  })
+})
+
+for (const [title, handler] of [
+  ['throws', fail],
+  ['is rollback-only', ({ transaction }: FastifyRequest) => transaction.setRollbackOnly()]
+] as const)
+  test(`if a joined route ${title}, nothing of its error handler commits alone`, async (t) => {
+    const backend = await startCallee(t)
+    const { app, work, xids, listen } = await createService(t, server(), { trust: () => true })
+    await app.register(from, { base: backend.origin, destroyAgent: true })
+    app.setErrorHandler(async (_, __, reply) => {
+      await app.seata.transaction({}, work).catch(() => {})
+      return reply.from('/')
+    })
+    app.post('/', TRANSACTIONAL, async (request) => handler(request))
+    const origin = await listen()
+    const seata = await startSeata(t, server(), { propagateTo: [origin] })
+    const call = async ({ xid }: { xid: string }) => {
+      t.is((await fetch(origin, POST)).status, 502)
+      t.deepEqual(
+        [xids.filter((one) => one !== xid), backend.requests.flatMap(({ headers }) => [xidsIn(headers)])],
+        [[], []]
+      )
+    }
+    await t.throwsAsync(seata.transaction({ timeout: HOUR_MS }, call), { code: 'SEATA_ROLLED_BACK' })
+  })

@@ -1,0 +1,32 @@
+// The names of writers that travel with calls and answers. ../xa/route-cases.ts shows their effect.
+import test from 'ava'
+import { MAX_WRITERS, Writers, writerName } from '../../../../plugin/client/transactions/writers.ts'
+
+const [own, caller, callee] = ['订单 orders', 'shop', 'stock'].map(writerName) as [string, string, string]
+
+test("a call names all writers, and an answer all but the caller's", (t) => {
+  const writers = new Writers(own)
+  writers.noteCaller(caller)
+  writers.noteAnswer(`${callee}, ${callee}`)
+  t.deepEqual([writers.forCall, writers.forAnswer], [`${callee},${caller}`, callee])
+  writers.hasOwnWrite = true
+  t.deepEqual([writers.forCall, writers.forAnswer], [`${own},${callee},${caller}`, `${own},${callee}`])
+  t.false(writers.includesThisService)
+})
+
+test('a service finds its name in a request and in an answer', (t) => {
+  for (const note of ['noteCaller', 'noteAnswer'] as const) {
+    const writers = new Writers(own)
+    writers[note](`${caller},${own}`)
+    t.true(writers.includesThisService)
+  }
+})
+
+test('limit: a header keeps its size, and has nothing but names', (t) => {
+  const writers = new Writers(own)
+  writers.noteCaller(`\r\nx: <a>, ${'a'.repeat(5_000)}`)
+  t.is(writers.forCall, '')
+  for (let i = 0; i < 2 * MAX_WRITERS; i++) writers.noteAnswer(writerName(String(i)))
+  writers.hasOwnWrite = true
+  t.deepEqual([writers.forCall.split(',').length, writers.forCall.startsWith(own)], [MAX_WRITERS, true])
+})
