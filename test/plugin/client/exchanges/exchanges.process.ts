@@ -7,9 +7,8 @@
 // broken connection, only the truth of the answer is judged. The service may work on GET, and before a 429 or 5xx,
 // without saying so.
 //
-// If a case is refused, the judge also runs it with the clients in ../released.ts, which it takes from the git history.
-// If one of them gets it right in every round, the test fails, unless
-// docs/guides/operate/upgrading-from-0x.md lists the exception.
+// If a case is refused, the judge also runs it with the client of the last release, which it takes from the git history.
+// If that gets it right in every round, the test fails, unless memory.ts lists the change.
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import test from 'ava'
@@ -54,10 +53,7 @@ for (let first = FIRST; first < END; first += BATCH) {
       const theirs = await startPlain(group, setup, ledger)
       const server = setup.hasCoordinator ? coordinator : dead
       const ours = await startTransactional(group, setup, ledger, server)
-      // 0.6 lacks the option methods, which changes nothing for an exchange that begins a transaction.
-      const remember = createMemory(ledger, ours, (add) =>
-        startTransactional(group, { ...setup, hasMethods: false }, ledger, server, add)
-      )
+      const remember = createMemory(ledger, ours, (add) => startTransactional(group, setup, ledger, server, add))
       for (const exchange of exchanges) {
         const plain = await run(exchange, theirs, ledger)
         const seen = await run(exchange, ours, ledger)

@@ -26,6 +26,11 @@ export function waitsForEvents(exchange: Exchange): boolean {
   return beginsTransaction(exchange) && (usesHttpProxy(exchange.setup) || exchange.setup.hasCommitIf)
 }
 
+/** The gateway trusts no caller. Only requests that would not join anyway, or only read, pass with a caller's XID. */
+export function isRefusedForXid(exchange: Exchange): boolean {
+  return exchange.kind === 'foreignXid' && beginsTransaction(exchange)
+}
+
 function carriesXid(exchange: Exchange): boolean {
   return beginsTransaction(exchange) && (usesHttpProxy(exchange.setup) || exchange.setup.isListed)
 }
@@ -34,6 +39,9 @@ function carriesXid(exchange: Exchange): boolean {
 export function judge(exchange: Exchange, plain: Seen, seen: Seen): string[] {
   if (seen.hangs) return ['the caller gets no answer']
   if (seen.work.includes('pending')) return ['the transaction stays open']
+  if (isRefusedForXid(exchange) && seen.attempts.length > 0) return ["a request with an outsider's XID is forwarded"]
+  // The rest of an upload can reset the connection of a refused request.
+  if (isRefusedForXid(exchange) && seen.status === 0) return []
   return [...untruths(exchange, seen), ...inRequest(exchange, plain, seen), ...inAnswer(exchange, plain, seen)]
 }
 
@@ -50,6 +58,7 @@ function* untruths(exchange: Exchange, { status, body, work, hadMishap }: Seen):
   const wasCut = hadMishap && mishap?.of === 'service'
   const isStreamed = !waitsForEvents(exchange) && (answer.framing !== 'length' || answer.size > BUFFER_LIMIT)
   if (standing > 1) yield 'the work stands twice'
+  if (status === 207 && !setup.hasCommitIf) yield 'a 207 passes without commitIf'
   if (isSuccess && !exchange.onlyReads && !work.includes('committed')) yield 'a success, but nothing is committed'
   if (standing === 0) return
   if (status === 503) yield '503, but work stands'
@@ -62,10 +71,12 @@ function* inRequest(exchange: Exchange, plain: Seen, { attempts }: Seen): Iterab
   for (const { headers } of attempts) {
     if (headers['seata-xid'] === FOREIGN_XID) yield "an outsider's XID has passed"
     if (Boolean(headers.tx_xid) !== carriesXid(exchange)) yield headers.tx_xid ? 'an XID is sent' : 'no XID is sent'
+    const isWithheld = beginsTransaction(exchange) && !carriesXid(exchange)
+    if (Boolean(headers['seata-withheld']) !== isWithheld) yield 'the service is misled about a withheld XID'
   }
   const [theirs, ours] = [plain.attempts[0], attempts[0]]
   if (!theirs || !ours) return
-  const added = ['tx_xid', 'seata-xid', 'seata-work']
+  const added = ['tx_xid', 'seata-xid', 'seata-work', 'seata-withheld']
   if (carriesXid(exchange) && exchange.setup.hasCommitIf) added.push('accept-encoding')
   if (carriesXid(exchange) && exchange.kind === 'expect') added.push('seata-forward')
   for (const name of differing(theirs.headers, ours.headers, added)) yield `the service gets another ${name}`
@@ -92,6 +103,9 @@ export function differenceOf(exchange: Exchange, plain: Seen, seen: Seen): strin
     seen.status === status && (method === 'HEAD' || seen.body?.includes(text))
   const rolledBack = is(carriesXid(exchange) || !WRITES.includes(method) ? 503 : 500, 'SEATA_ROLLED_BACK')
   const isTooLong = waitsForEvents(exchange) && answer.size > BUFFER_LIMIT
+  if (isRefusedForXid(exchange) && (is(400, 'SEATA_NOT_JOINED') || (seen.status === 400 && !seen.body)))
+    return 'foreign XID'
+  if (answer.status === 207 && !setup.hasCommitIf && is(500, 'commitIf must be set')) return 'multi-status'
   if (!setup.hasCoordinator && is(503, 'SEATA_UNAVAILABLE') && seen.attempts.length === 0) return 'no coordinator'
   if (seen.hadMishap && mishap?.of === 'timeout' && rolledBack) return 'timeout'
   if (isTooLong && is(usesHttpProxy(setup) ? 502 : 500, 'bufferLimit')) return 'too long'

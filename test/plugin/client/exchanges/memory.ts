@@ -1,11 +1,15 @@
-// An exchange that an earlier release got right must not be refused now, unless
-// docs/guides/operate/upgrading-from-0x.md lists it.
+// An exchange that the last release got right must not be refused now, unless the changelog lists that.
 import { type AddClient, clientOf, isBroken, RELEASE_PATIENCE_MS, VERSIONS, type Version } from '../released.ts'
 import { type Exchange, isOwnRead } from './exchange.ts'
 import type { Gateway } from './gateway.ts'
-import { beginsTransaction, type Seen } from './judge.ts'
+import { beginsTransaction, isRefusedForXid, type Seen } from './judge.ts'
 import type { Ledger } from './ledger.ts'
 import { run } from './run.ts'
+
+/** The intended changes. */
+function isListed(exchange: Exchange): boolean {
+  return isRefusedForXid(exchange) || (exchange.answer.status === 207 && !exchange.setup.hasCommitIf)
+}
 
 /** Whether the caller gets the success that a plain proxy gives. */
 const succeeds = (plain: Seen, { status, body }: Seen): boolean => status === plain.status && body === plain.body
@@ -22,7 +26,7 @@ export function createMemory(ledger: Ledger, current: Gateway, start: (add: AddC
   const gateways: Partial<Record<Version, Gateway>> = {}
   return async (exchange: Exchange, plain: Seen, seen: Seen): Promise<string[]> => {
     const isSuccess = plain.status >= 200 && plain.status < 400 && plain.body !== undefined
-    if (!isSuccess || succeeds(plain, seen) || !beginsTransaction(exchange)) return []
+    if (!isSuccess || succeeds(plain, seen) || !beginsTransaction(exchange) || isListed(exchange)) return []
     // Whether the answer beats a hang-up or a timeout is a matter of timing.
     if (exchange.mishap && exchange.mishap.of !== 'service') return []
     // A plain proxy can pass a broken-off answer on as a whole one. A release that did the same was not right.

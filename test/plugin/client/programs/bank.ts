@@ -1,8 +1,10 @@
 // Runs generated programs on two services, a coordinator and PostgreSQL, and judges them by the accounts and by the coordinator's own record.
-import { join } from 'node:path'
+
 import { isDeepStrictEqual } from 'node:util'
 import pg from 'pg'
 import { Agent, getGlobalDispatcher, interceptors, setGlobalDispatcher } from 'undici'
+import { atSql, tablesSql } from '../../../../plugin/client/index.ts'
+import { addClient } from '../../../../plugin/client/routes/plugin.ts'
 import { type Runtime, systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import {
   BranchRegisterResult,
@@ -29,14 +31,8 @@ const LOSABLE: number[] = [BranchRegisterResult, BranchReportResult, GlobalCommi
 
 type End = 'committed' | 'rolledBack' | 'stuck' | 'open'
 
-/** Resolves with a function that runs one program. @param released the sources of 0.3.0, to use its client */
-export async function openBank(t: TestContext, released?: string, mode: Mode = 'at') {
-  const load = (path: string) =>
-    import(join(released ?? join(import.meta.dirname, '../../../..'), 'plugin/client', path))
-  const [{ addClient }, { atSql, fenceSql, tablesSql }] = await Promise.all([
-    load('routes/plugin.ts'),
-    load('index.ts')
-  ])
+/** Resolves with a function that runs one program. */
+export async function openBank(t: TestContext, mode: Mode) {
   const server = await startPostgres()
   t.teardown(() => server.stop())
   const plain = new pg.Pool({ connectionString: await server.createDatabase(), max: 40 }).on('error', () => {})
@@ -44,11 +40,7 @@ export async function openBank(t: TestContext, released?: string, mode: Mode = '
   await plain.query(
     'CREATE TABLE account (seed int, id int, balance int DEFAULT 0, held int DEFAULT 0, views int DEFAULT 0, version int DEFAULT 0, PRIMARY KEY (seed, id))'
   )
-  for (const sql of [
-    ...(tablesSql?.('postgres') ?? [fenceSql('postgres')]),
-    ...(mode === 'at' ? await atSql(plain) : [])
-  ])
-    await plain.query(sql)
+  for (const sql of [...tablesSql('postgres'), ...(mode === 'at' ? await atSql(plain) : [])]) await plain.query(sql)
 
   let run: Run
   let answers = 0
@@ -92,7 +84,6 @@ export async function openBank(t: TestContext, released?: string, mode: Mode = '
       plain,
       callee,
       mode,
-      isCurrent: !released,
       addClient: (app) => addClient(app, options, { runtime: { ...systemRuntime, timer } })
     })
     t.teardown(() => service.app.close())
@@ -149,7 +140,7 @@ export async function openBank(t: TestContext, released?: string, mode: Mode = '
     const told =
       { committed: 'committed', SEATA_NEEDS_OPERATOR: 'stuck', SEATA_OUTCOME_UNKNOWN: 'unknown' }[code!] ?? 'rolledBack'
     if (told !== end && !(isPending && end === 'stuck')) run.faults.push(`told ${told}, but it is ${end}`)
-    if (!released) await checkKeyAndMessages(end)
+    await checkKeyAndMessages(end)
     const { rows } = await plain.query(
       'SELECT balance, held, views, version FROM account WHERE seed = $1 ORDER BY id',
       [program.seed]
@@ -159,7 +150,7 @@ export async function openBank(t: TestContext, released?: string, mode: Mode = '
 }
 
 function* faultsOf(
-  { program, payments, spent, succeeded, unanswered, later, views, deposits, versions }: Run,
+  { program, payments, spent, succeeded, unanswered, givenUp, later, views, deposits, versions }: Run,
   end: End,
   rows: { balance: number; held: number; views: number; version: number }[]
 ) {
@@ -182,7 +173,7 @@ function* faultsOf(
   for (const write of program.writes) {
     const first = write.entries[0]!.account
     const isDropped = unanswered.has(first) && moved[first] === 0
-    const expected = Number(end === 'committed' && succeeded.has(write) && !isDropped)
+    const expected = Number(end === 'committed' && succeeded.has(write) && !isDropped && !givenUp.has(first))
     for (const { account, amount } of write.entries)
       if (moved[account] !== expected * amount)
         yield `${write.kind} happened ${moved[account]! / amount} times, not ${expected}`

@@ -31,8 +31,11 @@ export type Node =
   | { readonly type: 'pause'; readonly announces?: number | undefined }
   | { readonly type: 'inTurn' | 'all'; readonly parts: readonly Node[] }
   | { readonly type: 'nested' | 'caught' | 'unawaited' | 'mayFail' | 'later'; readonly body: Node }
-  /** After the work, the answer is `lost`, or is a 503 that the dispatcher `retries`. */
-  | { readonly type: 'call'; readonly body: Node; readonly trouble?: 'lost' | 'retries' | undefined }
+  /**
+   * After the work, the answer is `lost`, or is a 503 that the dispatcher `retries`. Or the service `refuses` with 409,
+   * and its caller goes on.
+   */
+  | { readonly type: 'call'; readonly body: Node; readonly trouble?: 'lost' | 'retries' | 'refuses' | undefined }
 
 export interface Program {
   readonly seed: number
@@ -71,7 +74,7 @@ export function generate(seed: number): Program {
     ]
   })
 
-  /** Only what is all or nothing may be caught, tolerated or left alone. */
+  /** Only what is all or nothing may be caught or left alone. A call is, unless its answer is lost. */
   const whole = (depth: number): Node =>
     next() < 0.5 ? atomic(0.4) : { type: 'nested', body: next() < 0.5 ? transfer(0.3) : node(depth) }
 
@@ -84,7 +87,8 @@ export function generate(seed: number): Program {
       () => ({ type: 'caught', body: whole(depth - 1) }),
       () => ({ type: 'unawaited', body: whole(depth - 1) }),
       () => ({ type: 'call', body: node(depth - 1), trouble: maybe(0.3, 'lost', 'retries') }),
-      () => ({ type: 'mayFail', body: { type: 'call', body: whole(depth - 1) } }),
+      () => ({ type: 'call', body: node(depth - 1), trouble: 'refuses' }),
+      () => ({ type: 'mayFail', body: { type: 'call', body: next() < 0.5 ? transfer(0.5) : whole(depth - 1) } }),
       () => ({ type: 'mayFail', body: { type: 'call', body: atomic(0.5), trouble: maybe(0.5, 'lost') } })
     ])()
   }
@@ -99,6 +103,12 @@ export function generate(seed: number): Program {
   // A plain writer matters only for a rollback.
   if (writes.some(({ trouble }) => trouble === 'spent') && next() < 0.7) parts.push({ type: 'throw' })
   return { seed, isRoute, body: { type: 'inTurn', parts }, writes, lostAnswer }
+}
+
+export function writesIn(node: Node): Write[] {
+  return node.type === 'write'
+    ? [node]
+    : ('parts' in node ? node.parts : 'body' in node ? [node.body] : []).flatMap(writesIn)
 }
 
 export function show(node: Node): string {

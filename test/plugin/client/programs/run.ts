@@ -8,6 +8,8 @@ export class Run {
   readonly succeeded = new Set<Write>()
   /** By first account: the writes of XA whose call lost its answer. They count only if they were prepared before. */
   readonly unanswered = new Set<number>()
+  /** By first account: the writes of calls that have failed or refused. */
+  readonly givenUp = new Set<number>()
   /** The accounts from which a plain writer has taken 10. */
   readonly spent: number[] = []
   /** The provider's payments by idempotency key. A refund leaves no entries, and keeps a late payment out. */

@@ -3,7 +3,7 @@ import Fastify, { type FastifyInstance } from 'fastify'
 import type { Pool } from 'pg'
 import { PATIENCE_MS, turns } from '../../../support/eventually.ts'
 import { HOUR_MS } from '../routes/service.ts'
-import type { Entry, Node, Write } from './program.ts'
+import { type Entry, type Node, type Write, writesIn } from './program.ts'
 import type { Run } from './run.ts'
 
 export type Mode = 'at' | 'xa'
@@ -13,15 +13,13 @@ export interface Surroundings {
   readonly plain: Pool
   readonly callee: string
   readonly mode: Mode
-  /** The client is that of this version. */
-  readonly isCurrent: boolean
   addClient(app: FastifyInstance): void
 }
 
 type Queryable = Pick<Pool, 'query'>
 
 /** Resolves with the app, and with a function that runs the current program and gives the code of its error, or `committed`. */
-export async function createService({ run, plain, callee, mode, isCurrent, addClient }: Surroundings) {
+export async function createService({ run, plain, callee, mode, addClient }: Surroundings) {
   const app = Fastify({ forceCloseConnections: true, pluginTimeout: 0 })
   addClient(app)
   await app.after()
@@ -31,10 +29,9 @@ export async function createService({ run, plain, callee, mode, isCurrent, addCl
   const pool =
     mode === 'xa'
       ? seata.xa(plain, { lockTimeout: PATIENCE_MS })
-      : seata.at(plain, isCurrent ? { versionColumns: ['version'], lockTimeout: PATIENCE_MS } : {})
-  const actionOptions = isCurrent ? ({ nested: 'outside' } as const) : {}
-  const announce =
-    isCurrent && seata.afterCommit('announce', { outbox: pool, run: (account: number) => run().sent.add(account) })
+      : seata.at(plain, { versionColumns: ['version'], lockTimeout: PATIENCE_MS })
+  const actionOptions = { nested: 'outside' } as const
+  const announce = seata.afterCommit('announce', { outbox: pool, run: (account: number) => run().sent.add(account) })
 
   const add = (on: Queryable, { account, amount }: Entry, balance: number, held = 0) =>
     on.query('UPDATE account SET balance = balance + $3, held = held + $4 WHERE seed = $1 AND id = $2', [
@@ -95,9 +92,9 @@ export async function createService({ run, plain, callee, mode, isCurrent, addCl
     }),
     step: seata.step('step', {
       ...fenced,
-      ...(isCurrent && { keepResult: true }),
+      keepResult: true,
       run: (write: Write, { client }) => prepareOn(client, write, 1, 0).then(() => write.entries),
-      compensate: ({ entries }, { client, result }) => addAll(client, isCurrent ? result! : entries, -1)
+      compensate: (_, { client, result }) => addAll(client, result!, -1)
     }),
     pooled: seata.step('pooled', {
       ...fenced,
@@ -116,19 +113,17 @@ export async function createService({ run, plain, callee, mode, isCurrent, addCl
       const { rows: states } = await pool.query(
         `UPDATE account SET version = version + 1, balance = balance + amount FROM (VALUES ${rows}) AS entry (number, amount) WHERE seed = ${run().program.seed} AND id = number RETURNING id, version, balance`
       )
-      if (isCurrent) {
-        const viewing = writeAlone('UPDATE account SET views = views + 1 WHERE seed = $1 AND id = $2', [
-          run().program.seed,
-          write.entries[0]!.account
-        ])
-        run().views++
-        // With XA, the row stays locked, and nobody else sees its undecided states.
-        if (mode === 'xa') void run().watch(viewing)
-        else await viewing.then(() => run().versions.push(...states))
-        // A stuck transaction would keep this writer waiting.
-        if (run().program.writes.every(({ trouble }) => trouble !== 'spent'))
-          void run().watch(deposit(write.entries.at(-1)!))
-      }
+      const viewing = writeAlone('UPDATE account SET views = views + 1 WHERE seed = $1 AND id = $2', [
+        run().program.seed,
+        write.entries[0]!.account
+      ])
+      run().views++
+      // With XA, the row stays locked, and nobody else sees its undecided states.
+      if (mode === 'xa') void run().watch(viewing)
+      else await viewing.then(() => run().versions.push(...states))
+      // A stuck transaction would keep this writer waiting.
+      if (run().program.writes.every(({ trouble }) => trouble !== 'spent'))
+        void run().watch(deposit(write.entries.at(-1)!))
       if (write.trouble !== 'spent') return
       const sql =
         'UPDATE account SET version = version + 1, balance = balance - 10 WHERE seed = $1 AND id = $2 AND balance = 10 RETURNING id'
@@ -151,7 +146,7 @@ export async function createService({ run, plain, callee, mode, isCurrent, addCl
       case 'timeout':
         return run().expire()
       case 'pause':
-        if (announce && node.announces !== undefined)
+        if (node.announces !== undefined)
           await announce(node.announces).then(() => run().announced.add(node.announces!))
         return turns(3)
       case 'inTurn':
@@ -179,20 +174,34 @@ export async function createService({ run, plain, callee, mode, isCurrent, addCl
       case 'call': {
         const response = await fetch(callee, { method: 'PUT', headers: { node: JSON.stringify(node) } })
         const text = await response.text()
-        if (!response.ok) throw new Error(text)
+        if (!response.ok && response.status !== 409) throw new Error(text)
       }
     }
   }
 
-  app.put('/', { config: { transaction: { propagation: 'mandatory' } } }, async ({ headers, socket }, reply) => {
-    const text = String(headers.node)
-    const { body, trouble } = JSON.parse(text)
-    if (mode === 'xa' && trouble === 'lost' && body.kind === 'at') run().unanswered.add(body.entries[0].account)
-    await execute(body).finally(() => trouble === 'lost' && socket.destroy())
-    if (trouble === 'retries' && !run().retried.has(text)) reply.code(503)
-    run().retried.add(text)
-    return 'done'
-  })
+  app.put(
+    '/',
+    { config: { transaction: { propagation: 'mandatory', independent: true } } },
+    async ({ headers, socket }, reply) => {
+      const text = String(headers.node)
+      const { body, trouble } = JSON.parse(text)
+      if (mode === 'xa' && trouble === 'lost' && body.kind === 'at') run().unanswered.add(body.entries[0].account)
+      const giveUp = () => writesIn(body).forEach(({ entries }) => void run().givenUp.add(entries[0]!.account))
+      await execute(body)
+        .finally(() => trouble === 'lost' && socket.destroy())
+        .catch((error) => {
+          giveUp()
+          throw error
+        })
+      if (trouble === 'refuses') {
+        giveUp()
+        reply.code(409)
+      }
+      if (trouble === 'retries' && !run().retried.has(text)) reply.code(503)
+      run().retried.add(text)
+      return 'done'
+    }
+  )
 
   async function work() {
     run().launches++
@@ -204,7 +213,7 @@ export async function createService({ run, plain, callee, mode, isCurrent, addCl
     '/',
     {
       config: {
-        transaction: { timeout: HOUR_MS, ...(isCurrent && { idempotency: { pool, scope: () => 'customer' } }) }
+        transaction: { timeout: HOUR_MS, idempotency: { pool, scope: () => 'customer' } }
       }
     },
     work

@@ -1,4 +1,4 @@
-// The three rules of docs/guides/node/routes.md, for a route that begins a transaction.
+// The three rules of docs/guides/node/routes.md.
 import { type Case, forwards } from './case.ts'
 import type { Seen } from './shop.ts'
 
@@ -7,33 +7,82 @@ const refuses = ({ act, status }: Seen['acts'][number]) =>
   act === 'throw' || ((act === 'status' || act === 'answer') && status >= 400)
 const deniesCommit = (status: number) => status === 503 || (status >= 400 && status < 500)
 
-/** So that `commitIf` can read a streamed body, such a route ignores If-None-Match. */
+/**
+ * A 304 would hide a streamed body. So that `commitIf` can read it, such a route ignores If-None-Match, and a mutation
+ * fails instead.
+ */
 export const losesConditional = (one: Case): boolean =>
-  one.hasCommitIf && one.isConditional && (forwards(one) || one.way === 'Response')
+  (one.hasCommitIf || one.isMutation) &&
+  one.isConditional &&
+  (forwards(one) || one.way === 'Response' || (one.isMutation && one.way === 'bound'))
 
 /** Undefined where the rules leave it open. */
-function isSuccess({ answer, way, meddlers }: Case, plain: Seen): boolean | undefined {
+function isSuccess(one: Case, plain: Seen): boolean | undefined {
+  const { answer, way, meddlers } = one
   // A stream breaks only after the decision, so the plain route does not show what has come before.
   const refusesAtOnce = (hook: Case['meddlers'][number]) =>
     typeof hook !== 'string' && SEE_STREAMS.includes(hook.place) && hook.when !== 'later' && refuses(hook)
   if (answer === 'broken') return meddlers.some(refusesAtOnce) ? false : undefined
   if (plain.status >= 400 || plain.acts.some(refuses)) return false
+  if (answer === 'success' && one.isMutation && losesConditional(one)) return undefined
   // commitIf reads the body that a hook has put in the handler's place, and cannot read a stream that is gone.
   const hides = ({ act }: Seen['acts'][number]) =>
     act === 'answer' || (act === 'empty' && (way === 'Response' || way === 'from'))
   return answer === 'reported' && way !== 'proxied' && plain.acts.some(hides) ? undefined : answer === 'success'
 }
 
-/** A release was also wrong where a hook has hidden a reported failure from its `commitIf`. */
+/**
+ * Whether the release has kept today's rules, so that its status and outcome must stay. It was also wrong where a hook
+ * has hidden a reported failure from its `commitIf`.
+ */
 export function wasRight(one: Case, plain: Seen, old: Seen): boolean {
   const tookForSuccess = old.fate === 'committed' || (one.commit === 'forbidden' && plain.body === '')
   const isHidden = one.answer === 'reported' && one.commit !== 'early' && tookForSuccess
-  return !isHidden && [...brokenRules(one, plain, old)].length === 0
+  // A second attempt now rolls back, so that a later hook cannot commit any more.
+  const commitsAfterRetry = old.hookCommits && old.secondFate !== undefined
+  // A hook's commit used to include the work of an upstream that had refused.
+  const keepsRefused = forwards(one) && one.answer !== 'success' && old.fate === 'committed'
+  return !isHidden && !commitsAfterRetry && !keepsRefused && [...brokenRules(one, plain, old)].length === 0
+}
+
+/** After a hang-up, any request may roll back. But it must end, and no failure may commit. */
+export function* brokenByHangUp(one: Case, plain: Seen, seen: Seen): Iterable<string> {
+  const isChosen = !one.joins && (one.commit === 'early' || seen.hookCommits)
+  if (seen.fate === 'committed' && !isChosen && isSuccess(one, plain) === false)
+    yield 'rule 1: a refusal is committed after a hang-up'
+}
+
+/** The route has always done work, so its failure must roll back its caller's transaction. */
+function* brokenInJoined(one: Case, plain: Seen, seen: Seen): Iterable<string> {
+  const success = one.answer === 'broken' && plain.status >= 400 ? false : isSuccess(one, plain)
+  const isCommitted = seen.fate === 'committed'
+  if (seen.told !== seen.fate) yield `the caller is told ${seen.told}`
+  if (isCommitted && success === false) yield 'rule 1: a refusal is committed'
+  if (!isCommitted && success) yield 'rule 3: a success is rolled back'
+  if (seen.secondFate === 'committed') yield 'rule 1: a second attempt commits alone'
+  if (isCommitted && seen.status >= 400) yield `rule 2: ${seen.status}, but the work stays`
+  if (losesConditional(one) || (isUncompressed(one) && plain.status === 304)) return
+  // Only a refusal keeps a status below 400, because a caller may take that for a success.
+  const mayBeRaised = !isCommitted && (plain.status < 400 || bypassesHooks(one, plain))
+  if (seen.status !== plain.status && !(seen.status === 500 && mayBeRaised))
+    yield `rule 3: ${seen.status} instead of ${plain.status}`
+}
+
+/** Fastify's last answer to an error is a write to `reply.raw`, which cannot wait for a veto. */
+function bypassesHooks({ meddlers }: Case, { acts }: Seen): boolean {
+  return acts.some(({ act }) => act === 'throw') || meddlers.includes('circuit-breaker')
+}
+
+/** `commitIf` needs an uncompressed body, and the corrected answer to a mutation is not compressed again. */
+function isUncompressed({ hasCommitIf, isMutation, answer, meddlers }: Case): boolean {
+  return (hasCommitIf || (isMutation && answer !== 'success')) && meddlers.includes('compress')
 }
 
 /** @param plain what the same route gives without the plugin */
 export function* brokenRules(one: Case, plain: Seen, seen: Seen): Iterable<string> {
   if (seen.status === 0) return yield 'the caller gets no answer'
+  if (one.joins) return yield* brokenInJoined(one, plain, seen)
+  if (seen.secondFate === 'rolled back') yield 'a second attempt has seemed to succeed, and is lost'
   const { answer, commit } = one
   const isCommitted = seen.fate === 'committed'
   const success = isSuccess(one, plain)
@@ -51,12 +100,11 @@ export function* brokenRules(one: Case, plain: Seen, seen: Seen): Iterable<strin
   if ((commit === 'stuck' && isCommitted) || (commit === 'forbidden' && success !== false)) return
   if (losesConditional(one)) return
   const status = isForbidden(plain.status) ? 500 : plain.status
-  const isUncompressed = one.hasCommitIf && one.meddlers.includes('compress')
   // The caller has the ETag of a compressed body.
-  if (isUncompressed && plain.status === 304) return
+  if (isUncompressed(one) && plain.status === 304) return
   // Fastify's last answer to an error is a write to `reply.raw`, and no success may leave that way.
   const isLowered = plain.status < 400 && (plain.acts.some(refuses) || one.meddlers.includes('circuit-breaker'))
   if (isLowered && !isCommitted && seen.status === 500 && /SEATA_NOT_COMMITTED|^$/.test(seen.body)) return
   if (seen.status !== status) yield `rule 3: ${seen.status} instead of ${status}`
-  else if (seen.body !== plain.body && !isUncompressed) yield 'rule 3: another body'
+  else if (seen.body !== plain.body && !isUncompressed(one)) yield 'rule 3: another body'
 }

@@ -25,8 +25,21 @@ export interface Seen {
   body: string
   headers: IncomingHttpHeaders
   fate?: Fate
+  /** What the caller of a joined route is told of its own commit. */
+  told?: Fate
+  /** The fate of a second attempt that has seemed to succeed. */
+  secondFate?: Fate
   /** What the generated hooks have done. */
   readonly acts: Pick<Hook, 'place' | 'act' | 'status'>[]
+}
+
+/** What the code of one case shares with its caller. */
+interface Visit extends Seen {
+  /** Marks a step at which the caller may hang up. */
+  step(): void
+  retry(): Promise<void>
+  isHandlerRunning?: boolean
+  hasRetried?: true
 }
 
 const require = createRequire(join(await install(...PLUGINS.map((name) => `@fastify/${name}` as const)), 'index.js'))
@@ -41,7 +54,12 @@ const OPTIONS = {
 }
 const errorWith = (statusCode: number) => Object.assign(new Error('failed'), { statusCode })
 const commitIf = ({ body }: { body: Buffer }) => !body.includes('declined')
-const bodyOf = ({ answer }: Case) => ({ result: answer === 'success' ? 'placed' : 'declined' })
+const MUTATION = JSON.stringify({ query: 'mutation { order }' })
+
+function bodyOf({ answer, isMutation }: Case): object {
+  if (answer === 'success') return { data: 'placed' }
+  return isMutation ? { data: null, errors: [{ message: 'declined' }] } : { data: 'declined' }
+}
 
 function respond(one: Case, reply: any): unknown {
   const { way, answer, status } = one
@@ -61,7 +79,7 @@ function commitIn({ transaction }: any, seen: Seen): void {
   transaction?.commit().catch(() => {})
 }
 
-function addHook(scope: any, hook: Hook, seen: Seen, maySwallow: boolean): ((reply: any) => void) | undefined {
+function addHook(scope: any, hook: Hook, seen: Visit, maySwallow: boolean): ((reply: any) => void) | undefined {
   const { place, act, status, when, isSlow } = hook
   const calls = new WeakSet()
 
@@ -69,6 +87,7 @@ function addHook(scope: any, hook: Hook, seen: Seen, maySwallow: boolean): ((rep
   function meddle(reply: any): boolean {
     const isFirst = !calls.has(reply)
     calls.add(reply)
+    seen.step()
     if (when !== 'always' && isFirst !== (when === 'first')) return false
     // A success commits anyway, so a hook tries it only after a failure.
     if (act === 'commit' && reply.statusCode < 400 && place !== 'onError' && place !== 'errorHandler') return false
@@ -92,6 +111,7 @@ function addHook(scope: any, hook: Hook, seen: Seen, maySwallow: boolean): ((rep
   const pause = (then: () => void) => (isSlow ? void turns(3).then(then) : then())
   const handler = (reply: any) => {
     const answer = () => reply.send(meddle(reply) && act === 'empty' ? undefined : 'sorry')
+    if (act === 'retry') return seen.retry().then(answer)
     return isSlow ? turns(3).then(answer) : void answer()
   }
   if (place === 'lateWrapper') return wrap
@@ -116,7 +136,15 @@ function addHook(scope: any, hook: Hook, seen: Seen, maySwallow: boolean): ((rep
 
 /** @param client without it, the routes are plain ones */
 export async function startShop(t: TestContext, server: string, cases: readonly Case[], client?: Client) {
-  const seenOf = new Map(cases.map((one): [Case, Seen] => [one, { status: 0, body: '', headers: {}, acts: [] }]))
+  const visitOf = (one: Case): Visit => ({
+    status: 0,
+    body: '',
+    headers: {},
+    acts: [],
+    step() {},
+    retry: () => retry(one)
+  })
+  const seenOf = new Map(cases.map((one) => [one, visitOf(one)]))
   const fates = new Map<number, Fate>()
 
   async function startApp(propagateTo: string[]): Promise<[any, (one: Case) => unknown]> {
@@ -153,14 +181,26 @@ export async function startShop(t: TestContext, server: string, cases: readonly 
   backend.post('/:seed', { config: { transaction: true } }, async ({ params }: any, reply: any) => {
     const one = cases.find(({ seed }) => seed === Number(params.seed))!
     await workInBackend(one)
+    seenOf.get(one)!.step()
     return reply.code(one.status).send(bodyOf(one))
   })
   const upstream = await listen(backend)
   const [app, work] = await startApp([upstream])
 
+  /** The second attempt has the complement of the seed. */
+  async function retry(one: Case): Promise<void> {
+    const again = async () => work({ ...one, seed: ~one.seed, commit: 'plain' })
+    if (client)
+      await app.seata.transaction({}, again).then(
+        () => (seenOf.get(one)!.hasRetried = true),
+        () => {}
+      )
+  }
+
   async function addRoute(scope: any, one: Case): Promise<void> {
     const { seed, way, commit, meddlers } = one
     const transaction = { timeout: HOUR_MS, ...(one.hasCommitIf && { commitIf }) }
+    const seen = seenOf.get(one)!
     const wrappers: ((reply: any) => void)[] = []
     if (way === 'bound')
       scope.addHook('onRequest', async (_: unknown, reply: any) => void (reply.bound = reply.send.bind(reply)))
@@ -169,7 +209,7 @@ export async function startShop(t: TestContext, server: string, cases: readonly 
       if (typeof meddler === 'string')
         await scope.register(require(`@fastify/${meddler}`), (OPTIONS as any)[meddler] ?? {})
       else if (!isHandler(meddler.place) || meddlers.findIndex((other: any) => other.place === meddler.place) === index)
-        wrappers.push(addHook(scope, meddler, seenOf.get(one)!, one.answer === 'sentError') ?? (() => {}))
+        wrappers.push(addHook(scope, meddler, seen, one.answer === 'sentError') ?? (() => {}))
     }
     const preHandler = scope.circuitBreaker?.()
     if (way === 'proxied') {
@@ -182,12 +222,21 @@ export async function startShop(t: TestContext, server: string, cases: readonly 
       for (const wrap of wrappers) wrap(reply)
       if (way === 'from') return reply.from(`/${seed}`)
       await work(one)
+      seen.step()
       if (commit === 'early') await transaction?.commit()
       if (commit === 'forbidden') transaction?.setRollbackOnly()
       reply.etag?.(`"${seed}"`, HOUR_MS)
-      return respond(one, reply)
+      try {
+        return respond(one, reply)
+      } finally {
+        seen.step()
+      }
     }
-    const handler = way === 'callback' ? (request: any, reply: any) => void handle(request, reply) : handle
+    function watched(request: any, reply: any): Promise<unknown> {
+      seen.isHandlerRunning = true
+      return handle(request, reply).finally(() => (seen.isHandlerRunning = false))
+    }
+    const handler = way === 'callback' ? (request: any, reply: any) => void watched(request, reply) : watched
     scope.route({
       method: one.method === 'POST' ? 'POST' : 'GET',
       url: '/order',
@@ -201,22 +250,37 @@ export async function startShop(t: TestContext, server: string, cases: readonly 
   const origin = await listen(app)
 
   /** Each case can be called once. */
-  return async (one: Case, etag?: string, patience = PATIENCE_MS): Promise<Seen> => {
+  return async (one: Case, etag?: string, { patience = PATIENCE_MS, hangsUp = false } = {}): Promise<Seen> => {
     const seen = seenOf.get(one)!
     async function call(xid = {}): Promise<void> {
-      const headers = { 'accept-encoding': 'gzip', ...xid, ...(etag && { 'if-none-match': etag }) }
+      const type = one.isMutation && { 'content-type': 'application/json' }
+      const headers = { 'accept-encoding': 'gzip', ...type, ...xid, ...(etag && { 'if-none-match': etag }) }
       const options = { method: one.method, headers, agent: false, signal: AbortSignal.timeout(patience) }
       try {
         const sent = httpRequest(`${origin}/${one.seed}/order`, options).on('error', () => {})
-        const [response] = (await once(sent.end(), 'response')) as [IncomingMessage]
+        let steps = 0
+        if (hangsUp) seen.step = () => void (steps++ === one.hangsUpAt && sent.destroy(new Error('hung up')))
+        const [response] = (await once(sent.end(type ? MUTATION : undefined), 'response')) as [IncomingMessage]
         const body = (await buffer(response)).toString('latin1')
         Object.assign(seen, { status: response.statusCode, headers: response.headers, body })
       } catch {}
     }
-    if (client && one.joins) await app.seata.transaction({}, () => call(app.seata.headers()))
-    else await call()
+    if (client && one.joins) {
+      const order = app.seata.transaction({}, async () => {
+        await call(app.seata.headers())
+        // A caller cannot know what a request has left whose answer it has not got.
+        if (seen.status === 0) throw new Error('no answer')
+      })
+      seen.told = await order.then(
+        () => 'committed',
+        () => 'rolled back'
+      )
+    } else await call()
     if (!client) return seen
     await eventually(() => fates.has(one.seed), `phase two of ${one.seed}`)
-    return { ...seen, fate: fates.get(one.seed)! }
+    if (hangsUp) await eventually(() => !seen.isHandlerRunning, `the end of the handler of ${one.seed}`)
+    if (!seen.hasRetried) return { ...seen, fate: fates.get(one.seed)! }
+    await eventually(() => fates.has(~one.seed), `phase two of the second attempt of ${one.seed}`)
+    return { ...seen, fate: fates.get(one.seed)!, secondFate: fates.get(~one.seed)! }
   }
 }
