@@ -432,7 +432,7 @@ longAtTest(
     const fill = `INSERT INTO stock (amount) SELECT a.n FROM ${[...'abcde'].map((name) => `${digit} ${name}`)}`
     const { isRefused } = await start(t, database, `${STOCK}; ${fill}`)
     await isRefused('UPDATE stock SET amount = amount + 1', /`stock`.*maxRows/)
-    const large = await database.service({ resourceId: 'large', maxRows: 200_000, maxBytes: 2 ** 25 })
+    const large = await database.service({ maxRows: 200_000, maxBytes: 2 ** 25 })
     await checksOf(t, database, large).isRestored('UPDATE stock SET amount = amount + 1 LIMIT 40000')
     await checksOf(t, database, large).isRestored('DELETE FROM stock LIMIT 40000')
   },
