@@ -1,4 +1,6 @@
 // Runs a program on a plain pool and with XA. XA must give the same result, or a clear error with nothing committed.
+// After a hang-up, the program must have committed all of its work or nothing. AT mode is judged only by
+// hang-ups before the reply, because it refuses some tables of the programs, and is not meant to isolate like XA.
 import { isDeepStrictEqual } from 'node:util'
 import Fastify, { type FastifyReply } from 'fastify'
 import mysql from 'mysql2/promise'
@@ -39,24 +41,29 @@ const UNFINISHED = {
   ],
   mysql: ['XA RECOVER', 'SELECT 1 FROM performance_schema.data_locks WHERE object_schema = DATABASE()']
 }
+const UNDO_LOGS = 'SELECT xid FROM undo_log WHERE branch_id > 0 AND log_status = 0'
 /** The client's own errors say what to change. */
 const CLEAR_ERROR = /SEATA_(STATEMENT_UNSUPPORTED|LOCAL_TRANSACTION_LOST)/
 
+export type Mode = 'xa' | 'at'
+
 export interface Verdict {
-  readonly end: 'same' | 'refused' | 'declined' | 'hanging'
+  readonly end: 'same' | 'refused' | 'declined' | 'hanging' | 'hungUp'
   /** The body of the answer. */
   readonly text: string
   readonly faults: readonly string[]
 }
 
-export type Judge = (program: Program) => Promise<Verdict>
+/** Chooses the steps before which the caller hangs up, each in a run of its own. */
+export type HangUps = (steps: number) => readonly number[]
+export type Judge = (program: Program, hangUps?: HangUps) => Promise<Verdict>
 
 /** @param add the client that is judged */
-export function createJudge(t: TestContext, server: DatabaseServer, add = addClient): Judge {
+export function createJudge(t: TestContext, server: DatabaseServer, add = addClient, mode: Mode = 'xa'): Judge {
   let judge: Judge | undefined
-  return async (program) => {
-    judge ??= await openJudge(t, server, add)
-    return judge(program).catch(({ message }) => {
+  return async (program, hangUps) => {
+    judge ??= await openJudge(t, server, add, mode)
+    return judge(program, hangUps).catch(({ message }) => {
       // The next program must not inherit what hangs.
       judge = undefined
       return { end: 'hanging', text: '', faults: [message] }
@@ -64,7 +71,7 @@ export function createJudge(t: TestContext, server: DatabaseServer, add = addCli
   }
 }
 
-async function openJudge(t: TestContext, server: DatabaseServer, add: typeof addClient): Promise<Judge> {
+async function openJudge(t: TestContext, server: DatabaseServer, add: typeof addClient, mode: Mode): Promise<Judge> {
   const { dialect } = server
   const patience = add === addClient ? PATIENCE_MS : RELEASE_PATIENCE_MS
   const url = await server.createDatabase()
@@ -82,7 +89,7 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
   // The locks of a vacuum could outlast the short lock timeout.
   if (dialect === 'postgres')
     for (const sql of ['ALTER SYSTEM SET autovacuum = off', 'SELECT pg_reload_conf()']) await admin.query(sql)
-  await migrate(admin, { mode: 'xa' })
+  await migrate(admin, { mode })
 
   const { port } = await startApp(t, { routes: 'none', retryPeriod: 20 })
   const app = Fastify({ pluginTimeout: 0 })
@@ -95,9 +102,10 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
   )
   await app.after()
   const wrapped = new Map([
-    [patient, app.seata.xa(patient, { resourceId: 'patient', lockTimeout: PATIENCE_MS / 2 })],
-    [hasty, app.seata.xa(hasty, { resourceId: 'hasty', lockTimeout: SHORT_LOCK_TIMEOUT_MS })]
+    [hasty, app.seata[mode](hasty, { resourceId: 'hasty', lockTimeout: SHORT_LOCK_TIMEOUT_MS })]
   ])
+  if (mode === 'xa')
+    wrapped.set(patient, app.seata.xa(patient, { resourceId: 'patient', lockTimeout: PATIENCE_MS / 2 }))
 
   let handle: (reply: FastifyReply) => Promise<unknown>
   const config = { transaction: { timeout: HOUR_MS } }
@@ -111,31 +119,51 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
   await app.ready()
 
   async function isFinished(): Promise<boolean> {
-    for (const sql of UNFINISHED[dialect]) if (await firstValue(admin, sql)) return false
+    for (const sql of [...UNFINISHED[dialect], ...(mode === 'at' ? [UNDO_LOGS] : [])])
+      if (await firstValue(admin, sql)) return false
     return true
   }
 
-  async function resultOf({ body, skipsRelease }: Program, path: string, pool: any) {
+  async function resultOf({ body, skipsRelease }: Program, path: string, pool: any, hangUpAt?: number) {
     const run = new Run(wrapped.get(pool) ?? pool, dialect, skipsRelease && add === addClient)
+    const where = hangUpAt === undefined ? path : `${path} with a hang-up before step ${hangUpAt}`
+    let hasHungUpEarly = false
+    // Outside of a transaction, as after the reply, even a plain pool reads its arguments only when it has a connection.
+    run.reusesArguments = pool !== control && add === addClient
     handle = async (reply) => {
       let hasReplied = false
-      run.reply = () => (hasReplied = true) && reply.code(201).send('early')
+      run.reply = () => {
+        hasReplied = true
+        run.reusesArguments = false
+        return reply.code(201).send('early')
+      }
+      run.beforeStep = (index) => {
+        if (index !== hangUpAt || reply.raw.writableEnded) return
+        const closed = new Promise((resolve) => reply.raw.once('close', resolve))
+        // A route ignores its own `destroy` while it holds an answer back, but a caller can hang up then too.
+        Object.getPrototypeOf(reply.raw).destroy.call(reply.raw)
+        return closed.then(() => (hasHungUpEarly = !hasReplied))
+      }
       await run.execute([body])
       return hasReplied ? undefined : 'done'
     }
     let answer: { statusCode: number; body: string } | undefined
-    void app.inject(path).then((given) => (answer = given))
-    await eventually(() => answer !== undefined && run.running === 0, `the end of the program at ${path}`, patience)
+    void app.inject(path).then(
+      (given) => (answer = given),
+      ({ message }) => (answer = { statusCode: 499, body: message })
+    )
+    await eventually(() => answer !== undefined && run.running === 0, `the end of the program at ${where}`, patience)
     await eventually(
       () => countsOf(pool).all === countsOf(pool).idle,
-      `the return of all connections at ${path}`,
+      `the return of all connections at ${where}`,
       patience
     )
-    await eventually(isFinished, `the end of all transactions at ${path}`, patience)
+    await eventually(isFinished, `the end of all transactions at ${where}`, patience)
     const content = await admin.query(CONTENT)
     await admin.query(CLEAR)
     const rows: string[] = (content.rows ?? content[0]).map(({ line }: any) => line)
-    return { status: answer!.statusCode, text: answer!.body, seen: run.seen.sort(), rows: rows.sort() }
+    const result = { status: answer!.statusCode, text: answer!.body, seen: run.seen.sort(), rows: rows.sort() }
+    return { result, steps: run.begun, hasHungUpEarly }
   }
 
   async function hasLeftTenant(pool: any): Promise<boolean> {
@@ -146,10 +174,19 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
     return tenants.some(Boolean)
   }
 
-  return async (program) => {
-    const pool = program.mustWork ? patient : hasty
-    const expected = await resultOf(program, '/plain', control)
-    const actual = await resultOf(program, program.joins ? '/calls' : '/begins', pool)
+  return async (program, hangUps) => {
+    const pool = program.mustWork && mode === 'xa' ? patient : hasty
+    const path = program.joins ? '/calls' : '/begins'
+    const { result: expected, steps } = await resultOf(program, '/plain', control)
+    const afterHangUps: string[] = []
+    for (const step of hangUps?.(steps) ?? []) {
+      const { result, hasHungUpEarly } = await resultOf(program, path, pool, step)
+      const mayStay = !hasHungUpEarly && (mode === 'at' || isDeepStrictEqual(result.rows, expected.rows))
+      if (result.rows.length > 0 && !mayStay) afterHangUps.push(`a hang-up before step ${step} has left ${result.rows}`)
+      if (await hasLeftTenant(pool)) afterHangUps.push(`a tenant leaks after a hang-up before step ${step}`)
+    }
+    if (mode === 'at') return { end: 'hungUp', text: '', faults: afterHangUps }
+    const { result: actual } = await resultOf(program, path, pool)
     const end = actual.status < 400 ? 'same' : actual.text === expected.text ? 'declined' : 'refused'
     const faults = [
       expected.status >= 400 && !expected.text.includes(DECLINED) && `the program is wrong: ${expected.text}`,
@@ -161,7 +198,7 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
       actual.status === 503 && `it invites a retry after ${actual.text}`,
       (await hasLeftTenant(pool)) && 'a tenant leaks to the next request'
     ]
-    return { end, text: actual.text, faults: faults.filter((fault) => fault !== false) }
+    return { end, text: actual.text, faults: [...faults.filter((fault) => fault !== false), ...afterHangUps] }
   }
 }
 

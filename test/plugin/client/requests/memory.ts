@@ -1,12 +1,11 @@
-// A program that an earlier release got right must not be refused now, unless
-// docs/guides/operate/upgrading-from-0x.md lists its case.
+// A program that the last release got right must not be refused now, unless the change is intended.
 import type { TestContext } from '../../../support/context.ts'
 import type { DatabaseServer } from '../../../support/databases.ts'
 import { clientOf, isBroken, VERSIONS, type Version } from '../released.ts'
 import { createJudge, type Judge, type Verdict } from './judge.ts'
 import type { Program } from './program.ts'
 
-/** The errors of the listed cases. */
+/** The errors of the intended changes. */
 const LISTED: Record<Version, readonly RegExp[]> = { '1.0': [] }
 
 /** Returns a function that finds the releases in which a refused program worked. */

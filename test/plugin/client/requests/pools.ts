@@ -1,10 +1,16 @@
 // What the pools of pg and mysql2 spell differently.
 import type { Query } from './spellings.ts'
 
-/** The first value of the result, or an empty text. */
-export async function firstValue(on: any, query: Query): Promise<string> {
+/**
+ * The first value of the result, or an empty text.
+ * @param isReused the caller overwrites its arguments as soon as `query` has returned
+ */
+export async function firstValue(on: any, query: Query, isReused = false): Promise<string> {
   const [sql, ...values] = [query].flat()
-  const result = await on.query(sql, values)
+  const options = { sql, text: sql }
+  const sent = on.query(isReused ? options : sql, values)
+  if (isReused) Object.assign(options, { sql: 'reused', text: 'reused', values: values.fill('reused') })
+  const result = await sent
   return String(Object.values((result.rows ?? result[0])[0] ?? {})[0] ?? '')
 }
 

@@ -27,7 +27,13 @@ export class Run {
   readonly seen: string[] = []
   /** How many steps have not ended. */
   running = 0
+  /** How many steps have begun. */
+  begun = 0
+  /** The program overwrites the arguments of each query right after the call. */
+  reusesArguments = false
   reply: () => unknown = () => {}
+  /** The step waits if this returns a promise. */
+  beforeStep: (index: number) => Promise<unknown> | undefined = () => undefined
   readonly #pool: any
   readonly #dialect: Dialect
   readonly #skipsRelease: boolean
@@ -41,7 +47,11 @@ export class Run {
   async execute(steps: readonly Step[], place: Place = { on: this.#pool }): Promise<void> {
     this.running++
     try {
-      for (const step of steps) await this.#step(step, place)
+      for (const step of steps) {
+        const pause = this.beforeStep(this.begun++)
+        if (pause) await pause
+        await this.#step(step, place)
+      }
     } finally {
       this.running--
     }
@@ -51,7 +61,8 @@ export class Run {
     switch (step.type) {
       case 'query': {
         const { query, notes } = step
-        place.last = await firstValue(place.on, typeof query === 'string' ? query.replace('$last', place.last!) : query)
+        const filled = typeof query === 'string' ? query.replace('$last', place.last!) : query
+        place.last = await firstValue(place.on, filled, this.reusesArguments)
         return notes && this.seen.push(`${notes}: ${place.last}`)
       }
       case 'pause':
