@@ -148,6 +148,30 @@ poolTest("the callbacks of another caller are not taken for a transaction's", as
   t.deepEqual(await entries(database), [1, 2, 3, 4, 5])
 })
 
+atTest(
+  "a socket that replaces a transaction's broken one does not belong to that transaction",
+  async (t, database) => {
+    await database.migrate('CREATE TABLE entry (id INT PRIMARY KEY)')
+    const { plain, pool, commit, transactions } = await database.service({ size: 1 })
+    await commit(async () => {
+      const one = await connect(pool)
+      const waiting = transactions.outside(() =>
+        called((done) => plain.query('SELECT 1', () => plain.query(add(1), done)))
+      )
+      await new Promise((ended) =>
+        one
+          .on('error', () => {})
+          .once('end', ended)
+          .connection.stream.destroy()
+      )
+      one.release()
+      await waiting
+    })
+    t.deepEqual(await entries(database), [1])
+  },
+  'postgres'
+)
+
 poolTest('a listener of the pool may use it', async (t, { plain, pool, commit }) => {
   const results: Promise<string>[] = []
   await plain.query('SELECT 1')
