@@ -67,7 +67,12 @@ export function resultOf(dialect: Dialect, command: string): unknown {
     : [{ fieldCount: 0, affectedRows: 0, insertId: 0, info: '', serverStatus: 2, warningStatus: 0, changedRows: 0 }]
 }
 
-const REFUSALS = ['SEATA_STATEMENT_UNSUPPORTED', 'SEATA_TRANSACTION_ENDED', 'SEATA_LOCAL_TRANSACTION_LOST']
+const REFUSALS = [
+  'SEATA_STATEMENT_UNSUPPORTED',
+  'SEATA_TRANSACTION_ENDED',
+  'SEATA_LOCAL_TRANSACTION_LOST',
+  'SEATA_CANNOT_UNDO'
+]
 
 /** A refused statement may have been the clean-up of its session, so its connection must not be used again. */
 export function isRefusal(error: unknown): boolean {

@@ -213,6 +213,20 @@ export const AT_LOAN_CASES: Record<string, AtLoanCase> = {
       )
   },
 
+  async 'a borrower whose clean-up cannot be undone leaves no setting to the next'(t, service, { dialect, sql }) {
+    await sql('CREATE TABLE unknown (id INT)')
+    const [set, cleanUp, show] =
+      dialect === 'mysql'
+        ? ["SET @tenant = 'a'", 'DELETE FROM unknown WHERE (@tenant := NULL)', 'SELECT @tenant']
+        : ["SET app.tenant = 'a'", 'RESET ALL', "SELECT current_setting('app.tenant', true)"]
+    const work = (one: any) => one.query(set).then(() => one.query(cleanUp))
+    await t.throwsAsync(
+      service.commit(() => service.onConnection(work)),
+      { code: 'SEATA_CANNOT_UNDO' }
+    )
+    t.is(await firstValue(service.pool, show), '')
+  },
+
   async 'a connection is not taken back while its statement runs'(t, service, { pool, sql, dialect }) {
     await sql('CREATE TABLE gate (id INT PRIMARY KEY); INSERT INTO gate VALUES (1)')
     const blocker = await connect(pool(1))
