@@ -45,7 +45,8 @@ export function afterRollback(answer: Answer, limit = DEFAULT_BUFFER_LIMIT): str
 
 function decoded({ headers, body }: Answer, maxOutputLength: number): Buffer {
   const encoding = String(headers['content-encoding'] ?? 'identity').toLowerCase()
-  if (encoding === 'identity' || body.length === 0) return body
+  // Yoga calls the encoding of its event streams `none`.
+  if (encoding === 'identity' || encoding === 'none' || body.length === 0) return body
   const decoder = DECODERS.get(encoding)
   if (!decoder) throw new TypeError(`the answer to a GraphQL mutation has the unknown encoding ${encoding}`)
   try {

@@ -11,6 +11,7 @@ import {
   XID_SPELLINGS
 } from '../outgoing/headers.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
+import { READ_METHODS } from './exemptions.ts'
 import { withStatus } from './response.ts'
 
 /** Says whether the caller may make this request a part of its transaction. It runs after all `preHandler` hooks. */
@@ -33,6 +34,8 @@ const HIDDEN = [...XID_SPELLINGS, WITHHELD_HEADER, WORK_HEADER, WRITERS_HEADER]
 const OUTSIDE = "or make the call with the propagation notSupported, or in an action with nested: 'outside'"
 const REFUSALS = {
   plainRoute: 'its route does not say whether it joins: set config.transaction to true, or to false if it runs alone',
+  staleRead:
+    'XA hides what that has written in this service: set config.transaction to false if the route needs none of it',
   untrusted: 'the option trust does not accept its caller',
   withheld: `has no XID: list this service in the caller's propagateTo, ${OUTSIDE}`,
   injected: `has no XID: give app.inject the headers of seata.headers(), ${OUTSIDE}`
@@ -79,14 +82,23 @@ export async function trustedXid(request: FastifyRequest, trust: Trust | undefin
   return xid
 }
 
-/**
- * The error for a request that would commit alone, although it has an XID or was injected by a transaction.
- * @param problem why an XID is of no use
- */
-export function refuseOffer(reply: FastifyReply, problem: 'plainRoute' | 'untrusted'): Error | undefined {
+/** The error for a request to a transactional route that has an XID or was injected, but has not joined. */
+export function refuseOffer(reply: FastifyReply): Error | undefined {
   const { xids = [], injector } = offers.get(reply.request) ?? {}
-  if (xids.length > 0 || (injector && problem === 'plainRoute')) return refuse(reply, REFUSALS[problem])
+  if (xids.length > 0) return refuse(reply, REFUSALS.untrusted)
   return injector && refuse(reply, REFUSALS.injected)
+}
+
+/**
+ * The error for a request with an XID, or an injected one, whose route does not say whether it joins. Such a route may
+ * only read, and only if it cannot miss a write of the transaction.
+ * @param name of this service: see transactions/writers.ts
+ */
+export function refuseOnPlainRoute(reply: FastifyReply, name: string): Error | undefined {
+  const { xids = [], injector, writers = injector?.writers.forCall } = offers.get(reply.request) ?? {}
+  if (xids.length === 0 && !injector) return undefined
+  if (!READ_METHODS.includes(reply.request.method)) return refuse(reply, REFUSALS.plainRoute)
+  return String(writers).includes(name) ? refuse(reply, REFUSALS.staleRead) : undefined
 }
 
 export function isWithheld(request: FastifyRequest): boolean {

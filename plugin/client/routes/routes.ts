@@ -10,6 +10,7 @@ import { NO_WORK_HEADER } from '../outgoing/headers.ts'
 import type { Labels } from '../transactions/labels.ts'
 import type { ManagedTransaction, TransactionOptions } from '../transactions/transaction.ts'
 import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
+import { writerName } from '../transactions/writers.ts'
 import { inviteRetry, markIfBusy } from './busy.ts'
 import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
 import { Exchange, type ExchangeOptions } from './exchange.ts'
@@ -22,7 +23,16 @@ import {
   runsAlone
 } from './exemptions.ts'
 import { Idempotency, type IdempotencyOptions } from './idempotency.ts'
-import { isWithheld, refuseOffer, refuseWithheld, type Trust, takeOffer, trustedXid, writersOf } from './incoming.ts'
+import {
+  isWithheld,
+  refuseOffer,
+  refuseOnPlainRoute,
+  refuseWithheld,
+  type Trust,
+  takeOffer,
+  trustedXid,
+  writersOf
+} from './incoming.ts'
 import { forbidRetryIfEscaped, forwardInTransaction, passXid } from './proxy.ts'
 import { hasReplyFrom } from './reply-from.ts'
 import { reportNoWork } from './report.ts'
@@ -107,21 +117,22 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
     markIfBusy(reply, error)
     done()
   })
+  const name = writerName(services.applicationId)
   // On the root, because a proxy outside the plugin's scope must not forward an XID either.
   rootOf(app).addHook('onRequest', (request, reply, done) => {
     const { transactions } = services
     // A request from app.inject starts in the context of its caller.
     takeOffer(request, transactions.working())
     reportNoWork(reply)
-    const error = missedRoute(request) ?? (isPlainWrite(request) ? refuseOffer(reply, 'plainRoute') : undefined)
+    const error = missedRoute(request) ?? (isPlain(request) ? refuseOnPlainRoute(reply, name) : undefined)
     if (transactions.peek()) transactions.outside(() => done(error))
     else done(error)
   })
 }
 
-/** The route does not say whether it joins, and the request may write. */
-function isPlainWrite({ routeOptions, method, is404 }: FastifyRequest): boolean {
-  return !READ_METHODS.includes(method) && routeOptions.config.transaction === undefined && !is404
+/** The route does not say whether it joins. */
+function isPlain({ routeOptions, is404 }: FastifyRequest): boolean {
+  return routeOptions.config.transaction === undefined && !is404
 }
 
 /** Whether a withheld XID matters depends on `trust`, which can only be asked after the app's own hooks. */
@@ -129,7 +140,7 @@ function guardPlainRoute(scope: FastifyInstance, route: RouteOptions, trust: Tru
   if ([route.method].flat().every((method) => READ_METHODS.includes(method))) return
   scope.after(async () => {
     route.preHandler = [route.preHandler ?? []].flat().concat((request, reply, next) => {
-      if (isWithheld(request) && isPlainWrite(request)) refuseWithheld(reply, trust).then(next, next)
+      if (isWithheld(request) && !READ_METHODS.includes(request.method)) refuseWithheld(reply, trust).then(next, next)
       else next()
     })
   })
@@ -205,7 +216,7 @@ function addHooks(
       const exemption = exemptionOf(request, options, isProxy)
       if (xid) removeHeader(reply, NO_WORK_HEADER)
       else if (!runsAlone(request, options, exemption)) {
-        const refusal = isWithheld(request) ? await refuseWithheld(reply, trust) : refuseOffer(reply, 'untrusted')
+        const refusal = isWithheld(request) ? await refuseWithheld(reply, trust) : refuseOffer(reply)
         if (refusal) throw refusal
       }
       if (isProxy && xid && exemption === 'supports') passXid(reply, xid)

@@ -37,7 +37,7 @@ export interface Replacement {
 
 const MULTI_STATUS = 207
 const NOT_MODIFIED = 304
-const ABOUT_BYTES = ['content-encoding', 'content-length', 'etag']
+const ABOUT_BYTES = ['content-encoding', 'content-length']
 
 /**
  * Undefined if nobody needs the whole response, so that the decision begins without delay. A rollback ends the wait,

@@ -40,25 +40,6 @@ async function order({ work, xids }: Service): Promise<number> {
   return 1
 }
 
-longTest('mercurius', async (t) => {
-  const require = await loader('mercurius', 'graphql')
-  const service = await createService(t, server())
-  const { app } = service
-  const schema = 'type Query { a: Int } type Mutation { order: Int }'
-  await follow(MERCURIUS, {
-    app,
-    mercurius: require('mercurius'),
-    schema,
-    resolvers: { Mutation: { order: () => order(service) } }
-  })
-  for (const _ of BOTH)
-    t.is(
-      (await app.inject({ method: 'POST', url: '/graphql', payload: { query: 'mutation { order }' } })).statusCode,
-      200
-    )
-  t.deepEqual(await fatesOf(service), BOTH)
-})
-
 /** Sends a failing request again with the ETag of its answer. Returns both statuses and fates. */
 async function repeatWithEtag(service: Service, request: InjectOptions): Promise<unknown[]> {
   const first = await service.app.inject(request)

@@ -49,8 +49,10 @@ async function startServices(t: ExecutionContext, database: XaDatabase, ...names
       app.post(url, { config: { transaction: { timeout: HOUR_MS, ...transaction } } }, async ({ headers }, reply) => {
         reply.code(await run(JSON.parse(String(headers.steps))))
       })
+    app.get('/plain', async () => '')
+    app.get('/alone', { config: { transaction: false } }, async () => '')
     await app.listen({ host: '127.0.0.1', port: ports[index]! })
-    return { seata: app.seata, pool, run }
+    return { app, seata: app.seata, run }
   }
   const services = await Promise.all(names.map(start))
   /** The first service runs the steps in a transaction. Resolves with its end, and the answers to all calls. */
@@ -177,6 +179,29 @@ xaTest('other calls commit: after reads, to other services, without SQL, or if i
   for (const [steps, options] of orders) t.is((await order(steps, options))[0], 'committed', JSON.stringify(steps))
   t.deepEqual(await database.entries(), [1, 2, 3, 4, 5, 6, 7, 8, 9])
 })
+
+xaTest(
+  'a route that does not say whether it joins is refused after a write in its service',
+  async (t, database) => {
+    const { services, origins } = await startServices(t, database, 'orders', 'bills', 'bills')
+    const { app, seata, run } = services[0]!
+    const after = (steps: Step[], read: () => Promise<unknown>) => seata.transaction({}, () => run(steps).then(read))
+    const refused = { message: /XA hides what that has written/ }
+    await t.throwsAsync(
+      after([[1, '/', add(1)]], () => fetch(`${origins[2]}/plain`)),
+      refused
+    )
+    await t.throwsAsync(
+      after([add(2)], () => app.inject('/plain')),
+      refused
+    )
+    await after([[1, '/', add(3)]], () => fetch(`${origins[2]}/alone`))
+    await after([[1, '/', add(4)]], () => app.inject('/plain'))
+    await after([add(5)], () => fetch(`${origins[2]}/plain`))
+    t.deepEqual(await database.entries(), [3, 4, 5])
+  },
+  'postgres'
+)
 
 xaTest('one process refuses a second call even if its caller passes on no names', async (t, database) => {
   const { services } = await startServices(t, database, 'orders', 'bills')
