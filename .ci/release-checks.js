@@ -12,7 +12,9 @@ export function disagreementsIn(root, { tag, date } = {}) {
   const { version } = JSON.parse(read('package.json'))
   const lock = JSON.parse(read('package-lock.json'))
   const ofChart = (key) => new RegExp(`^${key}: "?([^"\\s]+)`, 'm').exec(read('examples/helm/Chart.yaml'))?.[1]
-  const [, newest = ''] = read('docs/CHANGELOG.md').split(/^## /m)
+  const [, ...sections] = read('docs/CHANGELOG.md').split(/^## /m)
+  // Between releases, the files can be built, but not tagged.
+  const [newest = ''] = sections.slice(Number(tag === undefined && sections[0]?.startsWith('Unreleased')))
   const [, logged, loggedDate, notes = ''] = /^(\S+)(?: \((\d{4}-\d\d-\d\d)\))?[^\n]*(.*)/s.exec(newest) ?? []
   const versions = {
     'package-lock.json': lock.version,

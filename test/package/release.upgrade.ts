@@ -14,6 +14,8 @@ import { gitUrl, ROOT, run } from './project.ts'
 const { version } = manifest
 const CLIENT_PAGE = 'plugin/client/README.md'
 const repository = fileURLToPath((await gitUrl()).replace('git+', ''))
+/** A file as it is at a release. */
+const atRelease = (file: string) => read(file).replace(/^## Unreleased.*?(?=^## )/ms, '')
 const release = (...args: string[]) => run(repository, 'npm', 'run', 'release', '--', ...args)
 
 test('the changelog dates each release from 1.0 on by its commit', async (t) => {
@@ -34,10 +36,11 @@ test.serial('a release is refused if versions or the changelog disagree', async 
     ['examples/helm/Chart.yaml', /appVersion.*/, '', /appVersion has none/],
     ['docs/CHANGELOG.md', `## ${version}`, '## 9.9.9', /first section has 9.9.9/],
     ['docs/CHANGELOG.md', '\n## ', `\n## ${version}\n\n## `, /first section is empty/],
+    ['docs/CHANGELOG.md', '\n## ', '\n## Unreleased\n\n## ', /first section has Unreleased/],
     ['docs/CHANGELOG.md', /## .*/, `## ${version} (2020-01-01)`, /needs the date of the commit/],
     ['LICENSE', 'a', 'b', /uncommitted changes/]
   ] as const) {
-    writeFileSync(join(repository, file), read(file).replace(from, to))
+    writeFileSync(join(repository, file), atRelease(file).replace(from, to))
     await t.throwsAsync(release('--tag', `v${version}`), { message })
     writeFileSync(join(repository, file), read(file))
   }
@@ -53,7 +56,7 @@ for (const next of ['1.0.0', '1.0.0-rc.1'])
     t.teardown(async () => void (await run(repository, 'git', 'checkout', '.')))
     for (const file of ['package.json', 'package-lock.json', 'examples/helm/Chart.yaml'])
       writeFileSync(join(repository, file), read(file).replaceAll(version, next))
-    writeFileSync(join(repository, 'docs/CHANGELOG.md'), read('docs/CHANGELOG.md').replace(/^## .*/m, heading))
+    writeFileSync(join(repository, 'docs/CHANGELOG.md'), atRelease('docs/CHANGELOG.md').replace(/^## .*/m, heading))
     // All problems are listed. This one comes last, and saves us the build.
     await t.throwsAsync(release('--tag', `v${next}`, '--out', 'docs'), {
       message: /was built:\n(there are uncommitted changes\n)?the folder docs is not empty/
