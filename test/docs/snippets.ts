@@ -18,6 +18,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/guides/node/orms.md': ['test/plugin/client/at/orms/orms.ts'],
   'docs/guides/node/queues.md': ['test/plugin/client/xa/queue-cases.ts'],
   'docs/guides/node/xa.md': ['test/plugin/client/xa/setup-cases.ts'],
+  'docs/reference/at.md': ['test/plugin/client/at/identity-cases.ts'],
   'docs/reference/xa.md': ['test/plugin/client/xa/recovery-cases.ts'],
   'docs/guides/node/tcc.md': ['test/plugin/client/branches/page-cases.ts'],
   'docs/tutorials/checkout.md': ['test/plugin/client/shop/shop-cases.ts'],
