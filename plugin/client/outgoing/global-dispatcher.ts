@@ -17,8 +17,12 @@ const REALMS = new Set<Record<symbol, Dispatcher | undefined> & { Headers?: unkn
   runInThisContext('globalThis')
 ])
 
-const interceptors = new Set<Interceptor>()
-const originals = new WeakMap<Dispatcher, Dispatcher>()
+/** All copies of this package in a process share these, or they would wrap each other's wrappers without end. */
+const SHARED = Symbol.for('fastify-seata.dispatchers')
+const registry = globalThis as {
+  [SHARED]?: { interceptors: Set<Interceptor>; originals: WeakMap<Dispatcher, Dispatcher> }
+}
+const { interceptors, originals } = (registry[SHARED] ??= { interceptors: new Set(), originals: new WeakMap() })
 
 /** May be repeated, and then also covers a dispatcher that the program has set in the meantime. */
 export function intercept(interceptor: Interceptor): void {

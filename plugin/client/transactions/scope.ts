@@ -61,6 +61,7 @@ export abstract class Scope implements ManagedTransaction {
   isMarked = false
   hasBranches = false
   isVetoed = false
+  hasWorkAfterFailure = false
   /** The app has called `commit()` itself, which only a launcher allows. */
   isCommittedEarly = false
   protected readonly shared: Shared

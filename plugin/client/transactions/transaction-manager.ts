@@ -75,8 +75,10 @@ export class TransactionManager implements Transactions {
 
   current(): Scope | undefined {
     const context = this.#shared.storage.getStore()
+    if (!isAfterFailure(context)) return context?.effective
+    context.failed.hasWorkAfterFailure = true
     // The rollback comes only now, so that an error handler can still call `commit()`.
-    if (isAfterFailure(context) && !context.failed.isCommittedEarly) void context.failed.rollback(context.cause)
+    if (!context.failed.isCommittedEarly) void context.failed.rollback(context.cause)
     return this.peek()
   }
 
@@ -200,6 +202,8 @@ export class TransactionManager implements Transactions {
     const pending = !IGNORE_OUTER.includes(options.propagation) && this.current()?.pendingOutcome()
     if (pending) await pending
     if (this.isAfterCommit && !IGNORE_OUTER.includes(options.propagation)) this.noteLateWork()
+    const context = this.#shared.storage.getStore()
+    if (isAfterFailure(context) && options.propagation === 'requiresNew') context.failed.hasWorkAfterFailure = true
     const outer = this.peek()
     const scope = await this.#open(options, outer)
     const run = () => (scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined)))

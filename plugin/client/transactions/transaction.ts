@@ -102,6 +102,8 @@ export interface ManagedTransaction extends Transaction {
   readonly isRollbackOnly: boolean
   /** The app itself has called `setRollbackOnly`. */
   readonly isMarked: boolean
+  /** After `enterAfterFailure`, an operation has run outside, and may have committed. */
+  readonly hasWorkAfterFailure: boolean
   /** See `noteBranch`. */
   readonly hasBranches: boolean
   /** The work has failed, and may have left branches. So the launcher must not commit, even if it tolerates that. */

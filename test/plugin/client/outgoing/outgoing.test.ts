@@ -405,3 +405,16 @@ test.serial('mayFail does not tolerate a repeated request, even if all its attem
       { ...ROLLED_BACK, message: /twice/ }
     )
 })
+
+test.serial('two copies of the package wrap the global dispatcher only once', async (t) => {
+  const path = '../../../../plugin/client/outgoing/global-dispatcher.ts'
+  const copies = [await import(path), await import(`${path}?copy`)]
+  const seen = new Set()
+  const unchanged = <T>(dispatch: T) => dispatch
+  for (const { intercept, stopIntercepting } of [...copies, ...copies]) {
+    intercept(unchanged)
+    t.teardown(() => stopIntercepting(unchanged))
+    seen.add(getGlobalDispatcher())
+  }
+  t.is(seen.size, 1)
+})

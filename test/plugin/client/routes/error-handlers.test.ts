@@ -2,6 +2,7 @@
 import from from '@fastify/reply-from'
 import test, { type ExecutionContext } from 'ava'
 import type { FastifyReply, FastifyRequest } from 'fastify'
+import type { Propagation } from '../../../../plugin/client/index.ts'
 import { turns } from '../../../support/eventually.ts'
 import {
   createService,
@@ -41,8 +42,8 @@ for (const [title, failure] of Object.entries(FAILURES))
     app.setNotFoundHandler(async (_, reply) => again().then(() => reply.code(202).send('queued')))
     app.post('/', TRANSACTIONAL, async (_, reply) => take().then(() => failure(reply, service)))
     const { statusCode } = await app.inject(POST)
-    // After a timeout, the handler still runs, so no success may leave.
-    t.deepEqual([statusCode, await fate(), xids.length], [title === 'a timeout' ? 503 : 202, 'committed', 1])
+    // After a timeout, the handler still runs, so no success may leave. A 503 would invite a third attempt.
+    t.deepEqual([statusCode, await fate(), xids.length], [title === 'a timeout' ? 500 : 202, 'committed', 1])
   })
 
 async function start(
@@ -120,3 +121,13 @@ for (const [title, handler] of [
     }
     await t.throwsAsync(seata.transaction({ timeout: HOUR_MS }, call), { code: 'SEATA_ROLLED_BACK' })
   })
+
+test('after a timeout, the 503 stays only if the error handler has begun no other transaction', async (t) => {
+  const { app, expire } = await createService(t, server())
+  let propagation: Propagation
+  app.setErrorHandler((_, __, reply) => app.seata.transaction({ propagation }, () => void reply.code(200).send()))
+  app.post('/', TRANSACTIONAL, () => new Promise(expire))
+  const statuses = []
+  for (propagation of ['notSupported', 'requiresNew'] as const) statuses.push((await app.inject(POST)).statusCode)
+  t.deepEqual(statuses, [503, 500])
+})
