@@ -210,7 +210,7 @@ export class App {
 
   /** A called service has failed, and the TM tolerates that. */
   async #commitAfterVeto(xid: string): Promise<void> {
-    const branchStatus = BranchStatus.PhaseOne_PrepareFailed
+    const branchStatus = BranchStatus.PhaseOne_Failed
     const veto = { type: 13, xid, ...VETO, branchStatus, applicationData: VETO.resourceId, branchType: BranchType.TCC }
     if ((await this.#ask(veto))?.resultCode !== 1) return
     this.#options.judges.vetoed(xid)

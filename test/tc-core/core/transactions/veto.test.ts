@@ -6,7 +6,7 @@ import { MAX_REASON, VETO } from '../../../../tc-core/wire/own-client.ts'
 import { Harness } from '../harness.ts'
 
 function veto(h: Harness, xid: string, applicationData = 'HTTP 409 in wallet', about: object = VETO) {
-  const branchStatus = BranchStatus.PhaseOne_PrepareFailed
+  const branchStatus = BranchStatus.PhaseOne_Failed
   return h.request({ type: BranchReport.code, xid, branchStatus, applicationData, ...about })!
 }
 
