@@ -6,6 +6,7 @@ import type { Nested } from '../common/options.ts'
 import { Running } from '../common/running.ts'
 import type { Branch, Explain, PhaseTwoResult, Resource, Resources } from '../connection/resource.ts'
 import type { Queries, Statement } from '../databases/database.ts'
+import { type WriteBan, withWriteBan } from '../databases/write-ban.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import type { BranchContext, PrepareContext, RollbackContext } from './definitions.ts'
 import type { Fence } from './fence/fence.ts'
@@ -167,23 +168,27 @@ export class TccAction implements Resource {
     const run = async () => await handlers.prepare(input, { ...contextOf(attempt.branch, client), signal }, session)
     const onNested = () => {
       attempt.hasNested = true
-      if (!nested) this.#refuse(attempt, 'nested', NESTED_CHOICES)
+      if (!nested) throw this.#refuse(attempt, 'nested', NESTED_CHOICES)
     }
-    // If the handler failed after such a write, the fence would skip the rollback, and the write would stay.
-    const onWrite = () => {
-      if (fence && !isExternal && this.#attempts.get(keyOf(attempt.branch)))
-        this.#refuse(attempt, 'effects', "'external', because its phase one writes beside its client")
+    // If the handler failed after a write beside its client, the fence would skip the rollback, and the write would
+    // stay. A handler that suspends its transaction wants just that.
+    const ban: WriteBan = {
+      isInForce: () =>
+        this.#attempts.get(keyOf(attempt.branch)) === attempt && !transactions.suspendedXids.includes(xid),
+      refuse: () => this.#refuse(attempt, 'effects', "'external', because its phase one writes beside its client")
     }
-    return nested === 'outside'
-      ? transactions.outsideWatched(onWrite, () => transactions.onBehalfOf(xid, run))
-      : transactions.inPhaseOne(xid, onNested, run)
+    return withWriteBan(fence && !isExternal ? ban : undefined, () =>
+      nested === 'outside'
+        ? transactions.outside(() => transactions.onBehalfOf(xid, run))
+        : transactions.inPhaseOne(xid, onNested, run)
+    )
   }
 
   /** A handler that catches this error would succeed without a part of its work, so the commit is forbidden too. */
-  #refuse({ transaction }: Attempt, option: string, expected: string): never {
+  #refuse({ transaction }: Attempt, option: string, expected: string): Error {
     const error = invalidOption(`${option} of ${this.id}`, expected)
     transaction.markFailed(error)
-    throw error
+    return error
   }
 
   /**
@@ -319,9 +324,12 @@ export class TccAction implements Resource {
     return (client, session, isSqlKept) =>
       transactions.onBehalfOf(branch.xid, async () => {
         const [input, context] = [inputOf(branch), contextOf(branch, client)]
-        return await (name === 'commit'
-          ? handlers.commit(input, context, session)
-          : handlers.rollback(input, { ...context, isSqlKept }, session))
+        // A rollback that is repeated at once can run inside phase one of an outer action.
+        return await withWriteBan(undefined, async () =>
+          name === 'commit'
+            ? await handlers.commit(input, context, session)
+            : await handlers.rollback(input, { ...context, isSqlKept }, session)
+        )
       })
   }
 }

@@ -1,18 +1,21 @@
 // Refuses the work of a global transaction on the original of a wrapped pool, because no rollback would undo it.
+// Phase one of an action may use that pool, but must obey its ban on writes (databases/write-ban.ts).
 //
 // The async context tells whose work it is. But a driver calls back in the context of whichever caller has opened the
 // socket, or has released the connection, so the code of another caller could seem to be in that caller's transaction.
 // Hence the pool does its own work outside of all transactions.
+import { EventEmitter } from 'node:events'
 import type { Dialect } from '../databases/database.ts'
 import { isOwnUse } from '../databases/plain-pool.ts'
 import { readSql } from '../databases/sql/sql.ts'
 import { inCallerContext } from '../databases/wrap.ts'
+import { banOn, currentBan, withWriteBan } from '../databases/write-ban.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { noteFailure } from './loan.ts'
 import { unsupported } from './mode.ts'
 
 type Method = (...args: unknown[]) => unknown
-type Statement = { readonly text?: unknown; readonly sql?: unknown; readonly [option: string]: unknown } | undefined
+type Statement = { readonly text?: unknown; readonly sql?: unknown; [option: string]: unknown } | undefined
 
 /** The methods that hand out a connection, that serve the next caller in the queue, and that send a statement. */
 const METHODS = {
@@ -42,7 +45,7 @@ export class BypassGuard {
     const { take, serve } = METHODS[dialect]
     this.#restore = [
       intercept(pool, take, (send, args) => this.#take(send, args)),
-      ...[serve, 'emit'].map((name) => intercept(pool, name, (send, args) => transactions.outside(() => send(...args))))
+      ...[serve, 'emit'].map((name) => intercept(pool, name, (send, args) => this.#outside(() => send(...args))))
     ]
   }
 
@@ -68,10 +71,10 @@ export class BypassGuard {
       return isFunction(callback) ? process.nextTick(callback, error, undefined, ignore) : Promise.reject(error)
     }
     const note = (connection: unknown) => this.#noteTaker(connection as object | undefined, !isOwn)
-    if (!isFunction(callback)) return this.#transactions.outside(() => take() as Promise<unknown>).then(note)
+    if (!isFunction(callback)) return this.#outside(() => take() as Promise<unknown>).then(note)
     const report = isOwn ? callback : inCallerContext(callback)
     const taken: Method = (error, connection, ...rest) => report(error, note(connection), ...rest)
-    return this.#transactions.outside(() => take(taken))
+    return this.#outside(() => take(taken))
   }
 
   #noteTaker(connection: object | undefined, isApp: boolean): unknown {
@@ -89,18 +92,44 @@ export class BypassGuard {
    * a connection for a cursor or a lock while it runs transactions.
    */
   #send(connection: object, send: Method, args: unknown[]): unknown {
-    const transaction = this.#isWithApp.get(connection) && this.#bypassed
-    if (!transaction) return send(...args)
+    if (!this.#isWithApp.get(connection)) return send(...args)
+    const transaction = this.#bypassed
+    if (!transaction && !currentBan()) return send(...args)
     const statement = args[0] as Statement
-    const sql = readSql(String(statement?.text ?? statement?.sql ?? statement), this.#dialect)
-    // A callback stays in the transaction, because it may write next.
-    if (!sql.isWriting && !sql.isImport && !sql.has(/(^|;)\s*call\b/i)) return send(...args.map(inCallerContext))
-    const error = this.#refuse(transaction, 'a connection of the original pool was used for a write')
+    const error = this.#refusalOf(String(statement?.text ?? statement?.sql ?? statement), transaction)
+    if (error) return this.#fail(args, error)
+    // A callback stays in its caller's context, because it may write next. A pool of mysql2 puts it into a command.
+    if (statement?.onResult) statement.onResult = inCallerContext(statement.onResult)
+    return send(...args.map(inCallerContext))
+  }
+
+  #refusalOf(text: string, transaction: ManagedTransaction | undefined): Error | undefined {
+    if (!transaction) return banOn(text, this.#dialect)?.refuse()
+    const sql = readSql(text, this.#dialect)
+    if (sql.isWriting || sql.isImport || sql.has(/(^|;)\s*call\b/i))
+      return this.#refuse(transaction, 'a connection of the original pool was used for a write')
+  }
+
+  /** Reports the error of a statement as its driver would. */
+  #fail(args: unknown[], error: Error): unknown {
+    const statement = args[0] as Statement
     const callback = [...args, statement?.callback, statement?.onResult].find(isFunction)
-    if (callback) return process.nextTick(callback, error)
-    // The caller expects a stream or a command, and no promise.
-    if (statement?.submit || this.#dialect === 'mysql') throw error
-    return Promise.reject(error)
+    if (!callback) {
+      // The caller expects a stream or a command, and no promise.
+      if (statement?.submit || this.#dialect === 'mysql') throw error
+      return Promise.reject(error)
+    }
+    process.nextTick(callback, error)
+    if (this.#dialect === 'postgres') return undefined
+    // A pool of mysql2 releases the connection when the command ends.
+    const command = new EventEmitter()
+    process.nextTick(() => command.emit('end'))
+    return command
+  }
+
+  /** Runs the pool's own work, from which other callers get their callbacks. */
+  #outside<T>(work: () => T): T {
+    return withWriteBan(undefined, () => this.#transactions.outside(work))
   }
 
   /** The transaction must not commit without this work, even if the caller catches the error. */

@@ -12,6 +12,7 @@ import { setImmediate } from 'node:timers/promises'
 import { hasCode, SeataError } from '../common/errors.ts'
 import type { Dialect } from '../databases/database.ts'
 import { readSql } from '../databases/sql/sql.ts'
+import { banOn, type WriteBan } from '../databases/write-ban.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type Interceptor, type Mode, resultOf, type Send } from './mode.ts'
 
@@ -56,7 +57,7 @@ export class Loan implements Interceptor {
   }
 
   passes(sql: string, isStream?: boolean): boolean {
-    if (this.isTakenBack || !this.#inner.passes(sql, isStream)) return false
+    if (this.isTakenBack || this.#banOn(sql) || !this.#inner.passes(sql, isStream)) return false
     this.#end()
     return true
   }
@@ -68,7 +69,8 @@ export class Loan implements Interceptor {
   }
 
   runOnce(...args: Parameters<Interceptor['runOnce']>): Promise<unknown> {
-    return this.#inner.runOnce(...args)
+    const [, sql] = args
+    return this.#refuseBanned(sql) ?? this.#inner.runOnce(...args)
   }
 
   stream(sql: string, start: () => void): Promise<unknown> {
@@ -88,6 +90,17 @@ export class Loan implements Interceptor {
     this.#inner.release(release, isClosing)
   }
 
+  /** A write that joins a global transaction is undone with it, so no ban applies. */
+  #banOn(sql: string): WriteBan | undefined {
+    const ban = banOn(sql, this.#dialect)
+    return ban && !this.owner?.xid && !this.#mode.transactions.current() ? ban : undefined
+  }
+
+  #refuseBanned(sql: string): Promise<never> | undefined {
+    const ban = this.#banOn(sql)
+    return ban && Promise.reject(ban.refuse())
+  }
+
   #watch(sql: string, start: () => Promise<unknown>): Promise<unknown> {
     if (this.#refusal && !this.#isCleanUp(sql)) this.#refusal = undefined
     const transaction = this.#mode.current() ?? this.owner
@@ -100,7 +113,7 @@ export class Loan implements Interceptor {
       else if (isOutside) this.#end()
     }
     try {
-      const result = start()
+      const result = this.#refuseBanned(sql) ?? start()
       this.#last = result.then(() => (isOutside || SESSION_LOCK.test(sql)) && this.#end(), failed)
       return result
     } catch (error) {

@@ -6,7 +6,8 @@
 //    promises and streams into one form, a text with a `Send` function.
 // 2. For a statement of `pool.query`, the `Mode` (mode.ts) makes the transaction wait for it. Then the wrapper takes a
 //    connection for it.
-// 3. The connection's `Loan` (loan.ts) watches for refusals, and takes back a connection that its borrower abandons.
+// 3. The connection's `Loan` (loan.ts) refuses a banned write (databases/write-ban.ts), watches for refusals, and takes
+//    back a connection that its borrower abandons.
 // 4. The mode's `Interceptor` decides what reaches the database: at/common/connection.ts or xa/connection.ts.
 //
 // These rules hold for both drivers and both modes:

@@ -1,4 +1,5 @@
 // What has no safe default must be stated: `effects`, `nested`, and the mode of `migrate`. branches.kv.ts runs these tests.
+import { promisify } from 'node:util'
 import type { ExecutionContext } from 'ava'
 import { FenceStatus } from '../../../../plugin/client/branches/fence/table.ts'
 import { type ClientOptions, migrate, migrationSql } from '../../../../plugin/client/index.ts'
@@ -37,6 +38,31 @@ function writesOn(pool: any, { dialect }: TestDatabase): Record<string, () => Pr
     }
   }
   return { 'on the pool': () => note(promises, 'pool'), 'in a local transaction': inLocalTransaction }
+}
+
+/** Ways to write with raw callbacks, each from the callback of a read. An error that is thrown there is uncaught. */
+function callbacksOn(given: any, { dialect }: TestDatabase): Record<string, () => Promise<unknown>> {
+  const pool = given.pool ?? given
+  const write = (on: any, method: string, done: (error: unknown) => void) =>
+    on.query('SELECT 1', () => on[method]("INSERT INTO notes (note) VALUES ('raw')", done))
+  const onConnection = (method: string, done: (error: unknown) => void) =>
+    pool[dialect === 'postgres' ? 'connect' : 'getConnection']((_: unknown, connection: any) =>
+      write(connection, method, (error) => {
+        connection.release()
+        done(error)
+      })
+    )
+  return Object.fromEntries(
+    (dialect === 'postgres' ? ['query'] : ['query', 'execute']).flatMap((method) => [
+      [`${method} of the pool`, () => promisify(write)(pool, method)],
+      [`${method} of a connection`, () => promisify(onConnection)(method)]
+    ])
+  )
+}
+
+function isIdle(given: any): boolean {
+  const pool = given.pool ?? given
+  return (pool.totalCount ?? pool._allConnections.length) === (pool.idleCount ?? pool._freeConnections.length)
 }
 
 /**
@@ -153,7 +179,69 @@ for (const [mode, only] of [['at'], ['xa', 'postgres']] as const) {
     },
     only
   )
+
+  for (const nested of ['outside', 'join'] as const)
+    databaseTest(
+      `with local effects and '${nested}', phase one may read on the original pool of ${mode}(), but not write`,
+      async (t, database) => {
+        const client = await start(t, { nested })
+        const { seata } = client
+        const fence = database.pool()
+        await migrate(fence, { mode })
+        const pool = seata[mode](fence)
+        const [plain, wrapped] = [fence, pool].map((one) => one.promise?.() ?? one)
+        const assertRefused = await declareRefused(t, client, { fence })
+        for (const target of nested === 'outside' ? [fence, pool] : [fence])
+          for (const [what, write] of Object.entries({
+            ...writesOn(target, database),
+            ...callbacksOn(target, database)
+          }))
+            await assertRefused(what, write, /effects of step must be 'external'/)
+        t.deepEqual(await database.notes(), [])
+        await eventually(() => isIdle(fence), 'the return of all connections')
+
+        const allowed = seata.step('allowed', {
+          fence,
+          effects: 'local',
+          async run(_: undefined, { client }) {
+            for (const one of [plain, wrapped]) await one.query('SELECT * FROM notes')
+            await note(client, 'client')
+            if (nested === 'outside') return
+            await note(wrapped, 'joined')
+            await seata.transaction({ propagation: 'notSupported' }, () => note(plain, 'alone'))
+          },
+          compensate: nothing
+        })
+        const run = () => note(plain, 'external')
+        const external = seata.step('external', { fence, effects: 'external', run, compensate: nothing })
+        await seata.transaction({}, () => allowed(undefined).then(() => external()))
+        const expected = nested === 'join' ? ['alone', 'client', 'external', 'joined'] : ['client', 'external']
+        t.deepEqual((await database.notes()).sort(), expected)
+      },
+      only
+    )
 }
+
+databaseTest('a connection that phase one has opened carries no ban to other callers', async (t, database) => {
+  const { seata } = await start(t, { nested: 'outside' })
+  await migrate(database.pool(), { mode: 'at' })
+  const original = database.pool()
+  seata.at(original)
+  const [read, written] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const promises = original.promise?.() ?? original
+  async function run(): Promise<void> {
+    // The client's own checks have opened fewer connections than this.
+    await Promise.all(Array.from({ length: 8 }, () => promises.query('SELECT 1')))
+    read.resolve()
+    await written.promise
+  }
+  const step = seata.step('reads', { fence: database.pool(), effects: 'local', run, compensate: nothing })
+  const order = seata.transaction({}, () => step())
+  await read.promise
+  const writes = Object.values(callbacksOn(original, database)).flatMap((write) => [write(), write()])
+  await t.notThrowsAsync(Promise.all(writes).finally(written.resolve))
+  await order
+})
 
 databaseTest(
   'without nested, phase one calls no service, action or message',
