@@ -114,6 +114,22 @@ test("a route's status reaches the list, the transaction and its span", async (t
   t.regex(await command('tx', 'list', '--ended'), /HTTP 402/)
 })
 
+test('a transaction that a failed service has vetoed says so, before and after its end', async (t) => {
+  const { at, run, command } = await start(t)
+  const { app, work, fate } = await createService(t, at, { applicationId: 'wallet' })
+  await app.ready()
+  const told = /^cannot commit a called service has failed after its work: TOO_POOR in wallet$/m
+  const refuse = () => work().then(() => Promise.reject(failure({ code: 'TOO_POOR' })))
+  let whileOpen = ''
+  const xid = await run(async ({ xid }) => {
+    await app.seata.join(xid, refuse).catch(() => {})
+    whileOpen = await command('tx', 'show', xid)
+  })
+  await fate()
+  t.regex(whileOpen, told)
+  t.regex(await command('tx', 'show', xid), told)
+})
+
 test('only a caller with our client gets a report, and its app cannot relay that', async (t) => {
   const { at, shop, shown } = await start(t)
   const payment = await createService(t, at, { applicationId: '支付', trust: () => true })

@@ -2,6 +2,7 @@
 import type { ClientView, Incomplete, LockPage, Ranking } from '../../../gateway/operations/operations.ts'
 import type { Cause, RowName, TransactionDetail, TransactionSummary } from '../../../tc-core/link/operator.ts'
 import { MAX_WAITING } from '../../../tc-core/link/operator-lists.ts'
+import { VETO } from '../../../tc-core/wire/own-client.ts'
 import type { RecentEvent } from '../../admin/events/event-log.ts'
 import { duration, plain, short, table } from '../common/terminal.ts'
 
@@ -54,6 +55,7 @@ const at = (ms: number) => new Date(ms).toISOString()
 export function transactionText(transaction: TransactionDetail, now: number): string[] {
   const { xid, status, application, group, name, begun, timeout, ended, cause, trouble } = transaction
   const { server = '', trace, branchList, events, nextAttempt, missing, actions, attempts } = transaction
+  const veto = branchList.find(({ resource }) => resource === VETO.resourceId)
   const facts: [string, string][] = [
     ['xid', plain(xid)],
     ['status', status],
@@ -64,6 +66,7 @@ export function transactionText(transaction: TransactionDetail, now: number): st
     ['begun', `${at(begun)}, ${duration(now - begun)} ago; timeout ${duration(timeout)}`],
     ['ended', ended === null ? '' : at(ended)],
     ['cause', cause ? causeText(cause) : ''],
+    ['cannot commit', veto ? `a called service has failed after its work: ${plain(veto.applicationData)}` : ''],
     ['problem', plain(trouble)],
     ['attempts', attempts === 0 ? '' : String(attempts)],
     ['next attempt', nextAttempt === null ? '' : at(nextAttempt)],
