@@ -52,6 +52,7 @@ export class Call {
   #release: (() => void) | undefined
   /** Undefined until a request has been sent or answered. Only an answer can prove that it has left no work. */
   #hasLeftNothing: boolean | undefined
+  /** An earlier request of this call may have left work, before a retry or a redirect. */
   #mayHaveWorked = false
 
   /** Makes the commit wait for the call. Throws SEATA_TRANSACTION_ENDED. */
@@ -101,7 +102,6 @@ export class Call {
     }
     this.#transaction.writers.noteAnswer(header(WRITERS_HEADER))
     this.#hasLeftNothing = leavesNothing(header)
-    this.#mayHaveWorked ||= !this.#hasLeftNothing
     const verdict = header(ROLLBACK_ONLY_HEADER)
     if (verdict) this.#forbidCommit(IS_ROLLBACK_ONLY, remedyIn(verdict))
     // Services of 1.0 and in other languages keep their work after a failure, and say only that.

@@ -105,9 +105,9 @@ export abstract class Scope implements ManagedTransaction {
   }
 
   pendingOutcome(): Promise<unknown> | undefined {
-    if (!this.isLauncher || !this.isEnded || this.outcome) return undefined
+    if (!this.isLauncher || this.outcome) return undefined
     // The work of an error handler waits for the rollback, because it may need the same rows.
-    return !this.#doom || isAfterFailure(this.shared.storage.getStore()) ? this.#decision : undefined
+    return (this.isEnded && !this.#doom) || isAfterFailure(this.shared.storage.getStore()) ? this.#decision : undefined
   }
 
   get timeLeft(): number {

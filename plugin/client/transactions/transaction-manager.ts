@@ -78,7 +78,7 @@ export class TransactionManager implements Transactions {
     if (!isAfterFailure(context)) return context?.effective
     context.failed.hasWorkAfterFailure = true
     // The rollback comes only now, so that an error handler can still call `commit()`.
-    if (!context.failed.isCommittedEarly) void context.failed.rollback(context.cause)
+    void context.failed.rollback(context.cause)
     return this.peek()
   }
 

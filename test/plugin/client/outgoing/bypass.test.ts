@@ -1,6 +1,7 @@
 // A call to a listed origin through a dispatcher without the interceptor is refused, but never another caller's.
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
-import { Agent, interceptors, Pool, request, fetch as undiciFetch } from 'undici'
+import { Agent, BalancedPool, interceptors, Pool, request, fetch as undiciFetch } from 'undici'
 import { createService, sharedCoordinator, startCallee, TRANSACTIONAL, xidsIn } from '../routes/service.ts'
 
 const server = sharedCoordinator()
@@ -18,7 +19,11 @@ const CALLS: Record<string, (origin: string) => Promise<unknown>> = {
   "undici's fetch": (origin) => undiciFetch(origin, { ...POST, dispatcher: new Agent() }),
   request: (origin) => request(origin, { ...POST, dispatcher: new Agent() }),
   'a pool': (origin) => new Pool(origin).request({ ...POST, path: '/' }),
-  'a call after a timer': (origin) => new Promise((resolve) => setImmediate(resolve)).then(() => CALLS.request!(origin))
+  // Between two timers, Node.js runs promises from the code of its timers.
+  'a call after a timer': async (origin) => {
+    await Promise.race([nextTurn(), nextTurn()])
+    return CALLS.request!(origin)
+  }
 }
 
 for (const [title, call] of Object.entries(CALLS))
@@ -67,4 +72,20 @@ test("requests that undici starts in another caller's context are left alone", a
     requests.flatMap(({ url, headers }) => (xidsIn(headers).length > 0 ? url : [])),
     ['/large-own']
   )
+})
+
+test("a transaction that adds a connection to a pool is not blamed for the others' queued requests", async (t) => {
+  const held = Promise.withResolvers<void>()
+  const slow = await startCallee(t, (_, response) => held.promise.then(() => response.end()))
+  const { origin, requests } = await startCallee(t)
+  const { seata } = await start(t, origin)
+  const pool = new BalancedPool(slow.origin, { connections: 1 })
+  const calls = [1, 2, 3].map(() => pool.request({ ...POST, path: '/' }))
+  await seata.transaction({}, async () => {
+    pool.addUpstream(origin)
+    await Promise.race(calls)
+  })
+  held.resolve()
+  await Promise.all(calls)
+  t.deepEqual(xidsIn(requests[0]!.headers), [])
 })

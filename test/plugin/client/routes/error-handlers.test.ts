@@ -46,6 +46,40 @@ for (const [title, failure] of Object.entries(FAILURES))
     t.deepEqual([statusCode, await fate(), xids.length], [title === 'a timeout' ? 500 : 202, 'committed', 1])
   })
 
+test("the hooks of an error handler's response run outside too", async (t) => {
+  const { app, work, fate } = await createService(t, server())
+  app.setErrorHandler(async (_, __, reply) => reply.code(401).send('handled'))
+  app.addHook('onSend', async () => void (await app.seata.transaction({}, work)))
+  app.post('/', TRANSACTIONAL, () => work().then(fail))
+  t.deepEqual([(await app.inject(POST)).statusCode, await fate(0), await fate(1)], [401, 'rolled back', 'committed'])
+})
+
+test('a second attempt does not join a transaction whose commit still waits for work', async (t) => {
+  const { app, work, fate } = await createService(t, server())
+  const handling = Promise.withResolvers<void>()
+  const slow = app.seata.step('slow', { fence: false, run: () => handling.promise, compensate() {} })
+  app.setErrorHandler((_, __, reply) => {
+    setImmediate(handling.resolve)
+    return app.seata.transaction({}, work).then(() => reply.code(202).send())
+  })
+  app.post('/', TRANSACTIONAL, async ({ transaction }) => {
+    await work()
+    void Promise.allSettled([slow(), transaction.commit()])
+    throw new Error('failed')
+  })
+  t.deepEqual([(await app.inject(POST)).statusCode, await fate(0), await fate(1)], [202, 'rolled back', 'committed'])
+})
+
+test('a second attempt gets its own status, even if a bound `send` has sent the first response', async (t) => {
+  const { app, work, fate } = await createService(t, server())
+  let send: () => unknown
+  app.addHook('onRequest', async (_, reply) => void (send = reply.send.bind(reply)))
+  app.addHook('onSend', async (_, { statusCode }) => (statusCode === 200 ? fail() : undefined))
+  app.setErrorHandler((_, __, reply) => app.seata.transaction({}, work).then(() => reply.code(202).send()))
+  app.post('/', TRANSACTIONAL, () => work().then(() => send()))
+  t.deepEqual([(await app.inject(POST)).statusCode, await fate(0), await fate(1)], [202, 'rolled back', 'committed'])
+})
+
 async function start(
   t: ExecutionContext,
   handle: (request: FastifyRequest, service: Service, urls: string[]) => unknown

@@ -2,10 +2,11 @@
 import { once } from 'node:events'
 import { get } from 'node:http'
 import { Readable } from 'node:stream'
+import proxy from '@fastify/http-proxy'
 import from from '@fastify/reply-from'
 import test, { type ExecutionContext } from 'ava'
 import type { FastifyReply } from 'fastify'
-import { MockAgent } from 'undici'
+import { Agent, interceptors, MockAgent, request } from 'undici'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { VETO } from '../../../../tc-core/wire/own-client.ts'
 import { freePort } from '../../../support/ports.ts'
@@ -157,6 +158,26 @@ for (const [way, call] of Object.entries(WAYS))
     for (url of [`${ours}/works`, other, `${other}/lost`])
       t.deepEqual(await order(t, origin, 'java'), [422, 'SEATA_ROLLED_BACK'], url)
   })
+
+test('work before a redirect counts, although the last answer has left none', async (t) => {
+  const { origin: back } = await startCallee(t, ({ url }, response) =>
+    response.writeHead(url === '/' ? 303 : 200, url === '/' ? { location: '/done' } : { 'seata-no-work': 'true' }).end()
+  )
+  const { app, listen } = await createService(t, server(), { ...TRUSTING, propagateTo: [back] })
+  const dispatcher = new Agent().compose(interceptors.redirect({ maxRedirections: 1 }), app.seata.interceptor)
+  app.post('/', TRANSACTIONAL, (_, reply) => request(back, { dispatcher }).then(() => reply.code(422).send()))
+  t.deepEqual(await order(t, await listen(), 'ours'), [422, 'SEATA_ROLLED_BACK'])
+})
+
+test("a proxy that only passes the XID on does not vouch for its upstream's work", async (t) => {
+  const { origin: upstream } = await startCallee(t)
+  const gateway = await createService(t, server(), TRUSTING)
+  await gateway.app.register(proxy, gateway.app.seata.proxied({ upstream, destroyAgent: true }, { methods: ['POST'] }))
+  const back = await gateway.listen()
+  const { app, listen } = await createService(t, server(), { ...TRUSTING, propagateTo: [back] })
+  app.post('/', TRANSACTIONAL, (_, reply) => fetch(back).then(() => reply.code(422).send()))
+  t.deepEqual(await order(t, await listen(), 'ours'), [422, 'SEATA_ROLLED_BACK'])
+})
 
 test('a service that keeps its work after a failure, and says so, makes the transaction roll back', async (t) => {
   let status = 0

@@ -64,7 +64,9 @@ function* brokenInJoined(one: Case, plain: Seen, seen: Seen): Iterable<string> {
   if (losesConditional(one) || (isUncompressed(one) && plain.status === 304)) return
   // Only a refusal keeps a status below 400, because a caller may take that for a success.
   const mayBeRaised = !isCommitted && (plain.status < 400 || bypassesHooks(one, plain))
-  if (seen.status !== plain.status && !(seen.status === 500 && mayBeRaised))
+  // The breaker answers 503 in place of a 500.
+  const isRaised = seen.status === 500 || seen.body.includes('FST_ERR_CIRCUIT_BREAKER_OPEN')
+  if (seen.status !== plain.status && !(isRaised && mayBeRaised))
     yield `rule 3: ${seen.status} instead of ${plain.status}`
 }
 
@@ -105,6 +107,9 @@ export function* brokenRules(one: Case, plain: Seen, seen: Seen): Iterable<strin
   // Fastify's last answer to an error is a write to `reply.raw`, and no success may leave that way.
   const isLowered = plain.status < 400 && (plain.acts.some(refuses) || one.meddlers.includes('circuit-breaker'))
   if (isLowered && !isCommitted && seen.status === 500 && /SEATA_NOT_COMMITTED|^$/.test(seen.body)) return
+  // If an onError hook throws, Fastify skips ours. A later success could then be the handler's, and must not leave.
+  const hidesError = plain.acts.some(({ place, act }) => place === 'onError' && act === 'throw')
+  if (isLowered && hidesError && !isCommitted && seen.status === 503 && seen.body.includes('SEATA_ROLLED_BACK')) return
   if (seen.status !== status) yield `rule 3: ${seen.status} instead of ${status}`
   else if (seen.body !== plain.body && !isUncompressed(one)) yield 'rule 3: another body'
 }
