@@ -12,6 +12,12 @@ type PgQuery = new (config: object) => { submit(connection: object): void }
 const OPTIONS = 'sql text values name types rowMode rows binary portal queryMode query_timeout callback'.split(' ')
 /** mysql2 passes this to `toSqlString` on a connection with that SQL mode. */
 const NO_BACKSLASH_ESCAPES = Object.freeze({ ansiQuotes: false, noBackslashEscapes: true })
+/** The methods by which the drivers and JSON read a date. */
+const DATE_READERS = Object.getOwnPropertyNames(Date.prototype).filter((name) =>
+  /^get|^to(JSON|(ISO)?String)$/.test(name)
+)
+/** TypeScript does not know these functions yet. */
+const RAW = JSON as unknown as Record<'rawJSON' | 'isRawJSON', Method>
 
 const ignore = () => {}
 
@@ -71,11 +77,11 @@ class Copier {
       for (const item of given) list.push(this.value(item))
       return 'toJSON' in given ? Object.assign(list, { toJSON: jsonOf(given) }) : list
     }
-    if (types.isDate(given)) return new Date(given.getTime())
+    if (types.isDate(given)) return copyOfDate(given)
     if (Buffer.isBuffer(given)) return Buffer.from(given)
     if (types.isTypedArray(given) || types.isAnyArrayBuffer(given)) return given.slice(0)
     if (types.isDataView(given)) return structuredClone(given)
-    if (types.isBoxedPrimitive(given) || (JSON as { isRawJSON?: Method }).isRawJSON?.(given)) return given
+    if (types.isBoxedPrimitive(given) || RAW.isRawJSON(given)) return given
     if (types.isSet(given) && !this.#Query) {
       const set = this.#note(given, new Set())
       for (const item of given) set.add(this.value(item))
@@ -149,8 +155,21 @@ function answerOf(ask: () => unknown): Method {
 function jsonOf(given: object): Method {
   return answerOf(() => {
     const text: string | undefined = JSON.stringify(given)
-    return text && JSON.parse(text)
+    return text && JSON.parse(text, keepDigits)
   })
+}
+
+/** A number from `JSON.rawJSON` may have more digits than a double. */
+function keepDigits(_key: string, value: unknown, { source }: { source?: string } = {}): unknown {
+  return typeof value === 'number' && String(value) !== source ? RAW.rawJSON(source) : value
+}
+
+/** A subclass may give other answers than a plain date, for example those of another time zone. */
+function copyOfDate(given: Date & Fields): Date {
+  const copy = new Date(given.getTime()) as Date & Fields
+  for (const name of DATE_READERS)
+    if (given[name] !== copy[name]) copy[name] = answerOf(() => (given[name] as Method)())
+  return copy
 }
 
 /** An object of the same class as `given`. Its other methods run on the original, because they may need private fields. */

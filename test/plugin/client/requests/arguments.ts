@@ -38,6 +38,16 @@ class Amount {
   }
 }
 
+/** Its day is that of another time zone, as with the classes of date-fns. */
+class ZonedDate extends Date {
+  override getDate(): number {
+    return super.getDate() + 1
+  }
+  override toJSON(): string {
+    return `day ${this.getDate()}`
+  }
+}
+
 class Line {
   n = 0
   item: unknown
@@ -47,9 +57,16 @@ const of = <T>(value: T, fill: (value: T, n: number) => unknown): Value => ({ va
 const around = (value: unknown, { fill }: Value): Value => ({ value, fill })
 const digits = (n: number) => Buffer.from(String(n).padStart(4, '0'))
 const date = () => of(new Date(), (date, n) => date.setTime(n * 86_400_000))
+const zonedDate = () => of(new ZonedDate(), (date, n) => date.setTime(n * 86_400_000))
 const amount = () => of(new Amount(), (amount, n) => amount.set(n))
 const bytes = () => of(Buffer.alloc(4), (bytes, n) => digits(n).copy(bytes))
-const COMMON = [date, amount, bytes, () => of(new Uint8Array(8).subarray(2, 6), (bytes, n) => bytes.set(digits(n)))]
+const COMMON = [
+  date,
+  zonedDate,
+  amount,
+  bytes,
+  () => of(new Uint8Array(8).subarray(2, 6), (bytes, n) => bytes.set(digits(n)))
+]
 
 /** A method that reads a variable, which no copy of its object has. */
 function closure(name: string, result: (n: number, ...args: any[]) => unknown): Value {
@@ -71,6 +88,7 @@ const jsonValues = (inner: Value) => [
   () => of({ list: [0] }, ({ list }, n) => list.splice(0, 1, n)),
   () => of([0], (list, n) => list.splice(0, 2, n, n)),
   () => closure('toJSON', (n) => ({ n })),
+  () => closure('toJSON', (n) => ({ n: (JSON as any).rawJSON(`1234567890123456789${n}`) })),
   () =>
     of(
       {
