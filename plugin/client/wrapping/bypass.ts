@@ -8,20 +8,25 @@ import { EventEmitter } from 'node:events'
 import type { Dialect } from '../databases/database.ts'
 import { isOwnUse } from '../databases/plain-pool.ts'
 import { readSql } from '../databases/sql/sql.ts'
-import { inCallerContext } from '../databases/wrap.ts'
+import { inCallerContext, withMembers } from '../databases/wrap.ts'
 import { banOn, currentBan, withWriteBan } from '../databases/write-ban.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { noteFailure } from './loan.ts'
 import { unsupported } from './mode.ts'
 
 type Method = (...args: unknown[]) => unknown
-type Statement = { readonly text?: unknown; readonly sql?: unknown; [option: string]: unknown } | undefined
+type Statement = { readonly cursor?: Statement; [option: string]: unknown } | undefined
+type Prepared = { readonly query: string; readonly execute: Method }
+/** Where pg and mysql2 list the connections of a pool. */
+type Pool = { readonly _clients?: readonly object[]; readonly _allConnections?: { toArray(): object[] } }
 
 /** The methods that hand out a connection, that serve the next caller in the queue, and that send a statement. */
 const METHODS = {
   postgres: { take: 'connect', serve: '_pulseQueue', send: ['query'] },
   mysql: { take: 'getConnection', serve: 'releaseConnection', send: ['query', 'execute'] }
 } as const
+/** These statements run code that the text does not show. MySQL's DO only evaluates an expression, as SELECT does. */
+const RUNS_CODE = { postgres: /(^|;)\s*(call|do|execute)\b/i, mysql: /(^|;)\s*(call|execute)\b/i }
 
 const ignore = () => {}
 const isFunction = (value: unknown): value is Method => typeof value === 'function'
@@ -47,6 +52,9 @@ export class BypassGuard {
       intercept(pool, take, (send, args) => this.#take(send, args)),
       ...[serve, 'emit'].map((name) => intercept(pool, name, (send, args) => this.#outside(() => send(...args))))
     ]
+    const { _clients, _allConnections } = pool as Pool
+    // The application may hold any of these. An idle one gets its true taker when it is handed out.
+    for (const connection of _clients ?? _allConnections?.toArray() ?? []) this.#noteTaker(connection, true)
   }
 
   close(): void {
@@ -81,10 +89,23 @@ export class BypassGuard {
     if (!connection) return connection
     const isKnown = this.#isWithApp.has(connection)
     if (isApp || isKnown) this.#isWithApp.set(connection, isApp)
-    if (isApp && !isKnown)
-      for (const name of METHODS[this.#dialect].send)
-        intercept(connection, name, (send, args) => this.#send(connection, send, args))
+    if (!isApp || isKnown) return connection
+    for (const name of METHODS[this.#dialect].send)
+      intercept(connection, name, (send, args) => this.#send(connection, send, args))
+    intercept(connection, 'prepare', (prepare, args) => this.#prepare(connection, prepare, args))
     return connection
+  }
+
+  /** A prepared statement of mysql2 is sent past the methods of its connection. */
+  #prepare(connection: object, prepare: Method, [options, callback]: unknown[]): unknown {
+    if (!isFunction(callback)) return prepare(options)
+    const report = inCallerContext(callback)
+    return prepare(options, (error: unknown, prepared?: Prepared) => {
+      if (!prepared) return report(error)
+      const send: Method = (_text, ...args) => prepared.execute(...args)
+      const execute: Method = (...args) => this.#send(connection, send, [prepared.query, ...args])
+      report(error, withMembers(prepared, { execute }))
+    })
   }
 
   /**
@@ -96,7 +117,10 @@ export class BypassGuard {
     const transaction = this.#bypassed
     if (!transaction && !currentBan()) return send(...args)
     const statement = args[0] as Statement
-    const error = this.#refusalOf(String(statement?.text ?? statement?.sql ?? statement), transaction)
+    const error = this.#refusalOf(
+      String((statement?.cursor ?? statement)?.text ?? statement?.sql ?? statement),
+      transaction
+    )
     if (error) return this.#fail(args, error)
     // A callback stays in its caller's context, because it may write next. A pool of mysql2 puts it into a command.
     if (statement?.onResult) statement.onResult = inCallerContext(statement.onResult)
@@ -106,7 +130,7 @@ export class BypassGuard {
   #refusalOf(text: string, transaction: ManagedTransaction | undefined): Error | undefined {
     if (!transaction) return banOn(text, this.#dialect)?.refuse()
     const sql = readSql(text, this.#dialect)
-    if (sql.isWriting || sql.isImport || sql.has(/(^|;)\s*call\b/i))
+    if (sql.isWriting || sql.isImport || sql.has(RUNS_CODE[this.#dialect]))
       return this.#refuse(transaction, 'a connection of the original pool was used for a write')
   }
 

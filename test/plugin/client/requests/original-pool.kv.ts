@@ -2,6 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { tracingChannel } from 'node:diagnostics_channel'
 import type { ExecutionContext } from 'ava'
+import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { fenceSql, migrate, migrationSql } from '../../../../plugin/client/index.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -62,6 +63,10 @@ poolTest(
     const uses = [
       () => one.query(add(2)),
       () => one.query('CALL anything()'),
+      () => one.query('EXECUTE anything'),
+      database.dialect === 'mysql'
+        ? async () => (await one.prepare(add(2))).execute([])
+        : () => one.query(`DO $$ BEGIN ${add(2)}; END $$`),
       () => one.query(database.dialect === 'mysql' ? "LOAD DATA INFILE 'a' INTO TABLE entry" : 'COPY entry FROM STDIN'),
       () => called((done) => core.query({ sql: add(2), text: add(2) }, done)),
       () => called((done) => core.query('SELECT 1', () => core.query(add(2), done))),
@@ -79,6 +84,27 @@ poolTest(
     await eventually(async () => `${await entries(database)}` === '3,4', 'the commit')
   }
 )
+
+atTest('a connection that was taken before its pool was wrapped does not write either', async (t, database) => {
+  await database.migrate('CREATE TABLE entry (id INT PRIMARY KEY)')
+  const { api } = await startClient(t, database.port)
+  const plain =
+    database.dialect === 'mysql' ? mysql.createPool(database.url) : new pg.Pool({ connectionString: database.url })
+  const [one, idle] = [await connect(plain), await connect(plain)]
+  idle.release()
+  try {
+    const pool: any = api.at(plain)
+    await t.throwsAsync(
+      api.transaction({}, () => one.query(add(1))),
+      REFUSED
+    )
+    await api.transaction({}, () => pool.query(add(2)))
+    t.deepEqual(await entries(database), [2])
+  } finally {
+    one.release()
+    await plain.end()
+  }
+})
 
 poolTest('a borrower that gives up after using the original pool costs no connection', async (t, service) => {
   const { plain, pool, commit } = service
