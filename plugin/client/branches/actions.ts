@@ -86,6 +86,7 @@ export class Actions {
       {
         check: () => checkTable(database, 'outbox'),
         prepare() {},
+        hasEmptyPrepare: true,
         commit: (input, { key }) => relay.add(key, input),
         rollback() {}
       }

@@ -20,6 +20,8 @@ export interface Handlers {
   rollback(input: unknown, context: RollbackContext<unknown>, session?: Queries): unknown
   /** The work of `commit` as a statement that may be repeated, and so needs no local transaction. */
   repeatableCommit?(input: unknown, context: BranchContext<unknown>): Statement
+  /** Then only the JSON of the input counts, and the caller may change its object in any way. */
+  readonly hasEmptyPrepare?: boolean
   readonly hasEmptyCommit?: boolean
   /**
    * The caller rolls back unless `prepare` succeeds, and `rollback` may be repeated or run without it. So a launcher
@@ -85,7 +87,7 @@ export class TccAction implements Resource {
   async call(transaction: ManagedTransaction, input: unknown): Promise<unknown> {
     const { fence, handlers, transactions } = this.#parts
     const encoded = encodeInput(this.id, input, transaction.xid)
-    const inputAtCall = keepInput(this.id, input, transaction.xid, encoded)
+    const inputAtCall = handlers.hasEmptyPrepare ? () => undefined : keepInput(this.id, input, transaction.xid, encoded)
     // Without the table, the branch could not even be rolled back.
     await this.ready()
     transactions.extending(transaction.xid)

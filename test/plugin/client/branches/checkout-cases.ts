@@ -124,6 +124,17 @@ databaseTest(
   }
 )
 
+databaseTest('a message with toJSON may change after the call', async (t, database) => {
+  const { app, seata, pool } = await start(t, database)
+  const sent: unknown[] = []
+  const announce = seata.afterCommit('announce', { outbox: pool, run: (message: unknown) => sent.push(message) })
+  await app.ready()
+  let status = 'new'
+  await seata.transaction({}, () => Promise.all([announce({ toJSON: () => status }), (status = 'paid')]))
+  await eventually(() => sent.length === 1, 'the message')
+  t.deepEqual(sent, ['new'])
+})
+
 databaseTest(
   'a message has one sender until its lease ends, and is not added again until it expires',
   async (t, database) => {
