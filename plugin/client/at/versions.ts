@@ -35,13 +35,29 @@ function countersOf(table: Table, settings: VersionSettings, { uniques, foreignK
   return named.filter(({ name, isGenerated }) => !others.includes(name) && !isGenerated)
 }
 
-/** Throws if a table has a number `version`, and the settings do not say what it is. */
+/** Throws if a table has a number `version`, and the settings do not say what it is, or name an unknown table. */
 export function checkVersionColumns(installation: Installation, settings: VersionSettings): void {
-  if (settings.hasStatedVersions) return
+  if (settings.hasStatedVersions) return checkNamedTables(installation.tables, settings)
   const unclear = installation.tables.filter((table) =>
     countersOf(table, settings, installation.constraints).some(({ name, isNumber }) => name === AMBIGUOUS && isNumber)
   )
   if (unclear.length > 0) throw unstated(unclear, installation, settings)
+}
+
+/** A misspelled table would turn its counter into data without a word. */
+function checkNamedTables(tables: readonly Table[], { versionColumns }: VersionSettings): void {
+  const named = versionColumns.filter((one) => one.includes('.'))
+  const isKnown = (one: string): boolean =>
+    tables.some(({ lockName, columns }) => columns.some(({ name }) => one === name || one === `${lockName}.${name}`))
+  const unknown = named.find((one) => !isKnown(one))
+  if (unknown === undefined) return
+  const column = unknown.split('.').at(-1)
+  const choices = tables.filter(({ columns }) => columns.some(({ name }) => name === column)).slice(0, MAX_NAMED)
+  const examples = choices.map(({ lockName }) => `'${lockName}.${column}'`).join(', ')
+  throw invalidOption(
+    'versionColumns',
+    `columns of tables with the client's triggers${examples && `, such as ${examples}`}, and '${unknown}' is none`
+  )
 }
 
 /**
@@ -53,11 +69,14 @@ export function markVersions(
   installation: Installation,
   settings: VersionSettings
 ): Change[] {
+  const isNew = (table: Table): boolean => !installation.tables.some(({ name }) => name === table.name)
   return changes.map((change) => {
     if (stepOf(change, AMBIGUOUS) !== 1n) return change
     const table = tables.find(({ name }) => name === change.table)!
-    if (!countersOf(table, settings, installation.constraints).some(({ name }) => name === AMBIGUOUS))
+    if (!countersOf(table, settings, installation.constraints).some(({ name }) => name === AMBIGUOUS)) {
+      checkNamedTables([...installation.tables, ...tables.filter(isNew)], settings)
       return { ...change, assignsVersion: true }
+    }
     if (!settings.hasStatedVersions) throw unstated([table], installation, settings)
     return change
   })

@@ -8,9 +8,9 @@ const PAGE = 'CREATE TABLE page (id INT PRIMARY KEY, version INT); INSERT INTO p
 const RAISE = 'UPDATE page SET version = version + 1'
 
 /** A service that has skipped the checks of the start. */
-async function unchecked(t: Parameters<typeof startClient>[0], database: AtDatabase): Promise<Service> {
+async function unchecked(t: Parameters<typeof startClient>[0], database: AtDatabase, options = {}): Promise<Service> {
   const [client, plain] = [await startClient(t, database.port), database.pool()]
-  return serviceOf(client, client.api.at(plain), plain)
+  return serviceOf(client, client.api.at(plain, options), plain)
 }
 
 atTest('a rollback gives a row a version that it has never had, also after several branches', async (t, database) => {
@@ -87,6 +87,21 @@ atTest(
     t.deepEqual([await valuesOf(database, 'page'), await valuesOf(database, 'wallet')], [[[1, 1]], [[1, 3]]])
   }
 )
+
+atTest('versionColumns must not misspell a table, or its counter would count as data', async (t, database) => {
+  await database.migrate(PAGE)
+  const options = { versionColumns: ['public.page.version'] }
+  const expected = {
+    code: 'SEATA_OPTION_INVALID',
+    message: /such as 'page.version', and 'public.page.version' is none/
+  }
+  await t.throwsAsync(database.service(options), expected)
+  const { commit, pool } = await unchecked(t, database, options)
+  await t.throwsAsync(
+    commit(() => pool.query(RAISE)),
+    expected
+  )
+})
 
 atTest('a service without versionColumns restores what another has stated to be data', async (t, database) => {
   await database.migrate(PAGE)
