@@ -411,6 +411,9 @@ export class MysqlCapture implements Capture {
       return lost(error)
     if (errno === NO_SUCH_PROCEDURE && message.includes(TAKE))
       return notInstalled('the current database of the connection is not prepared for automatic rollback')
+    // MariaDB uses the number of this error for another one.
+    if (/xa_detach_on_prepare/.test(message))
+      return unsupported('AT allows temporary tables only if the server has xa_detach_on_prepare = OFF')
     if (errno === TABLE_IN_USE)
       return cannotUndo(
         firstTable(this.#watch.last, names.targets) ?? 'this statement',

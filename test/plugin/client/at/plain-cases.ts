@@ -256,3 +256,16 @@ atTest('waitForRows checks the keys as they were at the call', async (t, databas
     return waiting
   })
 })
+
+atTest(
+  'a plain write to a temporary table is refused with both cures',
+  async (t, database) => {
+    await database.migrate()
+    const service = await database.service()
+    await t.throwsAsync(send(service, 'CREATE TEMPORARY TABLE draft (id INT)', 'INSERT INTO draft VALUES (1)'), {
+      code: 'SEATA_STATEMENT_UNSUPPORTED',
+      message: /xa_detach_on_prepare = OFF.*use the original pool/
+    })
+  },
+  'MySQL'
+)
