@@ -96,7 +96,7 @@ export class PhaseOne implements Branches {
 
   noteOutside(sql: unknown): void {
     const { transactions, schema } = this.#parts
-    if (transactions.onWrite && readSql(String(sql), schema.dialect).isWriting) transactions.onWrite()
+    if (transactions.isAfterCommit && readSql(String(sql), schema.dialect).isWriting) transactions.noteLateWork()
   }
 
   async ready(transaction: ManagedTransaction): Promise<void> {

@@ -43,7 +43,6 @@ export class TransactionManager implements Transactions {
   readonly #beginning = new Running<object>()
   readonly #phaseOne = new AsyncLocalStorage<{ readonly xid: string; onNested(): void }>()
   readonly #lockChecks = new AsyncLocalStorage<Scope>()
-  readonly #onWrite = new AsyncLocalStorage<() => void>()
   readonly #served = new AsyncLocalStorage<string>()
   readonly #suspended = new AsyncLocalStorage<readonly Scope[]>()
   #isClosing = false
@@ -152,14 +151,6 @@ export class TransactionManager implements Transactions {
 
   inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T {
     return this.#phaseOne.run({ xid, onNested }, callback)
-  }
-
-  outsideWatched<T>(onWrite: () => void, callback: () => T): T {
-    return this.#onWrite.run(onWrite, () => this.outside(callback))
-  }
-
-  get onWrite(): (() => void) | undefined {
-    return this.#onWrite.getStore() ?? (this.isAfterCommit ? this.noteLateWork : undefined)
   }
 
   get isAfterCommit(): boolean {

@@ -277,10 +277,6 @@ export interface Transactions {
    */
   inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T
   readonly isInPhaseOne: boolean
-  /** Like `outside`. The listener is told when the callback writes through a wrapped pool. */
-  outsideWatched<T>(onWrite: () => void, callback: () => T): T
-  /** The listener of `outsideWatched` for the calling code, or `noteLateWork` after a commit. */
-  readonly onWrite: (() => void) | undefined
   /** The calling code was started in a transaction that has committed since. */
   readonly isAfterCommit: boolean
   /** Warns that code with `isAfterCommit` does something that would have been a part of the transaction. */

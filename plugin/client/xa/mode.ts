@@ -47,8 +47,7 @@ export class XaMode implements Mode, Branches {
   }
 
   noteOutside(sql: string): void {
-    const { onWrite } = this.transactions
-    if (onWrite && readSql(sql, this.engine.dialect).isWriting) onWrite()
+    if (this.transactions.isAfterCommit && readSql(sql, this.engine.dialect).isWriting) this.transactions.noteLateWork()
   }
 
   holdFor({ xid }: ManagedTransaction): () => void {
