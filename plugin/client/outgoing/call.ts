@@ -188,7 +188,10 @@ export function checkWithheld(transaction: ManagedTransaction, origin: string, v
   if (!verdict) return
   const remedy = remedyIn(verdict)
   const text = `${origin} ${IS_ROLLBACK_ONLY}${remedy ? `: ${remedy}` : ''}`
-  transaction.markFailed(new SeataError('SEATA_CALL_FAILED', text, { xid: transaction.xid }))
+  const err = new SeataError('SEATA_CALL_FAILED', text, { xid: transaction.xid })
+  // The commit does not wait for such a call, and whoever has not awaited it will not look at its status.
+  if (transaction.isEnded) transaction.log.error({ err }, `${origin} has refused a call that nobody awaited: ${remedy}`)
+  transaction.markFailed(err)
 }
 
 function remedyIn(verdict: unknown): string | undefined {

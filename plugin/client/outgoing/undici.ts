@@ -71,6 +71,9 @@ export function createInterceptor(calls: Calls): Interceptor {
       const { transactions } = calls
       if (transactions.isAfterCommit && calls.origins.has(originOf(options))) transactions.noteLateWork()
       if (!transactions.peek()) return dispatch(options, handler)
+      // An iterator of headers can be read only once.
+      if (Symbol.iterator in Object(options.headers) && !Array.isArray(options.headers))
+        options = { ...options, headers: toObject(listOf(options.headers)) }
       // A socket keeps the context in which it was opened, and later serves other callers.
       const send = (sent: DispatchOptions, observed: object) => transactions.outside(() => dispatch(sent, observed))
       if (withoutXid(options.headers).some((header) => marksForward(...header))) return send(options, observe(handler))

@@ -1,6 +1,7 @@
 // Finds the errors in the answer to a GraphQL mutation, and removes the results that the rollback has undone.
 import zlib from 'node:zlib'
 import { DEFAULT_BUFFER_LIMIT, type UpstreamAnswer } from './commit-if.ts'
+import type { Operation } from './graphql-request.ts'
 
 interface Result {
   readonly data?: unknown
@@ -14,7 +15,7 @@ type Answer = Pick<UpstreamAnswer, 'headers' | 'body'>
 const TYPES = /json|^multipart\/mixed|^text\/event-stream/i
 const IN_PARTS = /^(multipart\/mixed|text\/event-stream)/i
 /** Each part of such an answer is one line of JSON. */
-const PART = /^(?:data: ?)?(\{.*\})\r?$/gm
+const PART = /(?<=^|\n)(?:data: ?)?(\{[^\n]*\})/g
 const DECODERS = new Map<string, 'unzipSync' | 'brotliDecompressSync' | 'zstdDecompressSync'>([
   ['gzip', 'unzipSync'],
   ['deflate', 'unzipSync'],
@@ -30,17 +31,19 @@ export function mayHaveResults({ headers }: Pick<Answer, 'headers'>): boolean {
 /**
  * The answer as it is true after a rollback: JSON with all errors, and without data. Undefined if it has no errors.
  * Throws if the answer cannot be decoded.
+ * @param operation if it is `unseen`, the route may be no GraphQL server at all, so the answer must have GraphQL's form
  */
-export function afterRollback(answer: Answer, limit = DEFAULT_BUFFER_LIMIT): string | undefined {
+export function afterRollback(answer: Answer, operation: Operation, limit = DEFAULT_BUFFER_LIMIT): string | undefined {
   const text = decoded(answer, limit).toString()
   if (!text.includes('"errors"')) return undefined
-  if (IN_PARTS.test(String(answer.headers['content-type']))) {
-    const errors = Array.from(text.matchAll(PART), ([, part]) => errorsIn(parse(part!))).flat()
-    return errors.length > 0 ? JSON.stringify({ data: null, errors }) : undefined
-  }
-  const results = parse(text)
-  if (![results].flat().some((one) => errorsIn(one).length > 0)) return undefined
-  return JSON.stringify(Array.isArray(results) ? results.map(withoutData) : withoutData(results))
+  const isInParts = IN_PARTS.test(String(answer.headers['content-type']))
+  const parsed = isInParts ? Array.from(text.matchAll(PART), ([, part]) => parse(part!)).flat() : parse(text)
+  const results = [parsed].flat()
+  const errors = results.flatMap(errorsIn)
+  const hasForm = results.some((one) => one?.data !== undefined) && errors.some((one) => 'message' in Object(one))
+  if (errors.length === 0 || (operation === 'unseen' && !hasForm)) return undefined
+  if (isInParts) return JSON.stringify({ data: null, errors })
+  return JSON.stringify(Array.isArray(parsed) ? parsed.map(withoutData) : withoutData(parsed))
 }
 
 function decoded({ headers, body }: Answer, maxOutputLength: number): Buffer {

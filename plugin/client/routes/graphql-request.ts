@@ -1,7 +1,7 @@
 // Recognizes the GraphQL requests that may write. Their server catches the errors of resolvers, and answers with 200.
 import type { FastifyRequest } from 'fastify'
 
-/** `unseen`: the request does not show its operation, which is persisted, or part of a long upload. */
+/** `unseen`: the request may have an operation that it does not show, such as a persisted one. */
 export type Operation = 'mutation' | 'unseen' | undefined
 
 interface Params {
@@ -15,9 +15,11 @@ export const MAX_KEPT_BYTES = 64 * 1024
 /** The keys with which servers name a persisted operation. The last two count only beside `variables`. */
 const PERSISTED = ['documentId', 'doc_id', 'persisted']
 const PERSISTED_WITH_VARIABLES = ['id', 'queryId', 'operationName']
+/** A body of these types can hide an operation by being long, compressed or escaped. */
+const TYPES = /^application\/(json|graphql|x-www-form-urlencoded)/i
 const IN_TEXT = /"(query|operationName|variables|persistedQuery|documentId|doc_id)"\s*:|name="?operations\b|(^|&)query=/
 /** Texts and comments are tokens of their own. The end of a text is optional, so that matching takes linear time. */
-const TOKEN = /"""[\s\S]*?(?:(?<!\\)"""|$)|"(?:[^"\\]+|\\.)*"?|#.*|@?\w+|[{}()]/g
+const TOKEN = /"""[\s\S]*?(?:(?<!\\)"""|$)|"(?:[^"\\]+|\\.)*"?|#[^\n\r]*|@?\w+|[{}()]/g
 
 const streamed = new WeakMap<FastifyRequest, { readonly chunks: Buffer[]; length: number }>()
 
@@ -36,12 +38,13 @@ export function operationOf(request: FastifyRequest): Operation {
   const body = chunks ? Buffer.concat(chunks) : request.body
   if (typeof body !== 'string' && !Buffer.isBuffer(body)) return inBatch(body)
   const text = (typeof body === 'string' ? body : body.toString('utf8', 0, MAX_KEPT_BYTES)).slice(0, MAX_KEPT_BYTES)
-  if (/^application\/graphql\s*(;|$)/i.test(request.headers['content-type'] ?? '')) return inParams({ query: text })
-  if (!IN_TEXT.test(text)) return undefined
+  const { 'content-type': type = '', 'content-encoding': encoding } = request.headers
+  const isWhole = body.length < MAX_KEPT_BYTES && !encoding
+  if (isWhole && /^application\/graphql\s*(;|$)/i.test(type)) return inParams({ query: text })
   try {
     return inBatch(JSON.parse(text))
   } catch {
-    return 'unseen'
+    return TYPES.test(type) || IN_TEXT.test(text) ? 'unseen' : undefined
   }
 }
 

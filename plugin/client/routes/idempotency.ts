@@ -148,6 +148,7 @@ export class Idempotency {
       await transaction.rollback(error)
       throw error instanceof SeataError ? error : unavailable(error as Error)
     }
+    transaction.hasKey = true
     if (!transaction.isLauncher) this.#freeAfterFailure(transaction, claim)
     transaction.commit = () =>
       Promise.reject(

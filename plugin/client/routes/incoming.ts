@@ -72,7 +72,7 @@ export function writersOf(request: FastifyRequest): unknown {
   return offers.get(request)?.writers
 }
 
-/** Throws SEATA_XID_INVALID, but only for a trusted caller. A transaction may always call its own app. */
+/** Throws SEATA_XID_INVALID, but only for a trusted caller. A transaction may always call an app of its process. */
 export async function trustedXid(request: FastifyRequest, trust: Trust | undefined): Promise<string | undefined> {
   const offer = offers.get(request)
   const [xid, other = xid] = offer?.xids ?? []
@@ -93,10 +93,12 @@ export function refuseOffer(reply: FastifyReply): Error | undefined {
  * The error for a request with an XID, or an injected one, whose route does not say whether it joins. Such a route may
  * only read, and only if it cannot miss a write of the transaction.
  * @param name of this service: see transactions/writers.ts
+ * @param missesGuard the route was declared before the plugin or outside its scope, so `trust` cannot be asked about a
+ * withheld XID
  */
-export function refuseOnPlainRoute(reply: FastifyReply, name: string): Error | undefined {
-  const { xids = [], injector, writers = injector?.writers.forCall } = offers.get(reply.request) ?? {}
-  if (xids.length === 0 && !injector) return undefined
+export function refuseOnPlainRoute(reply: FastifyReply, name: string, missesGuard: boolean): Error | undefined {
+  const { xids = [], injector, isWithheld, writers = injector?.writers.forCall } = offers.get(reply.request) ?? {}
+  if (xids.length === 0 && !injector && !(isWithheld && missesGuard)) return undefined
   if (!READ_METHODS.includes(reply.request.method)) return refuse(reply, REFUSALS.plainRoute)
   return String(writers).includes(name) ? refuse(reply, REFUSALS.staleRead) : undefined
 }

@@ -1,5 +1,6 @@
 // Gives hooks to the routes that ask for a transaction, and keeps the others from writing inside one.
 
+import { Socket } from 'node:net'
 import { context, propagation, trace } from '@opentelemetry/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest, HookHandlerDoneFunction, RouteOptions } from 'fastify'
 import { hasCode, invalidOption, SeataError, type SeataErrorCode } from '../common/errors.ts'
@@ -9,7 +10,7 @@ import type { ClientParts } from '../instance/client.ts'
 import { NO_WORK_HEADER } from '../outgoing/headers.ts'
 import type { Labels } from '../transactions/labels.ts'
 import type { ManagedTransaction, TransactionOptions } from '../transactions/transaction.ts'
-import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
+import { checkTransactionOptions, workingInAnyClient } from '../transactions/transaction-manager.ts'
 import { writerName } from '../transactions/writers.ts'
 import { inviteRetry, markIfBusy } from './busy.ts'
 import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
@@ -57,9 +58,11 @@ export interface RouteServices extends ClientParts {
 interface RouteConfig {
   readonly transaction?: RouteTransaction | boolean | undefined
   readonly [HAS_HOOKS]?: true
+  readonly [IS_GUARDED]?: true
 }
 
 const HAS_HOOKS = Symbol('has the hooks of a transaction')
+const IS_GUARDED = Symbol('refuses a withheld XID after its own hooks')
 const OPTIONS = [
   'name',
   'timeout',
@@ -120,12 +123,19 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
   const name = writerName(services.applicationId)
   // On the root, because a proxy outside the plugin's scope must not forward an XID either.
   rootOf(app).addHook('onRequest', (request, reply, done) => {
-    const { transactions } = services
-    // A request from app.inject starts in the context of its caller.
-    takeOffer(request, transactions.working())
+    const { transactions, trust } = services
+    // A request from app.inject starts in the context of its caller. Any other has that in which its server has started.
+    const isInjected = !(request.raw.socket instanceof Socket)
+    takeOffer(request, isInjected ? workingInAnyClient() : undefined)
     reportNoWork(reply)
-    const error = missedRoute(request) ?? (isPlain(request) ? refuseOnPlainRoute(reply, name) : undefined)
-    if (transactions.peek()) transactions.outside(() => done(error))
+    const config: RouteConfig = request.routeOptions.config
+    const missesGuard = trust !== undefined && !config[IS_GUARDED]
+    const error = missedRoute(request) ?? (isPlain(request) ? refuseOnPlainRoute(reply, name, missesGuard) : undefined)
+    const next = () => transactions.outside(() => done(error))
+    // Like its other calls, an error handler's request waits for the rollback.
+    const pending = isInjected && transactions.isAfterFailure && transactions.current()?.pendingOutcome()
+    if (pending) void pending.then(next)
+    else if (transactions.peek()) next()
     else done(error)
   })
 }
@@ -138,6 +148,7 @@ function isPlain({ routeOptions, is404 }: FastifyRequest): boolean {
 /** Whether a withheld XID matters depends on `trust`, which can only be asked after the app's own hooks. */
 function guardPlainRoute(scope: FastifyInstance, route: RouteOptions, trust: Trust): void {
   if ([route.method].flat().every((method) => READ_METHODS.includes(method))) return
+  route.config = Object.assign({}, route.config, { [IS_GUARDED]: true })
   scope.after(async () => {
     route.preHandler = [route.preHandler ?? []].flat().concat((request, reply, next) => {
       if (isWithheld(request) && !READ_METHODS.includes(request.method)) refuseWithheld(reply, trust).then(next, next)

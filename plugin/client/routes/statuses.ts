@@ -27,10 +27,11 @@ export function trueStatus(status: number, facts: Facts): number {
 
 /** 503 says that the request may be repeated, and 4xx that it was refused. */
 function isTrueForLauncher(status: number, facts: Facts): boolean {
-  const { isEnded, isRollbackOnly, outcome } = facts.transaction
+  const { isEnded, isRollbackOnly, outcome, secondAttempts } = facts.transaction
   if (status < 400 || (status >= 500 && status !== 503)) return true
   const mayBeCommitted = outcome ? outcome !== 'rolledBack' : isEnded && !isRollbackOnly
   if (status < 500) return !mayBeCommitted || isHandlersChoice(facts)
+  if (secondAttempts.some((one) => one.outcome !== 'rolledBack')) return false
   return !mayBeCommitted && !hasCode(facts.error ?? facts.commitError, 'SEATA_NEEDS_OPERATOR')
 }
 

@@ -6,7 +6,7 @@ import { withReason } from '../common/reasons.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type AnswerOptions, readBody, type UpstreamAnswer } from './commit-if.ts'
 import { afterRollback, mayHaveResults } from './graphql-answer.ts'
-import { operationOf } from './graphql-request.ts'
+import { type Operation, operationOf } from './graphql-request.ts'
 import type { OwnAnswer } from './own-answer.ts'
 import { type Head, type HttpError, withStatus } from './response.ts'
 
@@ -48,10 +48,10 @@ export function readWholeAnswer(reading: Reading, head: Head, payload: unknown):
   // After the app's own call of `commit()`, the response decides nothing.
   if (transaction.isEnded && !transaction.isRollbackOnly) return undefined
   const mayCommit = head.status < 400 && !reading.hasFailed() && !transaction.isEnded
-  const isMutation = mayHaveMutated(reading) && mayHaveResults(head as UpstreamAnswer & Head)
+  const mutation = mayHaveResults(head as UpstreamAnswer & Head) ? mutationOf(reading) : undefined
   const isNeeded = mayCommit && (options.commitIf || options.store || head.status === MULTI_STATUS)
-  if (!isNeeded && !isMutation) return undefined
-  const whole = read(reading, head, payload, { mayCommit, isMutation })
+  if (!isNeeded && !mutation) return undefined
+  const whole = read(reading, head, payload, { mayCommit, mutation })
   const stopped = new Promise<Replacement>((resolve) => transaction.onAbort(() => resolve({})))
   return (transaction.isEnded ? whole : Promise.race([whole, stopped])).catch((cause) => {
     reading.fail(cause)
@@ -60,31 +60,31 @@ export function readWholeAnswer(reading: Reading, head: Head, payload: unknown):
 }
 
 /** An operation that the request does not show may be a query, whose partial results must stay if it has no work. */
-function mayHaveMutated({ request, transaction }: Reading): boolean {
+function mutationOf({ request, transaction }: Reading): Operation {
   const operation = operationOf(request)
-  return operation === 'unseen' ? transaction.hasBranches || transaction.writers.hasOwnWrite : operation === 'mutation'
+  return operation !== 'unseen' || transaction.hasBranches || transaction.writers.hasOwnWrite ? operation : undefined
 }
 
 async function read(
   reading: Reading,
   head: Head,
   payload: unknown,
-  { mayCommit, isMutation }: { mayCommit: boolean; isMutation: boolean }
+  { mayCommit, mutation }: { mayCommit: boolean; mutation: Operation }
 ): Promise<Replacement> {
   const { transaction, options } = reading
   const { commitIf, isJudged, bufferLimit } = options
   const hasJudge = commitIf !== undefined || isJudged
   if (mayCommit && head.status === MULTI_STATUS && !hasJudge)
     throw invalidOption('commitIf', 'set on a route that answers 207, because that status can hide failures')
-  if (isJudged && !isMutation && !options.store) return {}
+  if (isJudged && !mutation && !options.store) return {}
   const body = await readBody(payload, transaction.isEnded ? undefined : transaction, bufferLimit)
   const answer = { statusCode: head.status, headers: head.headers, body } as UpstreamAnswer
-  const corrected = isMutation ? afterRollback(answer, bufferLimit) : undefined
+  const corrected = mutation && afterRollback(answer, mutation, bufferLimit)
   let isCommitting = mayCommit
   if (mayCommit && commitIf && !(await isAccepted(reading, answer))) {
     isCommitting = false
     reading.fail(withReason(new Error('commitIf refused the answer')))
-  } else if (mayCommit && isMutation && !hasJudge && (corrected || hasHiddenErrors(reading, answer))) {
+  } else if (mayCommit && mutation && !hasJudge && (corrected || hasHiddenErrors(reading, answer, mutation))) {
     isCommitting = false
     reading.refuse(withReason(new Error('the mutation has errors')))
   }
@@ -102,10 +102,10 @@ async function isAccepted({ request, own, options }: Reading, answer: UpstreamAn
 }
 
 /** Whether a hook has removed the errors of a mutation. The caller can cause that with If-None-Match. */
-function hasHiddenErrors({ own }: Reading, { statusCode }: UpstreamAnswer): boolean {
+function hasHiddenErrors({ own }: Reading, { statusCode }: UpstreamAnswer, mutation: Operation): boolean {
   const sent = own.serialize()
   if (!sent && statusCode === NOT_MODIFIED) throw new Error('the status 304 hides whether the mutation has errors')
-  return sent !== undefined && afterRollback({ headers: {}, body: sent.body }) !== undefined
+  return sent !== undefined && afterRollback({ headers: {}, body: sent.body }, mutation) !== undefined
 }
 
 function asJson({ status, headers: given }: Head): Head {

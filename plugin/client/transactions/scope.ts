@@ -62,6 +62,8 @@ export abstract class Scope implements ManagedTransaction {
   hasBranches = false
   isVetoed = false
   hasWorkAfterFailure = false
+  hasKey = false
+  readonly secondAttempts: Scope[] = []
   /** The app has called `commit()` itself, which only a launcher allows. */
   isCommittedEarly = false
   protected readonly shared: Shared
@@ -108,6 +110,10 @@ export abstract class Scope implements ManagedTransaction {
     if (!this.isLauncher || this.outcome) return undefined
     // The work of an error handler waits for the rollback, because it may need the same rows.
     return (this.isEnded && !this.#doom) || isAfterFailure(this.shared.storage.getStore()) ? this.#decision : undefined
+  }
+
+  get log(): Logger {
+    return this.shared.log
   }
 
   get timeLeft(): number {

@@ -36,6 +36,14 @@ const MAX_NAME_LENGTH = 128
 const OPTIONS = ['name', 'timeout', 'propagation', 'signal', 'labels', 'independent']
 const IGNORE_OUTER: readonly unknown[] = ['requiresNew', 'notSupported']
 
+/** The clients of this process that have not closed. */
+const managers = new Set<TransactionManager>()
+
+/** Like `working`, because a transaction of one client may call `inject` on the app of another. */
+export function workingInAnyClient(): Scope | undefined {
+  return Array.from(managers, (one) => one.working()).find(Boolean)
+}
+
 export class TransactionManager implements Transactions {
   readonly requests: Requests
   readonly standingLockCheck: Scope
@@ -49,6 +57,7 @@ export class TransactionManager implements Transactions {
   #isAbandoned = false
 
   constructor(servers: Servers, calledFor: Shared['calledFor']) {
+    managers.add(this)
     this.requests = new Requests(servers)
     const { runtime: clock, settings } = servers
     const { requests } = this
@@ -190,13 +199,18 @@ export class TransactionManager implements Transactions {
   async transaction<T>(options: TransactionOptions, work: Work<T, Transaction | undefined>): Promise<T> {
     checkTransactionOptions(options)
     checkWork(work)
-    const pending = !IGNORE_OUTER.includes(options.propagation) && this.current()?.pendingOutcome()
-    if (pending) await pending
-    if (this.isAfterCommit && !IGNORE_OUTER.includes(options.propagation)) this.noteLateWork()
+    const { propagation = 'required' } = options
     const context = this.#shared.storage.getStore()
-    if (isAfterFailure(context) && options.propagation === 'requiresNew') context.failed.hasWorkAfterFailure = true
+    const failed = isAfterFailure(context) ? context.failed : undefined
+    // An error handler's new transaction may need the rows of the failed one.
+    const waits = failed ? propagation !== 'notSupported' : !IGNORE_OUTER.includes(propagation)
+    const pending = waits && this.current()?.pendingOutcome()
+    if (pending) await pending
+    if (this.isAfterCommit && waits) this.noteLateWork()
+    if (failed?.hasKey && propagation === 'required') throw secondAttemptWithKey()
     const outer = this.peek()
     const scope = await this.#open(options, outer)
+    if (scope?.isLauncher) failed?.secondAttempts.push(scope)
     const run = () => (scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined)))
     return await (outer && !scope?.isNested ? this.#suspended.run([...this.#stillSuspended(), outer], run) : run())
   }
@@ -287,6 +301,7 @@ export class TransactionManager implements Transactions {
       await this.#beginning.ended()
       await this.#shared.open.ended()
     } while (this.#beginning.size > 0)
+    managers.delete(this)
   }
 
   /** Rolls back what is not decided yet, and what is still beginning. */
@@ -366,4 +381,10 @@ export function checkTransactionOptions(options: TransactionOptions): void {
 function noTransaction(action?: string): SeataError {
   const remedy = action ? `: call ${action} inside seata.transaction(), or in a transactional route` : ''
   return new SeataError('SEATA_NO_TRANSACTION', `this work needs a transaction, and there is none${remedy}`)
+}
+
+function secondAttemptWithKey(): SeataError {
+  const text =
+    'a second attempt in an error handler would commit again with each repeat of its Idempotency-Key: let the caller repeat the request, or use requiresNew for work that may be repeated'
+  return new SeataError('SEATA_OPTION_INVALID', text)
 }

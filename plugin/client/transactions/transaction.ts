@@ -1,5 +1,6 @@
 // A global transaction as users see it, and what routes and branches need beyond that.
 
+import type { Logger } from '../../../tc-core/base/logger.ts'
 import { invalidOption, type Outcome } from '../common/errors.ts'
 import type { CallLog } from './call-log.ts'
 import type { ForeignBranches } from './foreign-branches.ts'
@@ -104,6 +105,11 @@ export interface ManagedTransaction extends Transaction {
   readonly isMarked: boolean
   /** After `enterAfterFailure`, an operation has run outside, and may have committed. */
   readonly hasWorkAfterFailure: boolean
+  /** The transactions that have begun after `enterAfterFailure`. */
+  readonly secondAttempts: readonly ManagedTransaction[]
+  /** The request has an idempotency key, which a second attempt would not store. */
+  hasKey: boolean
+  readonly log: Logger
   /** See `noteBranch`. */
   readonly hasBranches: boolean
   /** The work has failed, and may have left branches. So the launcher must not commit, even if it tolerates that. */

@@ -50,7 +50,7 @@ export function causeOf({ cause, status, timeout }, marks = PLAIN) {
     case 'timeout':
       return rich('cause.timeout', values)
     case 'refused-commit':
-      return rich('cause.refusedCommit', values)
+      return rich(cause.reason ? 'cause.vetoed' : 'cause.refusedCommit', values)
     case 'engine':
       return rich('cause.engine', values)
     case 'operator':

@@ -246,6 +246,7 @@ export const en = {
   'cause.branch': 'Rolled back by the application: branch {branch} failed.',
   'cause.branchSaid': 'Rolled back by the application, because branch {branch} failed: {reason}',
   'cause.timeout': 'Timed out: the application did not decide within {timeout}.',
+  'cause.vetoed': 'Rolled back: the application requested a commit, but a called service had failed: {reason}',
   'cause.refusedCommit': 'Rolled back: the application requested a commit, but branch {branch} could not be committed.',
   'cause.engine': 'Decided by the saga engine.',
   'cause.operator': 'Decided by operator {by}: {reason}',

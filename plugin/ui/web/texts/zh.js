@@ -244,6 +244,7 @@ export const zh = {
   'cause.branch': '应用回滚了事务，因为分支 {branch} 执行失败。',
   'cause.branchSaid': '应用回滚了事务，因为分支 {branch} 执行失败：{reason}',
   'cause.timeout': '应用未在 {timeout} 内作出决定，事务已回滚。',
+  'cause.vetoed': '应用要求提交，但被调用的服务已失败，因此事务已回滚：{reason}',
   'cause.refusedCommit': '应用要求提交，但分支 {branch} 无法提交，因此事务已回滚。',
   'cause.engine': '由 Saga 引擎决定。',
   'cause.operator': '由操作员 {by} 决定：{reason}',

@@ -80,6 +80,33 @@ test('a second attempt gets its own status, even if a bound `send` has sent the 
   t.deepEqual([(await app.inject(POST)).statusCode, await fate(0), await fate(1)], [202, 'rolled back', 'committed'])
 })
 
+test('a second attempt with requiresNew or inject waits for the rollback too', async (t) => {
+  const { app, work } = await createService(t, server())
+  const events: string[] = []
+  const compensate = () => turns(20).then(() => events.push('undone'))
+  const take = app.seata.step('take', { fence: false, run() {}, compensate })
+  const again = () => work().then(() => String(events.push('again')))
+  const errorHandlers = {
+    '/new': () => app.seata.transaction({ propagation: 'requiresNew' }, again),
+    '/inject': async () => (await app.inject(POST)).body
+  }
+  app.post('/', TRANSACTIONAL, again)
+  for (const [url, errorHandler] of Object.entries(errorHandlers))
+    app.post(url, { ...TRANSACTIONAL, errorHandler }, () => take().then(fail))
+  for (const url in errorHandlers) await app.inject({ ...POST, url })
+  t.deepEqual(events, ['undone', 'again', 'undone', 'again'])
+})
+
+test('after a second attempt has committed, no 503 invites a third', async (t) => {
+  const { app, work } = await createService(t, server())
+  let again: () => Promise<unknown>
+  app.setErrorHandler(() => app.seata.transaction({}, again).then(String, String))
+  app.post('/', TRANSACTIONAL, async ({ transaction }) => transaction.setRollbackOnly())
+  const statuses = []
+  for (again of [work, fail]) statuses.push((await app.inject(POST)).statusCode)
+  t.deepEqual(statuses, [500, 503])
+})
+
 async function start(
   t: ExecutionContext,
   handle: (request: FastifyRequest, service: Service, urls: string[]) => unknown

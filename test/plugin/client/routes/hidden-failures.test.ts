@@ -21,6 +21,7 @@ test('a request is recognized by the operation that it selects', (t) => {
   const cases: [unknown, ReturnType<typeof operationOf>, string?][] = [
     [MUTATION, 'mutation'],
     [{ query: '# query {\n mutation{a}' }, 'mutation'],
+    [{ query: '# note\u2028query\nmutation{a}' }, 'mutation'],
     [{ query: '"""{ \\""" query""" mutation Pay { a }' }, 'mutation'],
     [{ query: document, operationName: 'Write' }, 'mutation'],
     [{ query: document, operationName: 'Read' }, undefined],
@@ -40,6 +41,11 @@ test('a request is recognized by the operation that it selects', (t) => {
     ['--a\r\nContent-Disposition: form-data; name="operations"\r\n', 'unseen'],
     [JSON.stringify({ variables: { a: 'a'.repeat(MAX_KEPT_BYTES) }, ...MUTATION }), 'unseen'],
     [{ query: `mutation ${'"\\'.repeat(500_000)}{` }, undefined],
+    [JSON.stringify(MUTATION).replace('q', '\\u0071'), 'mutation'],
+    [JSON.stringify({ padding: 'a'.repeat(MAX_KEPT_BYTES), ...MUTATION }), 'unseen', 'application/json'],
+    [`#${' '.repeat(MAX_KEPT_BYTES)}\n${MUTATION.query}`, 'unseen', 'application/graphql'],
+    [gzipSync(JSON.stringify(MUTATION)), 'unseen', 'application/json'],
+    ['a,b\n'.repeat(MAX_KEPT_BYTES), undefined, 'text/csv'],
     [[null, 1], undefined],
     [undefined, undefined]
   ]
@@ -86,7 +92,7 @@ async function start(t: ExecutionContext, way: 'route' | 'stream' | 'proxy', opt
 
 const parts = (separator: string, ...results: object[]) =>
   results.map((one) => separator + JSON.stringify(one)).join('')
-const FIRST = { data: { one: true }, hasNext: true }
+const FIRST = { data: { one: 'a line\u2028break' }, hasNext: true }
 
 for (const way of ['route', 'stream', 'proxy'] as const) {
   test(`${way}: a mutation with errors rolls back, and its answer shows nothing as done`, async (t) => {
@@ -100,7 +106,7 @@ for (const way of ['route', 'stream', 'proxy'] as const) {
         headers: { 'content-type': 'multipart/mixed; boundary="-"' }
       },
       {
-        body: parts('\n\nevent: next\ndata: ', FIRST, { completed: [{ errors }] }),
+        body: parts('\n\nevent: next\ndata: ', FIRST, { completed: [{ errors, label: '\u2028' }] }),
         headers: { 'content-type': 'text/event-stream' }
       }
     ]
@@ -122,6 +128,9 @@ for (const way of ['route', 'stream', 'proxy'] as const) {
       t.deepEqual(await ask(MUTATION, { body }), [200, body, 'committed'])
     for (const request of [{ query: '{ one two }' }, { lines: [] }])
       t.deepEqual(await ask(request, { body: PARTIAL }), [200, PARTIAL, 'committed'])
+    // A plain route whose request looks like a persisted operation.
+    for (const body of ['{"imported":9,"errors":[{"message":"twice"}]}', '{"data":{},"errors":[{"row":7}]}'])
+      t.deepEqual(await ask({ documentId: 5 }, { body }), [200, body, 'committed'])
     const compressed = { body: gzipSync('{"data":{}}'), headers: { 'content-encoding': 'gzip' } }
     t.deepEqual(await ask(MUTATION, compressed), [200, '{"data":{}}', 'committed'])
   })

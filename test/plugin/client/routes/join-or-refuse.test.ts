@@ -4,9 +4,9 @@ import { request as httpRequest } from 'node:http'
 import proxy from '@fastify/http-proxy'
 import from from '@fastify/reply-from'
 import test, { type ExecutionContext } from 'ava'
-import type { FastifyReply, FastifyRequest, InjectOptions } from 'fastify'
+import Fastify, { type FastifyReply, type FastifyRequest, type InjectOptions } from 'fastify'
 import { Agent, request } from 'undici'
-import type { SeataClientOptions } from '../../../../plugin/client/index.ts'
+import seataClient, { type SeataClientOptions } from '../../../../plugin/client/index.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { startScripted } from '../scripted-server.ts'
 import { createService, sharedCoordinator, startCallee, startSeata, TRANSACTIONAL, xidsIn } from './service.ts'
@@ -163,4 +163,53 @@ test('app.inject joins with the headers of its transaction, even without trust, 
   }
   await t.throwsAsync(seata.transaction({}, batch), { message: 'sold out' })
   t.is(await fate(), 'rolled back')
+})
+
+test('inject is refused on the app of another client too', async (t) => {
+  const { app, ran } = await startRoutes(t, {})
+  await app.ready()
+  const seata = await startSeata(t, server())
+  const inject = () => app.inject({ ...POST, url: '/required' })
+  await t.throwsAsync(seata.transaction({}, inject), { message: /give app.inject the headers/ })
+  t.deepEqual(ran, [])
+})
+
+test('a server that has started inside a transaction does not take its callers for that transaction', async (t) => {
+  const { app, listen } = await startRoutes(t, {})
+  await app.ready()
+  const { seata } = app
+  const outside = (origin: string) =>
+    seata.transaction({ propagation: 'notSupported' }, () => fetch(`${origin}/plain`, POST))
+  t.is((await seata.transaction({}, () => listen().then(outside))).status, 200)
+})
+
+test('a plain route that was declared before the plugin had loaded refuses a withheld XID', async (t) => {
+  const app = Fastify()
+  t.teardown(() => app.close())
+  void app.register(seataClient, { servers: [server()], applicationId: 'early', trust: () => true })
+  app.all('/', async () => 'done')
+  t.regex((await app.inject({ ...POST, url: '/', headers: WITHHELD })).body, /set config.transaction/)
+  t.is((await app.inject({ url: '/', headers: WITHHELD })).body, 'done')
+  t.is((await app.inject({ ...POST, url: '/' })).body, 'done')
+})
+
+test('the refusal of a call that nobody has awaited is logged', async (t) => {
+  const committed = Promise.withResolvers<void>()
+  const bank = await startRoutes(t, { trust: () => committed.promise.then(() => true) })
+  const url = `${await bank.listen()}/plain`
+  const { app, logged } = await createService(t, server())
+  await app.ready()
+  const [call] = await app.seata.transaction({}, () => [fetch(url, POST)])
+  committed.resolve()
+  t.is((await call!).status, 400)
+  t.regex(logged[0]!.msg, /a call that nobody awaited.*propagateTo/)
+})
+
+test('an iterator of headers reaches listed and unlisted origins', async (t) => {
+  const callees = [await startCallee(t), await startCallee(t)]
+  const seata = await startSeata(t, server(), { propagateTo: [callees[0]!.origin] })
+  for (const { origin, requests } of callees) {
+    await seata.transaction({}, () => request(origin, { headers: new Map([['tenant', 'a']]).entries() }))
+    t.is(requests[0]!.headers.tenant, 'a')
+  }
 })

@@ -1,7 +1,7 @@
 // Calls between services with XA: what a refusal leaves, and what a second call may do.
 import type { ExecutionContext } from 'ava'
 import { Agent, RetryAgent, request } from 'undici'
-import type { RouteTransaction } from '../../../../plugin/client/index.ts'
+import type { Propagation, RouteTransaction } from '../../../../plugin/client/index.ts'
 import { freePort } from '../../../support/ports.ts'
 import { connect } from '../requests/pools.ts'
 import { createService, HOUR_MS } from '../routes/service.ts'
@@ -104,6 +104,19 @@ xaTest('the idempotency key of a called route is free after its refusal', async 
   )
   t.deepEqual(await order([[1, '/keyed', add(5)]]), ['committed', '200'])
   t.deepEqual(await database.entries(), [3])
+})
+
+xaTest('an error handler makes no second attempt that an idempotency key would not store', async (t, database) => {
+  const { app } = await createService(t, `127.0.0.1:${database.port}`)
+  const pool = app.seata.xa(database.pool())
+  let propagation: Propagation
+  app.setErrorHandler(() => app.seata.transaction({ propagation }, () => 'done').catch(String))
+  const transaction = { timeout: HOUR_MS, idempotency: { pool, scope: () => 'shop' } }
+  app.post('/', { config: { transaction } }, () => Promise.reject(new Error('failed')))
+  const bodies = []
+  for (propagation of ['required', 'requiresNew'] as const)
+    bodies.push((await app.inject({ method: 'POST', url: '/', headers: { 'idempotency-key': 'a' } })).body)
+  t.regex(bodies.join('\n'), /would commit again with each repeat.*\ndone$/)
 })
 
 xaTest('a dispatcher may repeat a call after a 429, whatever the first attempt has written', async (t, database) => {

@@ -4,6 +4,7 @@ import { BranchStatus, BranchType, GlobalStatus, SAGA_NAME_PREFIX } from '../../
 import { BranchReport } from '../../../../tc-core/wire/messages/index.ts'
 import { MAX_REASON, VETO } from '../../../../tc-core/wire/own-client.ts'
 import { Harness } from '../harness.ts'
+import { World } from '../views.ts'
 
 function veto(h: Harness, xid: string, applicationData = 'HTTP 409 in wallet', about: object = VETO) {
   const branchStatus = BranchStatus.PhaseOne_Failed
@@ -22,6 +23,16 @@ test('after a veto, a later leader turns the commit into a rollback, and calls o
   h.answer(BranchStatus.PhaseTwo_Rollbacked)
   t.is(h.outcome(xid), GlobalStatus.TimeoutRollbacked)
   t.true(h.atRest && h.agrees)
+})
+
+test("later leaders tell operators the service's reason", (t) => {
+  const w = new World()
+  const xid = w.begin()
+  w.tcc(xid)
+  veto(w, xid)
+  w.commit(xid)
+  w.restart()
+  t.like(w.detail(xid).cause, { kind: 'refused-commit', reason: 'HTTP 409 in wallet' })
 })
 
 test('a transaction whose only branch is a veto ends without any call', (t) => {
