@@ -171,7 +171,9 @@ class WrappedConnection {
   /** Both methods roll the local transaction back, and clear the variables that our triggers read. */
   #reset(method: 'changeUser' | 'reset', args: unknown[]): unknown {
     if (this.interceptor.passes('ROLLBACK')) return this.connection[method](...args.map(inCallerContext))
-    const error = this.interceptor.refuse(`${method} cannot be used in a global transaction`)
+    const error = this.interceptor.refuse(
+      `${method} cannot be used in a global transaction, nor before the statements and the local transaction of its connection have ended`
+    )
     const callback = args.find((one) => typeof one === 'function')
     if (!callback) throw error
     return process.nextTick(callback, error)
