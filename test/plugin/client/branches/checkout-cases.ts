@@ -322,7 +322,10 @@ databaseTest(
     })
     await app.ready()
     const call = async () => (await post('one', {}, { user: 'a', ...seata.headers() })).statusCode
-    t.deepEqual(await seata.transaction({}, async () => [await call(), await call()]), [500, 409])
+    const statuses: number[] = []
+    const calling = seata.transaction({}, async () => statuses.push(await call(), await call()))
+    await t.throwsAsync(calling, { code: 'SEATA_ROLLED_BACK' })
+    t.deepEqual(statuses, [500, 409])
   }
 )
 
