@@ -10,6 +10,9 @@ export interface WriteBan {
   refuse(): Error
 }
 
+/** These statements run code that the text does not show. MySQL's DO only evaluates an expression, as SELECT does. */
+const RUNS_CODE = { postgres: /(^|;)\s*(call|do|execute)\b/i, mysql: /(^|;)\s*(call|execute)\b/i }
+
 const bans = new AsyncLocalStorage<WriteBan | undefined>()
 
 /** @param ban replaces the ban of the calling code. Undefined lifts it */
@@ -26,6 +29,10 @@ export function currentBan(): WriteBan | undefined {
 /** The ban that this statement of the calling code would break. */
 export function banOn(text: string, dialect: Dialect): WriteBan | undefined {
   const ban = currentBan()
-  const sql = ban && readSql(text, dialect)
-  return sql?.isWriting || sql?.isImport ? ban : undefined
+  return ban && mayWrite(text, dialect) ? ban : undefined
+}
+
+export function mayWrite(text: string, dialect: Dialect): boolean {
+  const sql = readSql(text, dialect)
+  return sql.isWriting || sql.isImport || sql.has(RUNS_CODE[dialect])
 }

@@ -13,13 +13,17 @@ const MAX_FRAMES = 200
 
 /**
  * Whether the async context is that of the code that has issued the request which undici is creating now. Undici
- * starts queued requests, retries and redirects from events and timers, whose context may be any earlier caller's.
+ * starts queued requests, retries and redirects from its own listeners and timers, whose context may be any earlier
+ * caller's.
  */
 export function isIssuersContext(): boolean {
-  for (const { scriptName, functionName } of util.getCallSites(MAX_FRAMES)) {
-    if (CALLBACK_SOURCES.includes(scriptName) || functionName.includes('onDrain')) return false
-    // The rest of the stack has only run the queue of tasks.
-    if (scriptName === 'node:internal/process/task_queues') break
+  const frames = util.getCallSites(MAX_FRAMES)
+  const publisher = frames[frames.findIndex(({ scriptName }) => scriptName === 'node:diagnostics_channel') + 1]!
+  // In a bundle, this is the whole program, all of whose listeners then count as those of undici.
+  const undici = publisher.scriptName.replace(/core[\\/]request\.js$/, '')
+  for (const [i, { scriptName, functionName }] of frames.entries()) {
+    if (functionName.includes('onDrain')) return false
+    if (CALLBACK_SOURCES.includes(scriptName) && frames[i - 1]!.scriptName.startsWith(undici)) return false
   }
   return true
 }

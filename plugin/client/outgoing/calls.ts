@@ -23,6 +23,13 @@ export class Calls {
     return this.#tolerant.run(this.transactions.peek(), async () => await work())
   }
 
+  /** Tells a transaction that has committed or failed of a call to a listed origin from its context. */
+  noteIfLate(origin: () => string): void {
+    const { transactions, origins } = this
+    if (transactions.isAfterCommit && origins.has(origin())) transactions.noteLateWork()
+    if (transactions.isAfterFailure && origins.has(origin())) transactions.current()
+  }
+
   /** Makes the commit wait for a call. Throws SEATA_TRANSACTION_ENDED. */
   begin(transaction: ManagedTransaction, origin: string, kind: CallKind = 'call'): Call {
     this.transactions.extending(transaction.xid)

@@ -36,8 +36,7 @@ export function watchNodeHttp(calls: Calls): () => void {
     }
     if (forwarded.has(request)) return
     const transaction = calls.transactions.peek()
-    if (calls.transactions.isAfterCommit && calls.origins.has(`${request.protocol}//${request.getHeader('host')}`))
-      calls.transactions.noteLateWork()
+    calls.noteIfLate(() => `${request.protocol}//${request.getHeader('host')}`)
     // CONNECT only opens a tunnel for another request, although its Host names the same target.
     if (!transaction || request.method === 'CONNECT') return
     try {

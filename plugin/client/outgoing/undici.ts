@@ -69,7 +69,7 @@ export function createInterceptor(calls: Calls): Interceptor {
         return dispatch(isListed ? options : { ...options, headers: toObject(withoutXid(options.headers)) }, handler)
       }
       const { transactions } = calls
-      if (transactions.isAfterCommit && calls.origins.has(originOf(options))) transactions.noteLateWork()
+      calls.noteIfLate(() => originOf(options))
       if (!transactions.peek()) return dispatch(options, handler)
       // An iterator of headers can be read only once.
       if (Symbol.iterator in Object(options.headers) && !Array.isArray(options.headers))

@@ -22,6 +22,7 @@ const DECODERS = new Map<string, 'unzipSync' | 'brotliDecompressSync' | 'zstdDec
   ['br', 'brotliDecompressSync'],
   ['zstd', 'zstdDecompressSync']
 ])
+const KEYS = ['data', 'errors', 'extensions', 'hasNext', 'pending', 'incremental', 'completed', 'path', 'label']
 const ROLLED_BACK = [{ message: 'rolled back, because another operation of the request has failed' }]
 
 export function mayHaveResults({ headers }: Pick<Answer, 'headers'>): boolean {
@@ -40,10 +41,16 @@ export function afterRollback(answer: Answer, operation: Operation, limit = DEFA
   const parsed = isInParts ? Array.from(text.matchAll(PART), ([, part]) => parse(part!)).flat() : parse(text)
   const results = [parsed].flat()
   const errors = results.flatMap(errorsIn)
-  const hasForm = results.some((one) => one?.data !== undefined) && errors.some((one) => 'message' in Object(one))
-  if (errors.length === 0 || (operation === 'unseen' && !hasForm)) return undefined
+  if (errors.length === 0 || (operation === 'unseen' && !hasGraphQLForm(results, errors))) return undefined
   if (isInParts) return JSON.stringify({ data: null, errors })
   return JSON.stringify(Array.isArray(parsed) ? parsed.map(withoutData) : withoutData(parsed))
+}
+
+function hasGraphQLForm(results: readonly (Result | null)[], errors: readonly unknown[]): boolean {
+  const keys = results.flatMap((one) => Object.keys(one ?? {}))
+  return (
+    keys.includes('data') && keys.every((key) => KEYS.includes(key)) && errors.some((one) => 'message' in Object(one))
+  )
 }
 
 function decoded({ headers, body }: Answer, maxOutputLength: number): Buffer {

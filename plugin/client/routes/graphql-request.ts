@@ -44,7 +44,8 @@ export function operationOf(request: FastifyRequest): Operation {
   try {
     return inBatch(JSON.parse(text))
   } catch {
-    return TYPES.test(type) || IN_TEXT.test(text) ? 'unseen' : undefined
+    const isLongForm = !isWhole && /^multipart\/form-data/i.test(type)
+    return TYPES.test(type) || isLongForm || IN_TEXT.test(text) ? 'unseen' : undefined
   }
 }
 

@@ -29,6 +29,14 @@ interface Offer {
   arrival?: number
 }
 
+interface PlainRouteFacts {
+  /** Of this service: see transactions/writers.ts. */
+  readonly name: string
+  /** The route was declared before the plugin or outside its scope, so `trust` cannot be asked about a withheld XID. */
+  readonly missesGuard: boolean
+  hasWriter(xid: string): boolean
+}
+
 const NAMES = XID_HEADERS.map((name) => name.toLowerCase())
 const HIDDEN = [...XID_SPELLINGS, WITHHELD_HEADER, WORK_HEADER, WRITERS_HEADER]
 const OUTSIDE = "or make the call with the propagation notSupported, or in an action with nested: 'outside'"
@@ -92,15 +100,18 @@ export function refuseOffer(reply: FastifyReply): Error | undefined {
 /**
  * The error for a request with an XID, or an injected one, whose route does not say whether it joins. Such a route may
  * only read, and only if it cannot miss a write of the transaction.
- * @param name of this service: see transactions/writers.ts
- * @param missesGuard the route was declared before the plugin or outside its scope, so `trust` cannot be asked about a
- * withheld XID
  */
-export function refuseOnPlainRoute(reply: FastifyReply, name: string, missesGuard: boolean): Error | undefined {
+export function refuseOnPlainRoute(reply: FastifyReply, service: PlainRouteFacts): Error | undefined {
   const { xids = [], injector, isWithheld, writers = injector?.writers.forCall } = offers.get(reply.request) ?? {}
-  if (xids.length === 0 && !injector && !(isWithheld && missesGuard)) return undefined
+  if (xids.length === 0 && !injector && !(isWithheld && service.missesGuard)) return undefined
   if (!READ_METHODS.includes(reply.request.method)) return refuse(reply, REFUSALS.plainRoute)
-  return String(writers).includes(name) ? refuse(reply, REFUSALS.staleRead) : undefined
+  const isStale = String(writers).includes(service.name) || service.hasWriter(String(xids[0] ?? injector?.xid))
+  return isStale ? refuse(reply, REFUSALS.staleRead) : undefined
+}
+
+/** The caller's XID, whether it is trusted or not. */
+export function offeredXid(request: FastifyRequest): unknown {
+  return offers.get(request)?.xids[0]
 }
 
 export function isWithheld(request: FastifyRequest): boolean {

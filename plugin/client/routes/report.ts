@@ -10,13 +10,23 @@ import {
   WORK_HEADER,
   WRITERS_HEADER
 } from '../outgoing/headers.ts'
-import type { ManagedTransaction } from '../transactions/transaction.ts'
-import { msSinceArrival } from './incoming.ts'
-import { removeHeader } from './response.ts'
+import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
+import { msSinceArrival, offeredXid } from './incoming.ts'
+import { onClose, removeHeader } from './response.ts'
 
 /** For a request that has not joined its caller's transaction, or has left nothing there. */
 export function reportNoWork(reply: FastifyReply): void {
   if (msSinceArrival(reply.request) !== undefined) reply.header(NO_WORK_HEADER, 'true')
+}
+
+/** For a route without a transaction. Its handler may get the XID in another way, and join by itself. */
+export function reportNoWorkUntilJoin(reply: FastifyReply, transactions: Transactions): void {
+  if (msSinceArrival(reply.request) === undefined) return
+  reportNoWork(reply)
+  onClose(
+    reply,
+    transactions.onJoin(String(offeredXid(reply.request)), () => removeHeader(reply, NO_WORK_HEADER))
+  )
 }
 
 /**

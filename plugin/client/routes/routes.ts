@@ -36,7 +36,7 @@ import {
 } from './incoming.ts'
 import { forbidRetryIfEscaped, forwardInTransaction, passXid } from './proxy.ts'
 import { hasReplyFrom } from './reply-from.ts'
-import { reportNoWork } from './report.ts'
+import { reportNoWork, reportNoWorkUntilJoin } from './report.ts'
 import { isCallerGone, removeHeader, withStatus } from './response.ts'
 
 /** The transaction options of a route. `name` defaults to the route's method and URL. */
@@ -121,16 +121,20 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
     done()
   })
   const name = writerName(services.applicationId)
+  const hasWriter = (xid: string) => services.xaPools.hasWriter(xid)
   // On the root, because a proxy outside the plugin's scope must not forward an XID either.
   rootOf(app).addHook('onRequest', (request, reply, done) => {
     const { transactions, trust } = services
     // A request from app.inject starts in the context of its caller. Any other has that in which its server has started.
     const isInjected = !(request.raw.socket instanceof Socket)
     takeOffer(request, isInjected ? workingInAnyClient() : undefined)
-    reportNoWork(reply)
     const config: RouteConfig = request.routeOptions.config
+    if (askedBy(config) === undefined) reportNoWorkUntilJoin(reply, transactions)
+    else reportNoWork(reply)
     const missesGuard = trust !== undefined && !config[IS_GUARDED]
-    const error = missedRoute(request) ?? (isPlain(request) ? refuseOnPlainRoute(reply, name, missesGuard) : undefined)
+    const error =
+      missedRoute(request) ??
+      (isPlain(request) ? refuseOnPlainRoute(reply, { name, missesGuard, hasWriter }) : undefined)
     const next = () => transactions.outside(() => done(error))
     // Like its other calls, an error handler's request waits for the rollback.
     const pending = isInjected && transactions.isAfterFailure && transactions.current()?.pendingOutcome()

@@ -16,6 +16,8 @@ export interface Facts {
   readonly error: HttpError | undefined
   /** What the handler got from its own call of `commit`. */
   readonly commitError: HttpError | undefined
+  /** An error handler has answered with a body of its own, under the status that we have set for `error`. */
+  readonly keepsPreset: boolean
   /** The caller has our client, and so obeys the header Seata-Rollback-Only. */
   readonly isCallerOurs: boolean
 }
@@ -27,11 +29,13 @@ export function trueStatus(status: number, facts: Facts): number {
 
 /** 503 says that the request may be repeated, and 4xx that it was refused. */
 function isTrueForLauncher(status: number, facts: Facts): boolean {
-  const { isEnded, isRollbackOnly, outcome, secondAttempts } = facts.transaction
+  const { isEnded, isRollbackOnly, outcome, secondAttempts, hasWorkAfterFailure } = facts.transaction
   if (status < 400 || (status >= 500 && status !== 503)) return true
   const mayBeCommitted = outcome ? outcome !== 'rolledBack' : isEnded && !isRollbackOnly
   if (status < 500) return !mayBeCommitted || isHandlersChoice(facts)
   if (secondAttempts.some((one) => one.outcome !== 'rolledBack')) return false
+  // Plain SQL may be an audit row or a second attempt. Only an error handler that sets the 503 vouches for it.
+  if (hasWorkAfterFailure && facts.keepsPreset) return false
   return !mayBeCommitted && !hasCode(facts.error ?? facts.commitError, 'SEATA_NEEDS_OPERATOR')
 }
 

@@ -98,8 +98,10 @@ export class Launcher extends Scope {
       return this.#end(this.#unknown(cause))
     }
     if (verdict.outcome === 'committed' && !verdict.needsOperator) return this.#end(COMMITTED)
-    const mayBeRefused = foreignBranches.areForbidden && verdict.outcome === 'rolledBack'
-    const hint = mayBeRefused ? ', as it also does if a failed call has registered a late branch' : ''
+    // The coordinator refuses a commit with the status of a timeout.
+    const mayBeRefused = foreignBranches.calls > 0 && verdict.outcome === 'rolledBack'
+    const refusal = foreignBranches.areForbidden ? 'has registered a late branch' : 'has left work'
+    const hint = mayBeRefused ? `, as it also does if a failed call ${refusal}` : ''
     const cause = new Error(`the coordinator answered ${statusName(verdict.status)}${hint}`)
     if (verdict.outcome === 'committed') return this.#end(this.#needsOperator('committed', cause))
     if (verdict.outcome !== 'rolledBack') return this.#end(this.#unknown(cause))

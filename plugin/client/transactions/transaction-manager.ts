@@ -1,6 +1,7 @@
 // The TM of a client: finds the transaction of the calling code, applies the propagation, and runs work.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { EventEmitter } from 'node:events'
 import { clientClosed, hasCode, invalidOption, SeataError } from '../common/errors.ts'
 import { checkKeys, checkPositive } from '../common/options.ts'
 import { reasonOf } from '../common/reasons.ts'
@@ -53,6 +54,7 @@ export class TransactionManager implements Transactions {
   readonly #lockChecks = new AsyncLocalStorage<Scope>()
   readonly #served = new AsyncLocalStorage<string>()
   readonly #suspended = new AsyncLocalStorage<readonly Scope[]>()
+  readonly #joins = new EventEmitter().setMaxListeners(0)
   #isClosing = false
   #isAbandoned = false
 
@@ -207,7 +209,7 @@ export class TransactionManager implements Transactions {
     const pending = waits && this.current()?.pendingOutcome()
     if (pending) await pending
     if (this.isAfterCommit && waits) this.noteLateWork()
-    if (failed?.hasKey && propagation === 'required') throw secondAttemptWithKey()
+    if (failed && propagation === 'required') checkSecondAttempt(failed)
     const outer = this.peek()
     const scope = await this.#open(options, outer)
     if (scope?.isLauncher) failed?.secondAttempts.push(scope)
@@ -220,8 +222,14 @@ export class TransactionManager implements Transactions {
     checkWork(work)
     checkKeys('the options of join', options, ['independent'])
     checkTransactionOptions(options)
+    this.#joins.emit(`join ${xid}`)
     const current = this.peek()
     return await runToEnd(this.#join(current?.xid === xid ? current : xid, options), work)
+  }
+
+  onJoin(xid: string, listener: () => void): () => void {
+    this.#joins.on(`join ${xid}`, listener)
+    return () => void this.#joins.off(`join ${xid}`, listener)
   }
 
   /** @param outer a transaction of this process, or the XID of another's */
@@ -383,8 +391,12 @@ function noTransaction(action?: string): SeataError {
   return new SeataError('SEATA_NO_TRANSACTION', `this work needs a transaction, and there is none${remedy}`)
 }
 
-function secondAttemptWithKey(): SeataError {
-  const text =
-    'a second attempt in an error handler would commit again with each repeat of its Idempotency-Key: let the caller repeat the request, or use requiresNew for work that may be repeated'
-  return new SeataError('SEATA_OPTION_INVALID', text)
+/** Throws if an error handler's second attempt could commit the work twice. */
+function checkSecondAttempt({ xid, outcome, isCommittedEarly, hasKey }: Scope): void {
+  // An error can also follow the commit, as in a stream. An app that has called `commit()` knows of it.
+  const mayBeCommitted = outcome !== 'rolledBack' && !isCommittedEarly
+  if (!mayBeCommitted && !hasKey) return
+  const danger = mayBeCommitted ? `because ${xid} is not rolled back` : 'with each repeat of its Idempotency-Key'
+  const text = `a second attempt in this error handler would commit again ${danger}: use requiresNew for other work`
+  throw new SeataError('SEATA_OPTION_INVALID', text, { xid })
 }

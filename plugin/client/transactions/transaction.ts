@@ -261,6 +261,8 @@ export interface Transactions {
    * @param traceparent a new transaction joins this trace if the process has no SDK
    */
   open(options: TransactionOptions, incomingXid?: string, traceparent?: string): Promise<ManagedTransaction | undefined>
+  /** Calls `listener` whenever the app calls `join` with this XID. Returns a function that removes it. */
+  onJoin(xid: string, listener: () => void): () => void
   outside<T>(callback: () => T): T
   /** Runs work whose writes check global locks, unless it is in a transaction. */
   checkingLocks<T>(work: () => T | PromiseLike<T>): Promise<T>

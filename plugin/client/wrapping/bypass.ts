@@ -7,9 +7,8 @@
 import { EventEmitter } from 'node:events'
 import type { Dialect } from '../databases/database.ts'
 import { isOwnUse } from '../databases/plain-pool.ts'
-import { readSql } from '../databases/sql/sql.ts'
 import { inCallerContext, withMembers } from '../databases/wrap.ts'
-import { banOn, currentBan, withWriteBan } from '../databases/write-ban.ts'
+import { banOn, currentBan, mayWrite, withWriteBan } from '../databases/write-ban.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { noteFailure } from './loan.ts'
 import { unsupported } from './mode.ts'
@@ -25,8 +24,6 @@ const METHODS = {
   postgres: { take: 'connect', serve: '_pulseQueue', send: ['query'] },
   mysql: { take: 'getConnection', serve: 'releaseConnection', send: ['query', 'execute'] }
 } as const
-/** These statements run code that the text does not show. MySQL's DO only evaluates an expression, as SELECT does. */
-const RUNS_CODE = { postgres: /(^|;)\s*(call|do|execute)\b/i, mysql: /(^|;)\s*(call|execute)\b/i }
 
 const ignore = () => {}
 const isFunction = (value: unknown): value is Method => typeof value === 'function'
@@ -129,8 +126,7 @@ export class BypassGuard {
 
   #refusalOf(text: string, transaction: ManagedTransaction | undefined): Error | undefined {
     if (!transaction) return banOn(text, this.#dialect)?.refuse()
-    const sql = readSql(text, this.#dialect)
-    if (sql.isWriting || sql.isImport || sql.has(RUNS_CODE[this.#dialect]))
+    if (mayWrite(text, this.#dialect))
       return this.#refuse(transaction, 'a connection of the original pool was used for a write')
   }
 

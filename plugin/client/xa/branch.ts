@@ -261,11 +261,10 @@ export class XaBranch implements OpenBranch {
 
   async #send(statement: Statement): Promise<unknown> {
     const { user, effects, send } = statement
-    const { engine, secondCalls } = this.#home
+    const { engine } = this.#home
     if (effects.settings.length > 0) await this.#open?.initial.note(user, effects)
     this.#admit(statement)
     this.#assertAlive()
-    if (this.#open && effects.writes) secondCalls.noteWrite(this.transaction)
     const hidden = this.#hiddenFrom(statement)
     if (hidden.length === 0) return send()
     // ROW_COUNT() would describe our own SET statement afterwards.
@@ -275,11 +274,13 @@ export class XaBranch implements OpenBranch {
 
   async #statement(statement: Statement): Promise<unknown> {
     const { local, sql, effects } = statement
-    const { engine } = this.#home
+    const { engine, secondCalls } = this.#home
     const send = () => this.#send(statement)
     if (!effects.onlySets) this.#assertSeesAllWrites()
     const isRead = sql.isPlainRead && !sql.has(/\binto\b/i) && (effects.onlyReads || effects.isUnknown)
     if (!this.#open && !local && isRead) return send()
+    // In the same turn as the check, so that two parallel calls cannot both pass it.
+    if (effects.writes) secondCalls.noteWrite(this.transaction)
     const { begun, savepoints } = (this.#open ??= await this.#begin(local?.level).catch(this.#fail))
     this.#noteLevel(local)
     if ([...savepoints.lasting].some((name) => isAffected(effects, name)))

@@ -55,6 +55,11 @@ export class XaPools {
       metricsOf(this.#wrapped.flatMap(({ resource, recovery: { ages } }) => (ages ? [[resource.id, ages]] : [])))
   }
 
+  /** Whether a request of this transaction has written in this process. */
+  hasWriter(xid: string): boolean {
+    return this.#wrapped.some(({ resource }) => resource.secondCalls.hasWriter(xid))
+  }
+
   /** Checks the databases of all pools so far. */
   async ready(): Promise<void> {
     for (const { resource } of this.#wrapped) await resource.ready()

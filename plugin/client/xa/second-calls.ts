@@ -18,6 +18,10 @@ export class SecondCalls {
     return !writers.isIndependent && (writers.includesThisService || hasRival)
   }
 
+  hasWriter(xid: string): boolean {
+    return this.#writers.has(xid)
+  }
+
   noteWrite(call: ManagedTransaction): void {
     call.writers.hasOwnWrite = true
     this.#writers.set(call.xid, (this.#writers.get(call.xid) ?? new Set()).add(call))

@@ -1,4 +1,5 @@
 // A call to a listed origin through a dispatcher without the interceptor is refused, but never another caller's.
+import { Readable } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { Agent, BalancedPool, interceptors, Pool, request, fetch as undiciFetch } from 'undici'
@@ -19,6 +20,9 @@ const CALLS: Record<string, (origin: string) => Promise<unknown>> = {
   "undici's fetch": (origin) => undiciFetch(origin, { ...POST, dispatcher: new Agent() }),
   request: (origin) => request(origin, { ...POST, dispatcher: new Agent() }),
   'a pool': (origin) => new Pool(origin).request({ ...POST, path: '/' }),
+  'a call from a timer': (origin) => new Promise((resolve) => setImmediate(() => resolve(CALLS.request!(origin)))),
+  'a call from a listener': (origin) =>
+    new Promise((resolve) => Readable.from(['a']).on('data', () => resolve(CALLS.request!(origin)))),
   // Between two timers, Node.js runs promises from the code of its timers.
   'a call after a timer': async (origin) => {
     await Promise.race([nextTurn(), nextTurn()])

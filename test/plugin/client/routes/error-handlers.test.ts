@@ -1,4 +1,5 @@
 // The error handler of a launcher works outside the failed transaction. That of a joined route stays inside.
+import { Readable } from 'node:stream'
 import from from '@fastify/reply-from'
 import test, { type ExecutionContext } from 'ava'
 import type { FastifyReply, FastifyRequest } from 'fastify'
@@ -100,11 +101,51 @@ test('a second attempt with requiresNew or inject waits for the rollback too', a
 test('after a second attempt has committed, no 503 invites a third', async (t) => {
   const { app, work } = await createService(t, server())
   let again: () => Promise<unknown>
-  app.setErrorHandler(() => app.seata.transaction({}, again).then(String, String))
+  app.setErrorHandler((_, __, reply) =>
+    app.seata
+      .transaction({}, again)
+      .catch(String)
+      .then(() => reply.code(503).send())
+  )
   app.post('/', TRANSACTIONAL, async ({ transaction }) => transaction.setRollbackOnly())
   const statuses = []
   for (again of [work, fail]) statuses.push((await app.inject(POST)).statusCode)
   t.deepEqual(statuses, [500, 503])
+})
+
+test('after other work, the 503 stays only if the error handler has chosen it', async (t) => {
+  const { origin } = await startCallee(t)
+  const { app } = await createService(t, server(), { propagateTo: [origin] })
+  let answer: (error: Error, reply: FastifyReply) => unknown
+  app.setErrorHandler((error: Error, _, reply) => fetch(origin, POST).then(() => answer(error, reply)))
+  app.post('/', TRANSACTIONAL, async ({ transaction }) => transaction.setRollbackOnly())
+  const answers: (typeof answer)[] = [
+    () => 'placed',
+    (_, reply) => reply.code(503).send(),
+    (error, reply) => reply.send(error)
+  ]
+  const statuses = []
+  for (answer of answers) statuses.push((await app.inject(POST)).statusCode)
+  t.deepEqual(statuses, [500, 503, 503])
+})
+
+test('an error after the commit gets no second attempt, unless the app has asked for that commit', async (t) => {
+  const { app, work, xids } = await createService(t, server())
+  app.setErrorHandler(() => app.seata.transaction({}, work).then(() => 'again', String))
+  app.post('/', TRANSACTIONAL, () =>
+    work().then(
+      () =>
+        new Readable({
+          read() {
+            this.destroy(new Error('gone'))
+          }
+        })
+    )
+  )
+  app.post('/early', TRANSACTIONAL, ({ transaction }) => transaction.commit().then(fail))
+  t.regex((await app.inject(POST)).body, /would commit again because .* is not rolled back/)
+  t.is(xids.length, 1)
+  t.is((await app.inject({ ...POST, url: '/early' })).body, 'again')
 })
 
 async function start(

@@ -179,6 +179,18 @@ test("a proxy that only passes the XID on does not vouch for its upstream's work
   t.deepEqual(await order(t, await listen(), 'ours'), [422, 'SEATA_ROLLED_BACK'])
 })
 
+test('a route without a transaction does not deny the work that it has joined by itself', async (t) => {
+  const service = await createService(t, server())
+  const alone = { config: { transaction: false } } as const
+  service.app.post('/', alone, ({ body }) => service.app.seata.join(String(body), service.work).then(() => ''))
+  const back = await service.listen()
+  const { app, listen } = await createService(t, server(), { ...TRUSTING, propagateTo: [back] })
+  app.post('/', TRANSACTIONAL, ({ transaction }, reply) =>
+    fetch(back, { method: 'POST', body: transaction.xid }).then(() => reply.code(422).send())
+  )
+  t.deepEqual(await order(t, await listen(), 'ours'), [422, 'SEATA_ROLLED_BACK'])
+})
+
 test('a service that keeps its work after a failure, and says so, makes the transaction roll back', async (t) => {
   let status = 0
   const headers = { 'seata-has-worked': 'true', 'seata-no-work': 'true' }

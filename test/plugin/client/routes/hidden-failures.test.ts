@@ -46,6 +46,8 @@ test('a request is recognized by the operation that it selects', (t) => {
     [`#${' '.repeat(MAX_KEPT_BYTES)}\n${MUTATION.query}`, 'unseen', 'application/graphql'],
     [gzipSync(JSON.stringify(MUTATION)), 'unseen', 'application/json'],
     ['a,b\n'.repeat(MAX_KEPT_BYTES), undefined, 'text/csv'],
+    ['a'.repeat(MAX_KEPT_BYTES), 'unseen', 'multipart/form-data; boundary=a'],
+    ['a', undefined, 'multipart/form-data; boundary=a'],
     [[null, 1], undefined],
     [undefined, undefined]
   ]
@@ -129,7 +131,11 @@ for (const way of ['route', 'stream', 'proxy'] as const) {
     for (const request of [{ query: '{ one two }' }, { lines: [] }])
       t.deepEqual(await ask(request, { body: PARTIAL }), [200, PARTIAL, 'committed'])
     // A plain route whose request looks like a persisted operation.
-    for (const body of ['{"imported":9,"errors":[{"message":"twice"}]}', '{"data":{},"errors":[{"row":7}]}'])
+    for (const body of [
+      '{"errors":[{"message":"twice"}]}',
+      '{"imported":9,"data":[],"errors":[{"message":"twice"}]}',
+      '{"data":{},"errors":[{"row":7}]}'
+    ])
       t.deepEqual(await ask({ documentId: 5 }, { body }), [200, body, 'committed'])
     const compressed = { body: gzipSync('{"data":{}}'), headers: { 'content-encoding': 'gzip' } }
     t.deepEqual(await ask(MUTATION, compressed), [200, '{"data":{}}', 'committed'])

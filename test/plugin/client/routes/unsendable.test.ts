@@ -25,6 +25,8 @@ const RESPONSES: Record<string, (reply: FastifyReply) => unknown> = {
   'a locked stream': () => locked().body,
   'a locked stream for a 204': (reply) => reply.code(204).send(locked().body),
   'a stream that has failed': () => new Readable().on('error', () => {}).destroy(new Error('gone')),
+  'a destroyed stream': () => new Readable().destroy(),
+  'two locations': (reply) => reply.header('location', ['/a', '/b']).send(placed()),
   'announced trailers': withHeader('trailer', 'checksum', placed),
   'announced trailers of a stream': withHeader('trailer', 'checksum', () => Readable.from(['placed'])),
   "announced trailers of Fastify's": (reply) =>
@@ -46,8 +48,8 @@ async function statusOf(origin: string, path: string, http2: boolean): Promise<n
 
 for (const http2 of [false, true])
   for (const [title, respond] of Object.entries(RESPONSES)) {
-    // Fastify itself cannot answer after this error, and HTTP/2 has no status text.
-    if (title === 'a broken status text' || (http2 && title === 'keep-alive')) continue
+    // Fastify itself cannot answer after these errors, and HTTP/2 has no status text.
+    if (title === 'a broken status text' || (http2 && ['keep-alive', 'two locations'].includes(title))) continue
     test(`HTTP/${http2 ? 2 : 1}: ${title} commits only if it can be sent`, async (t) => {
       const { app, work, fate, listen } = await createService(t, server(), {}, { http2 })
       app.get('/plain', async (_, reply) => respond(reply))
@@ -63,14 +65,12 @@ for (const http2 of [false, true])
 
 for (const [title, http2] of [
   ['a broken status text', false],
-  ['keep-alive', true]
+  ['keep-alive', true],
+  ['two locations', true]
 ] as const)
-  test(`${title} rolls back, if the error handler removes it`, async (t) => {
+  test(`${title} rolls back, and the error handler can answer`, async (t) => {
     const { app, work, fate, listen } = await createService(t, server(), {}, { http2 })
-    app.setErrorHandler((_, __, reply) => {
-      if (!http2) reply.raw.statusMessage = ''
-      reply.removeHeader('keep-alive').code(500).send()
-    })
+    app.setErrorHandler((_, __, reply) => reply.removeHeader('keep-alive').removeHeader('location').code(500).send())
     app.get('/', TRANSACTIONAL, (_, reply) => work().then(() => RESPONSES[title]!(reply)))
     t.deepEqual([await statusOf(await listen(), '/', http2), await fate()], [500, 'rolled back'])
   })

@@ -208,6 +208,12 @@ xaTest(
       after([add(2)], () => app.inject('/plain')),
       refused
     )
+    const headers = () => ({ ...seata.headers(), steps: JSON.stringify([add(6)]) })
+    const write = () => app.inject({ method: 'POST', url: '/', headers: headers() })
+    await t.throwsAsync(
+      after([], () => write().then(() => app.inject('/plain'))),
+      refused
+    )
     await after([[1, '/', add(3)]], () => fetch(`${origins[2]}/alone`))
     await after([[1, '/', add(4)]], () => app.inject('/plain'))
     await after([add(5)], () => fetch(`${origins[2]}/plain`))
@@ -215,6 +221,13 @@ xaTest(
   },
   'postgres'
 )
+
+xaTest('of two parallel writes in one process, one is always refused', async (t, database) => {
+  const { services } = await startServices(t, database, 'orders', 'bills')
+  const { seata, run } = services[1]!
+  const both = ({ xid }: { xid: string }) => Promise.all([1, 2].map((id) => seata.join(xid, () => run([add(id)]))))
+  await t.throwsAsync(services[0]!.seata.transaction({}, both), { message: STALE })
+})
 
 xaTest('one process refuses a second call even if its caller passes on no names', async (t, database) => {
   const { services } = await startServices(t, database, 'orders', 'bills')
