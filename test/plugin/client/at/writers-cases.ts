@@ -255,7 +255,8 @@ atTest(
     app.get('/unknown', write({ outcome: 'unknown' }))
     await holder.rollBack(async () => {
       await holder.pool.query(add(1, -1))
-      const answers = await Promise.all(['/buy', '/restock', '/own', '/unknown'].map((url) => app.inject(url)))
+      const ask = () => Promise.all(['/buy', '/restock', '/own', '/unknown'].map((url) => app.inject(url)))
+      const answers = await holder.api.transaction({ propagation: 'notSupported' }, ask)
       t.deepEqual(
         answers.map(({ statusCode, headers }) => `${statusCode} ${headers['retry-after']}`),
         ['503 1', '503 1', '409 undefined', '500 undefined']
