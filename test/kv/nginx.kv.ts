@@ -37,7 +37,7 @@ test('a transaction passes nginx; TX_XID alone does not, and a mandatory route s
   const work = async ({ xid }: { xid: string }) => {
     t.is(await get({ authorization: 'service' }), 'done')
     t.deepEqual(callee.xids, [xid])
-    t.regex(await get({ authorization: 'outsider' }), /SEATA_NO_TRANSACTION/)
+    t.regex(await get({ authorization: 'outsider' }), /SEATA_NOT_JOINED/)
     const likeJava = () => get({ authorization: 'service', TX_XID: xid })
     t.regex(await app.seata.transaction({ propagation: 'notSupported' }, likeJava), /SEATA_NO_TRANSACTION/)
     throw new Error('failed')

@@ -43,7 +43,7 @@ for (const runtime of ['Bun', 'Deno'] as const)
     const { stdout: output, stderr } = await run(t, runtime, CALLER, server(), origin)
     t.is(stderr.match(/sends no XID/g)?.length, runtime === 'Deno' ? 1 : undefined, stderr)
     const bypasses = runtime === 'Bun' && { early: /needs Node\.js/, undici: /needs Node\.js/ }
-    const errors = { refused: /sold out/, failed: /answered 500/, ...bypasses }
+    const errors = { refused: /sold out/, failed: /has made the transaction rollback-only/, ...bypasses }
     for (const [index, [way, result]] of Object.entries<string>(JSON.parse(output)).entries()) {
       const error = Reflect.get(errors, way)
       t.regex(result, error || /^committed$/, way)
