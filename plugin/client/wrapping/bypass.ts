@@ -167,13 +167,17 @@ export class BypassGuard {
 
 /** Replaces a method of one object. Returns a function that undoes it. */
 function intercept(target: object, name: string, run: (original: Method, args: unknown[]) => unknown): () => void {
-  const original = Reflect.get(target, name) as Method | undefined
-  if (!original) return ignore
+  if (!Reflect.get(target, name)) return ignore
+  const own = Object.hasOwn(target, name) ? (Reflect.get(target, name) as Method) : undefined
   const install = (value: Method) =>
     void Object.defineProperty(target, name, { value, writable: true, configurable: true })
-  const replacement: Method = (...args) => run(original.bind(target), args)
+  // An instrumentation may patch the driver's class later.
+  const original = (): Method => own ?? Object.getPrototypeOf(target)[name]
+  const replacement: Method = (...args) => run(original().bind(target), args)
   install(replacement)
   return () => {
-    if (Reflect.get(target, name) === replacement) install(original)
+    if (Reflect.get(target, name) !== replacement) return
+    if (own) install(own)
+    else Reflect.deleteProperty(target, name)
   }
 }

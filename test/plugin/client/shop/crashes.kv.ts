@@ -22,7 +22,8 @@ test('a running request keeps its key through a crash of the database', async (t
     if (++runs > 1) return 'a second order'
     await server.kill()
     await server.start()
-    return `the repeated request got ${(await post()).statusCode}`
+    const { statusCode } = await app.seata.transaction({ propagation: 'notSupported' }, post)
+    return `the repeated request got ${statusCode}`
   })
   t.deepEqual([(await post()).body, runs], ['the repeated request got 409', 1])
 })
