@@ -32,7 +32,7 @@ export function mayHaveResults({ headers }: Pick<Answer, 'headers'>): boolean {
 /**
  * The answer as it is true after a rollback: JSON with all errors, and without data. Undefined if it has no errors.
  * Throws if the answer cannot be decoded.
- * @param operation if it is `unseen`, the route may be no GraphQL server at all, so the answer must have GraphQL's form
+ * @param operation unless it is `mutation`, the route may be no GraphQL server at all, so the answer must have GraphQL's form
  */
 export function afterRollback(answer: Answer, operation: Operation, limit = DEFAULT_BUFFER_LIMIT): string | undefined {
   const text = decoded(answer, limit).toString()
@@ -41,7 +41,7 @@ export function afterRollback(answer: Answer, operation: Operation, limit = DEFA
   const parsed = isInParts ? Array.from(text.matchAll(PART), ([, part]) => parse(part!)).flat() : parse(text)
   const results = [parsed].flat()
   const errors = results.flatMap(errorsIn)
-  if (errors.length === 0 || (operation === 'unseen' && !hasGraphQLForm(results, errors))) return undefined
+  if (errors.length === 0 || (operation !== 'mutation' && !hasGraphQLForm(results, errors))) return undefined
   if (isInParts) return JSON.stringify({ data: null, errors })
   return JSON.stringify(Array.isArray(parsed) ? parsed.map(withoutData) : withoutData(parsed))
 }

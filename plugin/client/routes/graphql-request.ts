@@ -1,8 +1,11 @@
 // Recognizes the GraphQL requests that may write. Their server catches the errors of resolvers, and answers with 200.
 import type { FastifyRequest } from 'fastify'
 
-/** `unseen`: the request may have an operation that it does not show, such as a persisted one. */
-export type Operation = 'mutation' | 'unseen' | undefined
+/**
+ * `unseen`: the request has signs of GraphQL, but does not show its operation, such as a persisted one.
+ * `opaque`: its body cannot be read here, and may be anything.
+ */
+export type Operation = 'mutation' | 'unseen' | 'opaque' | undefined
 
 interface Params {
   readonly query?: unknown
@@ -45,7 +48,8 @@ export function operationOf(request: FastifyRequest): Operation {
     return inBatch(JSON.parse(text))
   } catch {
     const isLongForm = !isWhole && /^multipart\/form-data/i.test(type)
-    return TYPES.test(type) || isLongForm || IN_TEXT.test(text) ? 'unseen' : undefined
+    if (IN_TEXT.test(text)) return 'unseen'
+    return TYPES.test(type) || isLongForm ? 'opaque' : undefined
   }
 }
 

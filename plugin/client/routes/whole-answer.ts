@@ -4,14 +4,14 @@ import type { FastifyRequest } from 'fastify'
 import { invalidOption } from '../common/errors.ts'
 import { withReason } from '../common/reasons.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
-import { type AnswerOptions, readBody, type UpstreamAnswer } from './commit-if.ts'
+import { type AnswerOptions, DEFAULT_BUFFER_LIMIT, readBody, type UpstreamAnswer } from './commit-if.ts'
 import { afterRollback, mayHaveResults } from './graphql-answer.ts'
 import { type Operation, operationOf } from './graphql-request.ts'
 import type { OwnAnswer } from './own-answer.ts'
-import { type Head, type HttpError, withStatus } from './response.ts'
+import { type Head, type HttpError, isStreamed, withStatus } from './response.ts'
 
 export interface WholeAnswerOptions extends AnswerOptions {
-  /** The `commitIf` of a proxy has already seen the answer of the upstream. */
+  /** Only for a proxy: whether its `commitIf` has already seen the answer of the upstream. */
   readonly isJudged?: boolean
   /** Gets the response that is about to be committed. If it rejects, the transaction rolls back. */
   readonly store?: (answer: UpstreamAnswer) => Promise<void>
@@ -48,7 +48,9 @@ export function readWholeAnswer(reading: Reading, head: Head, payload: unknown):
   // After the app's own call of `commit()`, the response decides nothing.
   if (transaction.isEnded && !transaction.isRollbackOnly) return undefined
   const mayCommit = head.status < 400 && !reading.hasFailed() && !transaction.isEnded
-  const mutation = mayHaveResults(head as UpstreamAnswer & Head) ? mutationOf(reading) : undefined
+  const operation = mayHaveResults(head as UpstreamAnswer & Head) ? mutationOf(reading) : undefined
+  // An opaque request is most likely no GraphQL, so it must not hold back or limit a response.
+  const mutation = operation !== 'opaque' || (mayCommit && isAtHand(options, head, payload)) ? operation : undefined
   const isNeeded = mayCommit && (options.commitIf || options.store || head.status === MULTI_STATUS)
   if (!isNeeded && !mutation) return undefined
   const whole = read(reading, head, payload, { mayCommit, mutation })
@@ -62,7 +64,13 @@ export function readWholeAnswer(reading: Reading, head: Head, payload: unknown):
 /** An operation that the request does not show may be a query, whose partial results must stay if it has no work. */
 function mutationOf({ request, transaction }: Reading): Operation {
   const operation = operationOf(request)
-  return operation !== 'unseen' || transaction.hasBranches || transaction.writers.hasOwnWrite ? operation : undefined
+  return operation === 'mutation' || transaction.hasBranches || transaction.writers.hasOwnWrite ? operation : undefined
+}
+
+/** Whether the body is known to fit into the buffer. A proxy has read a successful answer already. */
+function isAtHand(options: WholeAnswerOptions, { headers }: Head, payload: unknown): boolean {
+  const { isJudged, bufferLimit = DEFAULT_BUFFER_LIMIT } = options
+  return isJudged !== undefined || !isStreamed(payload) || Number(headers['content-length']) <= bufferLimit
 }
 
 async function read(

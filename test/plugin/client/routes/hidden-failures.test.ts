@@ -42,11 +42,11 @@ test('a request is recognized by the operation that it selects', (t) => {
     [JSON.stringify({ variables: { a: 'a'.repeat(MAX_KEPT_BYTES) }, ...MUTATION }), 'unseen'],
     [{ query: `mutation ${'"\\'.repeat(500_000)}{` }, undefined],
     [JSON.stringify(MUTATION).replace('q', '\\u0071'), 'mutation'],
-    [JSON.stringify({ padding: 'a'.repeat(MAX_KEPT_BYTES), ...MUTATION }), 'unseen', 'application/json'],
-    [`#${' '.repeat(MAX_KEPT_BYTES)}\n${MUTATION.query}`, 'unseen', 'application/graphql'],
-    [gzipSync(JSON.stringify(MUTATION)), 'unseen', 'application/json'],
+    [JSON.stringify({ padding: 'a'.repeat(MAX_KEPT_BYTES), ...MUTATION }), 'opaque', 'application/json'],
+    [`#${' '.repeat(MAX_KEPT_BYTES)}\n${MUTATION.query}`, 'opaque', 'application/graphql'],
+    [gzipSync(JSON.stringify(MUTATION)), 'opaque', 'application/json'],
     ['a,b\n'.repeat(MAX_KEPT_BYTES), undefined, 'text/csv'],
-    ['a'.repeat(MAX_KEPT_BYTES), 'unseen', 'multipart/form-data; boundary=a'],
+    ['a'.repeat(MAX_KEPT_BYTES), 'opaque', 'multipart/form-data; boundary=a'],
     ['a', undefined, 'multipart/form-data; boundary=a'],
     [[null, 1], undefined],
     [undefined, undefined]
@@ -166,4 +166,10 @@ for (const way of ['route', 'stream', 'proxy'] as const) {
 test('a persisted operation without work may be a query, and keeps its partial data', async (t) => {
   const ask = await start(t, 'route')
   t.deepEqual(await ask({ documentId: 'read' }, { body: PARTIAL, works: false }), [200, PARTIAL, 'no work'])
+})
+
+test('padding does not hide a mutation from a proxy', async (t) => {
+  const ask = await start(t, 'proxy')
+  const padded = { padding: 'a'.repeat(MAX_KEPT_BYTES), ...MUTATION }
+  t.deepEqual(await ask(padded, { body: PARTIAL }), [200, UNDONE, 'rolled back'])
 })

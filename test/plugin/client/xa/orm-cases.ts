@@ -20,6 +20,7 @@ async function startShop(
   return { app, orm: await ORMS[name]!(app.seata.xa(plain.pool ?? plain, { lockTimeout }), dialect, app.seata) }
 }
 
+const OUTSIDE = { propagation: 'notSupported' } as const
 const config = { transaction: { timeout: 600_000 } }
 
 for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
@@ -71,7 +72,7 @@ for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
       await holder.rollBack(async () => {
         await holder.pool.query(add(2))
         for (const url of ['/alone', '/manual']) {
-          const { statusCode, headers, body } = await app.inject(url)
+          const { statusCode, headers, body } = await holder.api.transaction(OUTSIDE, () => app.inject(url))
           t.deepEqual([statusCode, headers['retry-after']], [503, '1'], body)
         }
       })
