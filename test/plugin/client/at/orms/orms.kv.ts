@@ -125,7 +125,9 @@ for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
           '/manual/true',
           '/manual/false'
         ]) {
-          const { statusCode, headers, body } = await app.inject(url)
+          const { statusCode, headers, body } = await holder.api.transaction({ propagation: 'notSupported' }, () =>
+            app.inject(url)
+          )
           t.deepEqual([statusCode, headers['retry-after']], [503, '1'], `${url} ${body}`)
         }
       })

@@ -95,7 +95,9 @@ export function* brokenRules(one: Case, plain: Seen, seen: Seen): Iterable<strin
   if (!isCommitted && mustCommit) yield 'rule 3: a success is rolled back'
 
   const hasChosen = isChosen && !seen.isNotModified && !['success', 'reported', 'broken'].includes(answer)
-  const isForbidden = (status: number) => isCommitted && deniesCommit(status) && !(hasChosen && status !== 503)
+  const isForbidden = (status: number) =>
+    (isCommitted && deniesCommit(status) && !(hasChosen && status !== 503)) ||
+    (status === 503 && seen.secondFate === 'committed')
   if (isForbidden(seen.status)) yield `rule 2: ${seen.status} after a commit`
 
   // The error of the commit takes the place of the response, and hooks meddle with it in turn.
