@@ -1,8 +1,8 @@
 // Asks the console of Java servers for their transactions. It is the only complete source: transactions may have begun
 // before this gateway was started, or without it.
 import { expectedWait } from '../../tc-core/link/group-state.ts'
-import { stageOf } from '../../tc-core/link/operator.ts'
 import { findTransaction, NO_XID } from '../../tc-core/link/own-requests.ts'
+import { stageOf } from '../../tc-core/operator/operator.ts'
 import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
 import { V2_4_0 } from '../../tc-core/wire/messages/version.ts'
 import { ConsoleClient, ConsoleFailure, type JavaSession, type Page } from './console-client.ts'

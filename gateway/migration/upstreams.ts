@@ -5,6 +5,7 @@ import { RecentMap } from '../../tc-core/base/collections.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Runtime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
+import type { TableHomes } from '../../tc-core/homes/table-homes.ts'
 import type {
   BeginPlacement,
   Client,
@@ -16,7 +17,6 @@ import type {
 } from '../../tc-core/link/contract.ts'
 import { type GroupRecord, NODES } from '../../tc-core/link/group-state.ts'
 import { findTransaction, NO_XID } from '../../tc-core/link/own-requests.ts'
-import type { TableHomes } from '../../tc-core/link/table-homes.ts'
 import { LoadControlMetrics } from '../../tc-core/load-control/metrics.ts'
 import { BranchRegister, GlobalBegin } from '../../tc-core/wire/messages/index.ts'
 import { fragmentOf, MAX_FRAGMENT, prefixOf } from '../../tc-core/wire/xid.ts'

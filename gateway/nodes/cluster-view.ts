@@ -1,5 +1,5 @@
 // What a gateway knows about the cluster: its members and its fixed properties.
-import type { Layout } from '../../tc-core/link/lock-layout.ts'
+import type { Layout } from '../../tc-core/homes/lock-layout.ts'
 import { withGeneration } from '../../tc-core/link/store-id.ts'
 
 /**
@@ -21,7 +21,7 @@ export interface ClusterView {
   readonly growAbove?: number
   /** The names under load control at this node. Nodes before version 0.5 do not send them. */
   readonly loadControl?: string
-  /** See tc-core/link/lock-homes.ts. */
+  /** See tc-core/homes/lock-homes.ts. */
   readonly lockParts: number
   /** The tables that have moved. Nodes before version 0.3 do not send this. */
   readonly layout?: Layout

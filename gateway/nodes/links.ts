@@ -5,6 +5,8 @@ import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.t
 import type { Secret } from '../../tc-core/base/secrets.ts'
 import { ListedNames } from '../../tc-core/base/transaction-names.ts'
 import { MAX_CLOCK_DIFFERENCE_MS } from '../../tc-core/base/wall-clock.ts'
+import { finalHomes, LockLayout } from '../../tc-core/homes/lock-layout.ts'
+import { type TableHomes, tableHomes } from '../../tc-core/homes/table-homes.ts'
 import type {
   BeginPlacement,
   CallDone,
@@ -18,10 +20,8 @@ import type {
 } from '../../tc-core/link/contract.ts'
 import type { LinkIdentity } from '../../tc-core/link/link-attempt.ts'
 import * as f from '../../tc-core/link/link-frames.ts'
-import { finalHomes, LockLayout } from '../../tc-core/link/lock-layout.ts'
 import { OLDEST_PROTOCOL, Protocol } from '../../tc-core/link/protocol.ts'
 import { fullIdOf, isWanted } from '../../tc-core/link/store-id.ts'
-import { type TableHomes, tableHomes } from '../../tc-core/link/table-homes.ts'
 import { type ClusterView, totalOf } from './cluster-view.ts'
 import { Leaders } from './leaders.ts'
 import { LoadShares } from './load-shares.ts'

@@ -1,6 +1,7 @@
 // Answers operators for the whole cluster: asks the fragments and the other gateways, and merges what they say.
 
 import { RecentMap } from '../../tc-core/base/collections.ts'
+import { findTransaction } from '../../tc-core/link/own-requests.ts'
 import type {
   Action,
   ActionPlan,
@@ -10,9 +11,8 @@ import type {
   TransactionDetail,
   TransactionFilter,
   TransactionSummary
-} from '../../tc-core/link/operator.ts'
-import { MAX_ITEMS, summaryIn } from '../../tc-core/link/operator-lists.ts'
-import { findTransaction } from '../../tc-core/link/own-requests.ts'
+} from '../../tc-core/operator/operator.ts'
+import { MAX_ITEMS, summaryIn } from '../../tc-core/operator/operator-lists.ts'
 import { shownResource } from '../../tc-core/wire/shown-resource.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import type { RefusalLog } from '../http/refusal-log.ts'

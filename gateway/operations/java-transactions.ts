@@ -3,7 +3,7 @@
 
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
-import { type BranchDetail, stageOf, type TransactionDetail } from '../../tc-core/link/operator.ts'
+import { type BranchDetail, stageOf, type TransactionDetail } from '../../tc-core/operator/operator.ts'
 import { BranchStatus, branchStatusName, statusName } from '../../tc-core/wire/messages/codes.ts'
 import { shownResource } from '../../tc-core/wire/shown-resource.ts'
 import type { JavaBranch, JavaSession } from '../java/console-client.ts'

@@ -5,8 +5,8 @@ import type {
   FragmentOverview,
   Stage,
   TransactionSummary
-} from '../../tc-core/link/operator.ts'
-import { compareNewest } from '../../tc-core/link/operator-lists.ts'
+} from '../../tc-core/operator/operator.ts'
+import { compareNewest } from '../../tc-core/operator/operator-lists.ts'
 
 /** How many transactions the lists of an overview have at most. */
 const MAX_LISTED = 100

@@ -15,7 +15,7 @@ import {
   SUMMARY,
   type TransactionDetail,
   type TransactionFilter
-} from '../../tc-core/link/operator.ts'
+} from '../../tc-core/operator/operator.ts'
 
 const incomplete = {
   unavailable: list(whole('Number of a fragment'), 'Fragments that did not answer, or only in part')

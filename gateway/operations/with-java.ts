@@ -9,9 +9,9 @@ import type {
   TransactionDetail,
   TransactionFilter,
   TransactionSummary
-} from '../../tc-core/link/operator.ts'
-import { compareNewest, summaryIn } from '../../tc-core/link/operator-lists.ts'
-import { TextSearch } from '../../tc-core/link/text-search.ts'
+} from '../../tc-core/operator/operator.ts'
+import { compareNewest, summaryIn } from '../../tc-core/operator/operator-lists.ts'
+import { TextSearch } from '../../tc-core/operator/text-search.ts'
 import { namesXid } from '../../tc-core/wire/xid.ts'
 import { JavaConsole } from '../java/java-console.ts'
 import type { Upstreams } from '../migration/upstreams.ts'

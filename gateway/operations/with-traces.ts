@@ -1,7 +1,7 @@
 // Adds the trace to transactions whose client has sent none: then its id follows from the XID.
 
 import { traceIdOf } from '../../tc-core/base/trace-context.ts'
-import type { TransactionDetail } from '../../tc-core/link/operator.ts'
+import type { TransactionDetail } from '../../tc-core/operator/operator.ts'
 import type { Tracing } from '../../tc-core/telemetry/tracing.ts'
 import { isTraced } from '../../tc-core/wire/xid.ts'
 

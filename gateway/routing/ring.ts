@@ -1,5 +1,5 @@
 // Maps keys to fragments by consistent hashing.
-import { type HashRing, hashRing } from '../../tc-core/link/lock-homes.ts'
+import { type HashRing, hashRing } from '../../tc-core/homes/lock-homes.ts'
 
 const VIRTUAL_NODES = 256
 

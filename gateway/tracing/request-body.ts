@@ -2,7 +2,7 @@
 
 import { Reader } from '../../tc-core/base/bytes.ts'
 import { str16 } from '../../tc-core/base/fields.ts'
-import { reasonIn } from '../../tc-core/link/rollback-causes.ts'
+import { reasonIn } from '../../tc-core/operator/rollback-causes.ts'
 import { Attribute } from '../../tc-core/telemetry/span-names.ts'
 import { type LabelTexts, parseLabels, readLabels } from '../../tc-core/wire/labels.ts'
 import {

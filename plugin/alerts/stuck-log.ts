@@ -2,7 +2,7 @@
 // that leads them.
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
-import type { FragmentOverview, TransactionSummary } from '../../tc-core/link/operator.ts'
+import type { FragmentOverview, TransactionSummary } from '../../tc-core/operator/operator.ts'
 
 const PERIOD_MS = 60_000
 /** The most XIDs that a log line names. */

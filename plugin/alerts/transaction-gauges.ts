@@ -1,6 +1,6 @@
 // Gauges of the transactions that need attention. They are computed from the current state, so they fall after a
 // repair, and are correct again after a restart.
-import type { FragmentOverview } from '../../tc-core/link/operator.ts'
+import type { FragmentOverview } from '../../tc-core/operator/operator.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 
 /** While some fragments have not answered, a value of zero is uncertain, and is left out. */

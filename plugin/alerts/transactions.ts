@@ -1,7 +1,7 @@
 // Finds the transactions that need an operator's attention, in the fragments that this process leads or at Java
 // servers.
 import { type Clock, every, systemRuntime } from '../../tc-core/base/runtime.ts'
-import type { ConflictReport, FragmentOverview } from '../../tc-core/link/operator.ts'
+import type { ConflictReport, FragmentOverview } from '../../tc-core/operator/operator.ts'
 import type { Change } from '../backend/change.ts'
 import { askLed, type LedFragments } from '../backend/led-overviews.ts'
 import type { Finding } from '../problems/finding.ts'

@@ -1,6 +1,6 @@
 // The catalog lists the segments of the history, and decides what is merged or deleted next. Every segment contains the
 // catalog of its time, so the newest one tells everything, and one write changes it.
-import type { Period } from '../link/periods.ts'
+import type { Period } from '../operator/periods.ts'
 
 /** Ordinary transactions were committed at the first attempt, and soon. All others are notable, and kept longer. */
 export const ORDINARY = 0

@@ -1,7 +1,7 @@
 // Which transactions of the history fit a filter. Most are ruled out without reading their JSON.
-import type { Cursor, TransactionDetail, TransactionFilter } from '../link/operator.ts'
-import { compareNewest, timelineIn } from '../link/operator-lists.ts'
-import { causeKeyOf } from '../link/rollback-causes.ts'
+import type { Cursor, TransactionDetail, TransactionFilter } from '../operator/operator.ts'
+import { compareNewest, timelineIn } from '../operator/operator-lists.ts'
+import { causeKeyOf } from '../operator/rollback-causes.ts'
 import { namesXid } from '../wire/xid.ts'
 
 type Filter = TransactionFilter & { readonly withTimeouts?: boolean; readonly cause?: string }

@@ -1,6 +1,6 @@
 // A transaction as a line of JSON, without what is empty: most fields of most transactions are.
-import type { BranchDetail, TransactionDetail } from '../link/operator.ts'
-import { isShortened } from '../link/text-search.ts'
+import type { BranchDetail, TransactionDetail } from '../operator/operator.ts'
+import { isShortened } from '../operator/text-search.ts'
 
 /** Fields that are left out if they have this value, and get it again when the line is read. */
 const EMPTY_TRANSACTION = {

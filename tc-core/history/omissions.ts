@@ -1,7 +1,7 @@
 // What the history lacks. Without this, a search that finds nothing would prove nothing.
 
-import type { Omission, Searched } from '../link/operator.ts'
-import { joinPeriods, type Period } from '../link/periods.ts'
+import type { Omission, Searched } from '../operator/operator.ts'
+import { joinPeriods, type Period } from '../operator/periods.ts'
 import { type Catalog, type Kind, ORDINARY, type Row, reachOf } from './catalog.ts'
 
 /** The catalog keeps at most this many periods of one kind: it is in every segment, so it must stay small. */

@@ -1,6 +1,6 @@
 // Draws a sample from all transactions of a period, and reads only a few segments for it.
-import type { Cursor, TransactionDetail } from '../link/operator.ts'
-import { compareNewest } from '../link/operator-lists.ts'
+import type { Cursor, TransactionDetail } from '../operator/operator.ts'
+import { compareNewest } from '../operator/operator-lists.ts'
 import type { Row } from './catalog.ts'
 import { fits, lineRangesOf, needleOf } from './fits.ts'
 import { detailIn } from './lines.ts'

@@ -1,9 +1,9 @@
 // Searches the history, the newest transactions first. Reads one segment after the other until enough is found, or the
 // time is over.
 import type { Clock } from '../base/runtime.ts'
-import type { Cursor, TransactionDetail, TransactionFilter } from '../link/operator.ts'
-import { compareNewest, cursorAt } from '../link/operator-lists.ts'
-import type { TextSearch } from '../link/text-search.ts'
+import type { Cursor, TransactionDetail, TransactionFilter } from '../operator/operator.ts'
+import { compareNewest, cursorAt } from '../operator/operator-lists.ts'
+import type { TextSearch } from '../operator/text-search.ts'
 import { isNumber, timeOf, XID_SLACK_MS } from '../wire/xid.ts'
 import { NOTABLE, type Row } from './catalog.ts'
 import { fits, lineRangesOf, needleOf } from './fits.ts'

@@ -2,8 +2,8 @@
 // every line in which TextSearch would find the text. It reads bytes as Latin-1, which needs no decoding.
 
 import { hasTraceId } from '../base/trace-context.ts'
-import { FULL_WIDTH_OFFSET } from '../link/pasted-text.ts'
-import type { TextSearch } from '../link/text-search.ts'
+import { FULL_WIDTH_OFFSET } from '../operator/pasted-text.ts'
+import type { TextSearch } from '../operator/text-search.ts'
 
 const NEWLINE = 0x0a
 /** Bytes are searched in slices of this size, because V8 needs a system call for each string that is much longer. */

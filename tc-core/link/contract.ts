@@ -3,8 +3,8 @@
 
 import type { Dialect } from '../base/fields.ts'
 import type { ListedNames } from '../base/transaction-names.ts'
-import type { KindHome } from './kinds.ts'
-import type { TableHomes } from './table-homes.ts'
+import type { KindHome } from '../homes/kinds.ts'
+import type { TableHomes } from '../homes/table-homes.ts'
 
 /** A client connection with the data of its registration. */
 export interface Client {

@@ -3,7 +3,7 @@
 import { every } from '../base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../base/schema.ts'
 import type { LinkRequest } from '../link/contract.ts'
-import type { BeginLimit, RowName } from '../link/operator.ts'
+import type { BeginLimit, RowName } from '../operator/operator.ts'
 import { BranchRegister, GlobalBegin, GlobalLockQuery, GlobalRollback } from '../wire/messages/index.ts'
 import { shownResource } from '../wire/shown-resource.ts'
 import { Baseline, MAX_BASELINE_MS } from './baseline.ts'

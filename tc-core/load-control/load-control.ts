@@ -4,7 +4,7 @@
 import type { AnyMessage, MessageOf } from '../base/schema.ts'
 import type { ListedNames } from '../base/transaction-names.ts'
 import type { LinkRequest } from '../link/contract.ts'
-import type { BeginLimit } from '../link/operator.ts'
+import type { BeginLimit } from '../operator/operator.ts'
 import { exceptionName, ResultCode } from '../wire/messages/codes.ts'
 import { GlobalBegin, GlobalCommit } from '../wire/messages/index.ts'
 import { FixedLimits } from './fixed-limits.ts'

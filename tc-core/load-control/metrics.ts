@@ -1,5 +1,5 @@
 // The metrics of load control, for all leaders or Java upstreams of a process.
-import type { BeginLimit } from '../link/operator.ts'
+import type { BeginLimit } from '../operator/operator.ts'
 import { type Family, gauge, Histograms, histogram, SECONDS } from '../telemetry/metrics.ts'
 
 export class LoadControlMetrics {

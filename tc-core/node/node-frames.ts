@@ -1,7 +1,7 @@
 // The frames that a node exchanges with the other nodes of its cluster.
 import { Writer } from '../base/bytes.ts'
 import { readView, viewFrame } from '../cluster/metadata/view-frame.ts'
-import { isAboutSender } from '../cluster/peers/peers.ts'
+import { isAboutSender } from '../cluster/neighbors/peers.ts'
 import { type HomeMessage, readHomeMessage, writeHomeMessage } from '../core/model/lock-messages.ts'
 import type { LinkConnection } from '../link/link-connection.ts'
 import * as f from '../link/link-frames.ts'

@@ -6,12 +6,12 @@ import { LayoutWatch } from '../cluster/metadata/layout-watch.ts'
 import { MemberWatch } from '../cluster/stores/member-watch.ts'
 import type { StoreHealth } from '../cluster/stores/store-health.ts'
 import { DEFAULT_HISTORY, type HistoryOptions, HistorySettings } from '../history/settings.ts'
+import { lockHomes } from '../homes/lock-homes.ts'
+import { FIRST_LAYOUT, type LockLayout } from '../homes/lock-layout.ts'
+import { type TableHomes, tableHomes } from '../homes/table-homes.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
-import { lockHomes } from '../link/lock-homes.ts'
-import { FIRST_LAYOUT, type LockLayout } from '../link/lock-layout.ts'
 import { NEWEST_PROTOCOL, Protocol } from '../link/protocol.ts'
 import { withRoom } from '../link/room.ts'
-import { type TableHomes, tableHomes } from '../link/table-homes.ts'
 import type { FragmentHealth } from '../replica/common/fragment-health.ts'
 import type { Storage } from '../storage/common/port.ts'
 import { openStorage } from '../storage/open.ts'
@@ -24,7 +24,7 @@ import { StrayRequests } from './stray-requests.ts'
 
 export interface SingleNodeOptions extends NodeOptions {
   readonly fragments: number
-  /** For a new store, default 1: see link/lock-homes.ts. */
+  /** For a new store, default 1: see homes/lock-homes.ts. */
   readonly lockParts?: number
   /** The layout of the fragments, if the store belonged to a cluster that has grown. */
   readonly grown?: Grown

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
-import type { TransactionDetail } from '../../tc-core/link/operator.ts'
+import type { TransactionDetail } from '../../tc-core/operator/operator.ts'
 import { load } from '../ui/web.ts'
 import type { Database } from './mariadb.ts'
 import { findTool } from './processes.ts'

@@ -1,5 +1,5 @@
 // What operators took on themselves: branches that no RM has to finish, and rows that are free before that.
-import type { Action } from '../../tc-core/link/operator.ts'
+import type { Action } from '../../tc-core/operator/operator.ts'
 import { nameOf } from './names.ts'
 
 export class Excuses {

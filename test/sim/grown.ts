@@ -2,7 +2,7 @@
 import { Growth } from '../../tc-core/cluster/automation/growth.ts'
 import { ClusterLog } from '../../tc-core/cluster/metadata/cluster-log.ts'
 import { Fragment } from '../../tc-core/core/fragment.ts'
-import { ALL_HERE } from '../../tc-core/link/lock-homes.ts'
+import { ALL_HERE } from '../../tc-core/homes/lock-homes.ts'
 
 /** Injects one of them until the returned function is called. */
 export function growWrongly(bug: string | undefined, fragments: number): () => void {

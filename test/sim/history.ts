@@ -14,7 +14,7 @@ import {
   StatusChanged
 } from '../../tc-core/core/model/effects.ts'
 import { loggedKey } from '../../tc-core/core/model/lock-key.ts'
-import { stageOf } from '../../tc-core/link/operator.ts'
+import { stageOf } from '../../tc-core/operator/operator.ts'
 import { decodeRecord, RecordKind } from '../../tc-core/replication/record.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { readEffects } from '../support/state.ts'

@@ -1,6 +1,6 @@
 // Checks a run from outside: compares what clients were told and did with the logs. It does not depend on how the product works.
 
-import { stageOf } from '../../tc-core/link/operator.ts'
+import { stageOf } from '../../tc-core/operator/operator.ts'
 import { BranchStatus, GlobalStatus, statusFor } from '../../tc-core/wire/messages/codes.ts'
 import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import { VETO } from '../../tc-core/wire/own-client.ts'

@@ -1,7 +1,7 @@
 // A fault in which one node misses a whole move of a table, if reads may be stale. Then transactions want the same rows at the old home and at the new one.
 import { MoveBegun } from '../../tc-core/cluster/metadata/table-placement.ts'
 import { FENCE_DELAY_MS } from '../../tc-core/core/locking/drain.ts'
-import type { PlacedTable } from '../../tc-core/link/lock-layout.ts'
+import type { PlacedTable } from '../../tc-core/homes/lock-layout.ts'
 import { both, clusterLogAt, crash, cutRoutes, endAll, type Fault, type Node, type Stage } from './stage.ts'
 
 const TABLE = 'missed'

@@ -3,7 +3,7 @@ import { MoveEnds } from '../../tc-core/cluster/automation/move-ends.ts'
 import type { AutomationRule, Proposal, Sample } from '../../tc-core/cluster/automation/rule.ts'
 import type { ClusterState } from '../../tc-core/cluster/metadata/cluster-state.ts'
 import { MoveBegun } from '../../tc-core/cluster/metadata/table-placement.ts'
-import { isSameTable, type TableName } from '../../tc-core/link/lock-layout.ts'
+import { isSameTable, type TableName } from '../../tc-core/homes/lock-layout.ts'
 import type { Random } from '../tc-core/core/random.ts'
 import type { Names } from './names.ts'
 

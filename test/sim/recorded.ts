@@ -1,7 +1,7 @@
 // At the end of a run, operators must find each transaction that has ended exactly once, with the right end, its reason, and all that
 // operators have done, whoever led its fragment meanwhile.
 import { ClusterOperations } from '../../gateway/operations/cluster-operations.ts'
-import type { Cursor } from '../../tc-core/link/operator.ts'
+import type { Cursor } from '../../tc-core/operator/operator.ts'
 import { statusName } from '../../tc-core/wire/messages/codes.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import type { Cluster } from './cluster.ts'

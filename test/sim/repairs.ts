@@ -1,9 +1,9 @@
 // An operator who acts on transactions at random: also where it makes no sense, with every leader, and without waiting for answers. After the last fault
 // the operator lets everything come to its end.
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
+import type { LockHomes } from '../../tc-core/homes/lock-homes.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
-import type { LockHomes } from '../../tc-core/link/lock-homes.ts'
-import { ACTIONS, type Action, type ActionName, type ActionPlan, stageOf } from '../../tc-core/link/operator.ts'
+import { ACTIONS, type Action, type ActionName, type ActionPlan, stageOf } from '../../tc-core/operator/operator.ts'
 import { readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
 import { clientOf } from '../tc-core/core/harness.ts'
 import type { Random } from '../tc-core/core/random.ts'

@@ -3,7 +3,7 @@
 import { checkBackup, restore } from '../../tc-core/backup/restore.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { State } from '../../tc-core/core/state/state.ts'
-import { stageOf } from '../../tc-core/link/operator.ts'
+import { stageOf } from '../../tc-core/operator/operator.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { Breach } from '../tc-core/core/judge.ts'

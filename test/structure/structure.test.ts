@@ -4,7 +4,7 @@ import test from 'ava'
 import manifest from '../../package.json' with { type: 'json' }
 import { importedFiles, importedPackages, root, shipped, sources, textOf } from './sources.ts'
 
-const CORE = ['tc-core/base', 'tc-core/wire', 'tc-core/counts', 'tc-core/link']
+const CORE = ['tc-core/base', 'tc-core/wire', 'tc-core/counts', 'tc-core/homes', 'tc-core/operator', 'tc-core/link']
 const REPLICA = [
   ...CORE,
   'tc-core/core',
@@ -21,7 +21,9 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'tc-core/wire': ['tc-core/base'],
   'tc-core/counts': ['tc-core/base', 'tc-core/wire'],
   'tc-core/telemetry': ['tc-core/base', 'tc-core/wire', 'tc-core/counts'],
-  'tc-core/link': ['tc-core/base', 'tc-core/wire', 'tc-core/counts'],
+  'tc-core/homes': ['tc-core/base'],
+  'tc-core/operator': ['tc-core/base', 'tc-core/wire', 'tc-core/counts'],
+  'tc-core/link': ['tc-core/base', 'tc-core/wire', 'tc-core/homes'],
   'tc-core/storage': ['tc-core/base'],
   'tc-core/core': CORE,
   'tc-core/load-control': [...CORE, 'tc-core/telemetry'],
@@ -59,7 +61,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'tc-core/base': ['@opentelemetry/api', 'typebox'],
   'tc-core/wire': ['@napi-rs/lzma', 'protobufjs', 'seek-bzip'],
   'tc-core/telemetry': ['@opentelemetry/api'],
-  'tc-core/link': ['hashring'],
+  'tc-core/homes': ['hashring'],
   'tc-core/storage': ['@grpc/grpc-js', 'lmdb', 'mysql2', 'pg', 'protobufjs', 'redis'],
   'tc-core/replica': ['@opentelemetry/api'],
   gateway: ['@opentelemetry/api', 'undici'],

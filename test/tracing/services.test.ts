@@ -3,7 +3,7 @@ import test from 'ava'
 import { traceOf } from '../../plugin/admin/traces/recorded.ts'
 import { waterfallOf } from '../../plugin/admin/traces/waterfall.ts'
 import { detailIn } from '../../tc-core/history/lines.ts'
-import type { TransactionDetail, TransactionEvent } from '../../tc-core/link/operator.ts'
+import type { TransactionDetail, TransactionEvent } from '../../tc-core/operator/operator.ts'
 
 const T = 1_800_000_000_000
 const NOW = 216_000

@@ -7,7 +7,7 @@ import type { Status } from '../../plugin/admin/api/status-view.ts'
 import type { RecentEvent } from '../../plugin/admin/events/event-log.ts'
 import type { Rate } from '../../plugin/admin/events/rates.ts'
 import type { EventKind } from '../../plugin/backend/change.ts'
-import type { ConflictReport } from '../../tc-core/link/operator.ts'
+import type { ConflictReport } from '../../tc-core/operator/operator.ts'
 import {
   type BranchDetail,
   type LockDetail,
@@ -15,7 +15,7 @@ import {
   type TransactionDetail,
   type TransactionEvent,
   type TransactionSummary
-} from '../../tc-core/link/operator.ts'
+} from '../../tc-core/operator/operator.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 
 export const STORAGE = 'jdbc:mysql://10.0.3.7:3306/storage'

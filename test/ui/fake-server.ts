@@ -11,7 +11,7 @@ import type {
   FragmentOverview,
   TransactionDetail,
   TransactionSummary
-} from '../../tc-core/link/operator.ts'
+} from '../../tc-core/operator/operator.ts'
 import type { TestContext } from '../support/context.ts'
 import * as data from './fake-data.ts'
 

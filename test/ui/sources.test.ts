@@ -2,7 +2,7 @@
 import test from 'ava'
 import { EVENTS } from '../../plugin/backend/change.ts'
 import { KIND_NAMES } from '../../plugin/problems/kinds.ts'
-import { ACTIONS, STAGES, stageOf } from '../../tc-core/link/operator.ts'
+import { ACTIONS, STAGES, stageOf } from '../../tc-core/operator/operator.ts'
 import { BranchStatus, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { filesOf, load, textOf } from './web.ts'
 

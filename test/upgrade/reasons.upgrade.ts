@@ -1,5 +1,5 @@
 // The reasons of rollbacks survive a kill, and 0.7 accepts both the client that sends them and the log that has them.
-import type { TransactionDetail } from '../../tc-core/link/operator.ts'
+import type { TransactionDetail } from '../../tc-core/operator/operator.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'

@@ -1,5 +1,5 @@
 // Encodes the place in a list where the next page begins as an opaque text for URLs, and decodes it.
-import type { Cursor } from '../../../tc-core/link/operator.ts'
+import type { Cursor } from '../../../tc-core/operator/operator.ts'
 import { Refused } from '../../http/validation.ts'
 
 export function cursorText({ begun, xid }: Cursor): string {

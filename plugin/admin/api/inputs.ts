@@ -2,8 +2,8 @@
 
 import { MAX_REASON } from '../../../tc-core/base/audit.ts'
 import { flag, object, oneOf, text, whole } from '../../../tc-core/base/json-schema.ts'
-import { ACTIONS, LOCK_FILTER, ROW, TRANSACTION_FILTER } from '../../../tc-core/link/operator.ts'
-import { MAX_SEARCH } from '../../../tc-core/link/text-search.ts'
+import { ACTIONS, LOCK_FILTER, ROW, TRANSACTION_FILTER } from '../../../tc-core/operator/operator.ts'
+import { MAX_SEARCH } from '../../../tc-core/operator/text-search.ts'
 import { withBody } from '../../http/body.ts'
 import { needs } from '../../http/route-options.ts'
 

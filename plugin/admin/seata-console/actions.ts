@@ -2,7 +2,7 @@
 // rollback still needs, or end a rollback without one of its branches. Here each becomes an action that is safe, or is
 // refused with the reason.
 
-import type { Action, ActionName, ActionPlan, Actor, Remains } from '../../../tc-core/link/operator.ts'
+import type { Action, ActionName, ActionPlan, Actor, Remains } from '../../../tc-core/operator/operator.ts'
 import type { Operator } from '../actions/operator.ts'
 import { Refused } from '../cluster/results.ts'
 import type { RowQuery } from './parameters.ts'

@@ -1,6 +1,6 @@
 // The list of locked rows for Seata's console.
 import type { Operations } from '../../../gateway/operations/operations.ts'
-import type { LockDetail, LockFilter } from '../../../tc-core/link/operator.ts'
+import type { LockDetail, LockFilter } from '../../../tc-core/operator/operator.ts'
 import { timeOf } from '../../../tc-core/wire/xid.ts'
 import { missingIn, type PageResult, page, Refused } from '../cluster/results.ts'
 import { type LockQuery, MAX_PAGE_SIZE, rangeOf } from './parameters.ts'

@@ -6,7 +6,7 @@ import {
   stageOf,
   type TransactionFilter,
   type TransactionSummary
-} from '../../../tc-core/link/operator.ts'
+} from '../../../tc-core/operator/operator.ts'
 import { statusName } from '../../../tc-core/wire/messages/codes.ts'
 import { missingIn, type PageResult, page, Refused } from '../cluster/results.ts'
 import { MAX_PAGE_SIZE, rangeOf, type SessionQuery } from './parameters.ts'

@@ -6,7 +6,7 @@ import type {
   TransactionDetail,
   TransactionEvent,
   TransactionSummary
-} from '../../../tc-core/link/operator.ts'
+} from '../../../tc-core/operator/operator.ts'
 import { BranchStatus, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 
 /** @param detail undefined if the branches are not wanted, null if the transaction is not known any more */

@@ -3,8 +3,8 @@
 // The lists show open transactions, and ended ones from the history. "Slowest" knows the five slowest transactions of
 // every minute, name and outcome. "Latency breakdown" and "Service graph" use a sample of up to 100 transactions from
 // the whole period.
-import type { Cursor } from '../../../tc-core/link/operator.ts'
-import { compareNewest } from '../../../tc-core/link/operator-lists.ts'
+import type { Cursor } from '../../../tc-core/operator/operator.ts'
+import { compareNewest } from '../../../tc-core/operator/operator-lists.ts'
 import { durationOf } from '../../../tc-core/telemetry/trace-head.ts'
 import { cursorText, parseCursor } from '../api/cursor.ts'
 import { type Candidate, type Candidates, candidatesOf } from './candidates.ts'

@@ -9,8 +9,8 @@
 // as in `UNPAID, after CARD_DECLINED in payment`, because the caller may have tolerated the refusal. It also names both
 // if the call was in `mayFail`, or if another call followed it.
 import { mergeSamples, type Sample } from '../../../tc-core/history/sample.ts'
-import type { Timeline } from '../../../tc-core/link/operator.ts'
-import { causeKey, causeKeyOf } from '../../../tc-core/link/rollback-causes.ts'
+import type { Timeline } from '../../../tc-core/operator/operator.ts'
+import { causeKey, causeKeyOf } from '../../../tc-core/operator/rollback-causes.ts'
 import type { TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
 import type { Dashboard } from './views.ts'
 

@@ -11,7 +11,7 @@ import {
   time,
   whole
 } from '../../../tc-core/base/json-schema.ts'
-import { LABELS } from '../../../tc-core/link/operator.ts'
+import { LABELS } from '../../../tc-core/operator/operator.ts'
 
 export const OUTCOMES = ['committed', 'failed', 'stuck', 'finished', 'open'] as const
 export const STATES = ['committed', 'rolled-back', 'stuck', 'refused', 'finished', 'open'] as const

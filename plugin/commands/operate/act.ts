@@ -1,5 +1,5 @@
 // `fastify-seata tx retry` and the other actions: says what will happen, asks, and does it.
-import type { Action, ActionName, ActionPlan, RowName } from '../../../tc-core/link/operator.ts'
+import type { Action, ActionName, ActionPlan, RowName } from '../../../tc-core/operator/operator.ts'
 import type { DryRun, ManyLine } from '../../admin/api/bulk-action.ts'
 import { invalid } from '../../system/invalid.ts'
 import { agree, plain, type Terminal } from '../common/terminal.ts'

@@ -1,5 +1,5 @@
 // The options of the commands that choose transactions.
-import { STAGES, type TransactionFilter } from '../../../tc-core/link/operator.ts'
+import { STAGES, type TransactionFilter } from '../../../tc-core/operator/operator.ts'
 import { millisecondsOf } from '../../config/options/units.ts'
 import { invalid } from '../../system/invalid.ts'
 import type { Command } from '../common/command.ts'

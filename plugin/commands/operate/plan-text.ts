@@ -1,5 +1,5 @@
 // Says in words what an action will do.
-import type { ActionPlan } from '../../../tc-core/link/operator.ts'
+import type { ActionPlan } from '../../../tc-core/operator/operator.ts'
 import { short } from '../common/terminal.ts'
 
 type Branch = ActionPlan['branches'][number]

@@ -2,7 +2,7 @@
 import { isTransient } from '../../../tc-core/cluster/metadata/transient.ts'
 import { mebibytes, spaceTrouble } from '../../../tc-core/cluster/stores/store-health.ts'
 import { type GatewayAddress, httpAddressOf } from '../../../tc-core/link/contract.ts'
-import { STAGES, type TransactionSummary } from '../../../tc-core/link/operator.ts'
+import { STAGES, type TransactionSummary } from '../../../tc-core/operator/operator.ts'
 import { SECONDS } from '../../../tc-core/telemetry/metrics.ts'
 import type { Answers } from '../../admin/api/problems-view.ts'
 import { storeDoubts } from '../../admin/api/store-doubts.ts'

@@ -1,7 +1,7 @@
 // Formats transactions, locks and clients as text.
 import type { ClientView, Incomplete, LockPage, Ranking } from '../../../gateway/operations/operations.ts'
-import type { Cause, RowName, TransactionDetail, TransactionSummary } from '../../../tc-core/link/operator.ts'
-import { MAX_WAITING } from '../../../tc-core/link/operator-lists.ts'
+import type { Cause, RowName, TransactionDetail, TransactionSummary } from '../../../tc-core/operator/operator.ts'
+import { MAX_WAITING } from '../../../tc-core/operator/operator-lists.ts'
 import { VETO } from '../../../tc-core/wire/own-client.ts'
 import type { RecentEvent } from '../../admin/events/event-log.ts'
 import { duration, plain, short, table } from '../common/terminal.ts'

@@ -1,7 +1,7 @@
 // Reports the tables that have left their first homes: where they are, why, and what a move waits for.
 
+import type { Layout } from '../../homes/lock-layout.ts'
 import type { FragmentLoad } from '../../link/link-frames.ts'
-import type { Layout } from '../../link/lock-layout.ts'
 import { shownResource } from '../../wire/shown-resource.ts'
 import { hasDrained } from '../automation/move-ends.ts'
 import { rateOf } from '../automation/work.ts'

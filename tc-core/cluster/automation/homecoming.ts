@@ -1,6 +1,6 @@
 // Decides when a table that has moved goes back to its first home. A spread table costs twice the CPU time and more
 // messages, so it goes back soon. A table that has moved as a whole costs nothing, and can wait.
-import { isSameTable, type PlacedTable, type TableName } from '../../link/lock-layout.ts'
+import { isSameTable, type PlacedTable, type TableName } from '../../homes/lock-layout.ts'
 import { settingsOf } from '../metadata/cluster-settings.ts'
 import type { ClusterState } from '../metadata/cluster-state.ts'
 import { averageLoads, sum } from './node-loads.ts'

@@ -1,6 +1,7 @@
 // Ends the moves of tables whose old homes have all reported: see core/locking/drain.ts.
+
+import type { Homes, TableName } from '../../homes/lock-layout.ts'
 import type { FragmentLoad } from '../../link/link-frames.ts'
-import type { Homes, TableName } from '../../link/lock-layout.ts'
 import { shownResource } from '../../wire/shown-resource.ts'
 import type { ClusterState } from '../metadata/cluster-state.ts'
 import { MoveEnded } from '../metadata/table-placement.ts'

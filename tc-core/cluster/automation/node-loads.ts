@@ -1,5 +1,5 @@
 // Adds up the loads of fragments by node and table, as the average of some samples.
-import type { TableName } from '../../link/lock-layout.ts'
+import type { TableName } from '../../homes/lock-layout.ts'
 import type { Sample } from './rule.ts'
 import { cpuOf, workOf, workOfTable } from './work.ts'
 

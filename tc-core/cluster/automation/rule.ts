@@ -23,7 +23,7 @@ export interface Sample {
   readonly isOutsider?: boolean
   /** How short of memory this node is because of the app in which it runs. */
   readonly crowding?: Crowding
-  /** See peers/standing.ts. Default: true. */
+  /** See neighbors/standing.ts. Default: true. */
   readonly changesMembers?: boolean
   /** By fragment, as its leader reports it. Fragments without a leader are missing. */
   readonly loads: ReadonlyMap<number, FragmentLoad & { readonly leader: string }>

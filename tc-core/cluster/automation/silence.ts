@@ -1,7 +1,7 @@
 // Tracks how long members have given no sign of life. A node that only this one cannot reach differs from a dead node
 // in that it still moves its counter in the store.
 import { isTransient } from '../metadata/transient.ts'
-import type { NodeParts } from '../peers/node-parts.ts'
+import type { NodeParts } from '../neighbors/node-parts.ts'
 
 export class Silence {
   readonly #sources: NodeParts

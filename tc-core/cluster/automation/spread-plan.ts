@@ -1,7 +1,7 @@
 // Chooses the tables that leave busy nodes: a pure function of the loads. A whole table is better off than a spread
 // one, because its transactions begin at its home and send no lock messages. So a table is spread only if it is too
 // much for any node, or no move helps.
-import { type Homes, isSameTable, type PlacedTable, type TableName } from '../../link/lock-layout.ts'
+import { type Homes, isSameTable, type PlacedTable, type TableName } from '../../homes/lock-layout.ts'
 import { type NodeLoad, sum, type TableWork } from './node-loads.ts'
 
 export interface Placed extends PlacedTable {

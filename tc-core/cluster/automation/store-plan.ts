@@ -1,7 +1,7 @@
 // Chooses the tables that leave busy stores. Transactions begin at the home of their table, so a new store gets no AT
 // transactions until tables move there. Work (see work.ts) stands for bytes: nearly every request and lock message is
 // logged.
-import { isSameTable } from '../../link/lock-layout.ts'
+import { isSameTable } from '../../homes/lock-layout.ts'
 import { averageLoads, type NodeLoad, sum } from './node-loads.ts'
 import type { Sample } from './rule.ts'
 import { type Change, type Choose, type Placed, type PlanOptions, planMoves } from './spread-plan.ts'

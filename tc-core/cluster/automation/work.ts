@@ -1,7 +1,7 @@
 // Estimates what fragments and tables cost a node, in requests and lock messages per second.
 
+import { isSameTable, type TableName } from '../../homes/lock-layout.ts'
 import type { FragmentLoad, TableLoad } from '../../link/link-frames.ts'
-import { isSameTable, type TableName } from '../../link/lock-layout.ts'
 
 /** A branch of another fragment sends two messages: one locks its rows, and one frees them. */
 const MESSAGES_OF_BRANCH = 2

@@ -3,7 +3,7 @@
 // (replication/claim.ts). So a wrong decision costs time, and never safety.
 //
 // What a follower does depends on the last leader, which is the node that the newest lead record names. A node
-// whose links are silent shows that it lives by moving a *counter* in the store (peers/store-heartbeat.ts).
+// whose links are silent shows that it lives by moving a *counter* in the store (neighbors/store-heartbeat.ts).
 //
 //   the last leader                                      the follower
 //   is heard, and says that it leads                     follows
@@ -17,7 +17,7 @@
 // first usually wins without a contest. It waits longer if it has not heard from one of the nodes before it yet.
 //
 // replicas.ts acts on the decision, and adds three conditions:
-// - The node's standing allows claims (peers/standing.ts).
+// - The node's standing allows claims (neighbors/standing.ts).
 // - A node that has just started has heard from all others, or has waited long enough for them.
 // - No other node announces records that this replica cannot find in the store, which may have lost them.
 //

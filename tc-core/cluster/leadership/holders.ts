@@ -3,8 +3,8 @@ import type { MissingReplicas } from '../../link/link-frames.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { ClusterState } from '../metadata/cluster-state.ts'
 import { type PlacementRules, replicasIn } from '../metadata/placement.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { StoreHeartbeat } from '../peers/store-heartbeat.ts'
+import type { Peers } from '../neighbors/peers.ts'
+import type { StoreHeartbeat } from '../neighbors/store-heartbeat.ts'
 
 /**
  * A replica with at most this lag has caught up (records). Under load, thousands are written between two announcements

@@ -2,7 +2,7 @@
 // The nodes measure only while one of them is slow, so a healthy cluster pays nothing.
 import { COUNTER_BEAT_MS, SLOW_WRITE_MS } from '../../link/failover-times.ts'
 import type { WriteLatency } from '../../link/link-frames.ts'
-import type { Peers } from '../peers/peers.ts'
+import type { Peers } from '../neighbors/peers.ts'
 import type { Stores } from '../stores/stores.ts'
 
 /** A leader gives way if its writes take at least `ms`, and `factor` times as long as those of another node. */

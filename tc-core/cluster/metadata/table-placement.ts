@@ -1,8 +1,8 @@
-// The part of the cluster's state that says which tables have left their first homes: see link/lock-layout.ts. Its
+// The part of the cluster's state that says which tables have left their first homes: see homes/lock-layout.ts. Its
 // effects need MOVES_PROTOCOL.
 import { list, text16, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, schema } from '../../base/schema.ts'
-import { isSameTable, type Layout, type PlacedTable } from '../../link/lock-layout.ts'
+import { isSameTable, type Layout, type PlacedTable } from '../../homes/lock-layout.ts'
 
 /** Gives new homes to a table that is not moving. An empty `to` means the homes of the first layout. */
 export const MoveBegun = schema(13, 'moveBegun', { resourceId: text16, table: text16, to: list(u16), rate: u53 })

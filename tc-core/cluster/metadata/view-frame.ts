@@ -7,7 +7,7 @@ import { settingsOf } from './cluster-settings.ts'
 /** The last confirmed record of each fragment that a node holds. */
 export type LogEnds = readonly (readonly [fragment: number, index: number])[]
 
-/** @param ends see peers/newcomers.ts */
+/** @param ends see neighbors/newcomers.ts */
 export function viewFrame(log: ClusterLog, loadControl = '', ends?: LogEnds): f.LinkFrame {
   const { state, version, clusterId: born } = log
   const { fragments, total, lockParts, protocol } = state

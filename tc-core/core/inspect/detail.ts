@@ -1,7 +1,7 @@
 // Everything that operators can see of one transaction.
 
 import { cut, MAX_DATA } from '../../base/texts.ts'
-import type { BranchDetail, TransactionDetail } from '../../link/operator.ts'
+import type { BranchDetail, TransactionDetail } from '../../operator/operator.ts'
 import { providerIn } from '../../wire/client-id.ts'
 import { branchStatusName, modeName } from '../../wire/messages/codes.ts'
 import { shownResource } from '../../wire/shown-resource.ts'

@@ -1,7 +1,7 @@
 // What happened to a transaction, in the order of time. Made from the leader's notes and the times at the branches.
 
 import { cut } from '../../base/texts.ts'
-import type { TransactionEvent } from '../../link/operator.ts'
+import type { TransactionEvent } from '../../operator/operator.ts'
 import { branchStatusName, GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { Branch, Call, Session } from '../model/global-session.ts'
 import type { Note } from '../model/notes.ts'

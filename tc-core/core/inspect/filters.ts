@@ -1,5 +1,5 @@
 // The filters of lists: which fields there are, and which transactions and locks fit.
-import { type LockFilter, STAGES, stageOf, type TransactionFilter } from '../../link/operator.ts'
+import { type LockFilter, STAGES, stageOf, type TransactionFilter } from '../../operator/operator.ts'
 import { statusName } from '../../wire/messages/codes.ts'
 import { shownResource } from '../../wire/shown-resource.ts'
 import type { Branch, Session } from '../model/global-session.ts'

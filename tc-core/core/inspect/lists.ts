@@ -11,8 +11,8 @@ import {
   type Stage,
   stageOf,
   type TransactionSummary
-} from '../../link/operator.ts'
-import { compareNewest, MAX_ITEMS } from '../../link/operator-lists.ts'
+} from '../../operator/operator.ts'
+import { compareNewest, MAX_ITEMS } from '../../operator/operator-lists.ts'
 import { shownResource } from '../../wire/shown-resource.ts'
 import { fragmentOf, isNumber, namesXid, timeOf, XID_SLACK_MS } from '../../wire/xid.ts'
 import { Session } from '../model/global-session.ts'

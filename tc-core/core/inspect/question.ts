@@ -1,5 +1,5 @@
 // Reads a question of an operator, and answers those about live transactions and locks.
-import type { FragmentAnswers, FragmentRequest } from '../../link/operator.ts'
+import type { FragmentAnswers, FragmentRequest } from '../../operator/operator.ts'
 import { GlobalStatus } from '../../wire/messages/codes.ts'
 import { detailOf } from './detail.ts'
 import { filterError, LOCK_FIELDS, TRANSACTION_FIELDS } from './filters.ts'

@@ -1,7 +1,7 @@
 // Searches the live transactions for a text. It begins with the newest, so that it can stop and be continued.
-import type { FragmentAnswers, FragmentRequest, TransactionSummary } from '../../link/operator.ts'
-import { compareNewest, cursorAt, MAX_ITEMS, summaryIn } from '../../link/operator-lists.ts'
-import { TextSearch } from '../../link/text-search.ts'
+import type { FragmentAnswers, FragmentRequest, TransactionSummary } from '../../operator/operator.ts'
+import { compareNewest, cursorAt, MAX_ITEMS, summaryIn } from '../../operator/operator-lists.ts'
+import { TextSearch } from '../../operator/text-search.ts'
 import { namesXid } from '../../wire/xid.ts'
 import type { Session } from '../model/global-session.ts'
 import { SeenSession } from '../packed/packed-sessions.ts'

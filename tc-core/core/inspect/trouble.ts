@@ -1,7 +1,7 @@
 // Says in one short sentence why a transaction cannot end.
 
 import { firstLine, inline } from '../../base/texts.ts'
-import { stageOf } from '../../link/operator.ts'
+import { stageOf } from '../../operator/operator.ts'
 import { anyClientOf, parseClientId, providerIn } from '../../wire/client-id.ts'
 import { BranchStatus, BranchType, branchStatusName, GlobalStatus } from '../../wire/messages/codes.ts'
 import { shownResource } from '../../wire/shown-resource.ts'

@@ -1,6 +1,6 @@
 // Divides the rows of a request among their homes.
-import { ALL_HERE, HERE } from '../../link/lock-homes.ts'
-import { homeIn } from '../../link/lock-layout.ts'
+import { ALL_HERE, HERE } from '../../homes/lock-homes.ts'
+import { homeIn } from '../../homes/lock-layout.ts'
 import type { Row } from '../model/lock-key.ts'
 import type { Context } from '../step/context.ts'
 import { keeps } from '../step/rules.ts'

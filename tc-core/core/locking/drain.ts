@@ -21,7 +21,7 @@
 // The fence is replicated state, but the progress of a drain is not: a new leader begins step 3 again. A transaction
 // that keeps its rows, such as a failed rollback, delays the end of the move until it frees them.
 
-import type { PlacedTable, TableName } from '../../link/lock-layout.ts'
+import type { PlacedTable, TableName } from '../../homes/lock-layout.ts'
 import { LayoutFenced } from '../model/effects.ts'
 import { Drained } from '../model/lock-messages.ts'
 import type { Owner } from '../model/lock-owner.ts'

@@ -1,6 +1,6 @@
 // What the leader remembers of a transaction for operators: why it was decided, and what went wrong. These notes are
 // not part of the replicated state: the next leader only knows what logged-notes.ts has put into the log.
-import type { Cause, TransactionEvent } from '../../link/operator.ts'
+import type { Cause, TransactionEvent } from '../../operator/operator.ts'
 import type { LoggedNote } from './effects.ts'
 import type { MemoryBudget } from './memory-budget.ts'
 

@@ -1,6 +1,6 @@
 // What each action does to a transaction of this fragment, or why it is refused. Plans are made from the same decision
 // that is carried out.
-import type { Action, ActionName } from '../../link/operator.ts'
+import type { Action, ActionName } from '../../operator/operator.ts'
 import { BranchType, GlobalStatus } from '../../wire/messages/codes.ts'
 import { StatusChanged } from '../model/effects.ts'
 import { type Branch, canCommitAsync, type Direction, type Session } from '../model/global-session.ts'

@@ -1,6 +1,6 @@
 // Requests of operators: the plan of an action, or the action itself.
 import type { MessageOf } from '../../base/schema.ts'
-import type { Action, ActionPlan, Actor } from '../../link/operator.ts'
+import type { Action, ActionPlan, Actor } from '../../operator/operator.ts'
 import { GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { Operate } from '../../wire/messages/operate.ts'
 import type { Session } from '../model/global-session.ts'

@@ -1,7 +1,7 @@
 // Describes what an action does: the status, the branches, and the rows that become free.
 
 import { cut } from '../../base/texts.ts'
-import { type ActionPlan, type Actor, type Remains, type RowName, stageOf } from '../../link/operator.ts'
+import { type ActionPlan, type Actor, type Remains, type RowName, stageOf } from '../../operator/operator.ts'
 import { BranchStatus, BranchType, modeName, statusName } from '../../wire/messages/codes.ts'
 import { shownResource } from '../../wire/shown-resource.ts'
 import type { Branch, Direction, Session } from '../model/global-session.ts'

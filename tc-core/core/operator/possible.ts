@@ -1,5 +1,5 @@
 // Which actions an operator can take now, and why one is refused.
-import { type ActionName, type Stage, stageOf } from '../../link/operator.ts'
+import { type ActionName, type Stage, stageOf } from '../../operator/operator.ts'
 import type { Session } from '../model/global-session.ts'
 import { decisionOf } from '../step/direction.ts'
 

@@ -1,5 +1,5 @@
 // Parses an operator's request. It may have been written by hand, so every field is checked.
-import { ACTIONS, type Action, type ActionName, type Actor, type RowName } from '../../link/operator.ts'
+import { ACTIONS, type Action, type ActionName, type Actor, type RowName } from '../../operator/operator.ts'
 import type { Refusal } from './possible.ts'
 
 export interface Order {

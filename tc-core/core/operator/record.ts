@@ -1,6 +1,6 @@
 // Answers an operator, and writes to the log of the process who acts and why.
 import type { MessageOf } from '../../base/schema.ts'
-import type { ActionPlan, Actor } from '../../link/operator.ts'
+import type { ActionPlan, Actor } from '../../operator/operator.ts'
 import { OperateResult } from '../../wire/messages/operate.ts'
 import type { Request } from '../model/inputs.ts'
 import type { Context } from '../step/context.ts'

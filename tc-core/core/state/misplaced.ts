@@ -1,7 +1,7 @@
 // Counts the kinds of transactions that began here although another fragment guards their first rows. A gateway learns
 // this by itself only if the TM and the RM are both connected to it, so the leader tells all gateways. A note of the
 // leader, not state.
-import { type KindHome, kindOf } from '../../link/kinds.ts'
+import { type KindHome, kindOf } from '../../homes/kinds.ts'
 import type { Session } from '../model/global-session.ts'
 
 /** Kinds that are counted between two reports, and the most frequent ones that are reported. */

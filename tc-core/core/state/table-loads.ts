@@ -1,7 +1,8 @@
 // Counts the locks that a fragment grants, by table, so that the cluster can move or spread busy tables. A note of the
 // leader, not state.
+
+import { MAX_PLACED_NAME } from '../../homes/lock-layout.ts'
 import type { FragmentLoad, TableLoad } from '../../link/link-frames.ts'
-import { MAX_PLACED_NAME } from '../../link/lock-layout.ts'
 import type { Row } from '../model/lock-key.ts'
 
 /** Tables that are counted between two reports, and the busiest ones that are reported. */

@@ -1,7 +1,7 @@
 // Remembers which transactions were recently refused a row, so that operators can see who waits for it. This is a
 // leader's note, not state.
 import { RecentMap } from '../../base/collections.ts'
-import { MAX_WAITING } from '../../link/operator-lists.ts'
+import { MAX_WAITING } from '../../operator/operator-lists.ts'
 import type { Row } from '../model/lock-key.ts'
 import { ConflictRanking } from './conflict-ranking.ts'
 

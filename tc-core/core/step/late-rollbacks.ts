@@ -2,7 +2,7 @@
 // alone does not tell: an operator's rollback has that of a timeout, and a timeout loses it when it is paused or given
 // up. A new leader has only the status, and the deadlines of transactions that have not ended.
 import { RecentMap } from '../../base/collections.ts'
-import type { Cause } from '../../link/operator.ts'
+import type { Cause } from '../../operator/operator.ts'
 import { GlobalStatus, GO_MARGIN_MS, isCommitDecided } from '../../wire/messages/codes.ts'
 import type { Session } from '../model/global-session.ts'
 

@@ -2,8 +2,8 @@
 
 import { DEFAULT_POLICY } from '../../base/defaults.ts'
 import type { Limits } from '../../base/limits.ts'
-import { ALL_HERE, type LockHomes } from '../../link/lock-homes.ts'
-import { LockLayout } from '../../link/lock-layout.ts'
+import { ALL_HERE, type LockHomes } from '../../homes/lock-homes.ts'
+import { LockLayout } from '../../homes/lock-layout.ts'
 import { NEWEST_PROTOCOL } from '../../link/protocol.ts'
 import type { Rule } from './rules.ts'
 

@@ -6,7 +6,7 @@ import type { Fragment } from '../../core/fragment.ts'
 import type { LeaderView, Sliced } from '../../core/inspect/leader-view.ts'
 import { answerQuestion, BadQuestion, type Live, readQuestion } from '../../core/inspect/question.ts'
 import type { LeaderCounts } from '../../history/counts/leader-counts.ts'
-import type { BeginLimit, FragmentAnswers, FragmentRequest } from '../../link/operator.ts'
+import type { BeginLimit, FragmentAnswers, FragmentRequest } from '../../operator/operator.ts'
 import { SliceScheduler } from './slice-scheduler.ts'
 
 /** The ended transactions of a fragment. */

@@ -1,5 +1,5 @@
-// What operators ask of a fragment. Only gateways send it; a client that does is refused. See link/operator.ts for the
-// JSON.
+// What operators ask of a fragment. Only gateways send it; a client that does is refused. See operator/operator.ts for
+// the JSON.
 import { str32 } from '../../base/fields.ts'
 import { schema } from '../../base/schema.ts'
 

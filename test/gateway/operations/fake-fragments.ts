@@ -5,7 +5,7 @@ import { ClusterOperations } from '../../../gateway/operations/cluster-operation
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
 import { OWN_DIALECT } from '../../../tc-core/base/fields.ts'
 import type { LinkRequest, Refusal } from '../../../tc-core/link/contract.ts'
-import type { ActionPlan, FragmentRequest, TransactionSummary } from '../../../tc-core/link/operator.ts'
+import type { ActionPlan, FragmentRequest, TransactionSummary } from '../../../tc-core/operator/operator.ts'
 import { OperateResult, readBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
 import { TestClock } from '../../support/clock.ts'
 

@@ -1,7 +1,7 @@
 // Lists of several fragments: page by page, every transaction comes once, the newest first.
 import test from 'ava'
-import type { Cursor, FragmentRequest, TransactionSummary } from '../../../tc-core/link/operator.ts'
-import { compareNewest, MAX_ITEMS } from '../../../tc-core/link/operator-lists.ts'
+import type { Cursor, FragmentRequest, TransactionSummary } from '../../../tc-core/operator/operator.ts'
+import { compareNewest, MAX_ITEMS } from '../../../tc-core/operator/operator-lists.ts'
 import { type Asked, FakeFragments, summary } from './fake-fragments.ts'
 
 type Listed = Extract<FragmentRequest, { ask: 'transactions' | 'history' }>

@@ -7,7 +7,7 @@ import { ownNodes } from '../../../gateway/nodes/own-nodes.ts'
 import { type BeginContext, Begins } from '../../../gateway/routing/begins.ts'
 import { Ring } from '../../../gateway/routing/ring.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
-import { SPREAD } from '../../../tc-core/link/table-homes.ts'
+import { SPREAD } from '../../../tc-core/homes/table-homes.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { isBadBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
 

@@ -1,7 +1,7 @@
 // Problems name the process that has them.
 import test from 'ava'
 import { findProblems } from '../../../plugin/problems/rules.ts'
-import { Departures, LOST_MS } from '../../../tc-core/cluster/peers/departures.ts'
+import { Departures, LOST_MS } from '../../../tc-core/cluster/neighbors/departures.ts'
 
 test('a lost peer is a problem for as long as only one is left, and one that has stopped is none', (t) => {
   let now = 0

@@ -1,6 +1,6 @@
 // The cluster log of a simulated world, as far as it moves the only table. Leaders learn of it late, each at its own time.
 import { MoveBegun, TablePlacement } from '../../../tc-core/cluster/metadata/table-placement.ts'
-import { FIRST_LAYOUT, type Layout, LockLayout, type TableMove } from '../../../tc-core/link/lock-layout.ts'
+import { FIRST_LAYOUT, type Layout, LockLayout, type TableMove } from '../../../tc-core/homes/lock-layout.ts'
 import { TABLE } from './clients.ts'
 import type { Leader } from './leaders.ts'
 import type { Random } from './random.ts'

@@ -9,7 +9,7 @@ import type {
   TransactionDetail,
   TransactionFilter,
   TransactionSummary
-} from '../../../tc-core/link/operator.ts'
+} from '../../../tc-core/operator/operator.ts'
 import { Harness } from './harness.ts'
 
 /** A fragment with its leader's knowledge, and its answers without the slices. */

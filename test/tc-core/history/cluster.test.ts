@@ -2,7 +2,7 @@
 // know what operators did.
 import { ClusterOperations } from '../../../gateway/operations/cluster-operations.ts'
 import { DEFAULT_HISTORY, HistorySettings } from '../../../tc-core/history/settings.ts'
-import type { Cursor, TransactionSummary } from '../../../tc-core/link/operator.ts'
+import type { Cursor, TransactionSummary } from '../../../tc-core/operator/operator.ts'
 import { slowTest } from '../../support/slow-test.ts'
 import { TestCluster } from '../cluster/cluster.ts'
 

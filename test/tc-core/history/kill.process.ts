@@ -1,6 +1,6 @@
 // A coordinator is killed under load. Afterwards the history has every transaction that ended, with its branches.
 import test from 'ava'
-import type { TransactionDetail, TransactionSummary } from '../../../tc-core/link/operator.ts'
+import type { TransactionDetail, TransactionSummary } from '../../../tc-core/operator/operator.ts'
 import { Judge } from '../../e2e/judge.ts'
 import { Load } from '../../e2e/load.ts'
 import { temporaryDirectory } from '../../support/directory.ts'

@@ -8,7 +8,7 @@ import { StringPool } from '../../../tc-core/core/model/string-pool.ts'
 import { State } from '../../../tc-core/core/state/state.ts'
 import { Conflicts } from '../../../tc-core/core/step/conflicts.ts'
 import { DEFAULT_SETTINGS } from '../../../tc-core/core/step/settings.ts'
-import type { Cause } from '../../../tc-core/link/operator.ts'
+import type { Cause } from '../../../tc-core/operator/operator.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { transactionId } from '../../../tc-core/wire/xid.ts'
 

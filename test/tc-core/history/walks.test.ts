@@ -1,6 +1,6 @@
 // Random walks: whatever fails, every transaction whose end is in the log is in the history, and no other.
 import test from 'ava'
-import { compareNewest } from '../../../tc-core/link/operator-lists.ts'
+import { compareNewest } from '../../../tc-core/operator/operator-lists.ts'
 import { runs } from '../../support/runs.ts'
 import { slowTest } from '../../support/slow-test.ts'
 import { HistoryWorld } from './world.ts'

@@ -1,7 +1,7 @@
 // Transactions begin near their rows although their branches come through another gateway: the leaders tell all gateways.
 import test from 'ava'
 import { Misplaced } from '../../../tc-core/core/state/misplaced.ts'
-import { kindOf } from '../../../tc-core/link/kinds.ts'
+import { kindOf } from '../../../tc-core/homes/kinds.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava'
 import { Gateway } from '../../../gateway/gateway.ts'
 import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
-import { lockHomes } from '../../../tc-core/link/lock-homes.ts'
+import { lockHomes } from '../../../tc-core/homes/lock-homes.ts'
 import { SingleNode } from '../../../tc-core/node/single-node.ts'
 import { openMemory } from '../../../tc-core/storage/memory.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'

@@ -1,6 +1,6 @@
 // A gateway in front of real nodes learns the homes of rows, and begins transactions there.
 
-import { lockHomes } from '../../../tc-core/link/lock-homes.ts'
+import { lockHomes } from '../../../tc-core/homes/lock-homes.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import type { SeataClient } from '../../client/client.ts'

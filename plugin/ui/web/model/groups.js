@@ -1,7 +1,7 @@
 // Puts transactions with the same trouble into one row of a table.
 
 /**
- * @import { TransactionSummary } from '../../../../tc-core/link/operator.ts'
+ * @import { TransactionSummary } from '../../../../tc-core/operator/operator.ts'
  * @typedef {{ key: string, count: number, first: TransactionSummary }} Group transactions with the same trouble;
  * `first` is the oldest
  */

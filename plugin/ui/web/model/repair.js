@@ -1,7 +1,7 @@
 // The commands with which an operator looks at a dirty row: a rollback found values that the transaction did not write.
 import { visible } from '../texts/text.js'
 
-/** @import { BranchDetail, TransactionDetail } from '../../../../tc-core/link/operator.ts' */
+/** @import { BranchDetail, TransactionDetail } from '../../../../tc-core/operator/operator.ts' */
 
 /**
  * The SQL dialect of a resource. The default is MySQL, which also covers the resources of Seata's Go client, since

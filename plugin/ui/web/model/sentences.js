@@ -3,7 +3,7 @@ import { atLeast, duration } from '../texts/format.js'
 import { named, rich, t, visible } from '../texts/text.js'
 
 /**
- * @import { TransactionDetail, TransactionSummary } from '../../../../tc-core/link/operator.ts'
+ * @import { TransactionDetail, TransactionSummary } from '../../../../tc-core/operator/operator.ts'
  * @typedef {{ xid: (xid: string) => unknown, branch: (id: string) => unknown, text: (text: string) => unknown }} Marks
  * how parts of a sentence are shown
  */

@@ -4,7 +4,7 @@ import { get, transactionPath } from '../server/http.js'
 import { grouped } from './groups.js'
 
 /**
- * @import { BranchDetail, FragmentOverview, TransactionDetail } from '../../../../tc-core/link/operator.ts'
+ * @import { BranchDetail, FragmentOverview, TransactionDetail } from '../../../../tc-core/operator/operator.ts'
  * @typedef {{ resource: string, isMissing: boolean, services: string[], last: BranchDetail['lastAnswer'] }} Troubled
  * `services`: those that are called for its unfinished branches. `last`: the newest error
  */

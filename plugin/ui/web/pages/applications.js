@@ -12,7 +12,7 @@ import { rich, t, visible } from '../texts/text.js'
 
 /**
  * @import { ClientView } from '../../../../gateway/operations/operations.ts'
- * @import { FragmentOverview } from '../../../../tc-core/link/operator.ts'
+ * @import { FragmentOverview } from '../../../../tc-core/operator/operator.ts'
  * @import { Application, Resource } from '../model/clients.js'
  */
 

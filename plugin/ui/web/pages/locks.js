@@ -14,7 +14,7 @@ import { count, time } from '../texts/format.js'
 import { named, t, visible } from '../texts/text.js'
 
 /**
- * @import { LockDetail, TransactionDetail } from '../../../../tc-core/link/operator.ts'
+ * @import { LockDetail, TransactionDetail } from '../../../../tc-core/operator/operator.ts'
  * @import { Wanted } from '../parts/action-dialog.js'
  */
 

@@ -17,7 +17,7 @@ import { fromServer } from '../texts/server-text.js'
 import { named, t } from '../texts/text.js'
 
 /**
- * @import { FragmentOverview, Stage, TransactionSummary } from '../../../../tc-core/link/operator.ts'
+ * @import { FragmentOverview, Stage, TransactionSummary } from '../../../../tc-core/operator/operator.ts'
  * @import { Group } from '../model/groups.js'
  */
 

@@ -11,7 +11,7 @@ import { route, searchLink } from '../state/route.js'
 import { count, time } from '../texts/format.js'
 import { named, t, visible } from '../texts/text.js'
 
-/** @import { TransactionSummary } from '../../../../tc-core/link/operator.ts' */
+/** @import { TransactionSummary } from '../../../../tc-core/operator/operator.ts' */
 
 /** Formats a time, always with its date. @param {number} [at] */
 const dated = (at = 0) => time(at, { today: 0 })

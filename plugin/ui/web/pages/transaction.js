@@ -23,7 +23,7 @@ import { duration, time } from '../texts/format.js'
 import { named, t, visible } from '../texts/text.js'
 
 /**
- * @import { ActionName, TransactionDetail } from '../../../../tc-core/link/operator.ts'
+ * @import { ActionName, TransactionDetail } from '../../../../tc-core/operator/operator.ts'
  * @import { Wanted } from '../parts/action-dialog.js'
  */
 

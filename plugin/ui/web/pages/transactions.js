@@ -14,7 +14,7 @@ import { count, time } from '../texts/format.js'
 import { t } from '../texts/text.js'
 
 /**
- * @import { TransactionSummary } from '../../../../tc-core/link/operator.ts'
+ * @import { TransactionSummary } from '../../../../tc-core/operator/operator.ts'
  * @typedef {{ items: TransactionSummary[], matches: number | null, next: string | null, unavailable: number[] }} Page
  */
 

@@ -10,7 +10,7 @@ import { useName } from './use-name.js'
 import { useRequest } from './use-request.js'
 
 /**
- * @import { Action, ActionPlan } from '../../../../tc-core/link/operator.ts'
+ * @import { Action, ActionPlan } from '../../../../tc-core/operator/operator.ts'
  * @typedef {Partial<Action> & Pick<Action, 'action' | 'xid'>} Wanted
  */
 

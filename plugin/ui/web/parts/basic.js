@@ -8,7 +8,7 @@ import { fromServer } from '../texts/server-text.js'
 import { t, visible } from '../texts/text.js'
 import { html } from './html.js'
 
-/** @import { Stage, TransactionSummary } from '../../../../tc-core/link/operator.ts' */
+/** @import { Stage, TransactionSummary } from '../../../../tc-core/operator/operator.ts' */
 
 /**
  * A text of a client: cut with an ellipsis where it does not fit, unless `whole`.

@@ -6,7 +6,7 @@ import { html } from './html.js'
 import { Waiting } from './waiting.js'
 
 /**
- * @import { LockDetail, TransactionDetail } from '../../../../tc-core/link/operator.ts'
+ * @import { LockDetail, TransactionDetail } from '../../../../tc-core/operator/operator.ts'
  * @import { Wanted } from './action-dialog.js'
  */
 

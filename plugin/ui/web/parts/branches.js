@@ -8,7 +8,7 @@ import { html } from './html.js'
 import { Table } from './table.js'
 
 /**
- * @import { BranchDetail, TransactionDetail } from '../../../../tc-core/link/operator.ts'
+ * @import { BranchDetail, TransactionDetail } from '../../../../tc-core/operator/operator.ts'
  * @import { Wanted } from './action-dialog.js'
  */
 

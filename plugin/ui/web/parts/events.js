@@ -5,7 +5,7 @@ import { Name, Time, Xid } from './basic.js'
 import { html } from './html.js'
 import { Table } from './table.js'
 
-/** @import { TransactionDetail, TransactionEvent } from '../../../../tc-core/link/operator.ts' */
+/** @import { TransactionDetail, TransactionEvent } from '../../../../tc-core/operator/operator.ts' */
 
 /** @param {{ of: TransactionDetail }} props */
 export function Events({ of: { events, branchList, begun } }) {

@@ -7,7 +7,7 @@ import { t, visible } from '../texts/text.js'
 import { html } from './html.js'
 import { transactionColumns } from './transaction-columns.js'
 
-/** @import { TransactionSummary } from '../../../../tc-core/link/operator.ts' */
+/** @import { TransactionSummary } from '../../../../tc-core/operator/operator.ts' */
 
 /**
  * The largest page that the server gives. Large pages are cheaper, because it looks at all transactions for each one.

@@ -4,7 +4,7 @@ import { t } from '../texts/text.js'
 import { Name } from './basic.js'
 import { html } from './html.js'
 
-/** @typedef {Pick<import('../../../../tc-core/link/operator.ts').TransactionSummary, 'labels'>} Labelled */
+/** @typedef {Pick<import('../../../../tc-core/operator/operator.ts').TransactionSummary, 'labels'>} Labelled */
 
 /** @param {Labelled} of */
 export const labelTexts = ({ labels = {} }) => Object.entries(labels).map(([name, value]) => `${name}=${value}`)

@@ -8,7 +8,7 @@ import { Table } from './table.js'
 
 /**
  * @import { Ranking as Answer } from '../../../../gateway/operations/operations.ts'
- * @import { RowName } from '../../../../tc-core/link/operator.ts'
+ * @import { RowName } from '../../../../tc-core/operator/operator.ts'
  * @typedef {Answer['rows'][number]} HotRow
  * @typedef {NonNullable<Answer['limits']>[number]} Limit
  * @typedef {Answer['holders'][number]} Holder

@@ -5,7 +5,7 @@ import { Copy, Name } from './basic.js'
 import { html } from './html.js'
 
 /**
- * @import { BranchDetail, TransactionDetail } from '../../../../tc-core/link/operator.ts'
+ * @import { BranchDetail, TransactionDetail } from '../../../../tc-core/operator/operator.ts'
  * @import { Wanted } from './action-dialog.js'
  */
 

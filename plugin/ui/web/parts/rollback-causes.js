@@ -6,7 +6,7 @@ import { Name } from './basic.js'
 import { html } from './html.js'
 
 /**
- * @import { Cause } from '../../../../tc-core/link/operator.ts'
+ * @import { Cause } from '../../../../tc-core/operator/operator.ts'
  * @typedef {import('../../../admin/traces/views.ts').Dashboard['causes']} Causes
  */
 

@@ -10,7 +10,7 @@ import { html } from './html.js'
 import { Labels, labelTexts } from './labels.js'
 
 /**
- * @import { TransactionSummary } from '../../../../tc-core/link/operator.ts'
+ * @import { TransactionSummary } from '../../../../tc-core/operator/operator.ts'
  * @typedef {import('./table.js').Column<TransactionSummary> &
  *   { raw: (row: TransactionSummary) => unknown }} TransactionColumn
  */

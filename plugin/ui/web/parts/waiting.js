@@ -4,7 +4,7 @@ import { rich, t } from '../texts/text.js'
 import { Age, Xid } from './basic.js'
 import { html } from './html.js'
 
-/** @import { LockDetail } from '../../../../tc-core/link/operator.ts' */
+/** @import { LockDetail } from '../../../../tc-core/operator/operator.ts' */
 
 /** The most waiting transactions that the server remembers for a row. */
 const MAX_WAITING = 10

@@ -7,7 +7,7 @@ import type {
   LockDetail,
   TransactionDetail,
   TransactionFilter
-} from '../../../../tc-core/link/operator.ts'
+} from '../../../../tc-core/operator/operator.ts'
 
 /** Like a leader: however much is asked for, this many items are answered at most. */
 const MAX_ITEMS = 500

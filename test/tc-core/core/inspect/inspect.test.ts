@@ -1,7 +1,7 @@
 // What operators see of live transactions: summaries, details with their events, and lists with filters.
 import test from 'ava'
 import { summaryOf } from '../../../../tc-core/core/inspect/summary.ts'
-import type { Cursor, TransactionFilter, TransactionSummary } from '../../../../tc-core/link/operator.ts'
+import type { Cursor, TransactionFilter, TransactionSummary } from '../../../../tc-core/operator/operator.ts'
 import { BranchStatus, BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { World } from '../views.ts'
 

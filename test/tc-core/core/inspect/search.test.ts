@@ -1,7 +1,7 @@
 // The search among live transactions reads a limited number at once, and goes on where it has stopped.
 import test from 'ava'
 import { READ_AT_ONCE, searchLive } from '../../../../tc-core/core/inspect/search.ts'
-import type { Cursor } from '../../../../tc-core/link/operator.ts'
+import type { Cursor } from '../../../../tc-core/operator/operator.ts'
 import { EPOCH_MS } from '../../../../tc-core/wire/xid.ts'
 import { slowTest } from '../../../support/slow-test.ts'
 import { led, session } from '../../history/sessions.ts'

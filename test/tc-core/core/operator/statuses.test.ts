@@ -1,7 +1,7 @@
 // Every action in every status and mode: the act does what the plan says, or changes nothing. Afterwards the transaction comes to the end that was
 // decided, also under a new leader, and leaves nothing behind.
 import test from 'ava'
-import { ACTIONS, type Action, type ActionName, stageOf } from '../../../../tc-core/link/operator.ts'
+import { ACTIONS, type Action, type ActionName, stageOf } from '../../../../tc-core/operator/operator.ts'
 import { BranchStatus, BranchType, statusName } from '../../../../tc-core/wire/messages/codes.ts'
 import { runs } from '../../../support/runs.ts'
 import { stateHash } from '../../../support/state.ts'

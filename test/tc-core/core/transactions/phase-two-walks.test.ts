@@ -1,6 +1,6 @@
 // Random walks of phase two over lost leaders, late answers and every kind of branch.
 import test from 'ava'
-import { ACTIONS } from '../../../../tc-core/link/operator.ts'
+import { ACTIONS } from '../../../../tc-core/operator/operator.ts'
 import { runs } from '../../../support/runs.ts'
 import { slowTest } from '../../../support/slow-test.ts'
 import { PhaseTwoWorld } from './phase-two-world.ts'

@@ -13,7 +13,7 @@ import { decisionOf, isPaused, isStopped } from '../../../../tc-core/core/step/d
 import { Outputs } from '../../../../tc-core/core/step/outputs.ts'
 import { DEFAULT_SETTINGS } from '../../../../tc-core/core/step/settings.ts'
 import type { BranchCall, CallFailure } from '../../../../tc-core/link/contract.ts'
-import { ACTIONS, type Action, type ActionName, type ActionPlan } from '../../../../tc-core/link/operator.ts'
+import { ACTIONS, type Action, type ActionName, type ActionPlan } from '../../../../tc-core/operator/operator.ts'
 import { BranchStatus, BranchType, GlobalStatus, statusName } from '../../../../tc-core/wire/messages/codes.ts'
 import { readEffects, restore } from '../../../support/state.ts'
 import { clientOf } from '../harness.ts'

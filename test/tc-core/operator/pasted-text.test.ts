@@ -1,8 +1,8 @@
 // Pasted text: what the search suggests, that it finds all that 0.11 found, and how it asks leaders of 0.11.
 import test from 'ava'
 import { Sieve } from '../../../tc-core/history/sieve.ts'
-import { suggestionsFor } from '../../../tc-core/link/pasted-text.ts'
-import { TextSearch } from '../../../tc-core/link/text-search.ts'
+import { suggestionsFor } from '../../../tc-core/operator/pasted-text.ts'
+import { TextSearch } from '../../../tc-core/operator/text-search.ts'
 import { random } from '../core/random.ts'
 
 test('suggests the numbers of a phrase, but not what was searched already', (t) => {

@@ -1,7 +1,7 @@
 // The path from a leader to an RM: which gateway gets a call, and its outcome when gateways join, leave and answer late.
 import test from 'ava'
 import type { MessageOf } from '../../../../tc-core/base/schema.ts'
-import { RmDirectory } from '../../../../tc-core/cluster/peers/rm-directory.ts'
+import { RmDirectory } from '../../../../tc-core/cluster/neighbors/rm-directory.ts'
 import type { BranchCall, CallOutcome } from '../../../../tc-core/link/contract.ts'
 import { Call, type LinkFrame } from '../../../../tc-core/link/link-frames.ts'
 

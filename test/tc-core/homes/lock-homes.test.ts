@@ -1,9 +1,9 @@
 // The homes of rows. The expected homes are constants: a change for an existing cluster would let two transactions lock the same row.
 
 import test from 'ava'
-import { ALL_HERE, type InitialLayout, lockHomes } from '../../../tc-core/link/lock-homes.ts'
-import { homeIn, LockLayout } from '../../../tc-core/link/lock-layout.ts'
-import { SPREAD, tableHomes } from '../../../tc-core/link/table-homes.ts'
+import { ALL_HERE, type InitialLayout, lockHomes } from '../../../tc-core/homes/lock-homes.ts'
+import { homeIn, LockLayout } from '../../../tc-core/homes/lock-layout.ts'
+import { SPREAD, tableHomes } from '../../../tc-core/homes/table-homes.ts'
 import { slowTest } from '../../support/slow-test.ts'
 
 const DB = 'jdbc:mysql://db/shop'

@@ -1,6 +1,6 @@
 // Whether a node may serve, case by case.
 import test from 'ava'
-import { type Standing, type StandingView, standingOf } from '../../../../tc-core/cluster/peers/standing.ts'
+import { type Standing, type StandingView, standingOf } from '../../../../tc-core/cluster/neighbors/standing.ts'
 
 const HEALTHY: StandingView = {
   hasOtherData: false,

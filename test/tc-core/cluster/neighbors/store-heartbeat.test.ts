@@ -1,7 +1,7 @@
 // A node tells by counters in the store whether others live: one that stands still proves something only while the store takes increments.
 import test from 'ava'
 import type { Clock } from '../../../../tc-core/base/runtime.ts'
-import { StoreHeartbeat } from '../../../../tc-core/cluster/peers/store-heartbeat.ts'
+import { StoreHeartbeat } from '../../../../tc-core/cluster/neighbors/store-heartbeat.ts'
 import type { Lane } from '../../../../tc-core/storage/common/port.ts'
 
 const TICK_MS = 50

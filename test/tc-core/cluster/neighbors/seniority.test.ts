@@ -1,8 +1,8 @@
 // The rank of a peer that had to step aside.
 import test from 'ava'
 import { ClusterState } from '../../../../tc-core/cluster/metadata/cluster-state.ts'
-import { Seniority } from '../../../../tc-core/cluster/peers/seniority.ts'
-import type { StoreHeartbeat } from '../../../../tc-core/cluster/peers/store-heartbeat.ts'
+import { Seniority } from '../../../../tc-core/cluster/neighbors/seniority.ts'
+import type { StoreHeartbeat } from '../../../../tc-core/cluster/neighbors/store-heartbeat.ts'
 
 test('a peer that has stepped aside ranks low for ten minutes, or until it has linked to the others', (t) => {
   const seniority = new Seniority({ name: 'peer:a', cluster: new ClusterState(), heartbeats: {} as StoreHeartbeat })

@@ -1,7 +1,7 @@
 // Peers that know a store's data, and do not use that store. The simulator has them under load.
 
 import test from 'ava'
-import { HOLD_MS, MAX_HELD_FRAMES, Strangers } from '../../../../tc-core/cluster/peers/strangers.ts'
+import { HOLD_MS, MAX_HELD_FRAMES, Strangers } from '../../../../tc-core/cluster/neighbors/strangers.ts'
 import { RmGone } from '../../../../tc-core/link/link-frames.ts'
 import { openMemory } from '../../../../tc-core/storage/memory.ts'
 import { TestClock } from '../../../support/clock.ts'

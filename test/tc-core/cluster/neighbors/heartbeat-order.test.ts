@@ -1,6 +1,6 @@
 // Stale reads may show a node's own counter in any order. Only a value that is newer than all before proves that the store takes increments.
 import test from 'ava'
-import { StoreHeartbeat } from '../../../../tc-core/cluster/peers/store-heartbeat.ts'
+import { StoreHeartbeat } from '../../../../tc-core/cluster/neighbors/store-heartbeat.ts'
 import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { World } from '../../../gateway/java/world.ts'
 

@@ -1,6 +1,6 @@
 // Which gateways a node takes for lost.
 import test from 'ava'
-import { Departures, LOST_MS, MAX_DEPARTURES } from '../../../../tc-core/cluster/peers/departures.ts'
+import { Departures, LOST_MS, MAX_DEPARTURES } from '../../../../tc-core/cluster/neighbors/departures.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
 test('a gateway that freezes or dies is lost until it is back or replaced, and one that stops is not', async (t) => {
