@@ -62,7 +62,7 @@ export const COMMANDS: Readonly<Record<string, readonly Entry[]>> = {
   'Prepare the database of a Node.js service': [
     ['migrate', "create the client's tables and triggers", migrate],
     ['at-check', 'list the tables that can be rolled back', atCheck],
-    ['at-sql', 'print the SQL for automatic rollback', atSql],
+    ['at-sql', 'print the SQL for AT mode', atSql],
     ['fence-sql', 'print the SQL for TCC actions and saga steps', fenceSql]
   ],
   'Set up logins and alerts': [

@@ -232,7 +232,7 @@ export type PluginOptions = {
    */
   fragments?: Integer
   /**
-   * Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a
+   * Number of parts into which a new cluster splits the global locks of each table. Each part can be managed by a
    * different fragment (docs/reference/glossary.md), which spreads the load over the nodes. An existing cluster ignores
    * this option. You rarely need to set the option, because the cluster spreads the locks of busy tables automatically.
    * Allowed: a whole number, 1 to 1024. Default: `1`.
@@ -295,8 +295,8 @@ export type PluginOptions = {
    */
   maxRollbackRetryTimeout?: Duration
   /**
-   * Releases the row locks of a transaction whose rollback has failed. Other transactions may then build on data that
-   * should have been undone. Default: `false`.
+   * Releases the global locks of a transaction whose rollback has failed. Other transactions may then build on data
+   * that should have been undone. Default: `false`.
    */
   rollbackFailedUnlockEnable?: Switch
   /**

@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path'
 import test from 'ava'
 import { exists, PAGES, proseOf, ROOT, read } from './markdown.ts'
 
-/** Messages of released versions name these pages, which now only point to their new places. */
-const MOVED = ['http-api', 'kubernetes', 'on-call', 'reference/versions', 'upgrading'].map((name) => `docs/${name}.md`)
+/** The chart's immutable ConfigMap names this page, which now only points to its new place. */
+const MOVED = ['docs/kubernetes.md']
 
 /** The targets in the repository, from its root. */
 function linksOf(page: string): string[] {
@@ -36,11 +36,6 @@ test('every page that code and examples name exists', (t) => {
   )
   t.true(named.length > 50)
   for (const [file, page] of named) t.true(exists(`docs/${page}`), `${file} names ${page}`)
-})
-
-test('the headings that the types of released versions name still exist', (t) => {
-  for (const heading of ['on-call.md#send-alerts', 'hot-rows.md#a-queue-for-the-lock'])
-    t.true(exists(`docs/guides/operate/${heading}`), heading)
 })
 
 test('the index lists every page, and every picture is used', (t) => {

@@ -407,7 +407,7 @@ const TABLE = [
     1,
     1,
     MAX_LOCK_PARTS,
-    'Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different [fragment](reference/glossary.md), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need to set the option, because the cluster spreads the locks of busy tables automatically.',
+    'Number of parts into which a new cluster splits the global locks of each table. Each part can be managed by a different [fragment](reference/glossary.md), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need to set the option, because the cluster spreads the locks of busy tables automatically.',
     CORE
   ),
   integer(
@@ -513,7 +513,7 @@ const TABLE = [
     key: 'rollbackFailedUnlockEnable',
     type: 'boolean',
     default: DEFAULT_POLICY.rollbackFailedUnlockEnable,
-    doc: 'Releases the row locks of a transaction whose rollback has failed. Other transactions may then build on data that should have been undone.',
+    doc: 'Releases the global locks of a transaction whose rollback has failed. Other transactions may then build on data that should have been undone.',
     of: CORE
   },
   {
