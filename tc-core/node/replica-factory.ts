@@ -67,7 +67,6 @@ type ReplicaParts = Pick<
 > & {
   /** Null if the cluster was created with a single fragment. */
   readonly homes: LockHomes | null
-  readonly protocol: Settings['protocol']
   readonly limits?: Limits
   readonly readRate?: number
   readonly room?: SnapshotPolicy['room']
@@ -152,7 +151,6 @@ export class ReplicaFactory {
 
   optionsFor({
     homes,
-    protocol,
     limits = this.limits,
     readRate,
     room,
@@ -174,7 +172,6 @@ export class ReplicaFactory {
         ...DEFAULT_SETTINGS,
         homes: homes ?? onlyHome(parts.fragment),
         layout: this.layout,
-        protocol,
         isStoreDown,
         failingFragments: (service) => replicas().filter((replica) => replica.isFailing(service)).length,
         ...settings,

@@ -10,7 +10,6 @@ import { lockHomes } from '../homes/lock-homes.ts'
 import { FIRST_LAYOUT, type LockLayout } from '../homes/lock-layout.ts'
 import { type TableHomes, tableHomes } from '../homes/table-homes.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
-import { NEWEST_PROTOCOL, Protocol } from '../link/protocol.ts'
 import { withRoom } from '../link/room.ts'
 import type { FragmentHealth } from '../replica/common/fragment-health.ts'
 import type { Storage } from '../storage/common/port.ts'
@@ -28,8 +27,6 @@ export interface SingleNodeOptions extends NodeOptions {
   readonly lockParts?: number
   /** The layout of the fragments, if the store belonged to a cluster that has grown. */
   readonly grown?: Grown
-  /** Default: the newest one. A cluster on the same store may use an earlier one. */
-  readonly protocol?: Protocol
   /** The options of the history. Default: no history; for `open`, DEFAULT_HISTORY. */
   readonly history?: Omit<HistoryOptions, 'fragments'> | undefined
 }
@@ -82,9 +79,7 @@ export class SingleNode implements Upstream {
     const { kv, cluster, name, fragments: wanted, lockParts = 1, storeId, logger } = options
     const storage = await whenStoreAnswers(() => openStorage(kv, options.signal), options)
     try {
-      const protocol = new Protocol()
-      const readLayout = () =>
-        bootstrap(storage, cluster, name, { fragments: wanted, lockParts, storeId }, protocol.newest, protocol)
+      const readLayout = () => bootstrap(storage, cluster, name, { fragments: wanted, lockParts, storeId })
       const layout = await whenStoreAnswers(readLayout, options)
       if (layout.fragments !== wanted)
         logger.warn(
@@ -92,7 +87,7 @@ export class SingleNode implements Upstream {
           'the store was created with another number of fragments, and keeps it'
         )
       const { history = DEFAULT_HISTORY } = options
-      return new SingleNode({ ...options, ...layout, protocol, storage, history }, true)
+      return new SingleNode({ ...options, ...layout, storage, history }, true)
     } catch (error) {
       await storage.close()
       throw error
@@ -136,7 +131,6 @@ export class SingleNode implements Upstream {
         factory.optionsFor({
           fragment,
           homes,
-          protocol: options.protocol ?? { inUse: NEWEST_PROTOCOL },
           historySettings,
           room: () => this.#members.logRoom / this.#fragments.length,
           replicas: () => this.#fragments.map(({ replica }) => replica),

@@ -168,7 +168,7 @@ export function replicas(node: Wired): Replicas {
 }
 
 function replica(node: Wired, fragment: number, homes: LockHomes | null): Replica {
-  const { factory, stores, peers, protocol, directory } = node
+  const { factory, stores, peers, directory } = node
   const { state } = node.log
   const store = stores.access(state.stores.of(fragment))
   const options = factory.optionsFor({
@@ -177,7 +177,6 @@ function replica(node: Wired, fragment: number, homes: LockHomes | null): Replic
     store,
     isStoreDown: (home) => stores.count > 1 && stores.isDown(state.stores.of(home)) && !peers.leaderOf(home),
     replicas: () => node.replicas.all().map(([, replica]) => replica),
-    protocol,
     limits: sharedLimits(factory.limits, state.settings),
     readRate: READ_RATE,
     nodes: () => Math.min(state.named('member').length || 1, state.total),

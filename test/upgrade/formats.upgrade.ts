@@ -6,7 +6,6 @@ import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import { writeEffect } from '../../tc-core/core/model/effects.ts'
 import { Snapshot } from '../../tc-core/core/snapshot/snapshot.ts'
 import { State } from '../../tc-core/core/state/state.ts'
-import { OLDEST_PROTOCOL } from '../../tc-core/link/protocol.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { restore } from '../support/state.ts'
 import { Harness } from '../tc-core/core/harness.ts'
@@ -75,7 +74,7 @@ for (const commit of TESTED) {
 
 /** A random walk whose effects are told as bytes, as in a cluster that can go back to the released version. */
 function walkTo(seed: number, told: (bytes: Buffer) => void) {
-  const walk = new Walk(seed, { protocol: { inUse: OLDEST_PROTOCOL } })
+  const walk = new Walk(seed)
   const { fragment } = walk.h
   const step = fragment.step.bind(fragment)
   fragment.step = (now, input, out) => {

@@ -75,10 +75,8 @@ test('npm pack gives a package that works in an empty project: import, types and
   t.deepEqual(manifest.exports['.'], { types: `./${manifest.types}`, default: `./${manifest.main}` })
   t.false('prepare' in manifest.scripts)
 
-  // The gateway tutorial of 0.9 names the second path.
-  for (const path of ['examples/raftkv', 'test/kv/raftkv'])
-    for (const name of ['go.mod', 'go.sum', 'log.go', 'main.go'])
-      t.true(existsSync(join(project, 'node_modules/fastify-seata', path, name)), `${path}/${name}`)
+  for (const name of ['go.mod', 'go.sum', 'log.go', 'main.go'])
+    t.true(existsSync(join(project, 'node_modules/fastify-seata/examples/raftkv', name)), name)
 
   const start = [join(project, 'node_modules/.bin/fastify-seata'), 'start', '--port', '0', '--http-port', '0']
   t.regex(await firstLine(t, [...start, '--kv', 'lmdb:./with'], project), /store lmdb:/)

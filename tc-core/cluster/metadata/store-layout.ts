@@ -4,8 +4,6 @@
 import { str16, u8, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, schema } from '../../base/schema.ts'
 
-// These effects are written only if the cluster uses STORES_PROTOCOL.
-
 /**
  * Adds a further store, which gets the next number. It is recognized by `id` (see stores/identity.ts). `url` has no
  * login, and is only for operators and tools.

@@ -1,5 +1,4 @@
-// The part of the cluster's state that says which tables have left their first homes: see homes/lock-layout.ts. Its
-// effects need MOVES_PROTOCOL.
+// The part of the cluster's state that says which tables have left their first homes: see homes/lock-layout.ts.
 import { list, text16, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, schema } from '../../base/schema.ts'
 import { isSameTable, type Layout, type PlacedTable } from '../../homes/lock-layout.ts'

@@ -41,7 +41,7 @@ export function* detailOf(view: LeaderView, session: Session, end: End | null): 
   const { pass, heapIndex, at, blockedBy, origin } = session
   const isWaiting = !end && !pass && heapIndex >= 0 && directionOf(session) !== undefined
   return {
-    ...summaryOf(view, session, end),
+    ...summaryOf(session, end),
     trace: traceIdIn(origin),
     branchList,
     events: eventsOf(view, session, branches, end),

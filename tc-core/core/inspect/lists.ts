@@ -121,7 +121,7 @@ export function* overview(view: LeaderView, now: number): Sliced<FragmentAnswers
     failed: yield* summaries(view, failed.all, budget),
     retrying: yield* summaries(view, retrying.all, budget),
     retryingCount,
-    oldest: first ? summaryOf(view, first, null) : null
+    oldest: first ? summaryOf(first, null) : null
   }
 }
 
@@ -131,10 +131,10 @@ function isLong({ notes, beginTime }: Session, now: number): boolean {
 }
 
 /** A transaction that ends while the others are looked at is listed as it was. */
-function* summaries(view: LeaderView, sessions: readonly Session[], budget: WorkBudget): Sliced<TransactionSummary[]> {
+function* summaries(_view: LeaderView, sessions: readonly Session[], budget: WorkBudget): Sliced<TransactionSummary[]> {
   const items: TransactionSummary[] = []
   for (const session of sessions) {
-    items.push(summaryOf(view, session, null))
+    items.push(summaryOf(session, null))
     if (budget.spend(20)) yield
   }
   return items

@@ -85,15 +85,11 @@ export const HomeFreed = schema(9, 'homeFreed', { xid: text16, home: u16, branch
 /** The client's trace and labels at the begin, see origin.ts. Later spans of the transaction belong to that trace. */
 export const SessionTraced = schema(10, 'sessionTraced', { xid: text16, origin: text16 })
 
-/**
- * An operator has freed one row that this fragment guards, whichever branches of the transaction hold it. Earlier
- * versions do not know this effect, see RELEASE_PROTOCOL.
- */
+/** An operator has freed one row that this fragment guards, whichever branches of the transaction hold it. */
 export const RowReleased = schema(11, 'rowReleased', { xid: text16, resourceId: text16, table: text16, pk: str32 })
 
 /**
  * A note that operators should see later, whichever node leads by then. logged-notes.ts says what the fields contain.
- * Earlier versions do not know this effect, see NOTES_PROTOCOL.
  */
 export const SessionNoted = schema(12, 'sessionNoted', {
   xid: text16,
@@ -111,13 +107,12 @@ export const SessionNoted = schema(12, 'sessionNoted', {
 /**
  * The fragment takes no new transactions from now on, or takes them again. The number of the decision is that of the
  * cluster log (see cluster-state.ts): an earlier decision never replaces a later one. There is no `xid`. Only fragments
- * that were added to a cluster have this effect, see AUTOMATION_PROTOCOL.
+ * that were added to a cluster have this effect.
  */
 export const BeginsClosed = schema(13, 'beginsClosed', { xid: text16, decision: u53, closed: bool8 })
 
 /**
- * From now on, the fragment locks no rows for requests with an earlier layout. There is no `xid`. See drain.ts and
- * MOVES_PROTOCOL.
+ * From now on, the fragment locks no rows for requests with an earlier layout. There is no `xid`. See drain.ts.
  */
 export const LayoutFenced = schema(14, 'layoutFenced', { xid: text16, version: u53 })
 

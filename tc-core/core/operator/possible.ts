@@ -39,7 +39,6 @@ export type RefusalCode =
   /** The transaction does not hold the row. */
   | 'row-not-held'
   /** The cluster has not confirmed its upgrade. */
-  | 'upgrade-first'
   /** The fragment of the transaction does not answer. */
   | 'no-answer'
 

@@ -4,7 +4,6 @@ import { DEFAULT_POLICY } from '../../base/defaults.ts'
 import type { Limits } from '../../base/limits.ts'
 import { ALL_HERE, type LockHomes } from '../../homes/lock-homes.ts'
 import { LockLayout } from '../../homes/lock-layout.ts'
-import { NEWEST_PROTOCOL } from '../../link/protocol.ts'
 import type { Rule } from './rules.ts'
 
 /** The settings that an operator can change, mostly under Seata's names. */
@@ -36,8 +35,6 @@ export interface Settings extends OperatorSettings {
   readonly homes: LockHomes
   /** The tables that have other homes than in the first layout. The input `layout` follows each change. */
   readonly layout: LockLayout
-  /** The protocol that the cluster uses now; see link/protocol.ts. */
-  readonly protocol: { readonly inUse: number }
   /**
    * Whether a fragment cannot answer for a long time, because it has no leader and its store is down. Default: never.
    */
@@ -51,6 +48,5 @@ export interface Settings extends OperatorSettings {
 export const DEFAULT_SETTINGS: Omit<Settings, 'limits'> = {
   ...DEFAULT_POLICY,
   homes: ALL_HERE,
-  layout: new LockLayout(),
-  protocol: { inUse: NEWEST_PROTOCOL }
+  layout: new LockLayout()
 }

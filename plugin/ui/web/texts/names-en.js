@@ -173,7 +173,6 @@ export const names = {
   'refused.saga-step': 'Saga steps cannot be changed individually.',
   'refused.busy': 'An RM call is in progress. Try again in a moment.',
   'refused.row-not-held': 'The transaction does not hold this row any more.',
-  'refused.upgrade-first': 'Confirm the cluster upgrade first.',
   'refused.java-server': 'Java servers manage this transaction: use their console.',
   'refused.no-answer': 'The fragment of this transaction is unreachable.',
 

@@ -173,7 +173,6 @@ export const names = {
   'refused.saga-step': 'Saga 引擎只能整体处理各个步骤。',
   'refused.busy': 'RM 正在处理调用，请稍后重试。',
   'refused.row-not-held': '事务已不再持有此行。',
-  'refused.upgrade-first': '集群升级尚未确认。',
   'refused.java-server': '此事务由 Java 服务器处理，请使用其控制台。',
   'refused.no-answer': '此事务所在的分片没有响应。',
 

@@ -157,7 +157,7 @@ test('a new leader does not know when all was before it, and says so', (t) => {
 test('a transaction that has ended is described with its end', (t) => {
   const w = new World()
   const ended: TransactionSummary[] = []
-  w.state.onEnded = (session, status) => void ended.push(summaryOf(w.led, session, { status, at: w.now }))
+  w.state.onEnded = (session, status) => void ended.push(summaryOf(session, { status, at: w.now }))
   const empty = w.begin()
   w.pass(10)
   w.commit(empty)

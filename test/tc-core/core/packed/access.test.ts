@@ -172,7 +172,7 @@ test('others get their turn while the rows of packed transactions are listed', (
   const state = new State(0, DEFAULT_LIMITS)
   for (let n = 0; n < 5_000; n++) state.locks.lock(`x:1:${n}`, 1n, 'r', [{ table: 't', pk: `${n}` }], 0)
   packAll(state)
-  const settings = { rpcTcRequestTimeout: 1, protocol: { inUse: 1 } } as LeaderView['settings']
+  const settings = { rpcTcRequestTimeout: 1 }
   const list = locks(
     { state, settings, conflicts: new Conflicts(), since: 0, inherited: 0 },
     { filter: { table: 't' }, limit: 10 }
@@ -227,7 +227,7 @@ function answerWhileEnding<T>(xid: string, ask: (led: LeaderView) => Sliced<T>):
   for (let n = 1; n <= 10_000; n++)
     state.apply({ type: SessionBegun.code, xid: `x:1:${n}`, ...NAMES, timeout: 60_000, beginTime: n })
   packAll(state)
-  const settings = { rpcTcRequestTimeout: 1, protocol: { inUse: 1 } } as LeaderView['settings']
+  const settings = { rpcTcRequestTimeout: 1 }
   const slices = ask({ state, settings, conflicts: new Conflicts(), since: 0, inherited: 0 })
   let answer = slices.next()
   state.apply({ type: SessionEnded.code, xid, status: 9 })
