@@ -37,10 +37,7 @@ export interface ClusterView {
   }[]
 }
 
-/**
- * Adds the generation to `born`. Nodes send it as a separate field, because gateways before version 0.4 know no
- * generations.
- */
+/** Adds the generation to `born`. Nodes send it as a separate field. */
 export function parseView(json: string): ClusterView {
   const { generation, ...view } = JSON.parse(json) as ClusterView & { generation?: number }
   return { ...view, born: withGeneration(view.born, generation) }

@@ -78,7 +78,7 @@ const client = object(
   },
   'A connected client. TM and RM of one process have a connection each',
   {
-    transport: oneOf(['TCP', 'gRPC'], 'How it is connected. Gateways before 0.9 leave it out, and serve only TCP'),
+    transport: oneOf(['TCP', 'gRPC'], 'How it is connected'),
     isNodeClient: flag('It is our client for Node.js, whose version is that of the protocol which it speaks')
   }
 )

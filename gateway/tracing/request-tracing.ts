@@ -142,7 +142,7 @@ export class GatewayTracing {
     if (call.trace === undefined) return this.#timed(call, done, this.#servers.contextOf(call.xid))
     const caller = parseTraceparent(call.trace)
     if (caller) return this.#timed(call, done, this.#parentFor(caller, call.xid), [caller])
-    // The node makes no spans, as those of version 0.3 without an SDK.
+    // The node has made no span.
     const isWanted = isTraced(call.xid) && this.tracing.buffer && this.tracing.admitKept(traceTime())
     return isWanted ? this.#timed(call, done, this.tracing.localContextOf(call.xid)) : done
   }

@@ -41,9 +41,7 @@ interface Header {
 }
 
 const REQUEST_TIMEOUT_MS = 2_000
-/**
- * Where a node without data says that it waits. Version 0.2 asks there, because it is the path of etcd's HTTP gateway.
- */
+/** Where a node without data says that it waits. It is the path of etcd's HTTP gateway. */
 export const WAITING_PATH = '/v3/cluster/member/list'
 
 /** What a node without data says at this address; `other` if something else answers, which may be etcd. */

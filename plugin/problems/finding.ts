@@ -5,7 +5,7 @@ export interface Finding {
   readonly kind: Kind
   /** What the finding is about: `fragment 3`, `node n1`, or an XID. */
   readonly subject: string
-  /** The facts behind `detail`. Processes before version 0.4 send none. */
+  /** The facts behind `detail`. */
   readonly values?: Values
   /** The values in English words; may be empty. */
   readonly detail: string

@@ -10,7 +10,7 @@ export const MAX_SUBJECTS = 20
 
 export const VALUES = {
   type: 'object',
-  description: 'What `detail` says, as texts and numbers. Processes before 0.4 send none',
+  description: 'What `detail` says, as texts and numbers',
   additionalProperties: true
 } as const
 

@@ -1,5 +1,5 @@
 // The network of a peer. The cluster log names each node by its own ports, and a connection to one of them goes through
-// a tunnel. Nodes without a contact are dialled directly: those of a cluster, of version 0.4, and with `peerLink`.
+// a tunnel. Nodes without a contact are dialled directly: those of a cluster, and those with `peerLink`.
 import cluster from 'node:cluster'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import { formatAddress, ownAddresses } from '../../tc-core/base/address.ts'

@@ -308,7 +308,7 @@ export const FRAGMENT_OVERVIEW = object(
     oldest: orNull(SUMMARY)
   },
   'The state of the transactions of a fragment',
-  { retryingCount: whole('How many are retried for long, also beyond the list. Nodes before 0.3 do not say') }
+  { retryingCount: whole('How many are retried for long, also beyond the list') }
 )
 export type FragmentOverview = TypeOf<typeof FRAGMENT_OVERVIEW>
 
@@ -367,7 +367,7 @@ export const TRANSACTION_FILTER = object({}, 'A transaction has to fit all field
   to: time('Begun before this time', SAFE),
   olderThan: whole('Has lasted at least this long (ms)', SAFE)
 })
-/** `search`: see text-search.ts. It is only for lists, and selects nothing to act on. Since 0.11. */
+/** `search`: see text-search.ts. It is only for lists, and selects nothing to act on. */
 export type TransactionFilter = TypeOf<typeof TRANSACTION_FILTER> & { readonly search?: string }
 
 export const LOCK_FILTER = object({}, 'Which rows', {
@@ -392,11 +392,11 @@ export type FragmentRequest =
       readonly filter: TransactionFilter
       readonly limit: number
       readonly after?: Cursor
-      /** After this time (ms), the search ends with a partial answer. Nodes before version 0.9 ignore it. */
+      /** After this time (ms), the search ends with a partial answer. */
       readonly within?: number
     }
   | { readonly ask: 'transaction'; readonly xid: string }
-  /** Asks which of these transactions can no longer request a row. Since 0.11. */
+  /** Asks which of these transactions can no longer request a row. */
   | { readonly ask: 'decided'; readonly xids: readonly string[] }
   | { readonly ask: 'locks'; readonly filter: LockFilter; readonly limit: number; readonly within?: number }
   /** `range`: how far back (ms). */
@@ -406,16 +406,13 @@ export type FragmentRequest =
       readonly filter: TransactionFilter
       readonly limit: number
       readonly after?: Cursor
-      /** For the page Traces: items have their timelines, and the search reads only a few segments. Since 0.5. */
+      /** For the page Traces: items have their timelines, and the search reads only a few segments. */
       readonly timelines?: boolean
-      /** The status Rollbacked also finds TimeoutRollbacked. Since 0.5. */
+      /** The status Rollbacked also finds TimeoutRollbacked. */
       readonly withTimeouts?: boolean
-      /**
-       * Asks for a sample of the whole period, drawn from this many segments, instead of its newest transactions. Since
-       * 0.6.
-       */
+      /** Asks for a sample of the whole period, drawn from this many segments, instead of its newest transactions. */
       readonly sampledSegments?: number
-      /** Only transactions with this key, see `causeKeyOf`. Since 0.8. */
+      /** Only transactions with this key, see `causeKeyOf`. */
       readonly cause?: string | undefined
     }
   | ({ readonly ask: 'counts' } & CountQuery)
@@ -433,7 +430,7 @@ export interface FragmentAnswers {
     readonly next?: Cursor
     /** The search for a text has seen only a part of some transaction. */
     readonly hasShortened?: boolean
-    /** The search for a text has also tried it without what pasting has added. Leaders before 1.0 do not. */
+    /** The search for a text has also tried it without what pasting has added. */
     readonly triedPlain?: true
   }
   readonly decided: { readonly xids: readonly string[] }

@@ -24,13 +24,11 @@ export interface TraceHead {
   isHindered: boolean
   /** Something went wrong, even if the transaction has committed. */
   hasErrors: boolean
-  /**
-   * The reason for the transaction's rollback, and whether its last request for rows was refused. Missing before 0.8.
-   */
+  /** The reason for the transaction's rollback, and whether its last request for rows was refused. */
   reason?: string | undefined
   isRefusedRow?: boolean | undefined
   labels?: LabelTexts | undefined
-  /** Id of the trace. Missing before 0.11. */
+  /** Id of the trace. */
   trace?: string | undefined
   /** Unix ms. `ended` is 0 until the end is known. */
   start: number

@@ -1,5 +1,5 @@
 // Labels, such as order=4711, by which people find a transaction. Our client appends them to the body of a begin or a
-// decision. Seata's server and our nodes before 0.11 ignore what follows the last field, and gateways pass it on.
+// decision. Seata's server ignores what follows the last field, and gateways pass it on.
 import type { Reader, Writer } from '../base/bytes.ts'
 import { inline } from '../base/texts.ts'
 

@@ -28,7 +28,7 @@ export const LOCK_TIMEOUTS: readonly unknown[] = ['55P03', 'ER_LOCK_WAIT_TIMEOUT
 
 /**
  * The `extraData` of a commit or status request may begin with this. The rest lists branch ids, with commas. If any
- * other branch would be committed, the commit becomes a rollback. Nodes before 0.8 ignore that, so ask for the status
+ * other branch would be committed, the commit becomes a rollback. Seata's server ignores that, so ask for the status
  * first.
  */
 export const ONLY_BRANCHES = 'only-branches='

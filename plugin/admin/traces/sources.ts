@@ -57,7 +57,7 @@ export function shareServerCounts(
     own.counts ? [{ ...(await own.counts.report(countQueryOf(filter))), gateway: own.name }] : []
   const options = { ...needs('viewer'), schema: { querystring: QUERY } }
   scope.get<{ Querystring: PeriodFilter }>(COUNTS_PATH, options, async ({ query }) => ({ items: await here(query) }))
-  // `cause` is left out: the counts have no causes, and gateways before 0.8 refuse that filter.
+  // `cause` is left out, because the counts have no causes.
   return async ({ cause, ...filter }) => {
     const query = new URLSearchParams(
       Object.entries(filter).map(([key, value]): [string, string] => [key, String(value)])

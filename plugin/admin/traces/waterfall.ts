@@ -22,7 +22,7 @@ export function stateOf({ status, isRefused, isHindered }: TraceHead): TraceSumm
   return isFailure(status) ? 'stuck' : 'open'
 }
 
-/** Returns the field `outcome`, which is coarser than `state`. The API has had it since 0.4. */
+/** Returns the field `outcome`, which is coarser than `state`. */
 export function outcomeOf(head: TraceHead): TraceSummary['outcome'] {
   const state = stateOf(head)
   return state === 'refused' || state === 'rolled-back' || head.status.includes('Rollback') ? 'failed' : state

@@ -105,7 +105,7 @@ export function urlsOf(type: string, settings: Settings, block: 'registry' | 'co
     const folder = servers.map((one) => one.folder).find((one) => one !== undefined && one !== '/')
     const alone = text(path) ?? folder
     const written = type === 'nacos' && folder ? nacosPath(folder, text(path)) : alone
-    // Settings that were made for version 0.6 name the whole path of Nacos in one of the two keys.
+    // Some settings name the whole path of Nacos in one of the two keys.
     const fallbackPath = alone && written && trimmed(alone) !== trimmed(written) ? trimmed(alone) || '/' : undefined
     const root = written ?? (isEureka && servers[0]!.scheme ? '/' : undefined)
     const after = root === undefined ? '' : `/${trimmed(root)}`

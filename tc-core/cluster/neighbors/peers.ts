@@ -154,10 +154,7 @@ export class Peer {
     return this.#state.link !== null
   }
 
-  /**
-   * The peer has dialled this node, so it has found this node's new name in its own store. Version 0.4 lacks the check
-   * of strangers.ts.
-   */
+  /** The peer has dialled this node, so it has found this node's new name in its own store. See strangers.ts. */
   get sharesStore(): boolean {
     return !this.#needsProof || this.#state.hasEverDialled
   }

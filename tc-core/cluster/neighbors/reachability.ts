@@ -24,8 +24,8 @@ const UNREACHABLE =
  */
 type Rank = readonly number[]
 /**
- * Among peers, seniority counts before the gateways, and leading before the start time. Version 0.4 compares exactly
- * three numbers, so these weights fold both criteria into the existing numbers.
+ * Among peers, seniority counts before the gateways, and leading before the start time. A rank has exactly three
+ * numbers on the link, so these weights fold both criteria into them.
  */
 const WEIGHTS = { seniority: 1e6, leading: 1e14 }
 /**

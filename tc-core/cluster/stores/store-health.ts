@@ -45,7 +45,7 @@ export const STORE = object(
   },
   'A store',
   {
-    troubleKind: oneOf(STORE_FAILURES, 'The kind of the `trouble`. Processes before 0.9 send none'),
+    troubleKind: oneOf(STORE_FAILURES, 'The kind of the `trouble`'),
     wrongReply: text('Only while its replies keep failing to fit their requests: the last one'),
     tooSmall: object(
       {

@@ -28,16 +28,13 @@ export const GlobalStatus = {
   StopRollbackOrRollbackRetry: 20
 } as const
 
-/**
- * The `extraData` of a status request that wants Committed instead of Finished. Java servers and nodes before 0.4
- * ignore it.
- */
+/** The `extraData` of a status request that wants Committed instead of Finished. Java servers ignore it. */
 export const TELL_COMMITTED = 'tell-committed'
-/** Like TELL_COMMITTED, for any remembered outcome. Java servers and nodes before 0.7 ignore it. */
+/** Like TELL_COMMITTED, for any remembered outcome. Java servers ignore it. */
 export const TELL_OUTCOME = 'tell-outcome'
 /**
  * The `extraData` of a rollback of seata-go, which may stand for a late commit. Near the deadline, the leader records a
- * timeout, so that all gateways can tell. Java servers and nodes before 0.10 ignore it.
+ * timeout, so that all gateways can tell. Java servers ignore it.
  */
 export const MAY_BE_LATE = 'may-be-late'
 /** How long a begin may have been on its way, while the client's clock was already running (ms). */

@@ -189,9 +189,8 @@ export class Fence {
   }
 
   /**
-   * Runs the rollback again if it has overtaken phase one. That can happen if the lease has run out, or if version 0.4
-   * ran the rollback. Only the external effects of the second run count, because the handler's work in the database was
-   * committed the first time.
+   * Runs the rollback again if it has overtaken phase one. That can happen if the lease has run out. Only the external
+   * effects of the second run count, because the handler's work in the database was committed the first time.
    */
   async repeatEarlyRollback(branch: FencedBranch, rollback: PhaseTwoHandler): Promise<boolean> {
     const status = await this.database.briefly((session) => this.#statusOf(session, branch))

@@ -2,7 +2,7 @@
 
 export const traces = {
   'page.traces': 'Traces',
-  'traces.incomplete': 'No spans from {processes}: unreachable, or older than version 0.4.',
+  'traces.incomplete': 'No spans from {processes}: unreachable.',
   'traces.none': 'No traces yet. They appear here as soon as an application begins a transaction.',
   'traces.noMatch': 'No traces match the filter.',
   'traces.outcome': 'Outcome',

@@ -2,7 +2,7 @@
 
 export const traces = {
   'page.traces': '链路',
-  'traces.incomplete': '未能从 {processes} 获取 Span：没有响应，或版本低于 0.4。',
+  'traces.incomplete': '未能从 {processes} 获取 Span：没有响应。',
   'traces.none': '暂无链路。应用开启事务后，链路就会显示在这里。',
   'traces.noMatch': '没有符合条件的链路。',
   'traces.outcome': '结果',
