@@ -1,5 +1,5 @@
 // Connects each part of a node with the others. cluster-node.ts lists the parts, in the order in which they are made.
-// A function here may use the earlier parts at once, but the later ones only in callbacks.
+// Each function takes the earlier parts that it needs. Its callbacks reach the later ones through `whole`.
 import { Membership } from '../cluster/admin/membership.ts'
 import { Automation } from '../cluster/automation/automation.ts'
 import { countersOf } from '../cluster/automation/counters.ts'
@@ -15,6 +15,7 @@ import { Newcomers } from '../cluster/neighbors/newcomers.ts'
 import type { NodeParts } from '../cluster/neighbors/node-parts.ts'
 import { Peers } from '../cluster/neighbors/peers.ts'
 import { Reachability } from '../cluster/neighbors/reachability.ts'
+import { RmDirectory } from '../cluster/neighbors/rm-directory.ts'
 import { standingOf } from '../cluster/neighbors/standing.ts'
 import { StoreHeartbeat } from '../cluster/neighbors/store-heartbeat.ts'
 import { Strangers } from '../cluster/neighbors/strangers.ts'
@@ -22,11 +23,11 @@ import { Stores } from '../cluster/stores/stores.ts'
 import { type LockHomes, lockHomes } from '../homes/lock-homes.ts'
 import * as f from '../link/link-frames.ts'
 import { LinkServer } from '../link/link-server.ts'
-import { recordDelay } from '../link/protocol.ts'
+import { Protocol, recordDelay } from '../link/protocol.ts'
 import { Replica } from '../replica/replica.ts'
 import { keeps } from '../replication/rules.ts'
 import { memory } from '../telemetry/memory.ts'
-import type { Assembly } from './assembly.ts'
+import type { Assembly, ClusterNodeOptions } from './assembly.ts'
 import { GroupKeeper } from './group-keeper.ts'
 import type { Joining } from './joining.ts'
 import type { NodeFrames } from './node-frames.ts'
@@ -49,26 +50,40 @@ export interface Wired extends Assembly {
   readonly reports: NodeReports
 }
 
+/** The parts that are made first, and that every other part may use. */
+export type Basics = Pick<Wired, 'options' | 'isClosed' | 'factory' | 'runtime' | 'protocol' | 'directory'>
+type With<Part extends keyof Wired> = Basics & Pick<Wired, Part>
+/** Returns the finished node. The parts refer to each other in circles, so no constructor may call this. */
+type Whole = () => Wired
+type AdminPart = 'cluster' | 'peers' | 'heartbeats'
+
 /** What the cluster's administration needs of a node. */
-export function adminParts({ options, runtime, cluster, peers, heartbeats }: Wired): NodeParts {
+export function adminParts(node: With<AdminPart>): NodeParts {
+  const { options, runtime, cluster, peers, heartbeats } = node
   return { name: options.name, rules: options.rules, clock: runtime, cluster, peers, heartbeats }
 }
 
-function identityOf({ options, factory, protocol }: Wired) {
+function identityOf({ options, factory, protocol }: Basics) {
   const { cluster, name, key = '', acceptedKey = '' } = options
   return { cluster, name, writer: factory.shared.writer, key, acceptedKey, protocol }
 }
 
-export function factory(node: Wired): ReplicaFactory {
-  return new ReplicaFactory(node.options, node.options.storage, {
-    fullId: () => node.log.fullId,
-    stores: () => node.stores.owned,
-    replicasIn: (store) => node.replicas.all().filter(([fragment]) => node.log.state.stores.of(fragment) === store),
-    closed: node.isClosed
+export function basics(options: ClusterNodeOptions, isClosed: () => boolean, whole: Whole): Basics {
+  const factory = new ReplicaFactory(options, options.storage, {
+    fullId: () => whole().log.fullId,
+    stores: () => whole().stores.owned,
+    replicasIn: (store) => {
+      const { replicas, log } = whole()
+      return replicas.all().filter(([fragment]) => log.state.stores.of(fragment) === store)
+    },
+    closed: isClosed
   })
+  const runtime = factory.shared.clock
+  const protocol = new Protocol(options.newestProtocol)
+  return { options, isClosed, factory, runtime, protocol, directory: new RmDirectory(() => runtime.steady()) }
 }
 
-export function cluster(node: Wired, expelled: () => void): ClusterFollower {
+export function cluster(node: Basics, whole: Whole, expelled: () => void): ClusterFollower {
   const { factory, options, protocol, runtime } = node
   return new ClusterFollower({
     ...factory.shared,
@@ -78,41 +93,42 @@ export function cluster(node: Wired, expelled: () => void): ClusterFollower {
     now: () => runtime.steady(),
     sleep: (ms) => runtime.sleep(ms),
     abandoned: node.isClosed,
-    apply: () => node.loop.clusterChanged(),
+    apply: () => whole().loop.clusterChanged(),
     expelled
   })
 }
 
-export function heartbeats({ options: { cluster, name }, factory, runtime }: Wired): StoreHeartbeat {
+export function heartbeats({ options: { cluster, name }, factory, runtime }: Basics): StoreHeartbeat {
   const { storage, writer } = factory.shared
   return new StoreHeartbeat({ lane: storage.lane('pulse'), clock: runtime, cluster, name, writer })
 }
 
-export function strangers({ options: { name, logger, hasStoredKey }, cluster, runtime }: Wired): Strangers {
+export function strangers({ options: { name, logger, hasStoredKey }, cluster, runtime }: With<'cluster'>): Strangers {
   return new Strangers({ name, cluster, clock: runtime, logger, hasOnlyPeers: hasStoredKey === true })
 }
 
-export function newcomers(node: Wired): Newcomers {
-  return new Newcomers(node.cluster, () =>
-    node.replicas.all().map(([fragment, { reached }]) => [fragment, reached.index])
-  )
+export function newcomers(cluster: ClusterFollower, whole: Whole): Newcomers {
+  return new Newcomers(cluster, () => {
+    const { replicas } = whole()
+    return replicas.all().map(([fragment, { reached }]) => [fragment, reached.index])
+  })
 }
 
-export function peers(node: Wired): Peers {
+export function peers(node: With<'otherData'>, whole: Whole): Peers {
   return new Peers({
     identity: { role: f.LinkRole.Node, ...identityOf(node) },
     logger: node.options.logger,
     runtime: node.runtime,
-    changed: () => node.loop.decideSoon(),
+    changed: () => whole().loop.decideSoon(),
     answered: (peer, view) => node.otherData.set(peer, peer.name, view === null ? null : readView(view)),
     up: (peer) => {
-      node.loop.repeatStores()
-      node.frames.introduce(peer)
+      whole().loop.repeatStores()
+      whole().frames.introduce(peer)
     }
   })
 }
 
-export function stores(node: Wired): Stores {
+export function stores(node: With<'cluster' | 'peers' | 'heartbeats'>, whole: Whole): Stores {
   const { factory, cluster, peers, heartbeats } = node
   return new Stores({
     ...factory.shared,
@@ -120,13 +136,16 @@ export function stores(node: Wired): Stores {
     peers,
     heartbeats,
     accessTo: (further, store) => factory.accessTo(further, store),
-    replicas: () => node.replicas.all(),
+    replicas: () => whole().replicas.all(),
     hasLoss: () => factory.losses.errors.size > 0,
     closed: node.isClosed
   })
 }
 
-export function reachability(node: Wired): Reachability {
+export function reachability(
+  node: With<'log' | 'peers' | 'heartbeats' | 'stores' | 'otherData'>,
+  whole: Whole
+): Reachability {
   const { options, log, peers, heartbeats, runtime, stores, otherData } = node
   return new Reachability({
     name: options.name,
@@ -136,18 +155,21 @@ export function reachability(node: Wired): Reachability {
     clock: runtime,
     logger: options.logger,
     keyAdvice: options.hasStoredKey ? changedKeyAdvice(options.cluster) : undefined,
-    gateways: () => node.gateways.all.size,
-    leads: () => node.replicas.ledFragments(true).length > 0,
-    lacksRecords: () => node.joining.memberAhead !== undefined,
+    gateways: () => whole().gateways.all.size,
+    leads: () => whole().replicas.ledFragments(true).length > 0,
+    lacksRecords: () => whole().joining.memberAhead !== undefined,
     objection: () => stores.mixedGenerations?.message ?? otherData.objection
   })
 }
 
-export function paths(node: Wired): StorePaths {
-  return new StorePaths({ stores: node.stores, peers: node.peers, busy: () => node.automation.busy })
+export function paths({ stores, peers }: Pick<Wired, 'stores' | 'peers'>, whole: Whole): StorePaths {
+  return new StorePaths({ stores, peers, busy: () => whole().automation.busy })
 }
 
-export function replicas(node: Wired): Replicas {
+export function replicas(
+  node: With<'log' | 'peers' | 'heartbeats' | 'reachability' | 'stores' | 'paths'>,
+  whole: Whole
+): Replicas {
   const { options, runtime, log, peers, heartbeats, reachability, stores, paths } = node
   const { name, rules, logger } = options
   // The first homes never change, and all fragments share them, because it takes milliseconds to build them.
@@ -163,7 +185,7 @@ export function replicas(node: Wired): Replicas {
     stores,
     paths,
     logger,
-    create: (fragment) => replica(node, fragment, log.state.fragments > 1 ? (homes ??= lockHomes(log.state)) : null)
+    create: (fragment) => replica(whole(), fragment, log.state.fragments > 1 ? (homes ??= lockHomes(log.state)) : null)
   })
 }
 
@@ -195,7 +217,7 @@ function replica(node: Wired, fragment: number, homes: LockHomes | null): Replic
   return new Replica(options)
 }
 
-export function gateways(node: Wired): Gateways {
+export function gateways(node: With<'cluster' | 'log' | 'replicas'>, whole: Whole): Gateways {
   const { options, runtime, cluster, log, directory, replicas } = node
   const countFragments = () => cluster.look(true).then(() => (cluster.trouble === null ? log.state.total : null))
   const strays = new StrayRequests(
@@ -211,20 +233,20 @@ export function gateways(node: Wired): Gateways {
     request: (request) => {
       if (log.isUnused) {
         log.isUnused = false
-        node.loop.tellOtherSide()
+        whole().loop.tellOtherSide()
       }
       strays.request(request)
     },
     resources: (resourceIds) => replicas.resources(resourceIds),
-    up: (gateway) => node.frames.introduce(gateway)
+    up: (gateway) => whole().frames.introduce(gateway)
   })
 }
 
-export function groups({ factory, replicas, isClosed }: Wired): GroupKeeper {
+export function groups({ factory, replicas, isClosed }: With<'replicas'>): GroupKeeper {
   return new GroupKeeper({ ...factory.shared, replicas: () => replicas.all(), closed: isClosed })
 }
 
-export function membership(node: Wired): Membership {
+export function membership(node: With<AdminPart | 'gateways' | 'replicas'>): Membership {
   const { gateways, replicas } = node
   return new Membership({
     ...adminParts(node),
@@ -233,7 +255,7 @@ export function membership(node: Wired): Membership {
   })
 }
 
-export function automation(node: Wired): Automation {
+export function automation(node: With<AdminPart | 'gateways' | 'replicas' | 'reachability'>): Automation {
   const { options, runtime, replicas, reachability, peers, gateways } = node
   return new Automation({
     ...adminParts(node),
@@ -255,7 +277,7 @@ export function automation(node: Wired): Automation {
   })
 }
 
-export function server(node: Wired): LinkServer {
+export function server(node: With<'log' | 'strangers' | 'gateways'>, whole: Whole): LinkServer {
   const { options, runtime, log, strangers, gateways } = node
   return new LinkServer({
     ...identityOf(node),
@@ -264,6 +286,6 @@ export function server(node: Wired): LinkServer {
     runtime,
     isMember: (link) => [...log.state.members.values()].some((member) => member.link === link),
     gateway: (connection, hello) => strangers.admit(hello.name, connection, () => gateways.add(connection, hello)),
-    node: (connection, hello) => node.frames.addNode(connection, hello.name, hello.writer)
+    node: (connection, hello) => whole().frames.addNode(connection, hello.name, hello.writer)
   })
 }
