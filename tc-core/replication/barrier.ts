@@ -26,6 +26,7 @@ import type { LogContext } from './context.ts'
 import { type Range, writeRanges } from './delta.ts'
 import { noteManifest } from './follow.ts'
 import { confirmSnapshot, retryBelowSnapshot } from './known-snapshot.ts'
+import { repairOf } from './log-repair.ts'
 import { AT_ONCE, type Pace } from './pace.ts'
 import { decodeRecord, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
@@ -94,8 +95,8 @@ export async function saveSnapshot(
 async function saveManifest(log: LogContext, content: Omit<Manifest, 'k'>, anchor?: Anchor): Promise<Manifest | null> {
   const { index } = content
   // An unnoticed failover of the store may have lost records, and the manifest would hide that loss.
-  const { primary } = log.storage.profile
-  if (primary && !(await primary.read([log.keys.entry(index)], 1).catch(() => []))[0]) log.journal?.doubt()
+  const repair = repairOf(log)
+  if (repair) await repair.expect(log.keys.entry(index))
   await saveTerms(log)
   if (!keeps(log, 'manifest-first')) await deleteRecords(log, index)
   const { position, keys } = log
@@ -160,8 +161,7 @@ class ChunkWriter {
         })
         await this.confirm()
       })
-      if (log.storage.profile.primary)
-        log.journal?.keep('chunk', log.keys, this.#written - 1, lastingCopy(bytes), this.#index)
+      repairOf(log)?.journal?.keep('chunk', log.keys, this.#written - 1, lastingCopy(bytes), this.#index)
       const anchor = (this.anchor = chunkAnchor(key, bytes, this.#index))
       if (attempts === 1 || !keeps(log, 'late-copy')) this.#checks = []
       if (this.#checks.length === MAX_CHUNK_CHECKS) this.#checks.splice(1, 1)

@@ -7,6 +7,7 @@ import { anchorOf, explainMissing, reportLoss } from './anchor.ts'
 import { type LogContext, MAX_BATCH, type Position } from './context.ts'
 import { keysBeyond, proveGap, refuseHiddenGap } from './gaps.ts'
 import { loadSnapshot } from './load-snapshot.ts'
+import { repairOf } from './log-repair.ts'
 import { lossProofOf } from './loss-proof.ts'
 import { decodeRecord, type Record, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
@@ -180,7 +181,7 @@ export function noteManifest(log: LogContext, manifest: Manifest): void {
  * again.
  */
 async function loadRepaired(log: LogContext, manifest: Manifest): Promise<boolean> {
-  const journal = log.storage.profile.primary && log.journal
+  const journal = repairOf(log)?.journal
   journal?.keep('manifest', log.keys, manifest.k, encodeManifest(manifest))
   for (let loads = 1; !(await loadSnapshot(log, manifest)); loads++) {
     if (!journal || loads === MAX_LOADS || (await newestManifest(log, log.keys, manifest.k))) return false

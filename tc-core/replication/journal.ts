@@ -2,7 +2,7 @@
 // After a loss, the journal tells which transactions are affected, and an SQL store is repaired from it: see
 // node/store-repair/.
 import type { Clock } from '../base/runtime.ts'
-import type { Storage } from '../storage/common/port.ts'
+import { isRepairable, type Storage } from '../storage/common/port.ts'
 import type { Keys } from './keys.ts'
 
 /** Older values are never put back: a store that lacks them was more likely restored on purpose (ms). */
@@ -84,7 +84,7 @@ export class Journal {
 
   /** Remembers a confirmed value. `bytes` is not copied. */
   keep(kind: Series['kind'], keys: Keys, n: number, bytes: Buffer, snapshot = 0): void {
-    if (kind !== 'record' && !this.#storage.profile.primary) return
+    if (kind !== 'record' && !isRepairable(this.#storage)) return
     const at = this.#clock.steady()
     const entry: Entry = { kind, keys, snapshot, n, at, bytes, isDropped: false, previous: undefined }
     const name = nameOf(entry)
@@ -122,7 +122,7 @@ export class Journal {
     while (this.bytes > EVIDENCE_BYTES) {
       if (this.#older.length === 0) [this.#older, this.#newer] = [this.#newer.reverse(), []]
       const item = this.#older.at(-1)!
-      if (this.bytes <= JOURNAL_BYTES && item.at >= this.#expiredUntil && this.#storage.profile.primary) return
+      if (this.bytes <= JOURNAL_BYTES && item.at >= this.#expiredUntil && isRepairable(this.#storage)) return
       this.#older.pop()
       this.bytes -= ENTRY_BYTES + item.bytes.length
       if ('n' in item) this.#drop(item)

@@ -1,5 +1,6 @@
 // Decides from a store's profile how a process proves that the store has lost a value which it had confirmed.
 // last-key.ts does the same for finding the next key.
+import { isRepairable } from '../storage/common/port.ts'
 import type { LogAccess } from './context.ts'
 import { Abandoned, readAll, retry } from './slot.ts'
 
@@ -14,9 +15,9 @@ const PROBE_PAUSE_MS = 20
  * - `primary`: a read at the primary server, which the repair of the store makes.
  * - `probe`: a read that also shows a value which was written just before it.
  */
-export function lossProofOf({ storage: { profile } }: OfStore): 'read' | 'primary' | 'probe' {
-  if (profile.linearizableReads) return 'read'
-  return profile.primary ? 'primary' : 'probe'
+export function lossProofOf({ storage }: OfStore): 'read' | 'primary' | 'probe' {
+  if (storage.profile.linearizableReads) return 'read'
+  return isRepairable(storage) ? 'primary' : 'probe'
 }
 
 /** Whether the store can go back in time while this process runs. An embedded store restarts only with its process. */

@@ -189,6 +189,14 @@ test('one file decides how a store proves a loss, and one how it finds its next 
   t.deepEqual(readers(/\bfirstKey\b/), ['tc-core/replication/last-key.ts'])
 })
 
+test('a log reaches the primary server of its store through one file, and so does the repair', (t) => {
+  const files = ['replication', 'replica', 'cluster', 'node'].flatMap((folder) => sources(`tc-core/${folder}`))
+  t.deepEqual(
+    files.filter((file) => /\.primary\b|\bprimary\b.*} = /.test(textOf(file))),
+    ['tc-core/replication/log-repair.ts', 'tc-core/node/store-repair/store-repair.ts']
+  )
+})
+
 test('the core is pure: no clock, chance, socket, timer or waiting in it', (t) => {
   for (const file of sources('tc-core/core')) {
     const text = textOf(file)

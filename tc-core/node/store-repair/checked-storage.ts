@@ -127,14 +127,14 @@ export class CheckedStorage extends StorageWrapper {
 
   /** Fills the holes in the history and the counts, and deletes again what the failover has brought back. */
   async repeatChores(): Promise<void> {
-    const { journal, clock, abandoned } = this.#options
+    const { journal, repair, clock, abandoned } = this.#options
     const lane = this.inner.lane('chores')
     const access = { lane, abandoned, sleep: (ms: number) => clock.sleep(ms), onTrouble: () => {} }
     for (const { kind, key, bytes } of journal.chores) {
       const repeat = async () =>
         kind === 'deletion'
           ? lane.delete(JSON.parse(String(bytes)), key || undefined)
-          : this.profile.primary!.insert([{ key, value: bytes }])
+          : repair.putBackSegment(key, bytes)
       if (!abandoned()) await retry(access, () => this.#call(repeat))
     }
   }

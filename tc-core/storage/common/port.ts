@@ -117,6 +117,11 @@ export function embeddedProfile(firstKey: FirstKey): StoreProfile {
   return { embedded: true, linearizableReads: true, quorumWrites: false, atomicAnchors: false, firstKey, primary: null }
 }
 
+/** Whether the writes that a failover has lost can be put back. */
+export function isRepairable({ profile }: Pick<Storage, 'profile'>): boolean {
+  return profile.primary !== null
+}
+
 export interface Storage {
   /** The URL without secrets, for logs and messages. */
   readonly url: string
