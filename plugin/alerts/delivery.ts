@@ -1,5 +1,5 @@
 // One attempt to deliver an alert, and what the answer of the receiver means.
-import { fieldsOf, httpRequest } from '../../tc-core/base/http-client.ts'
+import { fieldsOf, type HttpAnswer, httpRequest } from '../../tc-core/base/http-client.ts'
 import { excerpt } from '../../tc-core/base/one-line.ts'
 import { proxyFor } from '../../tc-core/base/proxy.ts'
 import { bareSecret, redacted, secretsOf } from '../../tc-core/base/secrets.ts'
@@ -25,6 +25,8 @@ export interface Outcome {
   readonly summary: string
   /** The summary with the receiver's own words. */
   readonly text: string
+  /** The pause that the receiver asks for (ms); 0 if it asks for none. */
+  readonly retryAfterMs: number
 }
 
 /** Returns a warning if a secret is set although the format has no signature, and otherwise null. */
@@ -69,14 +71,22 @@ async function attempt(url: URL, to: Destination, alert: Alert, now: number, clo
     const skew = Math.abs(Date.parse(response.headers.get('date') ?? '') - now)
     const clock = !isAccepted && skew > SKEW_MS && `its clock differs from ours by ${Math.round(skew / 1_000)} s`
     const text = [words ? `${summary}: ${words}` : summary, advice, clock].filter(Boolean).join('; ')
-    return { isAccepted, summary, text }
+    return { isAccepted, summary, text, retryAfterMs: retryAfterOf(response, now) }
   } catch (error) {
     return failure(shown((error as Error).message))
   }
 }
 
 function failure(text: string): Outcome {
-  return { isAccepted: false, summary: text, text }
+  return { isAccepted: false, summary: text, text, retryAfterMs: 0 }
+}
+
+/** `Retry-After` has seconds or a date. A date is by the receiver's clock, which may differ from ours. */
+function retryAfterOf({ headers }: HttpAnswer, now: number): number {
+  const text = headers.get('retry-after') ?? ''
+  if (/^\d+$/.test(text)) return Number(text) * 1_000
+  const theirNow = Date.parse(headers.get('date') ?? '') || now
+  return Math.max(Date.parse(text) - theirNow, 0) || 0
 }
 
 function interpret(to: Destination, status: number, answer: string) {

@@ -12,6 +12,8 @@ import { formatOf } from './formats.ts'
 /** Pause before an alert is sent again (ms). It doubles each time. */
 const MIN_PAUSE_MS = 500
 const MAX_PAUSE_MS = 60_000
+/** The longest pause that a receiver can ask for (ms), so that one wrong answer cannot silence all alerts for hours. */
+const MAX_ASKED_MS = 600_000
 
 export interface WebhookOptions extends Destination {
   readonly logger: Logger
@@ -58,9 +60,13 @@ export class Webhook {
       }
       if (signal.aborted) break
       this.#logOutcome(outcome)
-      if (!outcome.isAccepted) await pause(this.#clock, backoff(this.#failures, MIN_PAUSE_MS, MAX_PAUSE_MS), signal)
+      if (!outcome.isAccepted) await pause(this.#clock, this.#pauseAfter(outcome), signal)
     }
     this.#isSending = false
+  }
+
+  #pauseAfter({ retryAfterMs }: Outcome): number {
+    return Math.max(backoff(this.#failures, MIN_PAUSE_MS, MAX_PAUSE_MS), Math.min(retryAfterMs, MAX_ASKED_MS))
   }
 
   /** Logs the first failure, each failure of another kind, and the end of the failures. */

@@ -38,6 +38,7 @@ export class Receiver {
   readonly received: Received[] = []
   /** The status of the next answers; 0: it does not answer. */
   status = 204
+  headers: Record<string, string> = {}
   answer: (request: Received) => string = () => ''
   url = ''
 
@@ -48,7 +49,7 @@ export class Receiver {
       const { headers, url = '' } = request
       const received = { url, headers, body, message: JSON.parse(body), at: Date.now() }
       receiver.received.push(received)
-      if (receiver.status > 0) response.writeHead(receiver.status).end(receiver.answer(received))
+      if (receiver.status > 0) response.writeHead(receiver.status, receiver.headers).end(receiver.answer(received))
     })
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     t.teardown(() => {

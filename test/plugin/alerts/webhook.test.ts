@@ -44,6 +44,28 @@ test('an alert is signed over its time and its body', async (t) => {
   t.is(message.id, headers['seata-alert-id'] as string)
 })
 
+test('the receiver gets the pause that it asks for, within limits', async (t) => {
+  const date = 'Wed, 21 Oct 2015 07:28:00 GMT'
+  const asked = {
+    '30': 30_000,
+    '0': 500,
+    '86400': 600_000,
+    'Wed, 21 Oct 2015 07:28:45 GMT': 45_000,
+    'Wed, 21 Oct 2015 07:00:00 GMT': 500,
+    soon: 500
+  }
+  for (const [text, ms] of Object.entries(asked)) {
+    const receiver = await Receiver.start(t)
+    receiver.status = 429
+    receiver.headers = { date, 'retry-after': text }
+    const { hook, pauses } = webhook(t, receiver.url)
+    hook.send(alertOf())
+    await eventually(() => pauses.length > 0)
+    hook.close()
+    t.is(pauses[0], ms, text)
+  }
+})
+
 test('an alert is sent again with the same id until the receiver accepts it, more and more rarely; the log says so once', async (t) => {
   const receiver = await Receiver.start(t)
   receiver.status = 500
