@@ -1,6 +1,7 @@
 // Reads OpenTelemetry's environment variables by its specification: empty means unset, names are case-insensitive, and
 // unknown values are ignored with a warning.
 import { unescape as decoded } from 'node:querystring'
+import { MAX_I32 } from '../../tc-core/base/limits.ts'
 import { mayBeToken, secretsOf } from '../../tc-core/base/secrets.ts'
 
 export type Env = Readonly<Record<string, string | undefined>>
@@ -49,11 +50,17 @@ export class OtelEnv {
     return found
   }
 
-  number(name: string, byDefault: number): number {
+  /** The result is small enough for a timer, which would fire at once with a larger number. */
+  number(name: string, byDefault: number, least: number = 0): number {
     const text = this.#text(name)
-    if (/^\d+$/.test(text)) return Number(text)
-    if (text !== '') this.#ignore(name, 'a whole number')
+    if (/^\d+$/.test(text) && Number(text) >= least) return Math.min(Number(text), MAX_I32)
+    if (text !== '') this.#ignore(name, `a whole number of at least ${least}`)
     return byDefault
+  }
+
+  /** A timeout (ms). The specification takes 0 for no limit, but the SDK does not. */
+  timeout(name: string, byDefault: number): number {
+    return this.number(name, byDefault) || MAX_I32
   }
 
   /** Whether traces are wanted: there is an endpoint or a named exporter, and nothing turns them off. */

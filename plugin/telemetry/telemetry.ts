@@ -47,10 +47,10 @@ export function readSdkSettings(env: Env, logger: Logger) {
   const maxLength = otel.number('OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT', Number.POSITIVE_INFINITY)
   const spanLimits = { attributeValueLengthLimit: otel.number('OTEL_SPAN_ATTRIBUTE_VALUE_LENGTH_LIMIT', maxLength) }
   const batching = {
-    maxQueueSize: otel.number('OTEL_BSP_MAX_QUEUE_SIZE', QUEUE),
-    maxExportBatchSize: otel.number('OTEL_BSP_MAX_EXPORT_BATCH_SIZE', BATCH),
+    maxQueueSize: otel.number('OTEL_BSP_MAX_QUEUE_SIZE', QUEUE, 1),
+    maxExportBatchSize: otel.number('OTEL_BSP_MAX_EXPORT_BATCH_SIZE', BATCH, 1),
     scheduledDelayMillis: otel.number('OTEL_BSP_SCHEDULE_DELAY', DELAY_MS),
-    exportTimeoutMillis: otel.number('OTEL_BSP_EXPORT_TIMEOUT', EXPORT_MS)
+    exportTimeoutMillis: otel.timeout('OTEL_BSP_EXPORT_TIMEOUT', EXPORT_MS)
   }
   for (const warning of otel.warnings) logger.warn({}, warning)
   return { wanted, protocol, sampling, spanLimits, batching, secrets }

@@ -1,7 +1,10 @@
 // OpenTelemetry's environment variables, value by value.
 import test from 'ava'
 import { type Env, OtelEnv } from '../../plugin/telemetry/otel-env.ts'
+import { readSdkSettings } from '../../plugin/telemetry/telemetry.ts'
+import { MAX_I32 } from '../../tc-core/base/limits.ts'
 import { redacted } from '../../tc-core/base/secrets.ts'
+import { recordingLog } from '../support/log.ts'
 
 const OTEL_EXPORTER_OTLP_ENDPOINT = 'http://127.0.0.1:4318'
 
@@ -41,6 +44,23 @@ test('samplers', (t) => {
   t.deepEqual(sampling('traceidratio', '1.5'), { followsClients: false, ratio: 1 })
   t.deepEqual(sampling('always_on', '0.1'), { followsClients: false, ratio: 1 })
   t.is(sampling('always_off'), null)
+})
+
+test('a size of zero is ignored with a warning, and a timeout of zero means no limit', (t) => {
+  const logger = recordingLog()
+  const names = ['MAX_QUEUE_SIZE', 'MAX_EXPORT_BATCH_SIZE', 'SCHEDULE_DELAY', 'EXPORT_TIMEOUT']
+  const { batching } = readSdkSettings(Object.fromEntries(names.map((name) => [`OTEL_BSP_${name}`, '0'])), logger)
+  t.deepEqual(batching, {
+    maxQueueSize: 16_384,
+    maxExportBatchSize: 1_024,
+    scheduledDelayMillis: 0,
+    exportTimeoutMillis: MAX_I32
+  })
+  t.deepEqual(
+    logger.lines.map(({ text }) => text.split(' is ')[0]),
+    ['OTEL_BSP_MAX_QUEUE_SIZE', 'OTEL_BSP_MAX_EXPORT_BATCH_SIZE']
+  )
+  t.is(readSdkSettings({ OTEL_BSP_EXPORT_TIMEOUT: '9999999999' }, logger).batching.exportTimeoutMillis, MAX_I32)
 })
 
 test('unknown values cause a warning', (t) => {
