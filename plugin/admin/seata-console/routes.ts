@@ -107,7 +107,7 @@ function actions(app: FastifyInstance, operations: Operator, options: SeataConso
     const from = addressOf(request)
     const path = request.routeOptions.url!
     const reason = `${path.slice(path.lastIndexOf('/') + 1)} in Seata's console, from ${request.ip}`
-    await carryOut(operations, action, { by: callerOf(request), reason, from }, isWarned)
+    await carryOut(operations, action, { by: await callerOf(request), reason, from }, isWarned)
     return single()
   }
   for (const [method, path, action] of GLOBAL_ACTIONS) {
@@ -138,16 +138,18 @@ function actions(app: FastifyInstance, operations: Operator, options: SeataConso
  * Throws if the cluster has a key, unless the caller has logged in or has a token that is signed with `key` or
  * `acceptedKey`.
  */
-function requireProof(
+async function requireProof(
   request: FastifyRequest,
   { key, acceptedKey = '', audit = NO_AUDIT }: SeataConsoleOptions,
   action: string,
   subject: string
-): void {
+): Promise<void> {
   if (key === '' || provenCaller(request)) return
-  if ([key, acceptedKey].some((one) => namingServerUser(one, request) !== null)) return
+  // The connection may be closed after the check, and then its address is not known any more.
+  const from = addressOf(request)
+  if ((await namingServerUser([key, acceptedKey], request)) !== null) return
   const reason = 'there is no token that is signed with the cluster key'
-  audit.record({ result: 'refused', action, subject, who: '', from: addressOf(request), reason })
+  audit.record({ result: 'refused', action, subject, who: '', from, reason })
   throw new Refused(KEY)
 }
 
@@ -159,13 +161,13 @@ function others(app: FastifyInstance, operations: Operations, options: SeataCons
   })
   // seata-k8s calls this route to announce the members of a Raft group.
   const onRequest = async (request: FastifyRequest) => {
-    if (options.changeMembers) requireProof(request, options, 'members', '')
+    if (options.changeMembers) await requireProof(request, options, 'members', '')
   }
   const schema = { querystring: CHANGE_CLUSTER_QUERY }
   app.post(CHANGE_CLUSTER, { ...needs('admin'), ...WITHOUT_BODY, schema, onRequest }, async (request) => {
     if (!options.changeMembers) return single(null, NO_RAFT)
     const { raftClusterStr = '' } = request.query as { raftClusterStr?: string }
-    return options.changeMembers(raftClusterStr, callerOf(request), whyActs(request))
+    return options.changeMembers(raftClusterStr, await callerOf(request), whyActs(request))
   })
   // The naming server takes every answer with the HTTP status 200 for a success.
   for (const path of ['addVGroup', 'removeVGroup'])

@@ -4,7 +4,7 @@ import type { FastifyRequest } from 'fastify'
 import { RateLimited } from '../../../tc-core/base/logger.ts'
 import { type Caller, signedCaller } from '../../http/caller.ts'
 import { cookiesOf, SESSION_COOKIE } from './cookies.ts'
-import { algorithmOf, type Claims } from './jwt.ts'
+import { type Claims, unverified } from './jwt.ts'
 import { namingServerUser } from './naming-server-token.ts'
 import { Provider, roleOf } from './oidc.ts'
 import { type HttpRules, type Oidc, sameText, type User } from './schema.ts'
@@ -50,7 +50,7 @@ export class Identities {
     if (owner) return owner
     // Try the cookies even if there is an Authorization header, which may belong to a proxy in front of the pages.
     for (const { value } of cookiesOf(request, SESSION_COOKIE)) {
-      const caller = this.#ofSession(value)
+      const caller = await this.#ofSession(value)
       if (caller) return { ...caller, isCookie: true }
     }
     return null
@@ -59,8 +59,8 @@ export class Identities {
   async #ofToken(request: FastifyRequest, token: string): Promise<Caller | null> {
     const { tokens = [], oidc } = this.#rules()
     if (token.startsWith(TOKEN_PREFIX)) return callerOf(findToken(tokens, token))
-    const algorithm = algorithmOf(token)
-    if (algorithm === 'HS256') return this.#ofSession(token) ?? this.#ofNamingServer(request)
+    const { algorithm } = await unverified(token)
+    if (algorithm === 'HS256') return (await this.#ofSession(token)) ?? this.#ofNamingServer(request)
     // Do not ask the provider about a token that it cannot have issued.
     return typeof algorithm === 'string' && oidc ? this.#ofAccessToken(request, this.provider!, token) : null
   }
@@ -82,14 +82,13 @@ export class Identities {
   }
 
   /** Seata's naming server has one user, who may do what its pages offer. */
-  #ofNamingServer(request: FastifyRequest): Caller | null {
-    const names = this.#keys.map((key) => namingServerUser(key, request))
-    const name = names.find((one) => one !== null)
-    return name === undefined || name === null ? null : { name: name || 'naming server', role: 'operator' }
+  async #ofNamingServer(request: FastifyRequest): Promise<Caller | null> {
+    const name = await namingServerUser(this.#keys, request)
+    return name === null ? null : { name: name || 'naming server', role: 'operator' }
   }
 
-  #ofSession(text: string): Caller | null {
-    const claims = this.sessions.read('session', text)
+  async #ofSession(text: string): Promise<Caller | null> {
+    const claims = await this.sessions.read('session', text)
     if (!claims) return null
     const { sub, groups, mark } = claims
     if (Array.isArray(groups)) return this.ofGroups(String(sub), groups)

@@ -1,43 +1,35 @@
 // JSON Web Tokens that are signed with a shared secret (HS256): those of our own logins, and of Seata's naming server.
+import type { JWTPayload } from 'jose'
 
-import { createHmac, timingSafeEqual } from 'node:crypto'
-import { fieldsOf } from '../../../tc-core/base/http-client.ts'
+/** The types of `jose` promise more about the claims than it checks. */
+export type Claims = Readonly<Record<string, unknown>>
 
-export interface Claims {
-  readonly sub?: unknown
-  /** Unix time in s. */
-  readonly exp?: unknown
-  readonly [name: string]: unknown
+/** Loads the library on demand, since most processes never see a token. */
+const jose = () => import('jose')
+
+export async function signJwt(secret: Buffer, claims: JWTPayload): Promise<string> {
+  const { SignJWT } = await jose()
+  return new SignJWT(claims).setProtectedHeader({ alg: 'HS256', typ: 'JWT' }).sign(secret)
 }
 
-export function signJwt(secret: Buffer, claims: Claims): string {
-  const part = (content: object) => Buffer.from(JSON.stringify(content)).toString('base64url')
-  const signed = `${part({ alg: 'HS256', typ: 'JWT' })}.${part(claims)}`
-  return `${signed}.${signatureOf(secret, signed).toString('base64url')}`
+/** Resolves with a token's claims, or with null if the token is signed with none of the secrets, or has expired. */
+export async function readJwt(secrets: readonly Buffer[], token: string): Promise<Claims | null> {
+  const { jwtVerify } = await jose()
+  for (const secret of secrets) {
+    const verified = await jwtVerify(token, secret, { algorithms: ['HS256'], requiredClaims: ['exp'] }).catch(
+      () => null
+    )
+    if (verified) return verified.payload
+  }
+  return null
 }
 
-/** Returns a token's claims, or null if the token is not signed with the secret, or has expired. */
-export function readJwt(secret: Buffer, token: string, now = Date.now()): Claims | null {
-  const [head, body, signature = ''] = token.split('.')
-  const [given, expected] = [Buffer.from(signature, 'base64url'), signatureOf(secret, `${head}.${body}`)]
-  if (given.length !== expected.length || !timingSafeEqual(given, expected)) return null
-  const claims = claimsIn(token)
-  return Number(claims.exp) * 1_000 > now ? claims : null
-}
-
-/** The claims of a token, without checking its signature. */
-export function claimsIn(token: string): Claims {
-  return partOf(token, 1)
-}
-
-export function algorithmOf(token: string): unknown {
-  return partOf(token, 0).alg
-}
-
-function partOf(token: string, index: number): Claims {
-  return fieldsOf<Claims>(Buffer.from(token.split('.')[index] ?? '', 'base64url').toString())
-}
-
-function signatureOf(secret: Buffer, text: string): Buffer {
-  return createHmac('sha256', secret).update(text).digest()
+/** What a token says of itself, without checking its signature. Empty if the text is no token. */
+export async function unverified(token: string): Promise<{ readonly algorithm?: unknown; readonly subject?: unknown }> {
+  const { decodeJwt, decodeProtectedHeader } = await jose()
+  try {
+    return { algorithm: decodeProtectedHeader(token).alg, subject: decodeJwt(token).sub }
+  } catch {
+    return {}
+  }
 }

@@ -2,24 +2,26 @@
 // JWT, signed with its `seata.security.secretKey`.
 import type { FastifyRequest } from 'fastify'
 import { actorOf } from '../../http/caller.ts'
-import { claimsIn, readJwt } from './jwt.ts'
+import { readJwt, unverified } from './jwt.ts'
 
 /** The shortest secret that HS256 allows (bytes). Java's library refuses shorter ones. */
 const MIN_SECRET = 32
 const MAX_NAME = 200
 
 /** The authenticated user, or else the user in the token, whose signature is not checked, or else the address. */
-export function callerOf(request: FastifyRequest): string {
-  return actorOf(request, nameIn(claimsIn(tokenOf(request)).sub))
+export async function callerOf(request: FastifyRequest): Promise<string> {
+  const { subject } = await unverified(tokenOf(request))
+  return actorOf(request, nameIn(subject))
 }
 
 /**
- * Returns the user in a token that the naming server has signed with the cluster key as its secret. Returns null if the
- * request has no such token.
+ * Resolves with the user in a token that the naming server has signed with one of the cluster keys as its secret, or
+ * with null if the request has no such token.
  */
-export function namingServerUser(key: string, request: FastifyRequest): string | null {
-  const secret = /^[A-Za-z0-9+/]+=*$/.test(key) ? Buffer.from(key, 'base64') : Buffer.alloc(0)
-  const claims = secret.length < MIN_SECRET ? null : readJwt(secret, tokenOf(request))
+export async function namingServerUser(keys: readonly string[], request: FastifyRequest): Promise<string | null> {
+  const secrets = keys.filter((key) => /^[A-Za-z0-9+/]+=*$/.test(key)).map((key) => Buffer.from(key, 'base64'))
+  const usable = secrets.filter(({ length }) => length >= MIN_SECRET)
+  const claims = await readJwt(usable, tokenOf(request))
   return claims && nameIn(claims.sub)
 }
 

@@ -1,5 +1,6 @@
 // A signature or a token proves only what it was made for, and only for its time.
 
+import { createHmac } from 'node:crypto'
 import test from 'ava'
 import { authorization, isAuthorized } from '../../../../gateway/http/signature.ts'
 import { Identities } from '../../../../plugin/security/access/identity.ts'
@@ -14,11 +15,11 @@ test('a signed request expires, and cannot be dated ahead', (t) => {
   t.deepEqual([-61_000, 0, 3_600_000].map(isAccepted), [false, true, false])
 })
 
-test('a token serves only its purpose', (t) => {
+test('a token serves only its purpose', async (t) => {
   const sessions = new Sessions(['key'], 'default')
-  const token = sessions.issue('state', { sub: 'someone' })
-  t.like(sessions.read('state', token), { sub: 'someone' })
-  t.is(sessions.read('session', token), null)
+  const token = await sessions.issue('state', { sub: 'someone' })
+  t.like(await sessions.read('state', token), { sub: 'someone' })
+  t.is(await sessions.read('session', token), null)
 })
 
 test('an old signature cannot be given a new time', (t) => {
@@ -26,31 +27,44 @@ test('an old signature cannot be given a new time', (t) => {
   t.false(isAuthorized('key', '/path', renewed))
 })
 
-test('a login expires', (t) => {
+/** A login as 1.0.0 issues it. Both versions serve one cluster during an upgrade. */
+const RELEASED_TOKEN =
+  'eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJzdWIiOiJ2w6lyYSIsIm1hcmsiOiJtIiwidXNlIjoic2Vzc2lvbiIsImF1ZCI6ImRlZmF1bHQiLCJleHAiOjQxMDI0NDQ4MDB9.0DiGFcAM3QI8E5cjwliggVyRsZyidbmUmZn6YCf6-fQ'
+
+test('a login has the same bytes as in 1.0.0, so each version accepts those of the other', async (t) => {
+  const claims = { sub: 'véra', mark: 'm', use: 'session', aud: 'default', exp: 4_102_444_800 }
+  t.deepEqual(await new Sessions(['new', 'key'], 'default').read('session', RELEASED_TOKEN), claims)
+  t.is(await signJwt(createHmac('sha256', 'key').update('fastify-seata logins').digest(), claims), RELEASED_TOKEN)
+})
+
+test('a login expires', async (t) => {
   const sessions = new Sessions(['key'], 'default')
-  t.is(sessions.read('session', sessions.issue('session', {}, -60_000)), null)
+  t.is(await sessions.read('session', await sessions.issue('session', {}, -60_000)), null)
 })
 
-test('a token needs its whole signature', (t) => {
+test('a token needs its whole signature', async (t) => {
   const sessions = new Sessions(['key'], 'default')
-  const token = sessions.issue('session', {})
-  for (const cut of [token.slice(0, -3), token.replace(/[^.]+$/, '')]) t.is(sessions.read('session', cut), null)
+  const token = await sessions.issue('session', {})
+  for (const cut of [token.slice(0, -3), token.replace(/[^.]+$/, '')]) t.is(await sessions.read('session', cut), null)
 })
 
-test('without a key, a login is valid only in its process', (t) => {
-  const token = new Sessions([], 'default').issue('session', {})
-  t.is(new Sessions([], 'default').read('session', token), null)
+test('without a key, a login is valid only in its process', async (t) => {
+  const token = await new Sessions([], 'default').issue('session', {})
+  t.is(await new Sessions([], 'default').read('session', token), null)
 })
 
-test('a second key that is not set signs no logins', (t) => {
+test('a second key that is not set signs no logins', async (t) => {
   const keys = acceptedKeys({ clusterKey: 'key', acceptedClusterKey: '' } as Parameters<typeof acceptedKeys>[0])
-  t.is(new Sessions(keys, 'default').read('session', new Sessions([''], 'default').issue('session', {})), null)
+  t.is(
+    await new Sessions(keys, 'default').read('session', await new Sessions([''], 'default').issue('session', {})),
+    null
+  )
 })
 
 test('the user of the naming server is an operator, and no admin', async (t) => {
   const secret = Buffer.alloc(32, 7)
   const identities = new Identities(() => ({}), [secret.toString('base64')], 'default')
-  const headers = { authorization: `Bearer ${signJwt(secret, { sub: 'nina', exp: 2 ** 32 })}` }
+  const headers = { authorization: `Bearer ${await signJwt(secret, { sub: 'nina', exp: 2 ** 32 })}` }
   t.deepEqual(await identities.find({ headers } as never), { name: 'nina', role: 'operator' })
 })
 
