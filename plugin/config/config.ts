@@ -21,7 +21,7 @@ import {
   optionsFor
 } from './options/options.ts'
 import { isListOfShares } from './options/rollback-shares.ts'
-import { isManagedEtcd, locateStore, parseValue, urlsOf } from './options/values.ts'
+import { isManagedEtcd, locateStore, parseValue, strayIn, urlsOf } from './options/values.ts'
 import { suggestion } from './spelling.ts'
 
 export type { Config }
@@ -51,7 +51,10 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   const config: Values = { ...Object.fromEntries(defaults), ...known }
   const unknown = Object.keys(known).filter((key) => !options.some((option) => option.key === key))
   const refused = options.filter(
-    (option) => !isAllowed(option, config[option.key]) || hasLogin(option, config[option.key])
+    (option) =>
+      !isAllowed(option, config[option.key]) ||
+      hasLogin(option, config[option.key]) ||
+      strayIn(option, config[option.key])
   )
   const mistakes = [
     ...unknown.map((key) => `${nameOf(key)} is not an option${suggestion(key, kind)}`),
@@ -189,6 +192,8 @@ function hasLogin(option: Option, value: unknown): boolean {
 
 function wrong(key: string, config: Values, nameOf: (key: string) => string): string {
   const option = OPTIONS.find((o) => o.key === key)!
+  const stray = strayIn(option, config[key])
+  if (stray) return `${nameOf(key)} has ${stray}: remove that`
   const shown = isSecret(option) ? 'not valid' : shownValue(config[key])
   return `${nameOf(key)} is ${shown}, but must be ${allowedOf(option)}`
 }

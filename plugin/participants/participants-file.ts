@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { urlToHttpOptions } from 'node:url'
 import { bareSecret } from '../../tc-core/base/secrets.ts'
-import { decoded } from '../config/files/config-file.ts'
+import { decoded, isUndecoded, NOT_DECODED } from '../config/files/text.ts'
 import { parseYamlDocuments } from '../config/files/yaml-document.ts'
 
 export interface Endpoint {
@@ -87,8 +87,14 @@ function readSecret(place: string, source: unknown, secretFiles: string[]): stri
   }
   if (typeof file !== 'string') throw new Error(`${place} must be a text, { variable: NAME } or { file: PATH }`)
   secretFiles.push(file)
+  const secret = decoded(bytesOf(place, file))
+  if (isUndecoded(secret)) throw new Error(`the file with ${place} ${NOT_DECODED}`)
+  return secret
+}
+
+function bytesOf(place: string, file: string): Buffer {
   try {
-    return decoded(readFileSync(file))
+    return readFileSync(file)
   } catch (error) {
     throw new Error(`the file with ${place} cannot be read: ${(error as NodeJS.ErrnoException).code}`)
   }

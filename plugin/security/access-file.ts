@@ -1,7 +1,7 @@
 // The access file: who may use the HTTP routes, and which Seata clients may do what.
 import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv'
 import type { Logger } from '../../tc-core/base/logger.ts'
-import { decoded } from '../config/files/config-file.ts'
+import { decoded } from '../config/files/text.ts'
 import { parseYamlDocuments, syntaxError } from '../config/files/yaml-document.ts'
 import { WatchedFiles } from '../system/watched-files.ts'
 import { HTTP_PROPERTIES, type HttpRules, mistakesIn } from './access/schema.ts'

@@ -68,6 +68,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'plugin/decorator': ['fastify'],
   'plugin/client': ['@opentelemetry/api', 'fastify', 'fastify-plugin'],
   plugin: [
+    '@exodus/bytes',
     '@fastify/http-proxy',
     '@fastify/swagger',
     '@opentelemetry/api',

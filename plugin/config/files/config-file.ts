@@ -1,9 +1,12 @@
-// Reads a file of --config: YAML, JSON, Java properties or HOCON, in any common encoding.
+// Reads a file of --config: YAML, JSON, Java properties or HOCON, as its extension says.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { extname } from 'node:path'
+import type { Pair } from 'dot-properties'
 import { withoutLogin } from '../../../tc-core/base/secrets.ts'
 import { invalid } from '../../system/invalid.ts'
 import { parseHocon } from './hocon.ts'
+import { checkDecoded, checkSpaces, decoded, withLineFeeds } from './text.ts'
 import { parseYamlDocuments } from './yaml-document.ts'
 
 /** A key as it is in the file, and its value: a text, a list, or further keys. */
@@ -13,14 +16,25 @@ export type Entry = readonly [key: string, value: unknown]
 const require = createRequire(import.meta.url)
 
 type Document = readonly Entry[]
+type Parser = (text: string) => readonly Document[]
+
+const PARSERS: Readonly<Record<string, Parser>> = {
+  '.yml': parseYaml,
+  '.yaml': parseYaml,
+  '.json': parseYaml,
+  '.properties': parseProperties,
+  '.txt': parseProperties,
+  '.conf': (text) => [parseHocon(text)]
+}
 
 /**
  * Returns the documents of the file: one, unless Spring's separators divide it. Every value is the text in the file,
  * because its meaning depends on the option. Throws SEATA_OPTION_INVALID.
+ * @param extension decides the format
  */
-export function readConfigFile(path: string, extension?: string): readonly Document[] {
+export function readConfigFile(path: string, extension: string = extname(path)): readonly Document[] {
   try {
-    return parseConfigText(decoded(readFileSync(path)), extension ?? path)
+    return parse(decoded(readFileSync(path)), extension, parseUnnamed)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     if (path.includes('://')) throw invalid(`${withoutLogin(path)} is a URL, but --config needs the path of a file`)
@@ -30,28 +44,22 @@ export function readConfigFile(path: string, extension?: string): readonly Docum
   }
 }
 
-/** @param name the file name, whose extension decides the format if the text does not */
-export function parseConfigText(text: string, name: string): readonly Document[] {
-  return PARSERS[formatOf(name, text)](text)
+/** Returns the documents of a text in Nacos. Seata's server takes it for properties, unless its data ID says otherwise. */
+export function parseNacosText(text: string, dataId: string): readonly Document[] {
+  return parse(text, extname(dataId), parseProperties)
 }
 
-const PARSERS = {
-  yaml: parseYaml,
-  properties: parseProperties,
-  hocon: (text: string): Document[] => [parseHocon(text)]
+function parse(text: string, extension: string, byDefault: Parser): readonly Document[] {
+  return (PARSERS[extension.toLowerCase()] ?? byDefault)(withLineFeeds(text))
 }
 
-/**
- * Detects the format from the content, mainly from the first line that is not blank or a comment, because files are
- * often saved with the wrong extension. The extension matters only for properties, which can look like YAML.
- */
-function formatOf(path: string, text: string): keyof typeof PARSERS {
-  const first = text.split('\n').find((line) => !/^\s*([#!]|\/\/|$)/.test(line)) ?? ''
-  const isBlock = /^\s*[\w."-]+\s*=?\s*\{/m
-  if (isBlock.test(first)) return 'hocon'
-  const isProperties = /^\s*[^\s:={}"'[\]]+\s*=/.test(first)
-  if (isProperties) return /^\s*[\w."-]+\s*=?\s*\{\s*(#.*|\/\/.*)?$/m.test(text) ? 'hocon' : 'properties'
-  return /\.properties$/i.test(path) ? 'properties' : 'yaml'
+/** A file without a known extension is YAML, which its author may not expect. */
+function parseUnnamed(text: string): Document[] {
+  try {
+    return parseYaml(text)
+  } catch (error) {
+    throw new Error(`${(error as Error).message}. If it is not YAML, give it the extension .properties or .conf`)
+  }
 }
 
 function parseYaml(text: string): Document[] {
@@ -71,20 +79,11 @@ function parseYaml(text: string): Document[] {
 
 function parseProperties(text: string): Document[] {
   const { parseLines } = require('dot-properties') as typeof import('dot-properties')
+  for (const { key, range } of parseLines(text, true).filter((node): node is Required<Pair> => node.type === 'PAIR')) {
+    checkDecoded(text, range[0], text.slice(range[0], range[3]))
+    checkSpaces(text, range[0], key)
+  }
   return text
     .split(/^[#!]---.*$/m)
     .map((part) => parseLines(part).flatMap((line): Entry[] => (typeof line === 'string' ? [] : [[line[0]!, line[1]]])))
-}
-
-/**
- * Decodes UTF-8 or UTF-16. Windows editors and shells save UTF-16, usually with a byte order mark. Without that mark,
- * the zero byte of an ASCII letter reveals it.
- */
-export function decoded(bytes: Buffer): string {
-  const [first = 1, second = 1] = bytes
-  const little = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0)
-  const big = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0)
-  const text = new TextDecoder(little ? 'utf-16le' : big ? 'utf-16be' : 'utf-8').decode(bytes)
-  // Replace non-breaking spaces, which come from web pages, and normalize the line ends.
-  return text.replaceAll('\u00a0', ' ').replace(/\r\n?/g, '\n')
 }

@@ -2,6 +2,7 @@
 // comments. No package for it is both maintained and free of things that a server should not load, such as an HTTP
 // client.
 import { isSecretKey, looksLikeSecret } from '../options/secret-keys.ts'
+import { checkDecoded, lineOf } from './text.ts'
 
 /** A key with its blocks, as in `store.db.url`, and its value. Placeholders are left for placeholders.ts. */
 type Pair = [key: string, value: string | string[]]
@@ -117,12 +118,14 @@ class Reader {
   #match(pattern: RegExp): RegExpExecArray | null {
     pattern.lastIndex = this.#at
     const match = pattern.exec(this.#text)
-    if (match) this.#at = pattern.lastIndex
+    if (!match) return null
+    if (pattern !== BLANK) checkDecoded(this.#text, this.#at, match[0])
+    this.#at = pattern.lastIndex
     return match
   }
 
   #fail(reason: string, at = this.#at): never {
-    throw new Error(`line ${this.#text.slice(0, at).split('\n').length}: ${reason}`)
+    throw new Error(`line ${lineOf(this.#text, at)}: ${reason}`)
   }
 }
 

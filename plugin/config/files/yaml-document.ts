@@ -1,13 +1,18 @@
 // Reads YAML that may contain secrets. The messages of the parser quote the file, so errors here name only the kind of
 // a mistake and its place.
 import { createRequire } from 'node:module'
-import type { Document, Pair, YAMLError } from 'yaml'
+import type { CST, Document, Pair, YAMLError } from 'yaml'
 import { isSecretKey, looksLikeSecret } from '../options/secret-keys.ts'
+import { checkDecoded, checkSpaces, withLineFeeds } from './text.ts'
 
 /** Loads the YAML parser on demand, since most starts do not need it. */
 const require = createRequire(import.meta.url)
 
 const QUOTES = 'texts with special characters need quotes'
+const COLON = 'write each key with a colon and a plain space after it, as in "port: 8091"'
+const COMMENT = 'a comment must begin with #, also in JSON'
+/** The start of a comment of JavaScript, which YAML takes for text. */
+const SLASHES = /(?<!\S)\/(\/|\*+\s)/
 
 /** The usual cause of an error, by the parser's code. */
 const HINTS: Readonly<Record<string, string>> = {
@@ -17,14 +22,19 @@ const HINTS: Readonly<Record<string, string>> = {
   BAD_ALIAS: 'put a value that begins with * in quotes',
   // `advertise: [::1]:8091`, or a file of another kind
   UNEXPECTED_TOKEN: 'use YAML or JSON, and put a value that begins with a bracket in quotes',
+  // `port:8091` before another key
+  MULTILINE_IMPLICIT_KEY: COLON,
   TAB_AS_INDENT: 'indent with spaces'
 }
 
 /** Returns the documents of a file. Throws if it is not valid, or if YAML would take a part of a secret for syntax. */
-export function parseYamlDocuments(text: string): Document.Parsed[] {
+export function parseYamlDocuments(written: string): Document.Parsed[] {
+  const text = withLineFeeds(written)
   const { parseAllDocuments } = require('yaml') as typeof import('yaml')
-  const documents = [...parseAllDocuments(text, { merge: true, logLevel: 'error' })]
+  const documents = [...parseAllDocuments(text, { merge: true, logLevel: 'error', keepSourceTokens: true })]
   for (const document of documents) {
+    // This comes first, because the parser's errors would only be consequences.
+    checkCharacters(text, document)
     if (document.errors[0]) throw syntaxError(text, document.errors[0])
     checkValues(text, document)
   }
@@ -32,15 +42,40 @@ export function parseYamlDocuments(text: string): Document.Parsed[] {
 }
 
 /** Turns a warning or an error of the parser into an error that does not quote the file. */
-export function syntaxError(text: string, { code, pos }: YAMLError): Error {
+export function syntaxError(text: string, error: YAMLError): Error {
+  const { code, pos } = error
   if (code === 'DUPLICATE_KEY') return new Error(`Map keys must be unique at ${placeOf(text, pos[0])}`)
   const kind = code === 'TAB_AS_INDENT' ? 'tabs as indent' : code.toLowerCase().replaceAll('_', ' ')
-  return new Error(`no valid YAML (${kind}) at ${placeOf(text, pos[0])}: ${HINTS[code] ?? QUOTES}`)
+  return new Error(`no valid YAML (${kind}) at ${placeOf(text, pos[0])}: ${hintOf(text, error)}`)
+}
+
+function hintOf(text: string, { code, pos, message }: YAMLError): string {
+  if (text.slice(pos[0]).search(SLASHES) === 0) return COMMENT
+  // `port:8091` after another key. The parser has the same code for a missing quote.
+  if (code === 'MISSING_CHAR' && message.startsWith('Implicit map keys')) return COLON
+  return HINTS[code] ?? QUOTES
 }
 
 function placeOf(text: string, offset: number): string {
   const lines = text.slice(0, offset).split('\n')
   return `line ${lines.length}, column ${lines.at(-1)!.length + 1}`
+}
+
+/** Checks the keys and values as they are written, without the comments around them. */
+function checkCharacters(text: string, document: Document.Parsed): void {
+  const { visit, isCollection } = require('yaml') as typeof import('yaml')
+  visit(document, {
+    Scalar: (role, { srcToken, range, type }, parents) => {
+      const { source = '' } = (srcToken ?? {}) as Partial<CST.FlowScalar>
+      const start = text.indexOf(source, range![0])
+      checkDecoded(text, start, source)
+      if (type !== 'PLAIN') return
+      const isKey = role === 'key'
+      const slashes = isKey || parents.some((one) => isCollection(one) && one.flow) ? source.search(SLASHES) : -1
+      if (slashes >= 0) throw new Error(`at ${placeOf(text, start + slashes)}, ${COMMENT}`)
+      if (isKey) checkSpaces(text, start, source)
+    }
+  })
 }
 
 function checkValues(text: string, document: Document.Parsed): void {

@@ -32,7 +32,7 @@ export function parseValue(option: Option, written: unknown): unknown {
   if (value === null || value === undefined) return undefined
   if (option.type === 'string' && typeof value === 'number') return String(value)
   if (typeof value !== 'string') return value
-  const text = strip(value)
+  const text = unquoted(value)
   // Compose and Helm set variables without a value to an empty text.
   if (text === '' && !(option.type === 'string' && option.default === '')) return undefined
   if (option.type === 'integer') return (option.unit && amountOf(text, option.unit)) ?? integerOf(text)
@@ -41,38 +41,39 @@ export function parseValue(option: Option, written: unknown): unknown {
   return option.holds ? PARSERS[option.holds](text) : text
 }
 
-/**
- * Removes what surrounds a value by accident: spaces, invisible characters, and quotes that a shell would have removed.
- */
-function strip(text: string): string {
-  const seen = text.replace(/[\u200b-\u200d\u2060\ufeff]/g, '').trim()
-  return (
-    /^(?:"(.*)"|'(.*)'|[“„](.*)[”“]|‘(.*)’)$/s
-      .exec(seen)
-      ?.slice(1)
-      .find((inner) => inner !== undefined)
-      ?.trim() ?? seen
-  )
+/** Removes surrounding spaces, and quotes that a shell would have removed. */
+function unquoted(text: string): string {
+  return text
+    .trim()
+    .replace(/^(["'])(.*)\1$/s, '$2')
+    .trim()
 }
 
-/**
- * Accepts all forms that YAML has for whole numbers. A number with a comma, or with three digits after a point, is
- * ambiguous (one or a thousand) and is rejected. A minus may be a dash, as in word processors and on web pages.
- */
+/** A number with a comma or a period is ambiguous (one or a thousand), and is rejected. */
 function integerOf(text: string): number | string {
-  const plain = text
-    .normalize('NFKC')
-    .replace(/^\+/, '')
-    .replace(/^[\u2010-\u2015\u2212]/, '-')
-  const isNumber = /^-?(\d+(_\d+)*(\.0{0,2})?|\d*\.?\d+e\d+)$|^0x[\da-f]+$|^0o[0-7]+$/i.test(plain)
-  const number = isNumber ? Number(plain.replaceAll('_', '')) : Number.NaN
+  const number = /^-?\d+(_\d+)*(e\d+)?$/i.test(text) ? Number(text.replaceAll('_', '')) : Number.NaN
   return Number.isSafeInteger(number) ? number : text
 }
 
 export const BOOLEANS = new Map([
-  ...['true', 'yes', 'on', 'y', '1'].map((word) => [word, true] as const),
-  ...['false', 'no', 'off', 'n', '0'].map((word) => [word, false] as const)
+  ...['true', 'yes', 'on', '1'].map((word) => [word, true] as const),
+  ...['false', 'no', 'off', '0'].map((word) => [word, false] as const)
 ])
+
+/** What gets into a value by accident, is hard to see, and would silently name another folder, file or password. */
+const STRAYS: readonly (readonly [pattern: RegExp, name: string])[] = [
+  [/[\u200b-\u200d\u2060\ufeff]/, 'an invisible character'],
+  [/^[“„‘]/, 'curly quotes'],
+  [/^(sqlite|lmdb|etcd):[\s"'“„‘]/, 'a space or a quote before its folder'],
+  // As in `redis://:$(PASSWORD)@host`, with a Kubernetes secret that was made from a file.
+  [/[\r\n][@&]/, 'a line break at the end of a password']
+]
+
+/** Names what the user has to remove from a parsed value, if anything. A secret may contain any character. */
+export function strayIn(option: Option, value: unknown): string | undefined {
+  if (typeof value !== 'string' || (option.type === 'string' && option.holds === 'secret')) return undefined
+  return STRAYS.find(([pattern]) => pattern.test(value))?.[1]
+}
 
 function list(text: string): string[] {
   return text.split(/[\s,;]+/).filter((item) => item !== '')
@@ -86,29 +87,17 @@ export function urlsOf(text: string): string[] {
   return text.split(/[\s,;]+(?=(?:java:|jdbc:)?[a-z][a-z\d+.-]*:\/\/)/i).filter((item) => item !== '')
 }
 
-/**
- * Removes the line break with which a password from a Kubernetes secret may end. It lands in the middle of a URL such
- * as `redis://:$(PASSWORD)@host`.
- */
-function withoutLineBreaks(url: string): string {
-  return url.replace(/[\r\n]+(?=[@&])/g, '')
-}
-
-function address(text: string): string {
-  return text.replace(/^[a-z][a-z\d+.-]*:\/\//i, '').replace(/\/$/, '')
-}
-
 const PARSERS: Readonly<Record<Holds, (text: string) => string>> = {
   host: (text: string) => (text === '*' ? '0.0.0.0' : text.replace(/^\[(.*)\]$/, '$1')),
-  address,
+  address: (text: string) => text,
   /** As in XIDs: IPv6 without brackets. */
-  place: (text: string) => address(text).replace(/^\[(.*)\]:/, '$1:'),
-  addresses: (text: string) => list(text).map(address).join(','),
+  place: (text: string) => text.replace(/^\[(.*)\]:/, '$1:'),
+  addresses: (text: string) => list(text).join(','),
   names: (text: string) => list(text).join(','),
   transactions: (text: string) => splitNames(text).join(','),
   words: (text: string) => list(text.toLowerCase()).join(','),
-  urls: (text: string) => urlsOf(withoutLineBreaks(text)).map(withoutJdbc).join(' '),
-  store: (text: string) => storeOf(withoutLineBreaks(text)),
+  urls: (text: string) => urlsOf(text).map(withoutJdbc).join(' '),
+  store: storeOf,
   secret: (text: string) => text,
   'secret-url': (text: string) => text
 }
@@ -131,19 +120,18 @@ export function storeOf(text: string): string {
   if (kind?.isSql) return `${engine}:${rest}`
   if (kind?.place !== 'folder') return rest === '' ? text : `${engine}:${membersOf(rest)}`
   // The path may be written as in a URL: `sqlite://./data`.
-  const path = strip(rest)
-    .replace(/^\/\/(?=[.~]|$)/, '')
-    .replace(FOLDER_STARTS[sep].home, homedir())
+  const path = rest.replace(/^\/\/(?=[.~]|$)/, '').replace(FOLDER_STARTS[sep].home, homedir())
   return `${engine}:${path}`
 }
 
 /**
- * Normalizes what follows `etcd:` or `redis:`. The addresses are parsed like any other list. A login before them and
- * options after them stay unchanged.
+ * Normalizes what follows `etcd:` or `redis:`. The addresses are a list, and each may be a URL, as etcd prints them. A
+ * login before them and options after them stay unchanged.
  */
 function membersOf(rest: string): string {
   const [, login = '', members = '', options = ''] = /^(\/\/(?:.*@)?)([^?]*)(.*)$/s.exec(rest) ?? []
-  return login === '' ? rest : `${login}${list(members).map(address).join(',')}${options}`
+  const addresses = list(members).map((member) => member.replace(/^[a-z][a-z\d+.-]*:\/\/|\/$/gi, ''))
+  return login === '' ? rest : `${login}${addresses.join(',')}${options}`
 }
 
 /** Whether the store has the form `etcd:DIR`, for which the node starts its own etcd in that folder. */

@@ -2,6 +2,7 @@
 
 import { invalid } from '../../system/invalid.ts'
 import type { Entry } from '../files/config-file.ts'
+import { isUndecoded, NOT_DECODED } from '../files/text.ts'
 import { OPTIONS } from '../options/options.ts'
 import { sameName } from '../options/values.ts'
 import { nearest } from '../spelling.ts'
@@ -41,15 +42,12 @@ export function byOptionKey(entries: readonly Entry[], file: string): Map<string
     // Do not quote such a key: it may be the rest of a secret that contains a comma or a line break.
     if (/^=*$/.test(String(value ?? '')) && !nearest(written, OPTIONS))
       throw invalid(
-        `the file ${file} has an unknown key without a value: put a value with special characters in quotes, and on one line`
+        `the file ${file} has an unknown key without a value: put a value with special characters in quotes, and on one line, and check that the file's extension names its format`
       )
     if (given.has(key)) throw invalid(`${key} is in the file ${file} twice`)
-    if (`${key}${value}`.includes(UNKNOWN))
-      throw invalid(`${key} in ${file} is not UTF-8: save the file in that encoding`)
+    // A folder with a file for each setting has no parser that would have checked this.
+    if (isUndecoded(String(value))) throw invalid(`${key} in ${file} ${NOT_DECODED}`)
     given.set(key, value)
   }
   return given
 }
-
-/** What a decoder writes for bytes that are not text. */
-const UNKNOWN = '\ufffd'

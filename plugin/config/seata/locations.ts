@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, extname, isAbsolute, join } from 'node:path'
 import type { Entry } from '../files/config-file.ts'
+import { decoded } from '../files/text.ts'
 
 /** The extensions of Spring's files. Later ones take precedence. */
 export const EXTENSIONS = ['.yaml', '.yml', '.properties']
@@ -85,10 +86,13 @@ export function variantOf(path: string, profile: string, extension = extname(pat
   return join(dirname(path), `${basename(path, extname(path))}-${profile}${extension}`)
 }
 
-/** The settings of a folder in which the path of each file is a key, and its content the value. */
+/**
+ * The settings of a folder in which the path of each file is a key, and its content the value. Such a folder may also
+ * hold key stores, so a value is checked for bytes that are no text only when it is used.
+ */
 export function readTree(folder: string): Entry[] {
   return visibleIn(folder).map((path) => [
     basename(path),
-    isFolder(path) ? Object.fromEntries(readTree(path)) : readFileSync(path, 'utf8').replace(/\r?\n$/, '')
+    isFolder(path) ? Object.fromEntries(readTree(path)) : decoded(readFileSync(path)).replace(/\r?\n$/, '')
   ])
 }

@@ -6,7 +6,7 @@ import { parseRegistryUrl } from '../../../gateway/discovery/registry/url.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { invalid } from '../../system/invalid.ts'
-import { type Entry, parseConfigText } from '../files/config-file.ts'
+import { type Entry, parseNacosText } from '../files/config-file.ts'
 import { PATTERNS } from './patterns.ts'
 import { urlsOf } from './registries.ts'
 import type { Note } from './row.ts'
@@ -69,7 +69,7 @@ export async function readNacos(settings: Settings, timeoutMs = TIMEOUT_MS): Pro
 
 function parsed(text: string, dataId: string, file: string): Entry[] {
   try {
-    return parseConfigText(text, /\.(ya?ml|json|conf)$/i.test(dataId) ? dataId : '.properties').flat()
+    return parseNacosText(text, dataId).flat()
   } catch (error) {
     throw invalid(`the settings in ${file} cannot be read: ${(error as Error).message.split('\n')[0]}`)
   }

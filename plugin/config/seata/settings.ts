@@ -3,6 +3,7 @@
 import { homedir, tmpdir } from 'node:os'
 import { invalid } from '../../system/invalid.ts'
 import type { Entry } from '../files/config-file.ts'
+import { isUndecoded, NOT_DECODED } from '../files/text.ts'
 import { isSecretKey } from '../options/secret-keys.ts'
 import { resolvePlaceholders } from './placeholders.ts'
 
@@ -177,6 +178,12 @@ export class Settings {
 
   /** Replaces the placeholders in the text of a key. Throws SEATA_OPTION_INVALID. */
   resolved(text: string, key: string, file: string): string {
+    const resolved = this.#withoutPlaceholders(text, key, file)
+    if (!isUndecoded(resolved)) return resolved
+    throw invalid(`${isUndecoded(text) ? '' : 'the value of a placeholder in '}${key} in ${file} ${NOT_DECODED}`)
+  }
+
+  #withoutPlaceholders(text: string, key: string, file: string): string {
     try {
       return resolvePlaceholders(text, (name) => this.#valueOf(name))
     } catch (error) {

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { bareSecret, spellingsOf } from '../../../tc-core/base/secrets.ts'
 import { sign } from '../../../tc-core/wire/signature.ts'
-import { decoded } from '../../config/files/config-file.ts'
+import { decoded, isUndecoded, NOT_DECODED } from '../../config/files/text.ts'
 import { plainAddress } from './networks.ts'
 import type { AccessKeySource, ClientRules } from './schema.ts'
 
@@ -35,6 +35,7 @@ function readAccessKey(name: string, { secret, variable, file, anyAddress = fals
   const found = secret ?? (file === undefined ? process.env[variable!] : decoded(readFileSync(file)).trimEnd())
   if (!found || bareSecret(found) === '')
     throw new Error(`the access key ${name} has no secret: ${file ?? `the variable ${variable}`} is empty`)
+  if (file !== undefined && isUndecoded(found)) throw new Error(`the file ${file} ${NOT_DECODED}`)
   return { secret: found, anyAddress }
 }
 

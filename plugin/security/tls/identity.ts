@@ -3,6 +3,7 @@
 import { constants, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
 import { renewalTime } from '../../../tc-core/base/limits.ts'
+import { decoded } from '../../config/files/text.ts'
 
 /** The deadlines of a set of certificates, in Unix ms. */
 export interface Deadlines {
@@ -71,7 +72,7 @@ export function certificatesIn(file: Buffer, what: string): X509Certificate[] {
   const certificates = blocksIn(file, /CERTIFICATE$/).map((pem) => new X509Certificate(pem))
   if (certificates.length === 0) throw new Error(`${what} has no certificate in PEM format`)
   // Otherwise a file that is only half written would be used, without the rest of the chain or some authorities.
-  if ((file.toString().match(/^\uFEFF?-----BEGIN/gm)?.length ?? 0) > blocksIn(file, /./).length)
+  if ((decoded(file).match(/^\uFEFF?-----BEGIN/gm)?.length ?? 0) > blocksIn(file, /./).length)
     throw new Error(`${what} is incomplete: a block has no end`)
   return certificates
 }
@@ -81,6 +82,6 @@ export function certificatesIn(file: Buffer, what: string): X509Certificate[] {
  * curve.
  */
 function blocksIn(file: Buffer, kind: RegExp): string[] {
-  const blocks = file.toString().matchAll(/-----BEGIN ([A-Z0-9 ]+)-----[^-]+(?:-[^-]+)*-----END \1-----/g)
+  const blocks = decoded(file).matchAll(/-----BEGIN ([A-Z0-9 ]+)-----[^-]+(?:-[^-]+)*-----END \1-----/g)
   return [...blocks].flatMap(([block, name]) => (kind.test(name!) ? [`${block.replaceAll('\r', '')}\n`] : []))
 }

@@ -15,33 +15,17 @@ const IPV6 = '2001:db8:2bb0:5403:b484:9028:fafb:986a'
 
 /** By option: its value, and all texts that mean it. */
 const MEANS: readonly (readonly [Command, string, unknown, readonly string[]])[] = [
-  [
-    'start',
-    'port',
-    8091,
-    ['8091', ' 8091\r', '"8091"', "'8091'", '+8091', '8_091', '8091.0', '0x1f9b', '８０９１', '“8091”']
-  ],
+  ['start', 'port', 8091, ['8091', ' 8091\r', '"8091"', "'8091'", '8_091']],
   ['start', 'maxTransactions', 1_000_000, ['1000000', '1_000_000', '1e6']],
-  ['start', 'maxCommitRetryTimeout', -1, ['-1', ' "-1" ', '−1', '–1']],
+  ['start', 'maxCommitRetryTimeout', -1, ['-1', ' "-1" ']],
   ['node', 'learner', true, ['true', 'True', 'TRUE', 'yes', 'on', '1', '"true"']],
   ['start', 'rollbackFailedUnlockEnable', false, ['false', 'FALSE', 'no', 'Off', '0']],
   ['start', 'logLevel', 'warn', ['warn', 'WARN', ' warn ']],
   ['start', 'shardingStrategy', 'consistent-hash', ['consistent-hash', 'CONSISTENT_HASH', 'consistentHash']],
   ['start', 'host', '0.0.0.0', ['0.0.0.0', '*', '"0.0.0.0"']],
   ['start', 'host', '::1', ['::1', '[::1]']],
-  [
-    'start',
-    'advertise',
-    'seata.example:8091',
-    ['seata.example:8091', 'http://seata.example:8091/', 'tcp://seata.example:8091', 'seata://seata.example:8091']
-  ],
   ['start', 'advertise', `${IPV6}:8091`, [`[${IPV6}]:8091`, `${IPV6}:8091`]],
-  [
-    'gateway',
-    'nodes',
-    'a:9091,b:9091',
-    ['a:9091,b:9091', 'a:9091, b:9091', 'a:9091;b:9091', 'http://a:9091 http://b:9091']
-  ],
+  ['gateway', 'nodes', 'a:9091,b:9091', ['a:9091,b:9091', 'a:9091, b:9091', 'a:9091;b:9091', 'a:9091 b:9091']],
   [
     'gateway',
     'upstream',
@@ -53,20 +37,7 @@ const MEANS: readonly (readonly [Command, string, unknown, readonly string[]])[]
     ]
   ],
   ['start', 'traceKeep', 'rollback,slow', ['rollback,slow', 'Rollback, slow', 'rollback slow']],
-  [
-    'start',
-    'kv',
-    'sqlite:./data',
-    [
-      'sqlite:./data',
-      'sqlite://./data',
-      './data',
-      'SQLite:./data',
-      '"sqlite:./data"',
-      'sqlite:"./data"',
-      'sqlite: ./data'
-    ]
-  ],
+  ['start', 'kv', 'sqlite:./data', ['sqlite:./data', 'sqlite://./data', './data', 'SQLite:./data', '"sqlite:./data"']],
   ['start', 'kv', 'sqlite:..', ['sqlite:..', '..']],
   ['start', 'kv', 'sqlite:/var/lib/seata', ['sqlite:/var/lib/seata', '/var/lib/seata']],
   ['start', 'kv', `sqlite:${homedir()}/data`, ['sqlite:~/data', '~/data', 'sqlite://~/data']],
@@ -75,7 +46,8 @@ const MEANS: readonly (readonly [Command, string, unknown, readonly string[]])[]
   ['start', 'kv', 'redis://me:Secret@a:6379', ['redis://me:Secret@a:6379', 'Redis://me:Secret@a:6379']],
   ['start', 'kv', 'etcd://a:1,b:2', ['etcd://a:1,b:2', 'etcd://a:1, b:2', 'etcd://a:1;b:2', 'etcd://a:1,etcd://b:2']],
   ['start', 'cluster', '007', ['007', '"007"']],
-  ['gateway', 'clusterKey', ' "0123" ', [' "0123" ']]
+  ['gateway', 'clusterKey', ' "0123" ', [' "0123" ']],
+  ['gateway', 'clusterKey', '“a\u200bb”', ['“a\u200bb”']]
 ]
 
 const NODES = { nodes: 'n:9091' }
@@ -166,19 +138,25 @@ test('a file means the same in every encoding and with all line ends', (t) => {
   understands(t, 'UTF-8 with a mark', withMark(FILE))
   understands(t, 'JSON with a mark', withMark(JSON_FILE))
   understands(t, 'UTF-16, as PowerShell writes it', Buffer.from(withMark(dos(FILE)), 'utf16le'))
-  understands(t, 'UTF-16 without a mark', Buffer.from(FILE, 'utf16le'))
   understands(t, 'UTF-16, the other way round', utf16be(withMark(FILE)))
-  understands(t, 'UTF-16, the other way round and without a mark', utf16be(FILE))
   understands(t, 'a code page, with letters of its own in a comment only', Buffer.from(FILE, 'latin1'))
   understands(t, 'ends of line of Windows', dos(FILE))
   understands(t, 'ends of line of old Macs', FILE.replaceAll('\n', '\r'))
-  understands(t, 'spaces from a web page', FILE.replaceAll(': ', ':\u00a0'))
 })
 
 /** What is written, and what the message must contain. */
 const MISTAKES: readonly (readonly [readonly string[], NodeJS.ProcessEnv, RegExp])[] = [
   [['--port', '8,091'], {}, /^--port is "8,091", but must be a whole number, 0 to 65535$/],
   [['--port', '1.000'], {}, /--port is "1.000"/],
+  ...['+8091', '8091.0', '0x1f9b', '0o17', '８０９１', '−1'].map(
+    (port) => [['--port', port], {}, /but must be a whole number/] as const
+  ),
+  [['--advertise', 'http://seata.example:8091/'], {}, /but must be HOST:PORT/],
+  [['--kv', 'sqlite:./data\u200b'], {}, /^--kv has an invisible character: remove that$/],
+  [['--audit-log', '“audit.log”'], {}, /^--audit-log has curly quotes: remove that$/],
+  [['--kv', 'sqlite:"./data"'], {}, /^--kv has a space or a quote before its folder/],
+  [['--kv', 'sqlite: ./data'], {}, /^--kv has a space or a quote before its folder/],
+  [[], { SEATA_KV: 'redis://:secret\n@a:1' }, /^SEATA_KV has a line break at the end of a password: remove that$/],
   [[], { SEATA_PORT: 'abc' }, /^SEATA_PORT is "abc"/],
   [['--host', '0.0.0.0:8091'], {}, /--host is "0.0.0.0:8091", but must be an address or host name, without a port/],
   [['--host', 'http://0.0.0.0'], {}, /--host is/],
@@ -221,7 +199,28 @@ test('an unreadable file gets one message', (t) => {
   says('SEATA_PORT: 1', /^SEATA_PORT in \S+ is not an option, did you mean port\?$/)
   says('constructor: 1', /^constructor in \S+ is not an option$/)
   says('port: x', /^port in \S+ is "x", but must be/)
-  says(Buffer.from('cluster: Köln', 'latin1'), /^cluster in \S+ is not UTF-8: save the file in that encoding$/)
+  says(Buffer.from('cluster: Köln', 'latin1'), /seata.yml cannot be read: line 1 is neither UTF-8 nor/)
+  for (const text of ['port:18091\nhost: a', 'host: a\nport:18091'])
+    says(text, /: write each key with a colon and a plain space after it, as in "port: 8091"$/)
+  says('host: "a', /texts with special characters need quotes$/)
+  for (const text of [
+    '// ours\n{"port": 1}',
+    '{\n  // ours\n  "port": 1\n}',
+    '{\n  /* ours */\n  "port": 1\n}',
+    '{\n  "port": 1 // ours\n}',
+    '{\n  "port": 1, // ours\n}',
+    '{\n  "host": "a" // ours\n}',
+    '{"port": 1}\n// ours'
+  ])
+    says(text, /a comment must begin with #, also in JSON$/)
+})
+
+test('slashes in a value are no comment', (t) => {
+  const file = join(temporaryDirectory(t), 'seata.yml')
+  for (const text of ['clusterKey: a //b', '{ "clusterKey": "a //b" }']) {
+    writeFileSync(file, text)
+    t.is(readArguments('start', ['--config', file], {}).config.clusterKey, 'a //b')
+  }
 })
 
 test('a store in the folder that earlier versions used is opened there, with a warning', (t) => {

@@ -1,7 +1,10 @@
 // The access file, as people write it: mistakes are named, and no message repeats a secret.
 import { writeFileSync } from 'node:fs'
 import test, { type ExecutionContext } from 'ava'
+import { NOT_DECODED } from '../../../plugin/config/files/text.ts'
+import { parseParticipants } from '../../../plugin/participants/participants-file.ts'
 import { openAccessFile } from '../../../plugin/security/access-file.ts'
+import { readAccessKeys } from '../../../plugin/security/clients/access-key.ts'
 import { silentLog } from '../../support/log.ts'
 import { accessFile, RULES } from './access-files.ts'
 
@@ -32,11 +35,33 @@ test('YAML and JSON, with any line ends and encoding', (t) => {
     FILE,
     FILE.replaceAll('\n', '\r\n'),
     `\ufeff${FILE}`,
+    Buffer.from(`# für\n${FILE}`, 'latin1'),
+    Buffer.from(`\ufeff${FILE}`, 'utf16le').swap16(),
     Buffer.from(`\ufeff${FILE}`, 'utf16le'),
     JSON.stringify({ ...expected, open: ['health', 'metrics'] })
   ])
     t.like(read(t, content), expected)
   t.deepEqual(read(t, '{}'), {})
+})
+
+test('a secret in a file of its own keeps every character, or is refused', (t) => {
+  const file = accessFile(t, '')
+  const secretIn = (content: string | Buffer) => {
+    writeFileSync(file, content)
+    return readAccessKeys({ keys: { shop: { file } } }).get('shop')!.secret
+  }
+  for (const content of ['é\u00a0b\n', '\ufeffé\u00a0b\r\n', Buffer.from('\ufeffé\u00a0b\r\n', 'utf16le')])
+    t.is(secretIn(content), 'é\u00a0b')
+  for (const content of [Buffer.from('é', 'latin1'), Buffer.from('ab', 'utf16le')])
+    t.throws(() => secretIn(content), { message: `the file ${file} ${NOT_DECODED}` })
+})
+
+test('the file of participants and its secret files must be text too', (t) => {
+  const file = accessFile(t, '')
+  const text = `# für\nshop: { url: "http://a/café", secrets: [{ file: ${JSON.stringify(file)} }] }`
+  t.throws(() => parseParticipants(Buffer.from(text, 'latin1')), { message: `line 2 ${NOT_DECODED}` })
+  writeFileSync(file, 'whsec_', 'utf16le')
+  t.throws(() => parseParticipants(Buffer.from(text)), { message: `the file with secret 1 of shop ${NOT_DECODED}` })
 })
 
 const MISTAKES = {
@@ -57,6 +82,7 @@ const MISTAKES = {
     /line 11.*quotes/
   ],
   'a secret that begins with a bar': [`${FILE}clients:\n  keys:\n    a:\n      secret: |my-secret\n`, /line 11/],
+  'a name in ISO-8859-1': [Buffer.from(FILE.replace('vera', 'véra'), 'latin1'), /: line 2 is neither UTF-8 nor/],
   'a tab': [FILE.replace('    role', '\trole'), /[Tt]abs/],
   'a password that is not hashed': [FILE.replace(vera!.password, 'my secret'), /the password of vera is not as/],
   'a token that is not hashed': [FILE.replace(tool!.hash, 'my secret'), /the hash of the token grafana is not as/],

@@ -162,7 +162,7 @@ test('variables from Kubernetes secrets and env files', (t) => {
   t.regex(warning('$(CLUSTER_KEY)')!, /easy to guess/)
   for (const blank of ['\n', ' ', '""']) t.regex(warning(blank)!, /nothing but white space/)
   t.is(started(t, [], { SEATA_ALERT_URL: `https://a/${HEAD}\n` })!.config.alertUrl, `https://a/${HEAD}`)
-  t.is(parseRedisUrl(started(t, [], { SEATA_KV: `redis://:${HEAD}\n@a:1` })!.config.kv).password, HEAD)
+  t.is(started(t, [], { SEATA_KV: `redis://:${HEAD}\n@a:1` }), null)
 })
 
 test('processes and commands accept each other if their keys differ only by a line break or quotes', (t) => {

@@ -1,6 +1,6 @@
 // Settings of Seata's server that take one of a few words.
 import test from 'ava'
-import { read, readText } from './read.ts'
+import { AS_YAML, read, readText } from './read.ts'
 
 test('an unknown word prevents the start, and the error lists the known ones', (t) => {
   for (const [key, word, known] of [
@@ -33,5 +33,5 @@ test('it is only a warning for a switch, or if one of our options overrides the 
 
 test("words may have any case, and switches have YAML's spellings", (t) => {
   const text = 'seata: { store.mode: FILE, server.ratelimit: { enable: yes, bucketTokenNumPerSecond: 5 } }'
-  t.like(readText(t, text).config, { beginRate: 5 })
+  t.like(readText(t, text, AS_YAML).config, { beginRate: 5 })
 })

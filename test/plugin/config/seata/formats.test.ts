@@ -4,10 +4,11 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { readArguments } from '../../../../plugin/commands/common/arguments.ts'
+import { parseNacosText } from '../../../../plugin/config/files/config-file.ts'
 import { parseHocon } from '../../../../plugin/config/files/hocon.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { slowTest } from '../../../support/slow-test.ts'
-import { readText } from './read.ts'
+import { AS_HOCON, AS_YAML, readText } from './read.ts'
 
 const YAML = `# 事务
 seata:
@@ -35,24 +36,101 @@ const ENCODINGS: Readonly<Record<string, (text: string) => string | Buffer>> = {
   'UTF-8': (text) => text,
   'UTF-8 with a mark': (text) => `\ufeff${text}`,
   'UTF-16 of PowerShell': (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'),
-  'UTF-16 without a mark': (text) => Buffer.from(text.replace(/^.*\n/, ''), 'utf16le'),
   'UTF-16, the other way round': (text) => utf16be(`\ufeff${text}`),
   'a code page, in a comment': (text) => Buffer.from(text.replace('事务', 'für'), 'latin1'),
   'line ends of Windows': (text) => text.replaceAll('\n', '\r\n'),
   'line ends of old Macs': (text) => text.replaceAll('\n', '\r'),
-  'spaces from a web page': (text) => text.replaceAll(' ', '\u00a0'),
   'no line end at the end': (text) => text.trimEnd(),
   'empty lines and spaces': (text) => `\n\n${text.replaceAll('\n', '  \n\n')}`
 }
 
 slowTest('a file means the same in every format and encoding', (t) => {
-  for (const [format, text] of Object.entries({ YAML, PROPERTIES, HOCON })) {
+  for (const [format, text] of Object.entries({ yml: YAML, properties: PROPERTIES, conf: HOCON })) {
     for (const [encoding, encoded] of Object.entries(ENCODINGS)) {
-      const { config, warnings } = readText(t, encoded(text))
+      const { config, warnings } = readText(t, encoded(text), { name: `settings.${format}` })
       t.like(config, { port: 8191, httpPort: 7191, undoLogSaveDays: 9 }, `${format}, ${encoding}`)
       t.is(warnings.length, 1, `${format}, ${encoding}: ${warnings.join()}`)
     }
   }
+})
+
+test('the extension decides the format, whatever the first line looks like', (t) => {
+  const files = {
+    'file.conf': 'server: {\n  servicePort: 8191\n  undo: {\n    logSaveDays: 9\n  }\n}',
+    'FILE.CONF': HOCON,
+    'config.txt': 'server.servicePort 8191',
+    'a.properties': 'other = {\nserver.servicePort:8191',
+    'a.json': '{\n\t"port": 8191\n}',
+    'a.yaml': YAML,
+    'a.cfg': YAML,
+    settings: YAML
+  }
+  for (const [name, text] of Object.entries(files)) t.is(readText(t, text, { name }).config.port, 8191, name)
+  for (const text of [PROPERTIES, HOCON, 'port=1'])
+    t.throws(() => readText(t, text, { name: 'settings' }), { message: /give it the extension .properties or .conf$/ })
+  for (const [dataId, text] of Object.entries({
+    seata: 'a=b',
+    'seata.cfg': 'a b',
+    'a.yml': 'a: "b"',
+    'a.conf': '{a:b}'
+  }))
+    t.deepEqual(parseNacosText(text, dataId), [[['a', 'b']]], dataId)
+})
+
+const SECOND_LINES = {
+  'a.yml': ['seata.store.file.dir: données', 'clé: 1', 'clusterKey: "é" # x', 'clusterKey: [é]'],
+  'a.json': ['{"clusterKey": "é"}'],
+  'a.properties': ['store.file.dir=données', 'clé=1'],
+  'a.conf': ['store { file.dir = données }', 'clusterKey = "é"', 'clé = 1', 'a = [é]']
+}
+
+test('bytes that are no text are refused in keys and values, with the file and the line', (t) => {
+  for (const [name, lines] of Object.entries(SECOND_LINES)) {
+    const refuses = (bytes: Buffer, line: string) =>
+      t.throws(() => readText(t, bytes, { name }), {
+        message: new RegExp(
+          `${name} cannot be read: line ${line} is neither UTF-8 nor UTF-16 with a byte order mark: save it as UTF-8$`
+        )
+      })
+    for (const line of lines) {
+      refuses(Buffer.from(`# für\r\n${line}\r\n`, 'latin1'), '2')
+      for (const withoutMark of [Buffer.from(`# a\n${line}`, 'utf16le'), utf16be(`# a\n${line}`)])
+        refuses(withoutMark, '[12]')
+    }
+  }
+})
+
+test('bytes that are no text do no harm in a comment after a value', (t) => {
+  const files = { 'a.yml': 'cluster: >- # für\n  a\nport: 1 # für', 'a.conf': 'cluster = a // für\nport = 1 # für' }
+  for (const [name, text] of Object.entries(files))
+    t.like(readText(t, Buffer.from(text, 'latin1'), { name }).config, { cluster: 'a', port: 1 }, name)
+})
+
+test('a folder of settings may hold binary files, but a setting that is used must be text', (t) => {
+  const folder = temporaryDirectory(t)
+  const read = (text: string) => readText(t, `spring.config.import=configtree:${folder}/\n${text}`).config
+  writeFileSync(join(folder, 'keys.jks'), Buffer.of(0xfe, 0xed, 0xfe, 0xed, 0))
+  writeFileSync(join(folder, 'place'), Buffer.from('\ufeffdonnées\r\n', 'utf16le'))
+  t.is(read('store.file.dir=${place}').kv, 'sqlite:données')
+  writeFileSync(join(folder, 'place'), 'données', 'latin1')
+  t.throws(() => read('store.file.dir=${place}'), { message: /placeholder in store.file.dir in \S+ is neither UTF-8/ })
+  for (const key of ['seata.store.file.dir', 'seata.clusterKey']) {
+    writeFileSync(join(folder, key), 'données', 'latin1')
+    t.throws(() => read('store.mode=file'), { message: new RegExp(`${key.slice(6)} in \\S+ is neither UTF-8`) })
+  }
+})
+
+test('a non-breaking space stays in a secret, and is refused as an indent or a separator', (t) => {
+  const files = {
+    'a.yml': 'clusterKey: a\u00a0b',
+    'a.properties': 'clusterKey=a\u00a0b',
+    'a.conf': 'clusterKey\u00a0= a\u00a0b'
+  }
+  for (const [name, text] of Object.entries(files))
+    t.is(readText(t, text, { name }).config.clusterKey, 'a\u00a0b', name)
+  const message = /line 2 has a non-breaking space in a key: replace it with a plain space$/
+  t.throws(() => readText(t, 'server:\n\u00a0\u00a0port: 7091', AS_YAML), { message })
+  t.throws(() => readText(t, 'port=1\nstore.mode\u00a0file'), { message })
 })
 
 test('keys match in every spelling, nested and flat', (t) => {
@@ -67,7 +145,7 @@ test('keys match in every spelling, nested and flat', (t) => {
     '{"seata": {"server": {"undo": {"logSaveDays": 9}}}}',
     'x: &undo\n  log-save-days: 9\nseata:\n  server:\n    undo:\n      <<: *undo'
   ]
-  for (const text of spellings) t.is(readText(t, text).config.undoLogSaveDays, 9, text)
+  for (const text of spellings) t.is(readText(t, text, AS_YAML).config.undoLogSaveDays, 9, text)
 })
 
 test('of a key that is there twice, the last value counts, with a warning if they differ', (t) => {
@@ -77,7 +155,7 @@ test('of a key that is there twice, the last value counts, with a warning if the
   )
   t.is(config.undoLogSaveDays, 9)
   t.regex(warnings.join('\n'), /^server\.undo\.log-save-days is in \S+ twice, and the last value counts\nonly/)
-  t.throws(() => readText(t, 'seata:\n  store: {}\n  store: {}'), { message: /Map keys must be unique/ })
+  t.throws(() => readText(t, 'seata:\n  store: {}\n  store: {}', AS_YAML), { message: /Map keys must be unique/ })
 })
 
 test('quotes around a value do not matter', (t) => {
@@ -93,16 +171,21 @@ test('values keep their special characters', (t) => {
     'registry.type=nacos\nregistry.nacos.serverAddr=n:1\nregistry.nacos.username=u\nregistry.nacos.password=a=b:c#d!\\u0041'
   t.regex(readText(t, text).config.registry as string, /^nacos:\/\/u:a%3Db%3Ac%23d!A@n:1/)
   const yaml = 'registry: { type: nacos, nacos: { server-addr: "n:1", username: u, password: "a=b: #c" } }'
-  t.regex(readText(t, yaml).config.registry as string, /^nacos:\/\/u:a%3Db%3A%20%23c@n:1/)
+  t.regex(readText(t, yaml, AS_YAML).config.registry as string, /^nacos:\/\/u:a%3Db%3A%20%23c@n:1/)
 })
 
 test('our own options work in every format, and beside settings of Seata, which they override', (t) => {
-  for (const text of ['port=1234\nkv=memory:', 'port = 1234\nkv = "memory:"\nlimits { }', 'port: 1234\nkv: "memory:"'])
-    t.like(readText(t, text.replace('\nlimits { }', '')).config, { port: 1234, kv: 'memory:' }, text)
+  const files = {
+    'a.properties': 'port=1234\nkv=memory:',
+    'a.conf': 'port = 1234\nkv = "memory:"',
+    'a.yml': 'port: 1234\nkv: "memory:"'
+  }
+  for (const [name, text] of Object.entries(files))
+    t.like(readText(t, text, { name }).config, { port: 1234, kv: 'memory:' }, text)
   const mixed =
     'kv: etcd://a:1\nregistry: "nacos://n:1"\nseata:\n  port: 1234\n  server: { service-port: 1 }\n  store: { file: { dir: x } }'
-  t.like(readText(t, mixed).config, { port: 1234, kv: 'etcd://a:1', registry: 'nacos://n:1' })
-  t.is(readText(t, mixed, { args: ['--port', '5'], env: { SEATA_KV: 'memory:' } }).config.port, 5)
+  t.like(readText(t, mixed, AS_YAML).config, { port: 1234, kv: 'etcd://a:1', registry: 'nacos://n:1' })
+  t.is(readText(t, mixed, { ...AS_YAML, args: ['--port', '5'], env: { SEATA_KV: 'memory:' } }).config.port, 5)
   t.throws(() => readText(t, 'port=1\nstore.mode=file\nPort=2'), { message: /^port is in the file \S+ twice$/ })
   t.throws(() => readText(t, 'prot=1'), { message: /^prot in \S+ is not an option, did you mean port\?$/ })
 })
@@ -116,13 +199,21 @@ seata: { server: { undo: { log-save-days: 2 } } }
 spring.profiles: test
 seata.server.undo.log-save-days: 3
 `
-  const days = (env: NodeJS.ProcessEnv, content = text) => readText(t, content, { env }).config.undoLogSaveDays
+  const days = (env: NodeJS.ProcessEnv, content = text, name = 'a.yml') =>
+    readText(t, content, { name, env }).config.undoLogSaveDays
   t.is(days({}), 1)
   t.is(days({ SPRING_PROFILES_ACTIVE: 'production' }), 2)
   t.is(days({ SPRING_PROFILES_ACTIVE: 'production,test' }), 3)
   t.is(days({}, `spring.profiles.active: test\n${text}`), 3)
-  t.is(days({}, 'server.undo.logSaveDays=1\n#---\nspring.config.activate.on-profile=x\nserver.undo.logSaveDays=2'), 1)
-  t.regex(readText(t, text).infos[0]!, /^the part of \S+ for the profile production is left out$/)
+  t.is(
+    days(
+      {},
+      'server.undo.logSaveDays=1\n#---\nspring.config.activate.on-profile=x\nserver.undo.logSaveDays=2',
+      'a.properties'
+    ),
+    1
+  )
+  t.regex(readText(t, text, AS_YAML).infos[0]!, /^the part of \S+ for the profile production is left out$/)
 })
 
 test('several files are one configuration, and the last one takes precedence', (t) => {
@@ -146,11 +237,15 @@ test('what is no file of settings gets one message', (t) => {
     t.throws(() => readText(t, '', { args }), { code: 'SEATA_OPTION_INVALID', message })
   refuses(['--config', join(folder, 'conf')], /conf cannot be read: EISDIR: .*; name a file in it$/)
   refuses(['--config', `${folder}/a.yml,b.yml`], /a\.yml cannot be read: ENOENT/)
-  t.throws(() => readText(t, 'store {\n  mode = "file"\n'), {
+  t.throws(() => readText(t, 'store {\n  mode = "file"\n', AS_HOCON), {
     message: /line 1: the block store has no end, a } is missing$/
   })
-  t.throws(() => readText(t, 'seata:\n\tstore:\n\t\tmode: db'), { message: /cannot be read: .* indent with spaces$/ })
-  t.throws(() => readText(t, 'seata:\n  a:\n   b: 1\n     c: 2'), { message: /indent the keys of a block equally$/ })
+  t.throws(() => readText(t, 'seata:\n\tstore:\n\t\tmode: db', AS_YAML), {
+    message: /cannot be read: .* indent with spaces$/
+  })
+  t.throws(() => readText(t, 'seata:\n  a:\n   b: 1\n     c: 2', AS_YAML), {
+    message: /indent the keys of a block equally$/
+  })
   for (const name of ['empty.yml', 'empty.properties', 'empty.conf'])
     for (const text of ['', '\n\n', '# nothing\n', '\ufeff']) t.is(readText(t, text, { name }).config.port, 8091, name)
 })
@@ -182,9 +277,9 @@ k
 test('placeholders work in our own options too, if the file has settings of Seata', (t) => {
   const kv = 'redis://:${PASSWORD}@${seata.store.redis.host:none}:6379'
   const text = `seata:\n  store: { redis: { host: r1 } }\n  kv: ${kv}\n  port: \${PORT:8123}`
-  t.like(readText(t, text, { env: { PASSWORD: 'a+b' } }).config, { kv: 'redis://:a+b@r1:6379', port: 8123 })
+  t.like(readText(t, text, { ...AS_YAML, env: { PASSWORD: 'a+b' } }).config, { kv: 'redis://:a+b@r1:6379', port: 8123 })
   t.is(
-    readText(t, `kv: ${kv}`, { env: { PASSWORD: 'a+b' } }).config.kv,
+    readText(t, `kv: ${kv}`, { ...AS_YAML, env: { PASSWORD: 'a+b' } }).config.kv,
     kv,
     'a file without them means what it always did'
   )
@@ -192,13 +287,13 @@ test('placeholders work in our own options too, if the file has settings of Seat
 
 test('our own options may differ in each profile', (t) => {
   const text = 'store.mode: file\nport: 8123\n---\nspring.config.activate.on-profile: prod\nport: 8124'
-  t.is(readText(t, text).config.port, 8123)
-  t.is(readText(t, text, { env: { SPRING_PROFILES_ACTIVE: 'prod' } }).config.port, 8124)
+  t.is(readText(t, text, AS_YAML).config.port, 8123)
+  t.is(readText(t, text, { ...AS_YAML, env: { SPRING_PROFILES_ACTIVE: 'prod' } }).config.port, 8124)
 })
 
 test('a file without settings, as a failed export leaves it, is a warning', (t) => {
   for (const text of ['', '# nothing\n', '{}', '\ufeff\r\n'])
-    t.regex(readText(t, text).warnings.join(), /settings contains no settings$/, JSON.stringify(text))
+    t.regex(readText(t, text, AS_YAML).warnings.join(), /settings.yml contains no settings$/, JSON.stringify(text))
 })
 
 test('the file of a profile is read after the one that it adds to', (t) => {

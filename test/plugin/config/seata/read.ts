@@ -9,6 +9,10 @@ import { temporaryDirectory } from '../../../support/directory.ts'
 
 export const SAMPLES = join(import.meta.dirname, 'samples')
 
+/** Choose another format than properties in `readText`. */
+export const AS_YAML = { name: 'settings.yml' }
+export const AS_HOCON = { name: 'settings.conf' }
+
 export interface Read {
   readonly config: Readonly<Record<string, unknown>>
   /** The lines that the log gets, without `info` or `warn`. */
@@ -21,11 +25,11 @@ export function readSample(name: string, command: Command = 'start', env: NodeJS
   return read(['--config', join(SAMPLES, name)], command, env)
 }
 
-/** @param name of the file, whose extension matters for some formats */
+/** @param name of the file, whose extension decides the format */
 export function readText(
   t: TestContext,
   content: string | Buffer,
-  { command = 'start', name = 'settings', args = [], env = {} }: Partial<Given> = {}
+  { command = 'start', name = 'settings.properties', args = [], env = {} }: Partial<Given> = {}
 ): Read {
   const file = join(temporaryDirectory(t), name)
   writeFileSync(file, content)

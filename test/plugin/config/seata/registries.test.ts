@@ -4,7 +4,7 @@ import { parseRegistryUrl } from '../../../../gateway/discovery/registry/url.ts'
 import type { Entry } from '../../../../plugin/config/files/config-file.ts'
 import { type Layer, nameOf, Settings } from '../../../../plugin/config/seata/settings.ts'
 import { ROWS } from '../../../../plugin/config/seata/table.ts'
-import { readText } from './read.ts'
+import { AS_HOCON, readText } from './read.ts'
 
 const inBothGroups = (url: string, rest = '') => `${url}?group=DEFAULT_GROUP${rest} ${url}?group=SEATA_GROUP${rest}`
 const LOCAL_NACOS = inBothGroups('nacos://127.0.0.1:8848')
@@ -68,7 +68,7 @@ test('each registry becomes a URL that the gateway takes', (t) => {
 
 test("without a group, a server registers in the default groups of all of Seata's versions", (t) => {
   t.is(readText(t, 'seata.registry.type=nacos').config.registry, LOCAL_NACOS)
-  t.is(readText(t, 'registry { type = "nacos" }').config.registry, LOCAL_NACOS)
+  t.is(readText(t, 'registry { type = "nacos" }', AS_HOCON).config.registry, LOCAL_NACOS)
 })
 
 test('several registries are several URLs, and file and raft are none', (t) => {
@@ -85,7 +85,7 @@ test('a NamingServer learns the transaction groups of the cluster', (t) => {
 })
 
 test('a registry that is not available is a warning', (t) => {
-  const { config, warnings } = readText(t, 'registry { type = "sofa" }')
+  const { config, warnings } = readText(t, 'registry { type = "sofa" }', AS_HOCON)
   t.is(config.registry, '')
   t.regex(warnings.join('\n'), /registry\.type .* sofa/)
 })

@@ -27,8 +27,11 @@ test('registry.conf brings the file.conf beside it', (t) => {
   const { config, warnings } = readSample('registry.conf')
   t.like(config, { ...COMMON, registry: 'nacos://nacos.example:8848?group=SEATA_GROUP&cluster=blue' })
   t.is(warnings.length, 1, warnings.join('\n'))
-  const alone = readText(t, readFileSync(join(SAMPLES, 'registry.conf')), { args: ['--kv', 'memory:'] })
-  t.regex(alone.warnings.join(), /settings refers to the file \S+file\.conf, which does not exist/)
+  const alone = readText(t, readFileSync(join(SAMPLES, 'registry.conf')), {
+    name: 'registry.conf',
+    args: ['--kv', 'memory:']
+  })
+  t.regex(alone.warnings.join(), /registry.conf refers to the file \S+file\.conf, which does not exist/)
 })
 
 test('one line for each reason, and warnings only where the operator has to do something', (t) => {

@@ -3,7 +3,7 @@ import test from 'ava'
 import { OPTIONS } from '../../../../plugin/config/options/options.ts'
 import { ROWS } from '../../../../plugin/config/seata/table.ts'
 import { slowTest } from '../../../support/slow-test.ts'
-import { readText } from './read.ts'
+import { AS_YAML, readText } from './read.ts'
 
 /** Settings, and the options that follow. */
 const EFFECTS: readonly (readonly [string, Readonly<Record<string, unknown>>])[] = [
@@ -112,8 +112,7 @@ slowTest('every key of the table is accepted, and has an effect or a line in the
   for (const { keys, options } of ROWS) {
     for (const key of keys.map((one) => one.replace('groups.*', 'groups.g1').replaceAll('*', 'x'))) {
       const { infos, warnings, result } = readText(t, `seata.${key}=${valueFor(key)}`, {
-        env: { SEATA_HOST: '::1' },
-        name: 'a'
+        env: { SEATA_HOST: '::1' }
       })
       t.deepEqual(
         warnings.filter((line) => /not a known/.test(line)),
@@ -145,11 +144,12 @@ test('an unknown or misspelt key is a warning that names the right one', (t) => 
 })
 
 test('an impossible value stops the start, and the message names the setting as it is in the file', (t) => {
-  const refuses = (text: string, message: RegExp) =>
-    t.throws(() => readText(t, text), { code: 'SEATA_OPTION_INVALID', message }, text)
+  const refuses = (text: string, message: RegExp, format = {}) =>
+    t.throws(() => readText(t, text, format), { code: 'SEATA_OPTION_INVALID', message }, text)
   refuses(
     'seata:\n  server:\n    undo:\n      log-save-days: x',
-    /^seata\.server\.undo\.log-save-days in \S+ is "x", but must be a whole/
+    /^seata\.server\.undo\.log-save-days in \S+ is "x", but must be a whole/,
+    AS_YAML
   )
   refuses('server.port=7091\nserver.servicePort=abc', /^server\.servicePort in \S+ is "abc"/)
   refuses(
@@ -159,7 +159,11 @@ test('an impossible value stops the start, and the message names the setting as 
 })
 
 test('another configuration center than Nacos is not read, and the log says what to do', (t) => {
-  const { warnings } = readText(t, 'seata:\n  config:\n    type: zk\n    zk:\n      server-addr: zk.example:2181\n')
+  const { warnings } = readText(
+    t,
+    'seata:\n  config:\n    type: zk\n    zk:\n      server-addr: zk.example:2181\n',
+    AS_YAML
+  )
   t.regex(
     warnings.join('\n'),
     /config\.type is zk, from which nothing is read: save the settings .* --config FILE,FILE$/

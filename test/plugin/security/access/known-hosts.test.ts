@@ -13,7 +13,7 @@ async function start(t: ExecutionContext, options: SeataOptions = {}) {
 }
 
 test('without logins, only our own pages and listed ones may ask', async (t) => {
-  const allowedHosts = 'https://Seata.example.com/, tools.example:8443'
+  const allowedHosts = 'Seata.example.com, tools.example:8443'
   const { port, ask } = await start(t, { allowedHosts, consoleUrl: 'https://console.example/ui/' })
   const cases: readonly [status: number, origin: string, host?: string, site?: string][] = [
     [200, `http://127.0.0.1:${port}`],

@@ -24,6 +24,12 @@ function read(cert: string, key = cert, ca: string | null = null) {
 
 const typed = (key: string, type: 'sec1' | 'pkcs1') => createPrivateKey(key).export({ type, format: 'pem' }).toString()
 
+test('files in UTF-16, as PowerShell writes them, are read', (t) => {
+  const saved = (text: string) => Buffer.from(`\uFEFF${text.replaceAll('\n', '\r\n')}`, 'utf16le')
+  const { options } = readIdentity(saved(own.cert), saved(own.key), saved(own.cert))
+  t.deepEqual(options, readIdentity(Buffer.from(own.cert), Buffer.from(own.key), Buffer.from(own.cert)).options)
+})
+
 test('files as people have them are read', (t) => {
   const chain = own.cert + middle.cert
   const sec1 = typed(own.key, 'sec1')
