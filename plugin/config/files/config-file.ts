@@ -44,7 +44,7 @@ export function readConfigFile(path: string, extension: string = extname(path)):
   }
 }
 
-/** Returns the documents of a text in Nacos. Seata's server takes it for properties, unless its data ID says otherwise. */
+/** Returns the documents of a text in Nacos, which has properties unless its data ID names another format. */
 export function parseNacosText(text: string, dataId: string): readonly Document[] {
   return parse(text, extname(dataId), parseProperties)
 }
