@@ -1,5 +1,6 @@
 // A client's request while it waits for its answer.
 import type { Dialect } from '../../tc-core/base/fields.ts'
+import { invariant } from '../../tc-core/base/invariant.ts'
 import type { BeginWait, Client, LinkRequest, Refusal } from '../../tc-core/link/contract.ts'
 import { type Failure, failureIn } from '../../tc-core/wire/failure.ts'
 import type { Header } from '../../tc-core/wire/frame.ts'
@@ -63,7 +64,19 @@ export interface PendingOwner {
 
 const NONE: readonly number[] = []
 
+/**
+ * Who has the request. It has one holder at a time, and only that holder acts on it.
+ *
+ *   state       holder                                      next state
+ *   `routing`   the gateway, which chooses the next step    any other
+ *   `sent`      an upstream, until it answers or refuses    `routing`
+ *   `parked`    routing/park.ts                             `routing`
+ *   `ended`     none: it is answered, or its client gone    `routing`, if a rollback goes on without its client
+ */
+export type PendingState = 'routing' | 'sent' | 'parked' | 'ended'
+
 export class Pending implements LinkRequest {
+  // What the client has sent.
   readonly session: ClientSession
   readonly client: Client
   /** Protocol version of the request's frame, and of the answer's. */
@@ -75,45 +88,8 @@ export class Pending implements LinkRequest {
   /** The id of the frame. */
   readonly id: number
   readonly type: number
-  fragment = -1
-  /** Set while the request waits for the fragment that guards its rows, and not for its own. */
-  lockHome: number | undefined = undefined
-  bytes: Buffer
-  start: number
-  end: number
-  proposed = ''
-  /**
-   * The request's number in this gateway, from which its idempotency key follows. It stays when the request is resent
-   * after parking, and changes when the request is routed anew.
-   */
-  number = 0
-  isRetry = false
-  mayWait = false
-  isRemoteAction = false
-  /** For a begin under load control: the fragment of its name. Otherwise -1. */
-  listedAt = -1
-  waited = 0
-  /** When the request was last sent to a fragment (ms); 0 if never. */
-  sentAt = 0
-  /**
-   * Since when the request has waited for a leader (ms). The time that a leader spent on ending the transaction does
-   * not count.
-   */
-  waitingSince: number
-  kept = false
-  policy: WaitPolicy
-  /** The fragments that were too full for this begin. */
-  refusedBy: readonly number[] = NONE
-  /** The fragment that the XID names, if the gateway does not know it and asks another one; otherwise -1. */
-  unknown = -1
   /** The client's traceparent; empty if it sent none or tracing is off. */
   readonly traceparent: string
-  /** Null if the request is not traced. */
-  spans: RequestSteps | null = null
-  /** The XID, kept for a span that is made afterwards. */
-  xid = ''
-  wasParked = false
-  origin = ''
   /** The merged request that this is a part of; null if the request has its own frame. */
   readonly envelope: Envelope | null
   readonly part: number
@@ -121,6 +97,48 @@ export class Pending implements LinkRequest {
   readonly arrivedAt: number
   /** The same with fractions of a millisecond, for durations. */
   readonly arrivedAtExact: number
+  bytes: Buffer
+  start: number
+  end: number
+  #isKept = false
+
+  // Its route, which is chosen again only if the request was certainly not executed.
+  fragment = -1
+  /** The fragment that the XID names, if the gateway does not know it and asks another one; otherwise -1. */
+  unknown = -1
+  /** For a begin under load control: the fragment of its name. Otherwise -1. */
+  listedAt = -1
+  /** The request's number in this gateway, from which its idempotency key follows. */
+  number = 0
+  proposed = ''
+  mayWait = false
+  isRemoteAction = false
+  policy: WaitPolicy
+
+  // What its attempts have shown so far.
+  isRetry = false
+  /** When the request was last sent to a fragment (ms); 0 if never. */
+  sentAt = 0
+  waited = 0
+  /**
+   * Since when the request has waited for a leader (ms). The time that a leader spent on ending the transaction does
+   * not count.
+   */
+  waitingSince: number
+  /** Set while the request waits for the fragment that guards its rows, and not for its own. */
+  lockHome: number | undefined = undefined
+  /** The fragments that were too full for this begin. */
+  refusedBy: readonly number[] = NONE
+  wasParked = false
+
+  // Its trace.
+  /** Null if the request is not traced. */
+  spans: RequestSteps | null = null
+  /** The XID, kept for a span that is made afterwards. */
+  xid = ''
+  origin = ''
+
+  #state: PendingState = 'routing'
   readonly #owner: PendingOwner
 
   constructor(
@@ -150,6 +168,18 @@ export class Pending implements LinkRequest {
     this.arrivedAt = this.waitingSince = session.receivedAt
     this.arrivedAtExact = session.receivedAtExact
     this.#owner = owner
+  }
+
+  /** Hands the request from one holder to the next. */
+  move(from: PendingState, to: PendingState): void {
+    invariant(this.#state === from, 'only the holder of a request hands it on', this.#state)
+    this.#state = to
+  }
+
+  /** An outcome comes from the upstream that has the request, or from the gateway itself. */
+  #takeBack(): void {
+    if (this.#state === 'sent') this.move('sent', 'routing')
+    invariant(this.#state === 'routing', 'each attempt of a request has one outcome', this.#state)
   }
 
   /** Computed on demand: most requests never need it. */
@@ -206,10 +236,12 @@ export class Pending implements LinkRequest {
   }
 
   answer(body: Buffer): void {
+    this.#takeBack()
     if (this.hasMoved) return this.refuse('moved')
     const failure = failureIn(body, this.dialect, this.client.version)
     if (failure?.code === 'SEATA_TOO_MANY_TRANSACTIONS' && this.#owner.beginElsewhere(this)) return
     if (failure && this.#owner.outwaits(this, failure)) return this.refuse('unavailable')
+    this.move('routing', 'ended')
     if (this.isUnattended) return this.#owner.dropped(this)
     this.session.answered()
     this.spans?.end(failure && { type: failure.exception, message: failure.message }, body)
@@ -220,6 +252,7 @@ export class Pending implements LinkRequest {
   }
 
   refuse(reason: Refusal): void {
+    this.#takeBack()
     // A node knows the fragment that the XID names, and the gateway does not yet: wait instead of asking again at once.
     const isEarly = reason === 'moved' && this.unknown >= 0 && !this.#owner.exists(this.unknown)
     this.#owner.refused(this, isEarly ? 'unavailable' : reason)
@@ -232,7 +265,7 @@ export class Pending implements LinkRequest {
 
   /** Sends this body instead of the client's. */
   replaceBody(body: Buffer): void {
-    this.kept = true
+    this.#isKept = true
     this.bytes = Buffer.from(body)
     this.start = 0
     this.end = body.length
@@ -240,6 +273,6 @@ export class Pending implements LinkRequest {
 
   /** Copies the body, so that a long wait does not hold all the input that arrived with it. */
   keep(): void {
-    if (!this.kept) this.replaceBody(this.bytes.subarray(this.start, this.end))
+    if (!this.#isKept) this.replaceBody(this.bytes.subarray(this.start, this.end))
   }
 }

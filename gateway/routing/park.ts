@@ -69,6 +69,7 @@ export class Park {
       if (this.#unattended.has(key)) return false
       this.#unattended.add(key)
     }
+    pending.move('routing', 'parked')
     pending.keep()
     let waiting = this.#byFragment.get(pending.awaited)
     if (!waiting) this.#byFragment.set(pending.awaited, (waiting = new Set()))
@@ -169,6 +170,7 @@ export class Park {
   }
 
   #remove(pending: Pending): void {
+    pending.move('parked', 'routing')
     const waiting = this.#byFragment.get(pending.awaited)!
     waiting.delete(pending)
     if (waiting.size === 0) this.#byFragment.delete(pending.awaited)

@@ -151,7 +151,8 @@ test('limit: bytes of parked requests; large requests leave room for small ones'
     expired: () => {}
   })
   t.teardown(() => park.stop())
-  const add = (bytes: number) => park.add({ start: 0, end: bytes, awaited: 0, policy: ORDINARY, keep() {} } as Pending)
+  const request: Partial<Pending> = { start: 0, awaited: 0, policy: ORDINARY, keep() {}, move() {} }
+  const add = (bytes: number) => park.add({ ...request, end: bytes } as Pending)
   let large = 0
   while (add(8_000_000)) large++
   t.is(large, 7)
