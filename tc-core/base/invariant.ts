@@ -1,7 +1,8 @@
 // Checks what must always hold, unless the product has a defect. Never for input: bad input gets an error of errors.ts.
 
 /**
- * Throws if the condition is false. The replica catches that, stops its fragment, and reads the log again.
+ * Throws if the condition is false, before the defect can spoil a decision. A replica catches that, stops its fragment,
+ * and reads the log again. Elsewhere it is an unexpected error like any other.
  * @param rule what should hold. A constant, so that a check allocates nothing
  * @param subject such as an XID or an index
  */

@@ -1,5 +1,7 @@
 // A transaction that this process has begun, and decides.
+
 import type { Span } from '@opentelemetry/api'
+import { invariant } from '../../../tc-core/base/invariant.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { statusName } from '../../../tc-core/wire/messages/codes.ts'
 import { REASON } from '../../../tc-core/wire/own-client.ts'
@@ -88,6 +90,7 @@ export class Launcher extends Scope {
 
   protected async succeed(): Promise<Decision> {
     const { xid, span, shared, foreignBranches } = this
+    invariant(this.isEnded && !this.isRollbackOnly, 'only work that has ended without a failure is committed', xid)
     const extraData = withWork(foreignBranches.condition, this.workSince(this.#workingSince))
     let verdict: Verdict
     try {

@@ -30,6 +30,7 @@
 // commit then needs an operator if the branch is known to have prepared (REQUIRED in resource.ts). Otherwise it is the
 // branch of a failed call without which the launcher has gone on, and the commit is done.
 
+import { invariant } from '../../../tc-core/base/invariant.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import { type Outcome, SeataError } from '../common/errors.ts'
 import type { Branch } from '../connection/resource.ts'
@@ -356,6 +357,7 @@ export class XaBranch implements OpenBranch {
 
   async #prepare(): Promise<void> {
     if (!this.#open) return this.#leaveConnection()
+    invariant(this.#registered, 'the coordinator knows every branch that can be prepared', this.transaction.xid)
     const link = this.#link!
     this.mayBePrepared = true
     // A branch with only reads and locks is no work that a failed caller would have to undo.
@@ -368,7 +370,7 @@ export class XaBranch implements OpenBranch {
     } finally {
       this.#leaveConnection()
     }
-    if (!this.transaction.isLauncher) await this.#home.reportPrepared(this.#registered!)
+    if (!this.transaction.isLauncher) await this.#home.reportPrepared(this.#registered)
   }
 
   /** Resolves when a branch that is ending has left its connection. */

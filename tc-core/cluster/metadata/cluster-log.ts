@@ -5,6 +5,7 @@
 
 import { Writer } from '../../base/bytes.ts'
 import { SeataError } from '../../base/errors.ts'
+import { invariant } from '../../base/invariant.ts'
 import { lastingCopy } from '../../base/lasting-copy.ts'
 import { SharedRuns } from '../../base/shared-runs.ts'
 import { Protocol, UnsupportedProtocol } from '../../link/protocol.ts'
@@ -280,6 +281,7 @@ export class ClusterLog {
   /** Applies the records from index `first` on, and skips those that were applied meanwhile. */
   #takeAll(first: number, records: readonly Buffer[]): void {
     const before = this.#index
+    invariant(first <= before + 1, 'the records of the cluster log are applied without gaps', first)
     try {
       for (const bytes of records.slice(before + 1 - first)) this.#take(bytes)
     } finally {
@@ -305,6 +307,7 @@ export class ClusterLog {
   /** The state is now that after this record. */
   #advance(record: Header, bytes: Buffer): void {
     const { index } = record
+    invariant(index > this.#index, 'the state of the cluster never goes back', index)
     this.#record = bytes
     this.#options.journal?.keep('record', this.#keys, index, lastingCopy(bytes))
     this.#protocol.inUse = this.state.protocol

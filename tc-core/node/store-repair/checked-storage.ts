@@ -1,4 +1,5 @@
 // A store whose calls wait for a check whenever it may have failed over, and fail while it is being repaired.
+import { invariant } from '../../base/invariant.ts'
 import type { Clock } from '../../base/runtime.ts'
 import type { Journal } from '../../replication/journal.ts'
 import { isSegmentKey, isTrimmableKey } from '../../replication/keys.ts'
@@ -116,6 +117,7 @@ export class CheckedStorage extends StorageWrapper {
     journal.isInDoubt = false
     try {
       const hasChores = await repair.check()
+      invariant(!repair.rollCall.isOpen, 'no log is used while a roll call is open')
       for (const { go } of this.#held.splice(0)) go()
       if (hasChores) this.repeatChores().catch(() => {})
     } catch (error) {

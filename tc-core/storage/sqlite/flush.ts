@@ -6,9 +6,11 @@
 // everything that a failed flush should have written must be written again: the log by `repair`, the database by the
 // next checkpoint, which starts from the beginning. SQLite alone would continue after the pages that the earlier part
 // of the checkpoint wrote but did not flush, and would then overwrite the log.
+
 import { closeSync, fdatasyncSync, openSync, readSync, writeSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
+import { invariant } from '../../base/invariant.ts'
 import { flushPath } from '../common/directory.ts'
 
 const COPY_BYTES = 1024 * 1024
@@ -49,6 +51,11 @@ export class CommitFlush {
    * returned.
    */
   flush(): void {
+    invariant(!this.#mayBeUnflushed, 'after a failed flush, the log is written again before the next one')
+    this.#flushLog()
+  }
+
+  #flushLog(): void {
     this.#mayBeUnflushed = true
     this.#flush(this.#log)
     this.#mayBeUnflushed = false
@@ -72,7 +79,7 @@ export class CommitFlush {
       rewrite(this.#log)
       // SQLite flushes the directory entry of the log once, and ignores a failure.
       flushPath(dirname(this.#path))
-      this.flush()
+      this.#flushLog()
     } finally {
       this.#db.exec('COMMIT')
     }

@@ -8,6 +8,16 @@ import { type Storage, StorageError } from '../../../tc-core/storage/common/port
 import { TestClock } from '../../support/clock.ts'
 import { storeWith } from '../../support/profile.ts'
 
+test('no call reaches the store while a roll call is open, even if a check with a defect lets it pass', async (t) => {
+  const clock = new TestClock()
+  const storage = { ...storeWith(), lane: () => ({ get: async () => null }) } as unknown as Storage
+  const repair = { isPossible: true, rollCall: { isOpen: true }, check: async () => false } as unknown as StoreRepair
+  const journal = new Journal(clock, storage)
+  const lane = new CheckedStorage({ storage, journal, repair, clock, abandoned: () => false }).lane('0')
+  await t.throwsAsync(lane.get('a'), { message: /^invariant violated: no log is used/ })
+  t.true(journal.isInDoubt)
+})
+
 test('a write whose answer a repair has overtaken is not confirmed', async (t) => {
   const clock = new TestClock()
   const answer = Promise.withResolvers<boolean>()

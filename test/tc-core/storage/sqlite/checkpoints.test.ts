@@ -38,6 +38,9 @@ function open(t: ExecutionContext, keepsFilesOpen = true) {
   /** For each flush of the log, whether the database was marked before it. */
   const flushes: boolean[] = []
   const commits = new CommitFlush(db, path, () => void flushes.push(isMarked(path)))
+  // The thread begins with this call too.
+  commits.repair()
+  flushes.length = 0
   const shared = newShared(1)
   const settings = { path, shared, keepsFilesOpen, checkpointPages: CHECKPOINT_PAGES }
   const checkpoints = new Checkpoints(settings, new ThreadSide(shared), db, new OpenFiles(path), commits)

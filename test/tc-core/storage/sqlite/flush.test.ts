@@ -18,10 +18,11 @@ test('the flushed log contains all commits, also after it was restarted', (t) =>
   const tables = new Tables(db)
   let copies = 0
   const commits = new CommitFlush(db, path, () => {
-    const copy = join(directory, `copy-${++copies}.db`)
+    const copy = join(directory, `copy-${copies++}.db`)
     copyFileSync(path, copy)
     copyFileSync(`${path}-wal`, `${copy}-wal`)
   })
+  commits.repair()
   for (let i = 1; i <= 4; i++) {
     tables.set('key', Buffer.from(`${i}`))
     commits.flush()
@@ -37,13 +38,18 @@ test('after a failed flush, the log is rewritten and flushed before anything els
   const db = openDatabase(path)
   const tables = new Tables(db)
   let flushes = 0
+  let failures = 0
   const commits = new CommitFlush(db, path, () => {
-    if (++flushes <= 2) throw new Error('EIO')
+    if (++flushes <= failures) throw new Error('EIO')
   })
+  commits.repair()
+  flushes = 0
+  failures = 2
   tables.set('key', Buffer.from('1'))
   const log = `${path}-wal`
   utimesSync(log, 0, 0)
   t.throws(() => commits.flush(), { message: 'EIO' })
+  t.throws(() => commits.flush(), { message: /^invariant violated: after a failed flush/ })
   t.throws(() => commits.repair(), { message: 'EIO' })
   t.throws(() => db.exec('ROLLBACK'), { message: /no transaction is active/ })
   t.is(flushes, 2)
@@ -64,6 +70,7 @@ test('after a failed checkpoint, the next one copies everything again, including
   const db = openDatabase(path)
   const tables = new Tables(db)
   const commits = new CommitFlush(db, path)
+  commits.repair()
   const before = readFileSync(path)
   tables.set('key', Buffer.from('1'))
   commits.flush()
