@@ -66,7 +66,7 @@ export class WorkersStore {
         storeId
       }
       const wanted = { count: workers, maxTransactions }
-      const prepare = () => bootstrap(storage, cluster, 'primary', layout, undefined, undefined, wanted)
+      const prepare = () => bootstrap(storage, cluster, 'primary', layout, undefined, wanted)
       this.id = (await whenStoreAnswers(prepare, { logger, signal })).storeId
     }
     await this.#serve(storage, this.#path)

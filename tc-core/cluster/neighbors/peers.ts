@@ -159,6 +159,11 @@ export class Peer {
     return !this.#needsProof || this.#state.hasEverDialled
   }
 
+  /** See DialledLink. */
+  get refusal(): string {
+    return this.#link.refusal
+  }
+
   get refusesKey(): boolean {
     return isKeyRefusal(this.#link.refusal)
   }

@@ -6,7 +6,7 @@ import { Links } from '../../../../gateway/nodes/links.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { ClusterLog } from '../../../../tc-core/cluster/metadata/cluster-log.ts'
 import { ProtocolConfirmed } from '../../../../tc-core/cluster/metadata/cluster-state.ts'
-import { NEWEST_PROTOCOL, Protocol } from '../../../../tc-core/link/protocol.ts'
+import { BASE_PROTOCOL, NEWEST_PROTOCOL, Protocol } from '../../../../tc-core/link/protocol.ts'
 import { StorageError } from '../../../../tc-core/storage/common/port.ts'
 import { openMemory } from '../../../../tc-core/storage/memory.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -116,6 +116,19 @@ test('a gateway that is too old loses its link when the node learns which protoc
   const reason = `it supports only protocol ${NEWEST_PROTOCOL}, and the cluster uses ${NEXT}: upgrade it`
   await eventually(() => cluster.log.lines.some(({ fields }) => fields?.reason === reason), 'the node saying why')
   t.pass()
+})
+
+test('a node does not join a member without the base protocol, and raises the store once that has stopped', async (t) => {
+  const cluster = new TestCluster(t, RULES)
+  const old = await cluster.node('n1', { newestProtocol: BASE_PROTOCOL - 1 })
+  const message =
+    /while node n1 runs, because it supports only protocol 5, .*: stop all .* first, or upgrade to 1\.0\.0/
+  await t.throwsAsync(cluster.node('n2'), { message })
+  cluster.kill('n2')
+  t.like(old.health, { protocol: { inUse: BASE_PROTOCOL - 1 }, members: { length: 1 } })
+  await cluster.stop('n1')
+  const node = await cluster.node('n2', { newestProtocol: NEXT })
+  t.is(node.health.protocol.inUse, BASE_PROTOCOL)
 })
 
 test('an old process is named once, and also when it is the one that was asked', async (t) => {
