@@ -12,6 +12,7 @@ import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
 import { withPrograms } from '../support/skip.ts'
+import { LAST } from '../upgrade/released.ts'
 import { CHART, helm, render } from './chart.ts'
 
 const TOKEN = 'test-token'
@@ -156,10 +157,10 @@ declare('the data moves only by a restore, whose steps cannot be skipped', async
   t.notThrows(() => set('mode=cluster'), 'the store stays the same')
 })
 
-declare('releases of the chart 0.4.0 are upgraded and rolled back, and keep their key', async (t: ExecutionContext) => {
+declare('releases of the last chart are upgraded and rolled back, and keep their key', async (t: ExecutionContext) => {
   const { api, kubeconfig } = await startKubernetes(t)
   const released = temporaryDirectory(t)
-  const input = execFileSync('git', ['archive', '7acf17e', 'examples'], { cwd: join(CHART, '../..') })
+  const input = execFileSync('git', ['archive', LAST, 'examples'], { cwd: join(CHART, '../..') })
   execFileSync('tar', ['-x'], { cwd: released, input })
   for (const [name, [values]] of Object.entries(RELEASES)) {
     const key = async () => (await api(`/api/v1/namespaces/default/secrets/${name}`)).data['cluster-key']

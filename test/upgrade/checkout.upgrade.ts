@@ -6,7 +6,7 @@ import * as ours from '../../plugin/client/instance/client.ts'
 import { type AtDatabase, longAtTest } from '../plugin/client/at/harness.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { silentLog } from '../support/log.ts'
-import { LAST, moduleOf, testedSince } from './released.ts'
+import { LAST, moduleOf, storedSince } from './released.ts'
 
 /** The test itself chooses which replica gets phase two. */
 async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = async () => {}, commit: string = LAST) {
@@ -73,7 +73,7 @@ async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = as
   return { old: await start(release), current: await start(ours), events, branches }
 }
 
-for (const [version, commit] of testedSince('0.4.0'))
+for (const [version, commit] of storedSince('0.4.0'))
   longAtTest(`the steps, messages and keys of ${version} end, before and after migrate`, async (t, database) => {
     const { old, current, events, branches } = await startReplicas(t, database, undefined, commit)
     // Only the last release runs beside this version, and so must also end our branches.
@@ -101,7 +101,7 @@ for (const [version, commit] of testedSince('0.4.0'))
     }
   })
 
-for (const [version, commit] of testedSince('0.4.0'))
+for (const [version, commit] of storedSince('0.4.0'))
   longAtTest(`a compensation learns from a row of ${version} whether its SQL was kept`, async (t, database) => {
     const { old, current } = await startReplicas(t, database, undefined, commit)
     for (const isDeclined of [false, true]) {

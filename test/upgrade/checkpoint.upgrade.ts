@@ -7,11 +7,11 @@ import { ServerProcess } from '../support/processes.ts'
 import { runSql, SqlServer } from '../support/sql-server.ts'
 import { checkout } from './released.ts'
 
-longTest('the checkpoint, fixed limits and counts of 0.5.0 survive an upgrade, and the way back', async (t) => {
+longTest('the checkpoint, fixed limits and counts of 0.5.0 survive an upgrade', async (t) => {
   const [released, kv] = [checkout('0b6f014'), await (await SqlServer.start(t, 'PostgreSQL')).createDatabase()]
   const stored = async (key: string) =>
     (await runSql(kv, `SELECT k FROM fastify_seata.fastify_seata_log WHERE k LIKE '%${key}%'`)).length > 0
-  for (const [round, folder] of [released, undefined, released].entries()) {
+  for (const [round, folder] of [released, undefined].entries()) {
     const server = new ServerProcess(t, ['start', '--port', '0', '--http-port', '0', '--kv', kv], {}, undefined, folder)
     const { port, httpPort } = await server.ready()
     const origin = `http://127.0.0.1:${httpPort}`

@@ -7,7 +7,7 @@ import { runCommand } from '../support/command.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { silentLog } from '../support/log.ts'
 import { startClient } from '../support/node-client.ts'
-import { LAST, moduleOf, RELEASES, testedSince } from './released.ts'
+import { LAST, moduleOf, RELEASES, storedSince } from './released.ts'
 
 const V0_3 = RELEASES['0.3.0']
 /** @param commit undefined for this version */
@@ -37,7 +37,7 @@ interface Upgrade {
 }
 
 const UPGRADES: readonly Upgrade[] = [
-  ...testedSince('0.3.0').flatMap(([version, from]) => [
+  ...storedSince('0.3.0').flatMap(([version, from]) => [
     { title: `a database of ${version}`, from, installedBy: from, migratedBy: from },
     { title: `a database of ${version} that gets the new SQL`, from, installedBy: from }
   ]),

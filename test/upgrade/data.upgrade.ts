@@ -9,7 +9,7 @@ import { longTest } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { SqlServer } from '../support/sql-server.ts'
 import { countsAt, expectAll, fill } from './contents.ts'
-import { checkout, TESTED, WITH_PEERS } from './released.ts'
+import { checkout, STORED, WITH_SQL } from './released.ts'
 
 /** Enough for several snapshots with what is live in them, and for records after the last one. */
 const ENDED = 300
@@ -33,14 +33,14 @@ const STORES: Readonly<Record<string, Store>> = {
   }
 }
 
-for (const commit of TESTED) {
+for (const commit of STORED) {
   for (const [name, open] of Object.entries(STORES)) {
-    if (/postgres|mysql/.test(name) && !WITH_PEERS.includes(commit)) continue
+    if (/postgres|mysql/.test(name) && !WITH_SQL.includes(commit)) continue
     longTest(`what ${commit} stored in ${name} opens completely`, async (t) => {
       // Small snapshots, so that the data is spread over snapshots and records.
       const small = ['--snapshot-records', '200', '--log-level', 'warn']
       const args = ['start', '--port', '0', '--http-port', '0', '--kv', await open(t), ...small]
-      if (WITH_PEERS.includes(commit)) args.push('--peers=false')
+      if (WITH_SQL.includes(commit)) args.push('--peers=false')
       const old = new ServerProcess(t, args, {}, undefined, checkout(commit))
       const there = await old.ready()
       const contents = await fill(t, there.port, () => countsAt(there.httpPort), ENDED)

@@ -62,7 +62,6 @@ export const options = (theirs: OptionsOf<typeof before.default>): OptionsOf<typ
 
 test('a program that takes everything does with this version what it does with the last release', async (t) => {
   const { OPTIONS, hasOption, defaultOf } = (await internalsOf(
-    LAST,
     released,
     'options'
   )) as typeof import('../../plugin/config/options/options.ts')

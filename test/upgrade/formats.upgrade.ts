@@ -10,7 +10,7 @@ import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { restore } from '../support/state.ts'
 import { Harness } from '../tc-core/core/harness.ts'
 import { Walk } from '../tc-core/core/walk.ts'
-import { checkout, internalsOf, TESTED } from './released.ts'
+import { checkout, internalsOf, PEERS } from './released.ts'
 
 interface Core {
   readonly State: typeof State
@@ -43,9 +43,9 @@ function rowsOf({ locks }: State): string[] {
     .sort()
 }
 
-for (const commit of TESTED) {
+for (const commit of PEERS) {
   test(`${commit} and this version`, async (t) => {
-    const theirs = await internalsOf(commit, checkout(commit), 'core')
+    const theirs = await internalsOf(checkout(commit), 'core')
     for (let seed = 1; seed <= 20; seed++) {
       const { h, step } = walkTo(seed, (bytes) => theirs.readEffects(bytes, (effect: never) => follower.apply(effect)))
       const follower = new theirs.State(0, DEFAULT_LIMITS)

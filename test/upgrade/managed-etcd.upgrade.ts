@@ -1,4 +1,4 @@
-// The etcd of 0.2.0 accepts the certificate of every service. One rolling restart with this version ends that, while transactions go on.
+// The managed etcd of 0.2.0 accepts the certificate of every service. This version opens its data, and ends that.
 
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { canRead, flagsOf, issue, openPorts } from '../kv/etcd-access.ts'
@@ -12,56 +12,33 @@ const ALL = ['n1', 'n2', 'n3'] as const
 const KEY = { SEATA_CLUSTER_KEY: 'only we know' }
 const LONG_MS = 600_000
 
-longTest('a cluster of 0.2.0 closes its etcd to services in a rolling restart, and a node can go back', async (t) => {
+longTest('the managed etcd of 0.2.0 opens with its transactions, and is then closed to services', async (t) => {
   const nodes = await ManagedNodes.prepare(t, ALL)
   const own = issue(nodes, 'seata', ['127.0.0.1'])
   const service = issue(nodes, 'payments', ['payments'])
-  const released = checkout('73d68de')
-  nodes.checkout = released
-  for (const name of ALL) nodes.start(name, ALL, flagsOf(own), KEY)
-  await Promise.all(ALL.map((name) => nodes.ready(name)))
   const links = ALL.map((name) => nodes.link(name)).join(',')
-  const args = [
-    'gateway',
-    '--nodes',
-    links,
-    '--port',
-    '0',
-    '--http-port',
-    '0',
-    ...flagsOf(own),
-    '--tls-clients',
-    'optional'
-  ]
-  const { port } = await new ServerProcess(t, args, KEY, undefined, released).ready()
-  const tm = async () => {
-    const client = await connect(t, { port, timeoutMs: LONG_MS })
+  const args = ['gateway', '--nodes', links, '--port', '0', '--http-port', '0', ...flagsOf(own)]
+  const start = async (version: string | undefined) => {
+    nodes.checkout = version
+    for (const name of ALL) nodes.start(name, ALL, flagsOf(own), KEY)
+    await Promise.all(ALL.map((name) => nodes.ready(name)))
+    const gateway = new ServerProcess(t, [...args, '--tls-clients', 'optional'], KEY, undefined, version)
+    const client = await connect(t, { port: (await gateway.ready()).port, timeoutMs: LONG_MS })
     await client.registerTM()
-    return client
-  }
-  const begin = async () => {
-    const client = await tm()
     let xid = ''
     await eventually(async () => (xid = (await client.begin('order', LONG_MS)).xid) !== '', 'a begin')
-    return xid
+    return { gateway, client, xid }
   }
-  const restart = async (name: string, version: string | undefined) => {
-    await nodes.processes.get(name)!.kill('SIGTERM')
-    nodes.checkout = version
-    nodes.start(name, ALL, flagsOf(own), KEY)
-    await nodes.ready(name)
-    // A read needs the leader, so this member and the others accept each other.
-    await eventually(() => canRead(nodes, name, own), `a read at ${name}`)
-  }
-  const open = [await begin()]
+  const old = await start(checkout('73d68de'))
+  for (const name of ALL) await eventually(() => canRead(nodes, name, service), `the read of a service at ${name}`)
+  await old.gateway.kill('SIGTERM')
+  await Promise.all(ALL.map((name) => nodes.processes.get(name)!.kill('SIGTERM')))
+
+  const { client } = await start(undefined)
   for (const name of ALL) {
-    await eventually(() => canRead(nodes, name, service), `the read of a service at ${name} of 0.2.0`)
-    await restart(name, undefined)
+    await eventually(() => canRead(nodes, name, own), `a read at ${name}`)
     t.false(await canRead(nodes, name, service))
     t.deepEqual(await openPorts(nodes, name, service), [])
-    open.push(await begin())
   }
-  await restart('n1', released)
-  const client = await tm()
-  for (const xid of open) t.is((await client.commit(xid)).globalStatus, GlobalStatus.Committed)
+  t.is((await client.commit(old.xid)).globalStatus, GlobalStatus.Committed)
 })

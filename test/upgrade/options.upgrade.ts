@@ -10,7 +10,7 @@ import type * as ourOptions from '../../plugin/config/options/options.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { longUnless } from '../support/long-test.ts'
 import { runs } from '../support/runs.ts'
-import { checkout, internalsOf, TESTED } from './released.ts'
+import { checkout, internalsOf, PEERS } from './released.ts'
 
 type Options = typeof ourOptions
 type Option = ourOptions.Option
@@ -19,20 +19,6 @@ const root = join(import.meta.dirname, '../..')
 const COMMANDS = ['start', 'node', 'gateway'] as const
 /** Texts that are drawn for an option, out of all that its pattern allows. */
 const DRAWN = runs(5, 60)
-
-/** What a released version took and this one takes for something else, or not at all, and why that is right. */
-const CORRECTED: readonly { readonly key: string; readonly is: RegExp; readonly why: string }[] = [
-  { key: 'host', is: /[/,]|^[^:]*:[^:]*$/, why: 'no host has such a name: it was taken, and could not be listened on' },
-  { key: 'link', is: /[/,]/, why: 'the same' },
-  { key: 'advertise', is: /[/,]/, why: 'the same, and no client could connect to it' },
-  { key: 'nodes', is: /\//, why: 'the same' },
-  { key: 'kv', is: /^(redis|etcd)s?:.*([/,]$|\/,|,,|\/\/.*\/\/)/, why: 'a list of servers without a server is none' },
-  {
-    key: 'kv',
-    is: /^(sqlite|lmdb):\/\/[.~]/,
-    why: 'the folder is meant that a URL names; a store where it was before is found'
-  }
-]
 
 /** Of all that a pattern allows, what people write: hosts, folders and words. The rest was taken, and failed later. */
 function drawnFrom(pattern: string): string[] {
@@ -60,19 +46,15 @@ function same(t: ExecutionContext, theirs: () => object, ours: () => object, opt
   } catch {
     return
   }
-  if (CORRECTED.some(({ key, is }) => key === option.key && is.test(String(value)))) return
   const said = `${option.key} ${JSON.stringify(value)}`
   const now: Record<string, unknown> = {}
   t.notThrows(() => Object.assign(now, ours()), said)
-  // Before 1.0, a new cluster of nodes began with eight fragments. It now adds them as it needs them.
-  const keepsFragments = option.key === 'fragments' || (option.key === 'lockParts' && Number(value) > 1)
-  if ('fragments' in before && !keepsFragments) before.fragments = 1
   t.deepEqual(Object.fromEntries(Object.keys(before).map((key) => [key, now[key]])), before, said)
 }
 
-for (const commit of TESTED) {
+for (const commit of PEERS) {
   const folder = checkout(commit)
-  const released: Options & typeof ourArguments & typeof ourConfig = await internalsOf(commit, folder, 'options')
+  const released: Options & typeof ourArguments & typeof ourConfig = await internalsOf(folder, 'options')
 
   for (const command of COMMANDS) {
     longUnless(command === 'start')(`${command} has every option of ${commit}`, (t) => {

@@ -5,9 +5,9 @@ import { runCommand } from '../support/command.ts'
 import { longTest } from '../support/long-test.ts'
 import { firstOrAll } from '../support/runs.ts'
 import { type Product, SqlServer } from '../support/sql-server.ts'
-import { checkout, WITH_PEERS } from './released.ts'
+import { checkout, PEERS } from './released.ts'
 
-for (const commit of WITH_PEERS)
+for (const commit of PEERS)
   for (const product of ['PostgreSQL', process.env.MYSQLD ? 'MySQL' : 'MariaDB'] as Product[])
     (product === 'PostgreSQL' ? test.serial : longTest)(
       `${product}: no order fails, and the undo logs, messages and keys of ${commit} still count`,

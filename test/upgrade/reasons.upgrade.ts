@@ -1,13 +1,13 @@
-// The reasons of rollbacks survive a kill, and 0.7 accepts both the client that sends them and the log that has them.
+// The reasons of rollbacks survive a kill, and the last release finishes the rollbacks that have them.
 import type { TransactionDetail } from '../../tc-core/operator/operator.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { declareResource, startClient } from '../support/node-client.ts'
 import { ServerProcess } from '../support/processes.ts'
-import { checkout } from './released.ts'
+import { checkout, LAST } from './released.ts'
 
-longTest('ended and stuck rollbacks keep their reasons, and 0.7 finishes them', async (t) => {
+longTest('ended and stuck rollbacks keep their reasons, and the last release finishes them', async (t) => {
   const args = ['start', '--port', '0', '--http-port', '0', '--kv', `sqlite:${temporaryDirectory(t)}`]
   let isBroken = true
   const start = async (folder?: string) => {
@@ -35,12 +35,12 @@ longTest('ended and stuck rollbacks keep their reasons, and 0.7 finishes them', 
   for (const xid of xids) t.deepEqual((await second.show(xid)).cause, { kind: 'requested', reason: 'declined' })
   await second.server.kill('SIGKILL')
 
-  const released = await start(checkout('6fe744f'))
+  const released = await start(checkout(LAST))
   xids.push(await released.decline('stuck'))
   t.regex((await released.show(xids[3])).trouble, /bank says 503/)
   isBroken = false
   for (const xid of xids) {
     await eventually(async () => (await released.show(xid)).status === 'Rollbacked')
-    t.is((await released.show(xid)).cause?.kind, 'requested')
+    t.deepEqual((await released.show(xid)).cause, { kind: 'requested', reason: 'declined' })
   }
 })

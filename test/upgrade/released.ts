@@ -18,7 +18,7 @@ import { runs } from '../support/runs.ts'
 
 const root = join(import.meta.dirname, '../..')
 
-/** The commit of each release, oldest first. What it stored must open, and its processes must work beside ours. */
+/** The commit of each release, oldest first. What it stored must open. */
 export const RELEASES = {
   '0.1.0': 'b8c4942',
   '0.2.0': '73d68de',
@@ -34,48 +34,32 @@ export const RELEASES = {
   '1.0.0-rc.1': '95e5467',
   '1.0.0': '4b1c3b7'
 } as const
+type Commit = (typeof RELEASES)[keyof typeof RELEASES]
 export const RELEASED = Object.values(RELEASES)
-/** The releases that the tests run: the last one, and all of them with LONG_TESTS=1. */
-export const TESTED = RELEASED.slice(-runs(1, RELEASED.length))
-/** Programs and clients are compared only with this release. Of the earlier clients, only the stored data counts. */
+/** Programs, options and clients are compared only with this release. */
 export const LAST = RELEASED.at(-1)!
+/** The releases whose stored data the tests open: the last one, and all of them with LONG_TESTS=1. */
+export const STORED = RELEASED.slice(-runs(1, RELEASED.length))
+/** Those of STORED whose processes must work beside ours, and read what ours have stored. */
+export const PEERS = storedSince('1.0.0').map(([, commit]) => commit)
+/** Those of STORED that have SQL stores. */
+export const WITH_SQL = storedSince('0.4.0').map(([, commit]) => commit)
 
-/** The tested releases from `first` on, each as its version and its commit. */
-export function testedSince(first: keyof typeof RELEASES): [version: string, commit: string][] {
+/** The releases of STORED from `first` on, each as its version and its commit. */
+export function storedSince(first: keyof typeof RELEASES): [version: string, commit: Commit][] {
   const all = Object.entries(RELEASES)
-  return all.slice(RELEASED.indexOf(RELEASES[first])).filter(([, commit]) => TESTED.includes(commit))
+  return all.slice(RELEASED.indexOf(RELEASES[first])).filter(([, commit]) => STORED.includes(commit))
 }
-/** The tested releases that have peers and SQL stores. */
-export const WITH_PEERS = testedSince('0.4.0').map(([, commit]) => commit)
 
-const FLAT = {
-  options: ['plugin/options.ts', 'plugin/arguments.ts', 'plugin/config.ts'],
-  core: ['tc-core/core/effects.ts', 'tc-core/core/state.ts', 'tc-core/core/snapshot.ts']
-}
-const LAYERED = {
+/** The private modules of PEERS that tests compare with ours. */
+const MODULES = {
   options: ['plugin/config/options/options.ts', 'plugin/commands/common/arguments.ts', 'plugin/config/config.ts'],
   core: ['test/support/state.ts', 'tc-core/core/state/state.ts', 'tc-core/core/snapshot/snapshot.ts']
 }
-/** Where each release has the private modules that tests compare with ours. */
-const MODULES = {
-  b8c4942: FLAT,
-  '73d68de': FLAT,
-  '355affa': LAYERED,
-  '7acf17e': LAYERED,
-  '0b6f014': LAYERED,
-  '643f1b9': LAYERED,
-  '6fe744f': LAYERED,
-  '1959ea5': LAYERED,
-  e925023: LAYERED,
-  '15b2637': LAYERED,
-  cc0edce: LAYERED,
-  '95e5467': LAYERED,
-  '4b1c3b7': LAYERED
-}
 
 /** All exports of one part of a release. @param folder its checkout */
-export async function internalsOf(commit: (typeof RELEASED)[number], folder: string, part: keyof typeof FLAT) {
-  return Object.assign({}, ...(await Promise.all(MODULES[commit][part].map((path) => import(join(folder, path))))))
+export async function internalsOf(folder: string, part: keyof typeof MODULES) {
+  return Object.assign({}, ...(await Promise.all(MODULES[part].map((path) => import(join(folder, path))))))
 }
 
 /** A module of a release. Call it inside a test, so that a skipped test installs nothing. */

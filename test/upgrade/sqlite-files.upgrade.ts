@@ -1,12 +1,12 @@
-// The folder of an SQLite store goes back and forth between a release and this version, after kills and clean stops.
+// The SQLite folder of a release opens after kills and clean stops. With PEERS, it also goes back and forth.
 import { join } from 'node:path'
 import test from 'ava'
 import { openSqlite } from '../../tc-core/storage/sqlite/sqlite.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { commitsIn, filesIn, folderWith, runSession, WRITES } from '../tc-core/storage/sqlite/folder.ts'
-import { checkout, RELEASED, TESTED } from './released.ts'
+import { checkout, PEERS, RELEASED, STORED } from './released.ts'
 
-for (const commit of TESTED) {
+for (const commit of PEERS)
   test.serial(`${commit} and this version open each other's folder`, async (t) => {
     const [folder, release] = [temporaryDirectory(t), checkout(commit)]
     for (const end of ['kill', 'stop']) {
@@ -16,6 +16,15 @@ for (const commit of TESTED) {
     runSession(folder, ['write', 'kill'], release)
     t.is(await commitsIn(await openSqlite(folder)), 7 * WRITES)
   })
+
+for (const commit of STORED) {
+  for (const end of ['kill', 'stop'])
+    test.serial(`the folder of ${commit} opens after a ${end}`, async (t) => {
+      const folder = temporaryDirectory(t)
+      runSession(folder, ['write', 'grow', end], checkout(commit))
+      runSession(folder, ['write', 'checkpoint', 'write', end])
+      t.is(await commitsIn(await openSqlite(folder)), 3 * WRITES)
+    })
 
   // From 1.0 on, a stop leaves an empty log, which replaces that of the first copy.
   const leavesEmptyLog = RELEASED.indexOf(commit) >= RELEASED.indexOf('95e5467')

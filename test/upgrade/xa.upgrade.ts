@@ -5,10 +5,10 @@ import { longAtTest } from '../plugin/client/at/harness.ts'
 import { add, PREPARED } from '../plugin/client/xa/harness.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { silentLog } from '../support/log.ts'
-import { LAST, moduleOf, testedSince } from './released.ts'
+import { LAST, moduleOf, storedSince } from './released.ts'
 
 const CHANGES = [
-  ...testedSince('0.6.0').map(
+  ...storedSince('0.6.0').map(
     ([version, commit]) => [`this version ends the branches that ${version} has prepared`, commit, true] as const
   ),
   ['the last release ends the branches that this version has prepared', LAST, false] as const
