@@ -7,6 +7,7 @@ import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
 import { EtcdServers } from '../kv/etcd.ts'
+import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { connect } from '../support/processes.ts'
 import { checkout, RELEASES } from './released.ts'
@@ -99,7 +100,8 @@ for (const [version, protocol] of [
     await cluster.settled(FRAGMENTS)
     t.is(await protocolOf(cluster), BASE_PROTOCOL)
     // The old gateway was forgotten, and still dials the nodes.
-    await t.notThrowsAsync(cluster.nodes.get('n1')!.process.line(way))
+    const { process: n1 } = cluster.nodes.get('n1')!
+    await eventually(() => way.test(n1.stdout + n1.stderr), 'the node saying why it refuses the gateway')
     const client = await clientAt(t, await cluster.gateway())
     const other = await client.begin('other', LONG_MS)
     t.is((await client.register(other.xid, 'db', BranchType.AT, 'account:1')).resultCode, 0, 'the row is locked')
