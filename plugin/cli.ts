@@ -19,7 +19,7 @@ if (isServer || process.pid === 1)
     })
 
 try {
-  await import('./system/node-version.ts')
+  await import('../tc-core/base/refuse-old-node.ts')
 } catch (error) {
   process.stderr.write(`${(error as Error).message}\n`)
   process.exit(1)

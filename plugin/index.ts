@@ -1,5 +1,5 @@
 // The Fastify plugin: a Seata coordinator in an app, or with `nodes` a gateway of a cluster.
-import './system/node-version.ts'
+import '../tc-core/base/refuse-old-node.ts'
 
 import type { FastifyInstance, RegisterOptions } from 'fastify'
 import fp from 'fastify-plugin'

@@ -86,9 +86,8 @@ export class SharedResources {
 
   /** Another gateway tells what it knows. */
   hear({ uses, foreign }: News): void {
-    // Earlier versions tell the names with their passwords.
-    for (const [group, resource] of uses) this.#add([group, shownResource(resource)])
-    for (const [xid, resource] of foreign) this.#locks([xid, shownResource(resource)])
+    for (const use of uses) this.#add(use)
+    for (const lock of foreign) this.#locks(lock)
   }
 
   /** Removes and returns what the other gateways have to be told; null if there is nothing. */

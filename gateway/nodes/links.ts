@@ -20,9 +20,9 @@ import type {
 } from '../../tc-core/link/contract.ts'
 import type { LinkIdentity } from '../../tc-core/link/link-attempt.ts'
 import * as f from '../../tc-core/link/link-frames.ts'
-import { OLDEST_PROTOCOL, Protocol } from '../../tc-core/link/protocol.ts'
+import { Protocol } from '../../tc-core/link/protocol.ts'
 import { fullIdOf, isWanted } from '../../tc-core/link/store-id.ts'
-import { type ClusterView, totalOf } from './cluster-view.ts'
+import { type ClusterView, NO_VIEW } from './cluster-view.ts'
 import { Leaders } from './leaders.ts'
 import { LoadShares } from './load-shares.ts'
 import { NodeLink, type NodeLinkOwner } from './node-link.ts'
@@ -81,7 +81,7 @@ export class Links implements Upstream, NodeLinkOwner {
   readonly #links = new Map<string, NodeLink>()
   readonly #leaders = new Leaders(this.#links)
   readonly #rms = new ServedResources()
-  #view: ClusterView = { born: '', version: -1, fragments: 0, lockParts: 0, members: [] }
+  #view: ClusterView = NO_VIEW
   #open: OpenFragments = { all: [], roomy: [], closest: [] }
   #layout = new LockLayout()
   #tableHomes: TableHomes | null = null
@@ -156,7 +156,7 @@ export class Links implements Upstream, NodeLinkOwner {
 
   /** The leader of each fragment. */
   get leaders(): { fragment: number; leader: string | null }[] {
-    return Array.from({ length: totalOf(this.#view) }, (_, fragment) => ({
+    return Array.from({ length: this.#view.total }, (_, fragment) => ({
       fragment,
       leader: this.#leaders.of(fragment)?.node ?? null
     }))
@@ -201,7 +201,7 @@ export class Links implements Upstream, NodeLinkOwner {
    * and no gateway could do more.
    */
   get isDegraded(): boolean {
-    return !this.#isTied && (this.#view.stores ?? 1) > 1 && this.leaders.some(({ leader }) => leader !== null)
+    return !this.#isTied && this.#view.stores > 1 && this.leaders.some(({ leader }) => leader !== null)
   }
 
   #link(address: string): void {
@@ -358,7 +358,7 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   get tableHomes(): TableHomes | null {
-    return totalOf(this.#view) > 1 ? this.#tableHomes : null
+    return this.#view.total > 1 ? this.#tableHomes : null
   }
 
   /** Each node has its own option, and they differ during a rolling update. A name that any of them lists counts. */
@@ -419,16 +419,16 @@ export class Links implements Upstream, NodeLinkOwner {
     if (view.born !== known.born) for (const other of this.#links.values()) this.leadsChanged(other)
     this.#added.see(view)
     this.#updateListed()
-    this.identity.protocol.inUse = view.protocol ?? OLDEST_PROTOCOL
+    this.identity.protocol.inUse = view.protocol
     if (view.born !== known.born || view.fragments !== known.fragments)
       this.#tableHomes = tableHomes(view, (this.#layout = new LockLayout()))
-    if (view.layout) this.#layout.adopt(view.layout)
+    this.#layout.adopt(view.layout)
     for (const { link } of view.members) this.#link(link)
     this.#prune()
     this.#updateOpenFragments()
     // Also if the open fragments are the same: requests must not go to a fragment that is gone.
-    if (totalOf(view) !== totalOf(known)) this.downstream?.fragmentsChanged()
-    for (const fragment of this.#leaders.wereLed) if (fragment >= totalOf(view)) this.#leaders.wereLed.delete(fragment)
+    if (view.total !== known.total) this.downstream?.fragmentsChanged()
+    for (const fragment of this.#leaders.wereLed) if (fragment >= view.total) this.#leaders.wereLed.delete(fragment)
     this.gatewaysChanged()
   }
 
@@ -511,6 +511,6 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   exists(fragment: number): boolean {
-    return fragment < totalOf(this.#view)
+    return fragment < this.#view.total
   }
 }

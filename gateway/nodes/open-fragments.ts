@@ -3,7 +3,7 @@ import type { Clock } from '../../tc-core/base/runtime.ts'
 import type { WeightedFragments } from '../../tc-core/link/contract.ts'
 import type { FragmentLoad } from '../../tc-core/link/link-frames.ts'
 import { withRoom } from '../../tc-core/link/room.ts'
-import { type ClusterView, totalOf } from './cluster-view.ts'
+import type { ClusterView } from './cluster-view.ts'
 
 /** What is known of the leader of a fragment. */
 interface Leader {
@@ -40,7 +40,7 @@ export class AddedFragments {
   }
 
   see(view: ClusterView): void {
-    const total = totalOf(view)
+    const { total } = view
     // What a gateway finds when it starts is not new.
     if (view.born !== this.#born || total < this.known) this.known = total
     this.#born = view.born
@@ -63,8 +63,8 @@ export function openFragments(
   leaderOf: (fragment: number) => Leader | undefined,
   own: (nodes: readonly string[]) => readonly string[]
 ): OpenFragments {
-  const { closed = [], growAbove = 100 } = view
-  const numbers = Array.from({ length: Math.min(known, totalOf(view)) }, (_, fragment) => fragment)
+  const { closed, growAbove } = view
+  const numbers = Array.from({ length: Math.min(known, view.total) }, (_, fragment) => fragment)
   const open = numbers.filter((fragment) => !closed.includes(fragment))
   const led = open.filter((fragment) => leaderOf(fragment) !== undefined)
   if (led.length === 0) return { all: open, roomy: open, closest: [] }

@@ -1,5 +1,5 @@
 // `fastify-seata/client`: a TM and an RM for any Seata-compatible server. It loads nothing of the coordinator.
-import './instance/node-version.ts'
+import '../../tc-core/base/refuse-old-node.ts'
 import './instance/attach.ts'
 
 export type { AtOptions, RowKey } from './at/definitions.ts'

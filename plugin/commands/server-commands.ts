@@ -53,7 +53,7 @@ export function defineServer(command: Command, context: Context): void {
       'Prints the settings with their sources and warnings, and exits with 0, or with 2 if they are wrong. It opens no port and writes nothing.'
     )
     .option(STRICT, 'Makes --check also fail for what only this machine or user lacks, such as an address or etcd.')
-  for (const [option, heading] of grouped(optionsFor(name).filter(({ isObsolete }) => !isObsolete)))
+  for (const [option, heading] of grouped(optionsFor(name)))
     command.optionsGroup(`${heading}:`).option(flagOf(option) + placeholderOf(option), summaryOf(name, option))
   if (name === 'start') {
     command.optionsGroup('Flags of seata-server.sh:').option('-p <PORT>', 'The same as --port.')

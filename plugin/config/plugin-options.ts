@@ -238,8 +238,6 @@ export type PluginOptions = {
    * Allowed: a whole number, 1 to 1024. Default: `1`.
    */
   lockParts?: Integer
-  /** @deprecated No effect. */
-  shardingStrategy?: string
   /**
    * How a gateway chooses the fragment (docs/reference/glossary.md) in which a new transaction begins. Locking a row
    * takes fewer messages if the transaction runs in the fragment that manages the lock. With the value `rows`, the

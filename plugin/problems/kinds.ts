@@ -107,8 +107,8 @@ const OUTAGES: Readonly<Record<StoreFailureKind, readonly [one: string, many: st
   unreachable: ['does', 'do', 'not answer']
 }
 
-function outageTitle(subjects: readonly string[], detail: string, values?: Values): string {
-  const [one, many, rest] = OUTAGES[outageOf(detail, values?.outage)]
+function outageTitle(subjects: readonly string[], _detail: string, values?: Values): string {
+  const [one, many, rest] = OUTAGES[outageOf(values?.outage)]
   return `${they(subjects, one, many)} ${rest}`
 }
 

@@ -3,7 +3,7 @@
 import { addReason, type Reasons } from '../../tc-core/telemetry/attempts.ts'
 import { isDatabaseLock, OWN_REASONS } from '../../tc-core/telemetry/ended-attempts.ts'
 import { type Finding, found, hidesOthers } from './finding.ts'
-import type { Kind, Values } from './kinds.ts'
+import type { Kind } from './kinds.ts'
 
 /** Fewer rollbacks may be just one customer who keeps trying a declined card. */
 export const MIN_ROLLBACKS = 20
@@ -27,11 +27,6 @@ export function foundRollbacks(application: string, name: string, sum: Rollbacks
   return found('rollbacks', `"${name}" of ${application}`, values)
 }
 
-/** Nodes of 0.11 send only `times`, which can be too high unless there was a single reason. */
-function certainTimes({ atLeast, times, count }: Values): number {
-  return Number(atLeast ?? (times === count ? times : 1))
-}
-
 /**
  * Adds up the rollback findings of each name, and keeps the sums that reach MIN_ROLLBACKS and that no other problem
  * explains. Findings of other kinds are passed on.
@@ -44,7 +39,7 @@ export function judgeRollbacks(findings: readonly Finding[], elsewhere: readonly
     for (const { values = {} } of same) {
       sum.count += Number(values.count)
       sum.total += Number(values.total)
-      addReason(sum.reasons, String(values.reason), certainTimes(values))
+      addReason(sum.reasons, String(values.reason), Number(values.atLeast))
     }
     const { application, name } = same[0]!.values!
     // Leaders at which the name rarely rolls back send nothing, so the sum names the processes whose counts it

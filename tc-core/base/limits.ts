@@ -196,9 +196,7 @@ const RENEWAL_MS = 14 * 24 * 60 * 60 * 1000
  */
 const RENEWAL_SHARE = 0.2
 
-/**
- * From when on operators are warned of a certificate's end. All are Unix ms. Nodes before 0.10 do not tell the start.
- */
-export function renewalTime(start: number | undefined, end: number): number {
-  return end - Math.min(RENEWAL_MS, (end - (start ?? 0)) * RENEWAL_SHARE)
+/** From when on operators are warned of a certificate's end. All are Unix ms. */
+export function renewalTime(start: number, end: number): number {
+  return end - Math.min(RENEWAL_MS, (end - start) * RENEWAL_SHARE)
 }

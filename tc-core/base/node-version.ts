@@ -4,9 +4,9 @@
 export const OLDEST = [22, 15] as const
 
 /** Returns an error message, or null if the version is supported. */
-export function tooOld(version: string, oldest: readonly [number, number] = OLDEST): string | null {
+export function tooOld(version: string): string | null {
   const [major = 0, minor = 0] = version.replace(/^v/, '').split('.').map(Number)
-  const fits = major > oldest[0] || (major === oldest[0] && minor >= oldest[1])
+  const fits = major > OLDEST[0] || (major === OLDEST[0] && minor >= OLDEST[1])
   return fits ? null : `fastify-seata needs Node.js ${OLDEST.join('.')} or later, but this is ${version}`
 }
 

@@ -27,7 +27,7 @@ const spansOf = (page: string) =>
 test('generated tables and types are fresh; npm run docs writes them', (t) => {
   for (const [path, make] of Object.entries(GENERATED)) t.is(read(path), make(path), path)
   const [options, errors] = [read('docs/reference/configuration.md'), read('docs/reference/errors.md')]
-  for (const { key, isObsolete } of OPTIONS) t.is(options.includes(`\`${key}\``), !isObsolete, key)
+  for (const { key } of OPTIONS) t.true(options.includes(`\`${key}\``), key)
   for (const code of Object.keys(ERRORS)) t.true(errors.includes(`| \`${code}\``), code)
 })
 

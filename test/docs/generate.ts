@@ -50,7 +50,7 @@ function optionRow(option: Option): string[] {
 
 /** One table for each group that --help has. */
 function optionTables(): string {
-  const headings = grouped(OPTIONS.filter((option) => !option.isObsolete))
+  const headings = grouped(OPTIONS)
   const head = ['option', 'meaning', 'default', 'allowed values', 'applies to']
   return [...Map.groupBy(headings.keys(), (option) => headings.get(option))]
     .map(([heading, options]) => `### ${heading}\n\n${tableOf(head, options.map(optionRow))}`)

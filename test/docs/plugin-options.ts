@@ -7,14 +7,13 @@ const union = (words: Iterable<string>) => [...words].map((word) => `'${word}'`)
 function typeOf(option: Option): string {
   if (option.type === 'boolean') return 'Switch'
   if (option.type === 'integer') return option.unit === 'bytes' ? 'Size' : option.unit ? 'Duration' : 'Integer'
-  const { values, holds = '', pattern = '', isObsolete } = option
-  if (values && !isObsolete) return `Choice<${union(values)}>`
+  const { values, holds = '', pattern = '' } = option
+  if (values) return `Choice<${union(values)}>`
   if (holds === 'words') return `Choices<${union(new Set(pattern.match(/[a-z][a-z-]*/g)))}>`
   return ['addresses', 'names', 'transactions', 'urls'].includes(holds) ? 'List' : 'string'
 }
 
 function hintOf(option: Option): string {
-  if (option.isObsolete) return `@deprecated ${option.doc}`
   const text = option.doc.replace(/\[([^\]]+)\]\(([^)]+)\)/g, '$1 (docs/$2)')
   const hasForm = option.type === 'integer' || (option.type === 'string' && option.form && !option.values)
   const allowed = hasForm ? ` Allowed: ${allowedOf(option)}.` : ''

@@ -1,13 +1,9 @@
-// Makes the tables of docs/reference/seata-settings.md from the table of the settings of Seata's server.
-import { OPTIONS } from '../../plugin/config/options/options.ts'
 import { ROWS } from '../../plugin/config/seata/table.ts'
 import { tableOf } from './table.ts'
 
 function code(names: readonly string[]): string {
   return names.map((name) => `\`${name}\``).join(', ')
 }
-
-const isDocumented = (key: string) => !OPTIONS.some((option) => option.key === key && option.isObsolete)
 
 function sentence(doc: string): string {
   return doc === '' ? '' : `${doc[0]!.toUpperCase()}${doc.slice(1)}.`
@@ -16,7 +12,7 @@ function sentence(doc: string): string {
 export function usedSettings(): string {
   const used = ROWS.filter(({ options }) => options !== undefined && !options.includes('config'))
   const sources = ROWS.filter(({ options }) => options?.includes('config')).flatMap(({ keys }) => keys)
-  const rows = used.map(({ keys, options, doc }) => [code(keys), code(options!.filter(isDocumented)), sentence(doc)])
+  const rows = used.map(({ keys, options, doc }) => [code(keys), code(options!), sentence(doc)])
   return tableOf(
     ["Seata's setting", 'the option that it sets', 'notes'],
     [...rows, [code(sources), '`config`', 'See [Order](#order).']]

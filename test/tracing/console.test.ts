@@ -25,7 +25,7 @@ slowTest('traces are filtered and printed, without the password of a resource', 
     t.deepEqual(await names(query), [], query)
   for (const query of ['outcome=slow', 'minMs=x', 'nmae=a', 'after=x', 'skip=-1'])
     t.is((await api.get(`?${query}`)).status, 400, query)
-  t.like(await api.dashboard(), { sampled: false, total: { count: 2, failures: 1 }, map: [{ calls: 1, conflicts: 1 }] })
+  t.like(await api.dashboard(), { total: { count: 2, failures: 1 }, map: [{ calls: 1, conflicts: 1 }] })
   for (const path of ['', `/${holder}`, `/${holder}/otlp`, `/../spans?xid=${holder}`]) {
     const text = await (await api.get(path)).text()
     t.true(text.includes('password=***') && !text.includes('hunter2'), path)

@@ -33,12 +33,13 @@ app.seata.proxied({ upstream: 'a' }, { timeout: 1_000 })
 const { xid, outcome, isPending } = new SeataError('SEATA_ROLLED_BACK', 'a text')
 export const details: [string?, Outcome?, boolean?] = [xid!, outcome!, isPending!]
 
-// A user's tests replace a transaction with an object of their own, which lacks all members of later releases.
+// A user's tests replace a transaction with an object of their own.
 export const double: Transaction = {
   xid: 'test',
   isLauncher: true,
   signal: new AbortController().signal,
   setRollbackOnly: nothing,
+  label: nothing,
   commit: async () => {},
   run: async (work) => work(double)
 }

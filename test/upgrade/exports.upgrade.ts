@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import { optionsFor } from '../../plugin/config/options/options.ts'
+import { isRemovedOption } from './intended-changes.ts'
 import { checkTypes, manifestOf, packageOf, typesIn } from './packages.ts'
 import { checkout, internalsOf, LAST } from './released.ts'
 
@@ -65,7 +66,7 @@ test('a program that takes everything does with this version what it does with t
     released,
     'options'
   )) as typeof import('../../plugin/config/options/options.ts')
-  const all = OPTIONS.filter((option) => hasOption('plugin', option))
+  const all = OPTIONS.filter((option) => hasOption('plugin', option) && !isRemovedOption(option))
   const defaults = Object.fromEntries(all.map((option) => [option.key, defaultOf('plugin', option)]))
   const options = { ...defaults, port: 0, kv: 'memory:', prefix: '/seata' }
   for (const made of [theirs, ours]) {

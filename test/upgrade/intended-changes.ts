@@ -5,6 +5,10 @@ export interface IntendedChange {
   readonly what: string
   /** Edits of the release's declaration files, after which they must fit ours. */
   readonly types?: readonly { readonly file: string; readonly from: string; readonly to: string }[]
+  /** The keys of options that are gone. */
+  readonly options?: readonly string[]
+  /** What is gone from the surface, each as `surface.upgrade.ts` reports it. */
+  readonly surface?: RegExp
 }
 
 export const INTENDED_CHANGES: readonly IntendedChange[] = [
@@ -28,5 +32,22 @@ export const INTENDED_CHANGES: readonly IntendedChange[] = [
       },
       { file: 'plugin/client/instance/migrate.d.ts', from: 'options?: MigrateOptions', to: 'options: MigrateOptions' }
     ]
+  },
+  {
+    what: 'A transaction has the method `label`.',
+    types: [
+      { file: 'plugin/client/transactions/transaction.d.ts', from: 'label?: any', to: 'label(labels: object): void' }
+    ]
+  },
+  {
+    what: 'The option `shardingStrategy` had no effect.',
+    options: ['shardingStrategy']
+  },
+  {
+    what: 'The fields `sampled` and `sample` of the figures of traces said nothing.',
+    surface: /\/api\/v1\/traces\S* → \.sampled?: /
   }
 ]
+
+export const isRemovedOption = ({ key }: { readonly key: string }): boolean =>
+  INTENDED_CHANGES.some(({ options }) => options?.includes(key))

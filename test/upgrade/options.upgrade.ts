@@ -10,6 +10,7 @@ import type * as ourOptions from '../../plugin/config/options/options.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { longUnless } from '../support/long-test.ts'
 import { runs } from '../support/runs.ts'
+import { isRemovedOption } from './intended-changes.ts'
 import { checkout, internalsOf, PEERS } from './released.ts'
 
 type Options = typeof ourOptions
@@ -55,13 +56,14 @@ function same(t: ExecutionContext, theirs: () => object, ours: () => object, opt
 for (const commit of PEERS) {
   const folder = checkout(commit)
   const released: Options & typeof ourArguments & typeof ourConfig = await internalsOf(folder, 'options')
+  const kept = released.OPTIONS.filter((option) => !isRemovedOption(option))
 
   for (const command of COMMANDS) {
     longUnless(command === 'start')(`${command} has every option of ${commit}`, (t) => {
       const file = join(temporaryDirectory(t), 'seata.yml')
       // Without nodes there is no gateway.
       const needed = command === 'gateway' ? { nodes: 'n1:9091' } : {}
-      for (const option of released.OPTIONS.filter((one) => released.hasOption(command, one))) {
+      for (const option of kept.filter((one) => released.hasOption(command, one))) {
         const [flag, variable] = [released.flagOf(option), released.variableOf(option)]
         for (const value of valuesOf(option)) {
           const ways: [args: string[], env: NodeJS.ProcessEnv][] = [
@@ -82,7 +84,7 @@ for (const commit of PEERS) {
   }
 
   test(`the plugin has every option of ${commit}`, (t) => {
-    for (const option of released.OPTIONS.filter((one) => released.hasOption('plugin', one)))
+    for (const option of kept.filter((one) => released.hasOption('plugin', one)))
       for (const value of valuesOf(option)) {
         const read = (by: typeof ourConfig) => () => by.configure({ [option.key]: value }, 'plugin')
         same(t, read(released), read(ourConfig), option, value)

@@ -2,19 +2,13 @@
 
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { flagOf, OPTIONS, variableOf } from '../../plugin/config/options/options.ts'
 import { longTest } from '../support/long-test.ts'
 import { silentServer } from '../support/ports.ts'
+import { INTENDED_CHANGES } from './intended-changes.ts'
 import { checkout, LAST } from './released.ts'
 import { type Surface, Version } from './surface.ts'
 
 const root = join(import.meta.dirname, '../..')
-
-/** `--help` does not name options without effect. They are still accepted, as `options.upgrade.ts` checks. */
-const OBSOLETE = OPTIONS.filter(({ isObsolete }) => isObsolete).flatMap((option) => [
-  flagOf(option),
-  variableOf(option)
-])
 
 /**
  * Only chance produces these: garbage collections, the kinds of open handles, what made a trace slow, and the latency of
@@ -28,7 +22,7 @@ const isItemField = (word: string) => word.startsWith('.items[].')
 function isExcused(of: string, word: string, now: Surface): boolean {
   // Only the list of commands has to name them.
   if (/\w --help$/.test(of) && word.startsWith('fastify-seata ')) return true
-  if (of.endsWith('--help')) return OBSOLETE.includes(word)
+  if (INTENDED_CHANGES.some(({ surface }) => surface?.test(`${of} → ${word}`))) return true
   if (FILLED_LATER.test(of)) return isItemField(word) && ![...(now.get(of) ?? [])].some(isItemField)
   return BY_CHANCE.test(word)
 }

@@ -54,8 +54,7 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
     return { name: node, address, role, up, ...more, ...(linkTrouble && { linkTrouble }), ...(aheadMs && { aheadMs }) }
   })
   const store = answers.find((answer) => answer !== null)?.store ?? backend.store
-  // Nodes before version 0.3 report neither tables nor stores.
-  const tables = answers.find((answer) => answer?.tables)?.tables ?? []
+  const tables = answers.find((answer) => answer !== null)?.tables ?? []
   const stores = nodes.length > 0 ? storesOf(answers.filter((answer) => answer !== null)) : unopenedStores(backend)
   return { ...common, store, stores, tables, members }
 }
@@ -83,7 +82,7 @@ export function storesOf(nodes: readonly Pick<ClusterNodeHealth, 'name' | 'store
     const lostBy = nodes.flatMap(({ name, stores }) => (stores?.[store]?.trouble ? name : []))
     // A node that has nothing to write does not notice that writes fail.
     if (trouble !== null) {
-      const troubleKind = outageOf(trouble, view.troubleKind)
+      const troubleKind = outageOf(view.troubleKind)
       const isForAll = ['full', 'read-only', 'locked', 'no-writes'].includes(troubleKind)
       return other && !isForAll ? { ...other, trouble, troubleKind, lostBy } : view
     }

@@ -57,8 +57,6 @@ export async function dashboardOf(
     ...figures,
     history: counts.history,
     traces: all.length,
-    sampled: false,
-    sample: figures.total.count,
     points: pointsOf(byDuration),
     slowest: shown(slowest).sort((a, b) => b.ms - a.ms),
     nextSkip: skip + PAGE < all.length ? skip + PAGE : null,

@@ -208,8 +208,6 @@ export const DASHBOARD = object(
       )
     ),
     traces: whole('Transactions that were found for the lists'),
-    sampled: flag('Always false, because all transactions are counted'),
-    sample: whole('The same as `total.count`'),
     examined: whole('The size of the sample of the whole period, which is behind `shares` and `map`'),
     total: object(figures, 'All transactions'),
     names: list(

@@ -38,7 +38,7 @@ const MAX_REMEDY = 400
 const DOUBTS = {
   found: 'It has registered a branch',
   unclear: 'The transaction has a branch that may be its work',
-  untold: "The coordinator has not ruled that out, which Seata's server and nodes before 0.8 never do"
+  untold: "The coordinator has not ruled that out, which Seata's server never does"
 }
 
 const nothing = async () => {}

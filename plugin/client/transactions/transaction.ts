@@ -43,11 +43,10 @@ export interface Transaction {
    */
   setRollbackOnly(cause?: unknown): void
   /**
-   * `label(labels: Labels): void` adds labels, which reach the coordinator with the decision. It only works in the
-   * process that began the transaction.
+   * Adds labels, which reach the coordinator with the decision. It only works in the process that began the
+   * transaction. The values are those of {@link Labels}, but an object whose type is an interface is accepted too.
    */
-  // biome-ignore lint/suspicious/noExplicitAny: test doubles from 0.10 lack it, and only `any` is optional and callable
-  label?: any
+  label(labels: object): void
   /** Commits before the work has returned. Only the launcher may. */
   commit(): Promise<void>
   /**

@@ -74,7 +74,7 @@ export async function check(
 /** Formats one line for each option. The options that were set come last, where a terminal still shows them. */
 function settingLines(command: Command, config: Config): string[] {
   const implicit = optionsFor(command)
-    .filter(({ key, isObsolete }) => !isObsolete && !(key in config.sources))
+    .filter(({ key }) => !(key in config.sources))
     .map((option) => [option.key, Reflect.get(config, option.key) === defaultOf(command, option) ? 'default' : DERIVED])
   const sources: Record<string, string> = { ...Object.fromEntries(implicit), ...config.sources }
   const keys = Object.keys(sources)

@@ -108,9 +108,9 @@ function nodesText({ members, fragments }: Report['cluster']): string {
   return `${up} of ${members.length} answer; ${led} of ${fragments.length} fragments have a leader${alone}`
 }
 
-/** Describes each store. Gateways and nodes before 0.3 report only the store's address. */
+/** Describes each store. */
 function storeText(cluster: Report['cluster']): string[] {
-  const { store, stores = [] } = cluster
+  const { store, stores } = cluster
   const doubts = storeDoubts(cluster)
   const lines = stores.map(
     ({ store, url, trouble, lostBy, slowFor, latencyMs, members, spare, usedBytes, quotaBytes }) => {

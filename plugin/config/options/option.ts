@@ -36,8 +36,6 @@ interface OptionBase {
   readonly commandOnly?: true
   /** The commands that have this option. Default: all. With none, only the plugin has it. */
   readonly of?: readonly Command[]
-  /** Accepted for programs that still pass it, but not in the docs or --help. */
-  readonly isObsolete?: true
   /** Defaults of single commands, where they differ. */
   readonly defaults?: Partial<Record<Command, number | string>>
 }

@@ -419,16 +419,6 @@ const TABLE = [
     ['node']
   ),
   {
-    key: 'shardingStrategy',
-    type: 'string',
-    default: 'consistent-hash',
-    values: ['consistent-hash', 'range'],
-    // Transactions are spread evenly in any case.
-    doc: 'No effect.',
-    isObsolete: true,
-    of: FRONT
-  },
-  {
     key: 'beginAffinity',
     type: 'string',
     default: 'rows',

@@ -125,12 +125,10 @@ export const RAFT_ROWS: readonly Row[] = [
     values: fragments,
     unused: 'server.raft.multiRaftEnabled is false'
   },
-  same(
-    'server.raft.sharding.strategy',
-    'shardingStrategy',
-    (text) => (text.toLowerCase() === 'default' ? 'consistent-hash' : text),
-    'the value is validated but not used, because the gateways choose the fragment of each transaction themselves'
-  ),
+  {
+    keys: ['server.raft.sharding.strategy'],
+    doc: 'the gateways choose the fragment of each transaction themselves'
+  },
   {
     keys: [`${GROUPS}.*.dataDir`],
     doc: 'the option `kv` sets the store for all Raft groups'

@@ -3,7 +3,7 @@ import type { FragmentLoad } from '../../link/link-frames.ts'
 import type { Replica } from '../../replica/replica.ts'
 
 /** `requests` counts from the start. Misplaced kinds and the loads of tables count from the previous call. */
-export type FragmentCounters = Omit<FragmentLoad, 'busy'>
+export type FragmentCounters = Omit<FragmentLoad, 'busy' | 'cpu' | 'cores'>
 
 export function countersOf(replica: Replica): FragmentCounters {
   const { fragment, transactions, maxTransactions, locks, requests } = replica.health
@@ -17,7 +17,7 @@ export function countersOf(replica: Replica): FragmentCounters {
     requests,
     lastGuest: led?.state.locks.lastGuest ?? -1,
     misplaced: led?.state.misplaced.take() ?? [],
-    ...led?.state.tableLoads.take(),
+    ...(led?.state.tableLoads.take() ?? { tables: [], begins: 0, lockMessages: 0 }),
     drained: [...(led?.state.drained ?? [])],
     recorded: replica.history?.recorded ?? 0,
     // No transaction begins after the closure is in the log, so this stays true whichever node leads next. Only a

@@ -124,7 +124,7 @@ function isSpreadForNodes({ homes }: PlacedTable, { stores }: ClusterState): boo
 }
 
 function coresIn(loads: Sample['loads']): number {
-  return Math.min(1, ...[...loads.values()].map(({ cores = 1 }) => cores))
+  return Math.min(1, ...[...loads.values()].map(({ cores }) => cores))
 }
 
 function judge(absence: Absence, now: number, samples: readonly Sample['loads'][], state: ClusterState): void {

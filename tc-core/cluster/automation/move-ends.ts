@@ -39,7 +39,7 @@ export class MoveEnds implements AutomationRule {
  * only for the move that it names.
  */
 export function hasDrained(load: FragmentLoad | undefined, version: number): boolean {
-  return load?.drained?.includes(version) ?? false
+  return load?.drained.includes(version) ?? false
 }
 
 export function nameOfTable({ resourceId, table }: TableName): string {

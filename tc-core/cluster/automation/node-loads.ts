@@ -32,7 +32,7 @@ export function averageLoads(samples: readonly Sample['loads'][], isOpen: (fragm
   )
   const nodes = [...byNode].map(([name, loads]) => {
     const byTable = Map.groupBy(
-      loads.flatMap((load) => (load.tables ?? []).map((table) => ({ ...table, work: workOfTable(table, load) }))),
+      loads.flatMap((load) => load.tables.map((table) => ({ ...table, work: workOfTable(table, load) }))),
       ({ resourceId, table }) => JSON.stringify([resourceId, table])
     )
     const tables = [...byTable.values()].map((all) => ({

@@ -12,11 +12,11 @@ const SMALLEST_TRANSACTION = 3
  * The CPU time that the fragment's leader has really used (percent). Time spent waiting for a core is left out, because
  * moving work to other nodes would not help with that.
  */
-export function cpuOf({ busy, cpu = busy }: FragmentLoad): number {
+export function cpuOf({ cpu }: FragmentLoad): number {
   return cpu
 }
 
-export function workOf({ requests, lockMessages = 0 }: FragmentLoad): number {
+export function workOf({ requests, lockMessages }: FragmentLoad): number {
   return requests + lockMessages
 }
 
@@ -25,13 +25,13 @@ export function workOf({ requests, lockMessages = 0 }: FragmentLoad): number {
  * begin at the table's home.
  */
 export function workOfTable({ first, others }: TableLoad, load: FragmentLoad): number {
-  const forOthers = MESSAGES_OF_BRANCH * (load.tables ?? []).reduce((sum, table) => sum + table.others, 0)
-  const ofTransaction = (workOf(load) - forOthers) / Math.max(load.begins ?? 0, first, 1)
+  const forOthers = MESSAGES_OF_BRANCH * load.tables.reduce((sum, table) => sum + table.others, 0)
+  const ofTransaction = (workOf(load) - forOthers) / Math.max(load.begins, first, 1)
   return Math.max(SMALLEST_TRANSACTION, ofTransaction) * first + MESSAGES_OF_BRANCH * others
 }
 
 function loadsOf(table: TableName, loads: Iterable<FragmentLoad>): TableLoad[] {
-  return [...loads].flatMap(({ tables = [] }) => tables.filter((one) => isSameTable(one, table)))
+  return [...loads].flatMap(({ tables }) => tables.filter((one) => isSameTable(one, table)))
 }
 
 /** The branches per second that lock rows of a table. Those that ask several homes count at each. */

@@ -216,7 +216,7 @@ export class Peer {
 
   /** How long the peer's writes to a store take. Undefined unless the peer is alive and measures that. */
   latency(store: number): f.WriteLatency | undefined {
-    return this.alive ? this.#state.stores?.latencies?.find((one) => one.store === store) : undefined
+    return this.alive ? this.#state.stores?.latencies.find((one) => one.store === store) : undefined
   }
 
   /** The peer is alive, and the further store with this id answers it. */
@@ -378,7 +378,7 @@ export class Peers {
   /** Whether a living peer says that the stored log of the fragment is damaged. */
   reportDamage(fragment: number): boolean {
     for (const [name, { stores }] of this.#states)
-      if (stores?.damaged?.includes(fragment) && this.#peers.get(name)?.alive) return true
+      if (stores?.damaged.includes(fragment) && this.#peers.get(name)?.alive) return true
     return false
   }
 

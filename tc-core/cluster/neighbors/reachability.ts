@@ -29,8 +29,8 @@ type Rank = readonly number[]
  */
 const WEIGHTS = { seniority: 1e6, leading: 1e14 }
 /**
- * The rank of a node before version 0.3, which publishes none. Such a node counts as the older process, unless this one
- * has seen it restart.
+ * The rank of a node that is still starting, and so has published none. Such a node counts as the older process, unless
+ * this one has seen it restart.
  */
 const unknownRank = (hasRestarted: boolean): Rank => [1, 0, hasRestarted ? Number.NEGATIVE_INFINITY : 0]
 

@@ -32,13 +32,8 @@ export const share: Field<Share> = {
  */
 const question = { term: u53, round: u53 }
 
-/** A last field that earlier versions neither send nor read. */
-function optional<T>(field: Field<T>): Field<T> {
-  return { ...field, read: (r, d) => (r.left > 0 ? field.read(r, d) : field.initial) }
-}
-
 /** The version of the layout by which the homes were chosen. */
-const layout = optional(u53)
+const layout = u53
 
 /** Owner to home: lock these rows for the branch, all or none. Without rows: only confirm what the branch has. */
 export const LockRows = schema(1, 'lockRows', {
@@ -49,7 +44,7 @@ export const LockRows = schema(1, 'lockRows', {
   lockKey: str32,
   layout,
   /** If a row is locked, the home may let the branch wait for it. */
-  mayWait: optional(bool8)
+  mayWait: bool8
 })
 
 /**

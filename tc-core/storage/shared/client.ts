@@ -69,14 +69,7 @@ class SharedStorage extends StorageWrapper {
     })
   }
 
-  /** What an earlier version does not mention, it does not promise. */
-  #profileIn({
-    embedded,
-    linearizableReads,
-    quorumWrites = false,
-    atomicAnchors = false,
-    hasFirstKey
-  }: Hello): StoreProfile {
+  #profileIn({ embedded, linearizableReads, quorumWrites, atomicAnchors, hasFirstKey }: Hello): StoreProfile {
     const firstKey = hasFirstKey ? new SharedLane(this, 0, 'members').firstKey : null
     return { embedded, linearizableReads, quorumWrites, atomicAnchors, firstKey, primary: null }
   }

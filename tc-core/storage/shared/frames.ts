@@ -36,16 +36,13 @@ export const Answer = {
 export interface Hello {
   readonly url: string
   readonly linearizableReads: boolean
-  /** Missing before 0.8. */
-  readonly quorumWrites?: boolean
+  readonly quorumWrites: boolean
   readonly maxValueBytes: number
   readonly embedded: boolean
   readonly flushes: number | null
   readonly hasMembers: boolean
-  /** Missing before 0.11. */
-  readonly hasFirstKey?: boolean
-  /** Missing before 1.0. */
-  readonly atomicAnchors?: boolean
+  readonly hasFirstKey: boolean
+  readonly atomicAnchors: boolean
 }
 
 const MAX_KEY_BYTES = 0xffff

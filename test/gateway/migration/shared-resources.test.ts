@@ -15,6 +15,16 @@ const request = (bytes: Buffer): LinkRequest => ({
 const branch = (xid: string, resourceId: string) =>
   bodyOf({ type: 11, xid, branchType: 0, resourceId, lockKey: 't:1', applicationData: '' })
 
+test('gateways learn and tell which groups share a resource without its password', (t) => {
+  const [begins, registers] = [new SharedResources(() => {}), new SharedResources(() => {})]
+  begins.began('x1', 'orders')
+  registers.registers(request(branch('x1', 'shop:Pw4711@tcp(db:3306)/shop')))
+  const news = registers.takeNews()!
+  t.notRegex(JSON.stringify(news), /Pw4711/)
+  begins.hear(news)
+  t.deepEqual(begins.uses, [['orders', 'shop:***@tcp(db:3306)/shop']])
+})
+
 test('a group locks rows through another gateway than the one where its transactions begin', (t) => {
   const learned: Use[] = []
   const [begins, registers] = [new SharedResources((use) => learned.push(use)), new SharedResources(() => {})]

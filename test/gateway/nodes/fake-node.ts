@@ -3,6 +3,7 @@
 import { once } from 'node:events'
 import { createServer, type Server, type Socket } from 'node:net'
 import { Gateway } from '../../../gateway/gateway.ts'
+import { NO_VIEW } from '../../../gateway/nodes/cluster-view.ts'
 import type { LinksOptions } from '../../../gateway/nodes/links.ts'
 import { Links } from '../../../gateway/nodes/links.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
@@ -167,7 +168,8 @@ export class FakeCluster {
 
   get view(): f.LinkFrame {
     const members = (this.members ?? this.nodes).map(({ name, address }) => ({ name, link: address, http: 'x:1' }))
-    const json = JSON.stringify({ born: this.born, version: this.version, fragments: this.fragments, members })
+    const { born, version, fragments } = this
+    const json = JSON.stringify({ ...NO_VIEW, born, version, fragments, total: fragments, members })
     return { type: f.View.code, json }
   }
 

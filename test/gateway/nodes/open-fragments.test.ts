@@ -1,8 +1,9 @@
 // When transactions begin in a fragment that was added to a cluster.
 import test from 'ava'
+import { NO_VIEW } from '../../../gateway/nodes/cluster-view.ts'
 import { AddedFragments } from '../../../gateway/nodes/open-fragments.ts'
 
-const view = (total: number, born = 'a') => ({ born, version: total, fragments: 2, total, lockParts: 1, members: [] })
+const view = (total: number, born = 'a') => ({ ...NO_VIEW, born, version: total, fragments: 2, total })
 
 test('an added fragment is used when all others know it too', (t) => {
   const timers: (() => void)[] = []

@@ -2,6 +2,7 @@
 
 import test from 'ava'
 import type { Pending } from '../../../gateway/clients/pending.ts'
+import { NO_VIEW } from '../../../gateway/nodes/cluster-view.ts'
 import { openFragments } from '../../../gateway/nodes/open-fragments.ts'
 import { ownNodes } from '../../../gateway/nodes/own-nodes.ts'
 import { type BeginContext, Begins } from '../../../gateway/routing/begins.ts'
@@ -217,7 +218,7 @@ test('a fragment that opens again does not make up for the batches that it misse
 
 test('two gateways give three nodes the same share, however many fragments each leads', (t) => {
   const nodeOf = (fragment: number) => 'aaaaabbc'[fragment]!
-  const view = { born: '', version: 0, fragments: 8, lockParts: 0, members: [] }
+  const view = { ...NO_VIEW, version: 0, fragments: 8, total: 8 }
   const leaderOf = (fragment: number) => ({ node: nodeOf(fragment), loads: new Map() })
   const all = ['g1', 'g2'].flatMap((name, _, gateways) => {
     const { closest } = openFragments(view, 8, leaderOf, (nodes) => ownNodes(name, gateways, nodes))

@@ -5,7 +5,6 @@ import { treatmentOf } from '../../../gateway/clients/treatment.ts'
 import { Ring } from '../../../gateway/routing/ring.ts'
 import { fragmentOfXid } from '../../../gateway/routing/route.ts'
 import { XidSource } from '../../../gateway/routing/xid-source.ts'
-import { configure } from '../../../plugin/config/config.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { messages } from '../../../tc-core/wire/messages/index.ts'
 import { EPOCH_MS, fragmentOf, MAX_FRAGMENT, timeOf, transactionId } from '../../../tc-core/wire/xid.ts'
@@ -170,14 +169,10 @@ test('the XIDs of a gateway are the ids of its sequence, each once, also where t
   }
 })
 
-test('the ring is the same in every process, and an unknown strategy is refused', (t) => {
+test('the ring is the same in every process', (t) => {
   const [a, b] = [new Ring([0, 1, 2]), new Ring([0, 1, 2])]
   for (let i = 0; i < 100; i++) t.is(a.fragmentOf(`key-${i}`), b.fragmentOf(`key-${i}`))
   t.is(new Ring([4]).fragmentOf('x'), 4)
-  for (const kind of ['plugin', 'start', 'gateway'] as const) {
-    const given = { shardingStrategy: 'modulo', nodes: kind === 'gateway' ? 'n:1' : '' }
-    t.throws(() => configure(given, kind), { message: /is "modulo", but must be one of consistent-hash, range/ })
-  }
 })
 
 test('a gateway whose clock is not set yet proposes valid ids, each once', (t) => {

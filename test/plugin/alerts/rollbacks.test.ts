@@ -64,7 +64,7 @@ test('a reason is never counted more often than it was given', (t) => {
   t.regex(details(60, (n) => `E${n}`)[0]!, /^120 of 120 rolled back, at least 1 of them because of E\d+$/)
 })
 
-test('a sum says whose counts it has, and does not trust how often 0.11 has seen one of several reasons', (t) => {
+test('a sum says whose counts it has, and how often its reason was seen at least', (t) => {
   const part = (values: object) =>
     found('rollbacks', 'x', { application: 'shop', name: 'order', count: 30, total: 30, reason: 'E', ...values })
   const sum = (...parts: object[]) => judgeRollbacks(parts.map(part))[0]!.detail
@@ -73,8 +73,11 @@ test('a sum says whose counts it has, and does not trust how often 0.11 has seen
     sum({ ...n1, countedAt: 'n2' }, n1),
     '60 of 60 rolled back, at least 10 of them because of E (counted at n1, n2)'
   )
-  t.is(sum(n1, { times: 9 }), '60 of 60 rolled back, at least 6 of them because of E (counted at some nodes)')
-  t.is(sum({ times: 30 }), '30 of 30 rolled back, because of E')
+  t.is(
+    sum(n1, { times: 9, atLeast: 1 }),
+    '60 of 60 rolled back, at least 6 of them because of E (counted at some nodes)'
+  )
+  t.is(sum({ times: 30, atLeast: 30 }), '30 of 30 rolled back, because of E')
 })
 
 test('alertRollbacks sets the share of a name, or turns its warning off', (t) => {

@@ -21,7 +21,6 @@ const MEANS: readonly (readonly [Command, string, unknown, readonly string[]])[]
   ['node', 'learner', true, ['true', 'True', 'TRUE', 'yes', 'on', '1', '"true"']],
   ['start', 'rollbackFailedUnlockEnable', false, ['false', 'FALSE', 'no', 'Off', '0']],
   ['start', 'logLevel', 'warn', ['warn', 'WARN', ' warn ']],
-  ['start', 'shardingStrategy', 'consistent-hash', ['consistent-hash', 'CONSISTENT_HASH', 'consistentHash']],
   ['start', 'host', '0.0.0.0', ['0.0.0.0', '*', '"0.0.0.0"']],
   ['start', 'host', '::1', ['::1', '[::1]']],
   ['start', 'advertise', `${IPV6}:8091`, [`[${IPV6}]:8091`, `${IPV6}:8091`]],

@@ -5,7 +5,7 @@ import { configure } from '../../../plugin/config/config.ts'
 import seata, { type SeataOptions } from '../../../plugin/index.ts'
 
 const RIGHT: SeataOptions[] = [
-  { tls: 'required', tlsClients: '', beginAffinity: 'NONE', alertFormat: 'Slack', shardingStrategy: 'range' },
+  { tls: 'required', tlsClients: '', beginAffinity: 'NONE', alertFormat: 'Slack' },
   { nodes: ['a:1', 'b:2'], allowedHosts: ['a'], discoveryGroups: ['a', 'b'], registry: ['nacos://a'] },
   { nodes: 'a:1,b:2', upstream: ['java:file://a:8091'] },
   { historyBytes: '64MB', snapshotBytes: '1.5 GiB', maxNameBytes: '1k', maxApplicationDataBytes: 1024 },

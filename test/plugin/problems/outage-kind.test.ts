@@ -1,11 +1,10 @@
-// Sentences decide the kind of an outage only if its process sends no kind.
+// The kinds of outages that other processes report.
 import test from 'ava'
-import { outageOf, storeFailureIn } from '../../../plugin/problems/outage-kind.ts'
+import { outageOf, storeFailureOf } from '../../../plugin/problems/outage-kind.ts'
 
-test('the kind that a process sends counts, whatever its text says', (t) => {
-  const text = 'it takes no writes: etcd 10.0.0.1:2379: its database is full'
-  t.is(outageOf(text, undefined), 'full')
-  t.is(outageOf(text, 'locked'), 'locked')
-  t.is(outageOf(text, 'of a later version'), 'other')
-  t.is(storeFailureIn(text, 'own'), undefined)
+test('the kind that a process sends counts, also one that only a later version knows', (t) => {
+  t.is(outageOf('locked'), 'locked')
+  t.is(outageOf('of a later version'), 'other')
+  t.is(outageOf(undefined), 'unreachable')
+  t.is(storeFailureOf('own'), undefined)
 })

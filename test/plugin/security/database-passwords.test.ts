@@ -1,6 +1,5 @@
 // seata-go names a database with its password. Nothing that people or other applications get may contain it.
 import test from 'ava'
-import { SharedResources } from '../../../gateway/migration/shared-resources.ts'
 import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { shownMessage, shownResource, withoutListedLogins } from '../../../tc-core/wire/shown-resource.ts'
 import { Harness } from '../../tc-core/core/harness.ts'
@@ -45,10 +44,4 @@ test('the TM, the log and plans get the name without its password', (t) => {
   h.commit(doubtful)
   for (const text of [answer!.msg!, h.notes.join(), JSON.stringify(h.plan('give-up', away).rows)])
     t.true(text.includes(SHOWN), text)
-})
-
-test('gateways learn and tell which groups share a resource without its password', (t) => {
-  const resources = new SharedResources(() => {})
-  resources.hear({ uses: [['orders', DATABASE]], foreign: [] })
-  t.deepEqual(resources.uses, [['orders', SHOWN]])
 })

@@ -40,8 +40,7 @@ const EFFECTS: readonly (readonly [string, Readonly<Record<string, unknown>>])[]
   ['logging.level.root=INFO\nlogging.level.io.seata=OFF', { logLevel: 'silent' }],
   ['server.raft.snapshotInterval=60', { snapshotInterval: 60 }],
   ['server.raft.sharding.groupCount=5', { fragments: 5 }],
-  ['server.raft.multiRaftEnabled=false\nserver.raft.sharding.groupCount=5', { fragments: 1 }],
-  ['server.raft.sharding.strategy=default', { shardingStrategy: 'consistent-hash' }]
+  ['server.raft.multiRaftEnabled=false\nserver.raft.sharding.groupCount=5', { fragments: 1 }]
 ]
 
 test('settings become options', (t) => {
@@ -90,11 +89,6 @@ test('a number of groups that is not that of the listed ones is refused', (t) =>
   const message = /^seata\.raft\.sharding\.group-count in \S+ is 3, but 2 groups are listed: g1, g2$/
   t.throws(() => readText(t, text), { code: 'SEATA_OPTION_INVALID', message })
   t.is(readText(t, text.replace('=3', '=2')).config.fragments, 2)
-  const unknown = {
-    code: 'SEATA_OPTION_INVALID',
-    message: /^server\.raft\.sharding\.strategy in \S+ is "x", but must be one of/
-  }
-  t.throws(() => readText(t, 'server.raft.sharding.strategy=x'), unknown)
 })
 
 function valueFor(key: string): string {

@@ -1,5 +1,5 @@
 // Refuses an old Node.js. This module is imported first, because some other import would fail without explaining why.
-import { tooOld } from '../../tc-core/base/node-version.ts'
+import { tooOld } from './node-version.ts'
 
 const message = tooOld(process.version)
 if (message !== null) throw new Error(message)
