@@ -67,15 +67,12 @@ export class FakeNode {
         closed: () => void this.links.splice(this.links.indexOf(link), 1)
       })
       this.links.push(link)
-      link.send({
-        ...{
-          type: f.Hello.code,
-          protocol: OLDEST_PROTOCOL,
-          role: f.LinkRole.Node,
-          cluster: 'test',
-          writer: 1n,
-          challenge: Buffer.alloc(0)
-        },
+      link.sendHello({
+        protocol: OLDEST_PROTOCOL,
+        role: f.LinkRole.Node,
+        cluster: 'test',
+        writer: 1n,
+        challenge: Buffer.alloc(0),
         name: this.name,
         ...this.hello
       })
