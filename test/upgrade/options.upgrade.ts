@@ -50,7 +50,8 @@ function same(t: ExecutionContext, theirs: () => object, ours: () => object, opt
   const said = `${option.key} ${JSON.stringify(value)}`
   const now: Record<string, unknown> = {}
   t.notThrows(() => Object.assign(now, ours()), said)
-  t.deepEqual(Object.fromEntries(Object.keys(before).map((key) => [key, now[key]])), before, said)
+  const kept = Object.entries(before).filter(([key]) => !isRemovedOption({ key }))
+  t.deepEqual(Object.fromEntries(kept.map(([key]) => [key, now[key]])), Object.fromEntries(kept), said)
 }
 
 for (const commit of PEERS) {

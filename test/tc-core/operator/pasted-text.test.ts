@@ -1,4 +1,4 @@
-// Pasted text: what the search suggests, that it finds all that 0.11 found, and how it asks leaders of 0.11.
+// Pasted text: what the search suggests, and that it finds all that 0.11 found.
 import test from 'ava'
 import { Sieve } from '../../../tc-core/history/sieve.ts'
 import { suggestionsFor } from '../../../tc-core/operator/pasted-text.ts'

@@ -19,8 +19,6 @@ test('a known end gives way to a later one of the same log', (t) => {
   t.deepEqual(furthest(NO_RECORDS, end(5, 1)), end(5, 1))
   t.deepEqual(furthest(end(5, 1), end(6, 1)), end(6, 1))
   t.deepEqual(furthest(end(5, 1), end(6, 2)), end(6, 2))
-  // Nodes of version 0.2 announce no terms.
-  t.deepEqual(furthest(end(5, 0), end(6, 0)), end(6, 0))
 })
 
 test('a known end is not forgotten for a shorter log, or for a lower term', (t) => {

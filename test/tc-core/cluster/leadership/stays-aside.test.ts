@@ -50,9 +50,8 @@ test('a node takes over from one that dies before the two have linked', async (t
   t.is(await committed(), 12)
 })
 
-test('a node does not step aside for one that returns with an earlier version and cannot be linked to', async (t) => {
+test('a node does not step aside for one that has restarted, has no rank yet, and cannot be linked to', async (t) => {
   const { cluster, first, committed } = await setUp(60)
-  // Versions before 0.3 publish no rank, and never step aside themselves.
   let beats = 0
   every(cluster.machine('10.0.0.2'), 100, () => cluster.data.values.set('{test:live}:n2', Buffer.from(`7:${++beats}`)))
   await cluster.advance(3_000)
