@@ -41,11 +41,16 @@ export const INTENDED_CHANGES: readonly IntendedChange[] = [
   },
   {
     what: 'The option `shardingStrategy` had no effect.',
+    types: [{ file: 'plugin/config/plugin-options.d.ts', from: 'shardingStrategy?: string;', to: '' }],
     options: ['shardingStrategy']
   },
   {
     what: 'The fields `sampled` and `sample` of the figures of traces said nothing.',
-    surface: /\/api\/v1\/traces\S* → \.sampled?: /
+    surface: /\/api\/v1\/traces(\S* → |\.get\.\S+\.schema\.properties)\.sampled?\b/
+  },
+  {
+    what: 'Only gateways of 0.4 read the fields `thinnings` and `weight` of spans.',
+    surface: /\/api\/v1\/spans → \.items\[\]\.(thinnings|parts\[\]\.head\.weight)\b/
   }
 ]
 
