@@ -11,6 +11,7 @@ const require = createRequire(import.meta.url)
 const QUOTES = 'texts with special characters need quotes'
 const COLON = 'write each key with a colon and a plain space after it, as in "port: 8091"'
 const COMMENT = 'a comment must begin with #, also in JSON'
+const BEFORE_COMMENT = 'there is a non-breaking space before #: use a plain space, or put the value in quotes'
 /** The start of a comment of JavaScript, which YAML takes for text. */
 const SLASHES = /(?<!\S)\/(\/|\*+\s)/
 
@@ -74,6 +75,9 @@ function checkCharacters(text: string, document: Document.Parsed): void {
       const slashes = isKey || parents.some((one) => isCollection(one) && one.flow) ? source.search(SLASHES) : -1
       if (slashes >= 0) throw new Error(`at ${placeOf(text, start + slashes)}, ${COMMENT}`)
       if (isKey) checkSpaces(text, start, source)
+      // YAML begins no comment after a non-breaking space, so the comment would become a part of the value.
+      const hash = source.indexOf('\u00a0#')
+      if (hash >= 0) throw new Error(`at ${placeOf(text, start + hash)}, ${BEFORE_COMMENT}`)
     }
   })
 }

@@ -65,6 +65,7 @@ const STRAYS: readonly (readonly [pattern: RegExp, name: string])[] = [
   [/[\u200b-\u200d\u2060\ufeff]/, 'an invisible character'],
   [/^[“„‘]/, 'curly quotes'],
   [/^(sqlite|lmdb|etcd):[\s"'“„‘]/, 'a space or a quote before its folder'],
+  [/^(sqlite:|lmdb:|etcd:(?!\/\/)).*\u00a0/, 'a non-breaking space in its folder'],
   // As in `redis://:$(PASSWORD)@host`, with a Kubernetes secret that was made from a file.
   [/[\r\n][@&]/, 'a line break at the end of a password']
 ]

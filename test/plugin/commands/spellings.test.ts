@@ -155,6 +155,7 @@ const MISTAKES: readonly (readonly [readonly string[], NodeJS.ProcessEnv, RegExp
   [['--audit-log', '“audit.log”'], {}, /^--audit-log has curly quotes: remove that$/],
   [['--kv', 'sqlite:"./data"'], {}, /^--kv has a space or a quote before its folder/],
   [['--kv', 'sqlite: ./data'], {}, /^--kv has a space or a quote before its folder/],
+  [['--kv', './our\u00a0data'], {}, /^--kv has a non-breaking space in its folder/],
   [[], { SEATA_KV: 'redis://:secret\n@a:1' }, /^SEATA_KV has a line break at the end of a password: remove that$/],
   [[], { SEATA_PORT: 'abc' }, /^SEATA_PORT is "abc"/],
   [['--host', '0.0.0.0:8091'], {}, /--host is "0.0.0.0:8091", but must be an address or host name, without a port/],

@@ -133,6 +133,17 @@ test('a non-breaking space stays in a secret, and is refused as an indent or a s
   t.throws(() => readText(t, 'port=1\nstore.mode\u00a0file'), { message })
 })
 
+test('a non-breaking space does not make a comment a part of a value', (t) => {
+  const message = /at line 1, column 16, there is a non-breaking space before #/
+  t.throws(() => readText(t, 'clusterKey: abc\u00a0# ours', AS_YAML), { message })
+  t.is(readText(t, 'clusterKey: "abc\u00a0# ours"', AS_YAML).config.clusterKey, 'abc\u00a0# ours')
+})
+
+test('a non-breaking space stays in the password of a store', (t) => {
+  const kv = 'etcd://user:a\u00a0b@host:2379'
+  t.is(readText(t, `kv: ${kv}`, AS_YAML).config.kv, kv)
+})
+
 test('keys match in every spelling, nested and flat', (t) => {
   const spellings = [
     'seata.server.undo.log-save-days: 9',
