@@ -94,7 +94,7 @@ test('repair: a replaced node takes itself in again, also when it starts again, 
 function watch(rule: Balance, state: ClusterState, requests: readonly number[], from = 0): void {
   for (let now = from; now <= from + 65_000; now += 5_000) {
     const loads = requests.map((count, fragment) => {
-      const load = { fragment, requests: count, leader: state.candidatesOf(fragment)[0]! }
+      const load = { fragment, requests: count, lockMessages: 0, leader: state.candidatesOf(fragment)[0]! }
       return [fragment, load as FragmentLoad & { leader: string }] as const
     })
     rule.observe(sample({ now, loads: new Map(loads) }))
