@@ -1,3 +1,4 @@
+// Makes the tables of docs/reference/seata-settings.md from the table of the settings of Seata's server.
 import { ROWS } from '../../plugin/config/seata/table.ts'
 import { tableOf } from './table.ts'
 
