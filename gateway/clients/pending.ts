@@ -228,8 +228,8 @@ export class Pending implements LinkRequest {
   }
 
   /**
-   * The request went to another fragment, and the gateway has since learned of the one that its XID names. Nodes of
-   * version 0.2 then still answer that the transaction has ended.
+   * The request went to another fragment, and the gateway has since learned of the one that its XID names. The other
+   * fragment's answer then says nothing of the transaction.
    */
   get hasMoved(): boolean {
     return this.unknown >= 0 && this.#owner.exists(this.unknown)

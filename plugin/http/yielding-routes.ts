@@ -6,7 +6,7 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import { belowPrefix } from './route-name.ts'
 
 /**
- * The routes that yield to every route of the app that matches. Our other routes exist since 0.1, and yield only to a
+ * The routes that yield to every route of the app that matches. Our other routes, such as `/health`, yield only to a
  * route with the same path.
  */
 const YIELDS_TO_PATTERNS = /^\/(ui|transactions|api\/v1|metadata\/v1\/(groups|changeCluster))(\/|$)/

@@ -1,5 +1,4 @@
-// Keeps the peers' contacts (see protocol.ts) in the store. They are not in the cluster log, because version 0.4 must
-// still read that.
+// Keeps the peers' contacts (see protocol.ts) in the store, beside the cluster log.
 import { parseAddress } from '../../tc-core/base/address.ts'
 import type { Lane } from '../../tc-core/storage/common/port.ts'
 import type { Contact } from './protocol.ts'

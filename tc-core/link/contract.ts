@@ -136,7 +136,7 @@ export interface GatewayAddress {
   readonly control: string
   /** Where the gateway's HTTP server listens, if `control` is another address, such as that of a load balancer. */
   readonly direct?: string
-  /** See the option `externalAddresses`. Nodes before 0.9 do not pass it on. */
+  /** See the option `externalAddresses`. */
   readonly external?: string
 }
 

@@ -33,7 +33,7 @@ function forwarded<T extends object>(headers: T, ip: string): T {
 function signed(request: FastifyRequest, key: string): object {
   const caller = callerOf(request)
   if (!caller || key === '') return {}
-  // Nodes of version 0.1 check the names as they are, not percent-encoded.
+  // The signature covers the names as they are, not percent-encoded.
   const path = percentDecoded(pathAtNode(request)!)
   const authorized = authorization(key, path, Date.now(), request.method)
   return { authorization: authorized, cookie: undefined, [USER_HEADER]: encodeURIComponent(caller.name.toWellFormed()) }

@@ -99,7 +99,7 @@ test('with a server that does not tell of branches, only a plain call keeps its 
   const { send } = await start(t, old.address)
   t.is((await send('GET /: 200')).statusCode, 200)
   t.deepEqual(old.named('GlobalStatus'), [])
-  for (const line of ['DELETE /: 429', 'GET /: 500', 'GET /: 503']) t.regex((await send(line)).body, /before 0.8/)
+  for (const line of ['DELETE /: 429', 'GET /: 500', 'GET /: 503']) t.regex((await send(line)).body, /server never/)
   t.is(old.named('GlobalCommit').length, 1)
   for (const line of ['GET /call: 429', 'GET /outside: 503, 500']) t.is((await send(line)).statusCode, 200)
 })

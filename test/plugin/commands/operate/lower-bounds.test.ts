@@ -5,7 +5,7 @@ import { statusScreen } from '../../../../plugin/commands/operate/status-views.t
 const NOW = 100_000
 
 function lineOf(name: string, parts: object): string {
-  const cluster = { store: '', members: [], fragments: [], gateways: [] }
+  const cluster = { store: '', stores: [], members: [], fragments: [], gateways: [] }
   const screen = statusScreen({ at: 'here', cluster, errors: {}, ...parts } as never, [], NOW)
   return screen.find((line) => line.startsWith(name))!.slice(14)
 }

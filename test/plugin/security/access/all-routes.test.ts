@@ -121,9 +121,8 @@ test('with a key: the signature is checked before a body is read', async (t) => 
 
 slowTest('without logins: no route serves a page of another origin, and our own pages reach the nodes', async (t) => {
   const { routes, nodePort } = await start(t, {})
-  const ofOldGateway = { origin: 'https://gateway.example', 'x-seata-page': '1', 'x-forwarded-for': '10.0.0.7' }
-  t.is((await send(nodePort, 'GET', '/cluster', { headers: ofOldGateway })).status, 200)
-  t.is((await send(nodePort, 'GET', '/cluster', { headers: { ...ofOldGateway, host: 'gateway.example' } })).status, 403)
+  const forwarded = { origin: 'https://gateway.example', 'x-seata-page': '1', 'x-forwarded-for': '10.0.0.7' }
+  t.is((await send(nodePort, 'GET', '/cluster', { headers: forwarded })).status, 403)
   for (const { port, method, path, name, hasBody } of routes.filter(({ name }) => !name.endsWith('/ui/:hash/*'))) {
     const headers = { origin: 'http://shop.example' }
     t.is((await send(port, method, path, { headers, ...(hasBody && { withheld: 100 }) })).status, 403, name)
