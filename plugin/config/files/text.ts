@@ -1,6 +1,9 @@
 // Turns the bytes of a file that a user has written into text. Bytes that are no text do no harm in a comment, so each
 // parser checks only the keys and values.
-import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js'
+import { createRequire } from 'node:module'
+
+/** Loads the decoder on demand, since most starts and commands read no file. */
+const require = createRequire(import.meta.url)
 
 /** The decoder writes U+FFFD for bytes that it cannot read. UTF-16 without a byte order mark leaves zeros. */
 const UNDECODED = /[\ufffd\0]/
@@ -10,7 +13,8 @@ export const NOT_DECODED = 'is neither UTF-8 nor UTF-16 with a byte order mark: 
 
 /** Decodes UTF-8, or the encoding that a byte order mark names, as the Encoding Standard says. */
 export function decoded(bytes: Uint8Array): string {
-  return legacyHookDecode(bytes, 'utf-8')
+  const library = require('@exodus/bytes/encoding-lite.js') as typeof import('@exodus/bytes/encoding-lite.js')
+  return library.legacyHookDecode(bytes, 'utf-8')
 }
 
 export function isUndecoded(text: string): boolean {
