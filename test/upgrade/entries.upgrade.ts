@@ -67,6 +67,7 @@ function withIntendedChanges(t: ExecutionContext, released: string): string {
   cpSync(released, copy, { recursive: true })
   for (const { what, types = [] } of INTENDED_CHANGES)
     for (const { file, from, to } of types) {
+      if (manifestOf(released).name === 'fastify-seata-client' && !file.startsWith('plugin/client/')) continue
       const text = readFileSync(join(copy, 'dist', file), 'utf8')
       t.true(text.includes(from), what)
       writeFileSync(join(copy, 'dist', file), text.replaceAll(from, to))
