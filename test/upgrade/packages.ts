@@ -5,6 +5,7 @@ import { basename, join } from 'node:path'
 import { buildOnce } from '../support/build-once.ts'
 
 interface Manifest {
+  readonly name: string
   readonly bin?: Record<string, string>
   readonly exports: Record<string, string | { readonly types: string; readonly default: string }>
   readonly engines: { readonly node: string }
