@@ -90,7 +90,7 @@ async function start(service: Service): Promise<void> {
   app.post('/', { config: { transaction: true } }, handle)
   app.post('/hurried', { config: { transaction: { timeout: SHORT_TIMEOUT_MS } } }, handle)
   app.post('/resume', (_request, reply) => reply.send(resume()))
-  app.post('/http', handle)
+  app.post('/http', { config: { transaction: false } }, handle)
   app.post<{ Body: { data: Order } }>('/callback', ({ body }) => commit(body.data).then(() => ({})))
   app.get<{ Params: { id: string } }>('/seen/:id', ({ params }) => seen.get(Number(params.id)) ?? {})
   await app.listen({ host: '127.0.0.1', port: Number(new URL(origins[service]).port) })
