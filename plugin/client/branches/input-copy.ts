@@ -1,5 +1,6 @@
 // The input of an action on its way to phase one. That starts a round trip after the call, and the caller may have
-// changed its object by then. Phase two gets the JSON from the call, so it would end other work than phase one has done.
+// changed its object by then. Phase two gets the JSON from the call, so it would end other work than phase one has
+// done.
 import { SeataError } from '../common/errors.ts'
 import { encodeInput } from './input.ts'
 

@@ -1,5 +1,5 @@
-// Keeps the arguments of a statement as they are at the call. A caller may reuse them as soon as `query` returns, but we
-// send a statement later, and sometimes more than once.
+// Keeps the arguments of a statement as they are at the call. A caller may reuse them as soon as `query` returns, but
+// we send a statement later, and sometimes more than once.
 //
 // The values are copied, and not turned into SQL, because their spelling depends on the connection that sends them.
 import { types } from 'node:util'
@@ -172,7 +172,9 @@ function copyOfDate(given: Date & Fields): Date {
   return copy
 }
 
-/** An object of the same class as `given`. Its other methods run on the original, because they may need private fields. */
+/**
+ * An object of the same class as `given`. Its other methods run on the original, because they may need private fields.
+ */
 function standIn(given: Fields, fields: Fields, inherited: ReadonlyMap<PropertyKey, unknown>): object {
   return new Proxy(Object.setPrototypeOf(fields, Object.getPrototypeOf(given)), {
     has: (_, name) => name in given,

@@ -32,7 +32,8 @@ export function mayHaveResults({ headers }: Pick<Answer, 'headers'>): boolean {
 /**
  * The answer as it is true after a rollback: JSON with all errors, and without data. Undefined if it has no errors.
  * Throws if the answer cannot be decoded.
- * @param operation unless it is `mutation`, the route may be no GraphQL server at all, so the answer must have GraphQL's form
+ * @param operation unless it is `mutation`, the route may be no GraphQL server at all, so the answer must have
+ * GraphQL's form
  */
 export function afterRollback(answer: Answer, operation: Operation, limit = DEFAULT_BUFFER_LIMIT): string | undefined {
   const text = decoded(answer, limit).toString()

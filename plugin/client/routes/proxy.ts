@@ -95,7 +95,9 @@ function sendUnguarded(
   })
 }
 
-/** The backend of a proxy relies on the XID, and so does the caller of a joined route. So no write leaves without it. */
+/**
+ * The backend of a proxy relies on the XID, and so does the caller of a joined route. So no write leaves without it.
+ */
 function refuseFallback({ reply, exchange }: ForwardingRoute): void {
   const { xid } = exchange.transaction
   const message = `${xid} has failed, so no further write is forwarded`

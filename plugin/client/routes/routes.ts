@@ -125,7 +125,8 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
   // On the root, because a proxy outside the plugin's scope must not forward an XID either.
   rootOf(app).addHook('onRequest', (request, reply, done) => {
     const { transactions, trust } = services
-    // A request from app.inject starts in the context of its caller. Any other has that in which its server has started.
+    // A request from app.inject starts in the context of its caller. Any other has that in which its server has
+    // started.
     const isInjected = !(request.raw.socket instanceof Socket)
     takeOffer(request, isInjected ? workingInAnyClient() : undefined)
     const config: RouteConfig = request.routeOptions.config

@@ -106,8 +106,8 @@ export class BypassGuard {
   }
 
   /**
-   * A connection that was taken before the transaction may not write in it. All else passes, because a job may keep such
-   * a connection for a cursor or a lock while it runs transactions.
+   * A connection that was taken before the transaction may not write in it. All else passes, because a job may keep
+   * such a connection for a cursor or a lock while it runs transactions.
    */
   #send(connection: object, send: Method, args: unknown[]): unknown {
     if (!this.#isWithApp.get(connection)) return send(...args)

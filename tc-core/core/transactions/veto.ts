@@ -25,7 +25,9 @@ export function isVeto({ branchId, resourceId }: Report): boolean {
   return branchId === VETO.branchId && resourceId === VETO.resourceId
 }
 
-/** A success promises that the transaction will never commit. The engine of a saga decides whatever its branches say. */
+/**
+ * A success promises that the transaction will never commit. The engine of a saga decides whatever its branches say.
+ */
 export function veto(f: Context, request: Request, message: Report, session: Session): void {
   const { xid, status, branches } = session
   const isOpen = status === GlobalStatus.Begin
