@@ -7,6 +7,9 @@ import { measureFar } from './far.ts'
 import { COORDINATORS } from './hot-row/coordinators.ts'
 import { measureHotRow, SALES } from './hot-row/hot-row.ts'
 import { measureLong } from './long.ts'
+import { measureOrder } from './order/order.ts'
+import { SIDES as ORDER_SIDES, SETUPS } from './order/setups.ts'
+import { SHAPES } from './order/shapes.ts'
 import { useSeata } from './peer-side.ts'
 import { DATA } from './servers.ts'
 import { COMPARISONS, SIDES } from './sides.ts'
@@ -22,6 +25,11 @@ npm run bench -- hot-row [--sides LIST] [--only LIST] [--client java,node]
   real clients on one row of MariaDB. Without --only, each side runs the sales that matter for it
   --sides  ${Object.keys(COORDINATORS)}
   --only   ${Object.keys(SALES)}
+npm run bench -- order [--setups LIST] [--sides LIST] [--only LIST] [--released] [--rounds N]
+  an order in Node.js, with and without a global transaction. --released adds the last release to the sides
+  --setups ${Object.keys(SETUPS)}; mysql needs the path of MySQL's server in the variable MYSQLD
+  --sides  ${Object.keys(ORDER_SIDES)}; dbos needs a folder with @dbos-inc/dbos-sdk in the variable DBOS
+  --only   ${Object.keys(SHAPES)}
 npm run bench -- stock
   Java's client deducts random stock in MariaDB: without a coordinator, with Seata in raft mode, and with our cluster
 npm run bench -- long
@@ -45,6 +53,7 @@ const comparison = (name: keyof typeof COMPARISONS) => (options: string[]) => co
 
 /** In the order in which they run. Seata's raft group comes last, because it cannot be paused while it is needed. */
 const PARTS = {
+  order: measureOrder,
   snapshot: measureSnapshot,
   far: measureFar,
   sync: comparison('sync'),

@@ -68,6 +68,21 @@ export function sampleProcesses(pids: readonly number[]): ProcessSample | null {
   }
 }
 
+/** Of a process and all its children, also those that have ended. PostgreSQL has a child for each connection. */
+export function familyCpuMs(pid: number | string): number {
+  const ticks = statFields(pid)?.slice(UTIME, UTIME + 4) ?? []
+  const own = ticks.map((count) => (1000 * Number(count)) / TICKS_PER_SECOND)
+  return [...own, ...childrenOf(pid).map(familyCpuMs)].reduce((sum, ms) => sum + ms, 0)
+}
+
+function childrenOf(pid: number | string): string[] {
+  try {
+    return readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? []
+  } catch {
+    return []
+  }
+}
+
 /**
  * CPU seconds of all processes so far, those that ended counted with their parents, and of time that the hypervisor
  * gave to others. Not the busy columns of /proc/stat: those count whole ticks, and miss what sleeps between them.

@@ -136,11 +136,13 @@ export interface OursOptions {
   readonly what?: string
   /** The checkout that it runs of; default: this one. */
   readonly cwd?: string
+  /** The command's file in that checkout; default: its source. */
+  readonly cli?: string
 }
 
 export function ours(root: string, o: OursOptions = {}): Side {
   const { name = 'ours', kv, options = [], node = [], env = {}, what = options.join(' '), cwd } = o
-  const args = [...node, 'plugin/cli.ts', 'start', '--port', '0', '--http-port', '0', ...options]
+  const args = [...node, o.cli ?? 'plugin/cli.ts', 'start', '--port', '0', '--http-port', '0', ...options]
   return {
     name,
     what: `fastify-seata, one process, ${kv === undefined ? 'default store' : `store ${kv}`}${what === '' ? '' : `; ${what}`}`,

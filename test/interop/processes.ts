@@ -71,6 +71,8 @@ export interface Program {
   readonly command: string
   readonly args: readonly string[]
   readonly cwd?: string
+  /** Further environment variables. */
+  readonly env?: NodeJS.ProcessEnv | undefined
   /** The account to run it as. Only root can choose one. */
   readonly user?: { readonly uid: number; readonly gid: number } | undefined
   /** Called with each line of standard output. `say` writes to standard input. */
@@ -138,9 +140,10 @@ export class Processes {
     const path = join(this.#logs, `${name}.log`)
     rmSync(path, { force: true })
     const log = openSync(path, 'a')
-    const { command, args, cwd, user, onLine } = program
+    const { command, args, cwd, env, user, onLine } = program
     const child = spawn(command, args, {
       cwd,
+      env: { ...process.env, ...env },
       ...user,
       detached: true,
       stdio: [onLine ? 'pipe' : 'ignore', onLine ? 'pipe' : log, log]

@@ -22,6 +22,8 @@ const STORE_SETTINGS = ['--log-bin=binlog', '--sync-binlog=1', '--log-slave-upda
 interface Options {
   /** Further flags of the server. */
   readonly settings?: readonly string[]
+  /** Further environment variables. */
+  readonly env?: NodeJS.ProcessEnv
   /** It does not run as root. PostgreSQL never does. */
   readonly isUnprivileged?: boolean
   /** The path of MySQL's server, because Debian's program of that name is MariaDB. Default: the variable MYSQLD. */
@@ -122,6 +124,7 @@ export class SqlServer {
       command,
       args,
       cwd: this.folder,
+      env: this.#options.env,
       user: this.dialect === 'postgres' || this.#options.isUnprivileged ? NOBODY : undefined
     }
   }

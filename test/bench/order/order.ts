@@ -1,0 +1,123 @@
+// `npm run bench -- order`: what an order in a global transaction costs, beside the same code without one.
+import { parseArgs } from 'node:util'
+import { eventually } from '../../support/eventually.ts'
+import { namesOf, positive } from '../arguments.ts'
+import { describeMachine } from '../proc.ts'
+import { writeResult } from '../results.ts'
+import { DATA } from '../servers.ts'
+import { checkPublishable, warmUp } from '../warm-up.ts'
+import { countOrder } from './counts.ts'
+import { preparedAt, startCounting } from './databases.ts'
+import { type Case, costRows, cpuMsOf, speedRows } from './figures.ts'
+import { runLoad } from './load.ts'
+import { type Running, SETUPS, SIDES, startSetup } from './setups.ts'
+import { SHAPES, type Shape } from './shapes.ts'
+import { CALLERS } from './shop.ts'
+import { type Disk, slowableDisk } from './slow-flush.ts'
+
+/** The periods of the warm-up. The longest order comes first, and warms most of the code of the others. */
+const PERIOD_SECONDS = { three: 2, one: 1, read: 0.5 }
+/** One caller needs only this share of a round for a steady median. */
+const ALONE_SHARE = 1 / 3
+
+function readOptions(args: string[]) {
+  const { values } = parseArgs({
+    args,
+    options: {
+      setups: { type: 'string', default: Object.keys(SETUPS).join() },
+      sides: { type: 'string' },
+      only: { type: 'string' },
+      released: { type: 'boolean', default: false },
+      rounds: { type: 'string', default: '5' },
+      seconds: { type: 'string', default: '1.5' },
+      'max-warmup': { type: 'string', default: '600' },
+      publish: { type: 'boolean', default: false }
+    }
+  })
+  if (values.publish && (values.sides || values.only)) throw new Error('--publish takes all sides and shapes')
+  const setups = namesOf(values.setups, SETUPS)
+  const sides = values.sides === undefined ? null : namesOf(values.sides, SIDES)
+  if (setups.includes('mysql') && !process.env.MYSQLD)
+    throw new Error("the setup mysql needs the path of MySQL's server in the variable MYSQLD; or choose --setups")
+  if (sides?.includes('dbos') && !process.env.DBOS)
+    throw new Error('the side dbos needs the variable DBOS: a folder in which @dbos-inc/dbos-sdk is installed')
+  return {
+    setups,
+    sides,
+    shapes: namesOf(values.only ?? Object.keys(SHAPES).join(), SHAPES),
+    released: values.released,
+    rounds: positive(values.rounds),
+    seconds: positive(values.seconds),
+    maxWarmup: positive(values['max-warmup']),
+    publish: values.publish
+  }
+}
+
+type Options = ReturnType<typeof readOptions>
+
+async function timeShape({ databases, sides }: Running, shape: Shape, o: Options): Promise<Omit<Case, 'counts'>[]> {
+  const turns = []
+  for (const side of sides.filter(({ name }) => SIDES[name].shapes.some((one) => one === shape))) {
+    const run = (callers: number, seconds: number) => runLoad(side, databases, shape, callers, seconds)
+    const warm = await warmUp(`${side.name}, ${shape}`, o.maxWarmup, async () => {
+      const load = await run(CALLERS, PERIOD_SECONDS[shape])
+      return { transactions: load.orders, cpuSeconds: (cpuMsOf(load) * load.orders) / 1000, compilerSeconds: 0 }
+    })
+    const timed: Omit<Case, 'counts'> = { shape, side: side.name, warmUp: warm, alone: [], crowded: [] }
+    turns.push({ run, timed })
+  }
+  for (let round = 0; round < o.rounds; round++) {
+    const inTurn = round % 2 === 0 ? turns : turns.toReversed()
+    for (const { run, timed } of inTurn) timed.alone.push(await run(1, ALONE_SHARE * o.seconds))
+    for (const { run, timed } of inTurn) timed.crowded.push(await run(CALLERS, o.seconds))
+  }
+  return turns.map(({ timed }) => timed)
+}
+
+async function measure(running: Running, disk: Disk, o: Options): Promise<Case[]> {
+  const { databases, sides } = running
+  const timed = []
+  for (const shape of o.shapes) timed.push(...(await timeShape(running, shape, o)))
+  await Promise.all(databases.map(startCounting))
+  const cases: Case[] = []
+  for (const one of timed) {
+    const { shop } = sides.find(({ name }) => name === one.side)!
+    cases.push({ ...one, counts: await countOrder(shop, databases, disk, one.shape) })
+  }
+  for (const { shop } of sides) await shop.check()
+  for (const server of databases)
+    await eventually(async () => (await preparedAt(server)) === 0, 'the end of all prepared branches')
+  return cases
+}
+
+function print(title: string, rows: readonly string[][]): void {
+  const widths = rows[0]!.map((_, i) => Math.max(...rows.map((row) => row[i]!.length)))
+  console.log(`\n${title}`)
+  for (const row of rows) console.log(row.map((text, i) => text.padEnd(widths[i]!)).join('  '))
+}
+
+export async function measureOrder(args: string[]): Promise<void> {
+  const o = readOptions(args)
+  const machine = describeMachine(DATA)
+  if (o.publish) checkPublishable(machine.commit, [])
+  const disk = slowableDisk()
+  for (const setup of o.setups) {
+    const names = [...(o.sides ?? SETUPS[setup].sides), ...(o.released ? (['released'] as const) : [])]
+    console.log(`\n${setup}: commit ${machine.commit}, load average ${machine.loadAverage.toFixed(1)}`)
+    const running = await startSetup({ ...SETUPS[setup], sides: names }, disk.env)
+    const cases = await measure(running, disk, o)
+    await running.stop()
+    const sides = names.map((name) => ({ name, what: SIDES[name].what }))
+    const measured = { part: `order-${setup}`, date: new Date().toISOString(), machine, sides, result: { cases } }
+    print(setup, speedRows(measured))
+    print('CPU ms and log for each order', costRows(measured))
+    console.log('\nEvery answered order is in its databases, and no branch is left prepared.')
+    console.log(`all rounds: ${writeResult(measured, DATA)}`)
+    if (!o.publish) continue
+    checkPublishable(
+      machine.commit,
+      cases.map(({ side, warmUp }) => ({ name: side, ...warmUp }))
+    )
+    writeResult(measured)
+  }
+}
