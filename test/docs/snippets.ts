@@ -23,7 +23,11 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/guides/node/tcc.md': ['test/plugin/client/branches/page-cases.ts'],
   'docs/tutorials/checkout.md': ['test/plugin/client/shop/shop-cases.ts'],
   'docs/guides/node/messages.md': ['test/plugin/client/branches/checkout-cases.ts'],
-  'docs/guides/node/testing.md': ['test/plugin/client/libraries/frameworks.kv.ts'],
+  'docs/guides/node/testing.md': [
+    'test/plugin/client/libraries/frameworks.kv.ts',
+    'test/docs/node-testing.process.ts',
+    'test/plugin/client/xa/testing-cases.ts'
+  ],
   'docs/guides/node/frameworks.md': ['test/plugin/client/libraries/frameworks.kv.ts'],
   'docs/guides/node/routes.md': ['test/docs/node-routes.process.ts'],
   'docs/guides/operate/on-call.md': [GUIDES, WITH_STORES],
