@@ -51,7 +51,7 @@ export type PluginOptions = {
   registry?: List
   /**
    * Gives service registries the IP address of the host name in `advertise`, instead of that name. The server looks the
-   * name up when it starts. A host name in the variable `SEATA_IP` turns this on. Default: `false`.
+   * name up when it starts. Default: `false`.
    */
   resolveAdvertise?: Switch
   /**
@@ -91,10 +91,9 @@ export type PluginOptions = {
   traceUrl?: string
   /**
    * Address at which clients and other coordinator processes can reach this process. A server that accepts clients
-   * publishes this address in service registries, and puts it into every XID. A node announces this address to gateways
-   * and other nodes. If you write `0` as the port, the process fills in the port that it listens on. Default: the
-   * listening address, or the machine's first non-loopback IP address if the process listens on all interfaces.
-   * Allowed: HOST:PORT of at most 44 characters.
+   * publishes this address in service registries, and puts it into every XID. If you write `0` as the port, the process
+   * fills in the port that it listens on. Default: the listening address, or the machine's first non-loopback IP
+   * address if the process listens on all interfaces. Allowed: HOST:PORT of at most 44 characters.
    */
   advertise?: string
   /**
@@ -105,8 +104,8 @@ export type PluginOptions = {
    */
   kv?: string
   /**
-   * Runs this process as a peer. All peers that use the same store work together as one coordinator. This option is on
-   * by default if the store is MySQL or PostgreSQL. See peers (docs/guides/operate/peers.md). Default: `false`.
+   * Runs this process as a peer. This option is on by default if the store is MySQL or PostgreSQL. See peers
+   * (docs/guides/operate/peers.md). Default: `false`.
    */
   peers?: Switch
   /**
@@ -216,10 +215,7 @@ export type PluginOptions = {
    * picks a chat bot's format if it recognizes the bot's URL in `alertUrl`, and uses `json` otherwise. Default: `auto`.
    */
   alertFormat?: Choice<'auto' | 'json' | 'dingtalk' | 'wecom' | 'feishu' | 'slack' | 'alertmanager'>
-  /**
-   * Secret with which the process signs alerts, so that the receiver can verify the sender. Pass the secret in an
-   * environment variable, because other users of the machine can see command-line flags.
-   */
+  /** Secret with which the process signs alerts, so that the receiver can verify the sender. */
   alertSecret?: string
   /**
    * Share of rollbacks at which a transaction name gets the warning rollbacks (docs/reference/alerts.md#rollbacks), as
@@ -247,10 +243,9 @@ export type PluginOptions = {
    */
   lockParts?: Integer
   /**
-   * How a gateway chooses the fragment (docs/reference/glossary.md) in which a new transaction begins. Locking a row
-   * takes fewer messages if the transaction runs in the fragment that manages the lock. With the value `rows`, the
-   * gateway prefers the fragment in which earlier transactions of the same name got their locks. With the value `none`,
-   * the gateway chooses without regard to locks. Default: `rows`.
+   * How a gateway chooses the fragment (docs/reference/glossary.md) in which a new transaction begins. With the value
+   * `rows`, the gateway prefers the fragment in which earlier transactions of the same name got their locks. With the
+   * value `none`, the gateway chooses without regard to locks. Default: `rows`.
    */
   beginAffinity?: Choice<'rows' | 'none'>
   /**
@@ -307,8 +302,7 @@ export type PluginOptions = {
   rollbackFailedUnlockEnable?: Switch
   /**
    * Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to
-   * 2.6. Without it, a failed prepare commits the other branches. See XA
-   * (docs/reference/compatibility.md#xa-with-java-24-to-26). Default: `true`.
+   * 2.6. See XA (docs/reference/compatibility.md#xa-with-java-24-to-26). Default: `true`.
    */
   rollbackFailedXa?: Switch
   /**
@@ -327,9 +321,8 @@ export type PluginOptions = {
    * Limits how many transactions of a given name run at once, so that they do not compete for the same hot row
    * (docs/guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and
    * queues the others. For a name without a number, the coordinator sets a limit by itself once it has seen conflicts,
-   * so expect some transactions to fail. In a cluster, set this option on the nodes. Set it on a gateway only to limit
-   * the transactions that the gateway forwards to Seata's Java servers. Allowed: transaction names with commas between
-   * them, each with an optional limit such as =1, * for all, or empty for none.
+   * so expect some transactions to fail. In a cluster, set this option on the nodes. Allowed: transaction names with
+   * commas between them, each with an optional limit such as =1, * for all, or empty for none.
    */
   loadControl?: List
   /**
@@ -381,10 +374,9 @@ export type PluginOptions = {
    */
   historyDays?: Duration
   /**
-   * Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for
-   * transactions that failed, were rolled back or were slow. In a store that is too small for it, a quarter of the
-   * quota is used. The value `0` turns the history off. Allowed: a whole number of bytes, 0 or more. Default:
-   * `268435456`.
+   * Space in bytes that the history of ended transactions may use in the store. In a store that is too small for it, a
+   * quarter of the quota is used. The value `0` turns the history off. Allowed: a whole number of bytes, 0 or more.
+   * Default: `268435456`.
    */
   historyBytes?: Size
   /**
@@ -404,10 +396,7 @@ export type PluginOptions = {
    * 2147483647. Default: `5000`.
    */
   maxBranches?: Integer
-  /**
-   * Maximum number of rows that one branch may lock. The coordinator refuses a branch that exceeds this limit. Allowed:
-   * a whole number, 1 to 2147483647. Default: `50000`.
-   */
+  /** Maximum number of rows that one branch may lock. Allowed: a whole number, 1 to 2147483647. Default: `50000`. */
   maxLockKeys?: Integer
   /**
    * Maximum length in bytes of a transaction name, an application id or a transaction group. The coordinator truncates
@@ -416,9 +405,8 @@ export type PluginOptions = {
    */
   maxNameBytes?: Size
   /**
-   * Maximum size in bytes of the data that a client stores with a branch, such as the arguments of a TCC action. The
-   * coordinator refuses a branch that exceeds this limit. Allowed: a whole number of bytes, 1 to 2147483647. Default:
-   * `64000`.
+   * Maximum size in bytes of the data that a client stores with a branch, such as the arguments of a TCC action.
+   * Allowed: a whole number of bytes, 1 to 2147483647. Default: `64000`.
    */
   maxApplicationDataBytes?: Size
   /**

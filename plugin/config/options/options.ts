@@ -141,7 +141,7 @@ const TABLE = [
     key: 'resolveAdvertise',
     type: 'boolean',
     default: false,
-    doc: 'Gives service registries the IP address of the host name in `advertise`, instead of that name. The server looks the name up when it starts. A host name in the variable `SEATA_IP` turns this on.',
+    doc: 'Gives service registries the IP address of the host name in `advertise`, instead of that name. The server looks the name up when it starts.',
     of: FRONT
   },
   text({
@@ -198,7 +198,7 @@ const TABLE = [
     holds: 'place',
     pattern: `^(${HOST}:(0|${PORT}))?$`,
     form: 'HOST:PORT of at most 44 characters',
-    doc: "Address at which clients and other coordinator processes can reach this process. A server that accepts clients publishes this address in service registries, and puts it into every XID. A node announces this address to gateways and other nodes. If you write `0` as the port, the process fills in the port that it listens on. Default: the listening address, or the machine's first non-loopback IP address if the process listens on all interfaces."
+    doc: "Address at which clients and other coordinator processes can reach this process. A server that accepts clients publishes this address in service registries, and puts it into every XID. If you write `0` as the port, the process fills in the port that it listens on. Default: the listening address, or the machine's first non-loopback IP address if the process listens on all interfaces."
   }),
   {
     key: 'kv',
@@ -214,7 +214,7 @@ const TABLE = [
     key: 'peers',
     type: 'boolean',
     default: false,
-    doc: 'Runs this process as a peer. All peers that use the same store work together as one coordinator. This option is on by default if the store is MySQL or PostgreSQL. See [peers](guides/operate/peers.md).',
+    doc: 'Runs this process as a peer. This option is on by default if the store is MySQL or PostgreSQL. See [peers](guides/operate/peers.md).',
     of: ['start']
   },
   {
@@ -388,7 +388,7 @@ const TABLE = [
   text({
     key: 'alertSecret',
     holds: 'secret',
-    doc: 'Secret with which the process signs alerts, so that the receiver can verify the sender. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
+    doc: 'Secret with which the process signs alerts, so that the receiver can verify the sender.'
   }),
   text({
     key: 'alertRollbacks',
@@ -438,7 +438,7 @@ const TABLE = [
     type: 'string',
     default: 'rows',
     values: ['rows', 'none'],
-    doc: 'How a gateway chooses the [fragment](reference/glossary.md) in which a new transaction begins. Locking a row takes fewer messages if the transaction runs in the fragment that manages the lock. With the value `rows`, the gateway prefers the fragment in which earlier transactions of the same name got their locks. With the value `none`, the gateway chooses without regard to locks.',
+    doc: 'How a gateway chooses the [fragment](reference/glossary.md) in which a new transaction begins. With the value `rows`, the gateway prefers the fragment in which earlier transactions of the same name got their locks. With the value `none`, the gateway chooses without regard to locks.',
     of: FRONT
   },
   {
@@ -525,7 +525,7 @@ const TABLE = [
     key: 'rollbackFailedXa',
     type: 'boolean',
     default: DEFAULT_POLICY.rollbackFailedXa,
-    doc: 'Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to 2.6. Without it, a failed prepare commits the other branches. See [XA](reference/compatibility.md#xa-with-java-24-to-26).',
+    doc: 'Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to 2.6. See [XA](reference/compatibility.md#xa-with-java-24-to-26).',
     of: CORE
   },
   {
@@ -548,7 +548,7 @@ const TABLE = [
     default: DEFAULT_POLICY.loadControl,
     holds: 'transactions',
     form: 'transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none',
-    doc: "Limits how many transactions of a given name run at once, so that they do not compete for the same [hot row](guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. For a name without a number, the coordinator sets a limit by itself once it has seen conflicts, so expect some transactions to fail. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers."
+    doc: 'Limits how many transactions of a given name run at once, so that they do not compete for the same [hot row](guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. For a name without a number, the coordinator sets a limit by itself once it has seen conflicts, so expect some transactions to fail. In a cluster, set this option on the nodes.'
   },
   integer(
     'lockWait',
@@ -636,7 +636,7 @@ const TABLE = [
     DEFAULT_HISTORY.bytes,
     0,
     MAX,
-    'Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. In a store that is too small for it, a quarter of the quota is used. The value `0` turns the history off.',
+    'Space in bytes that the history of ended transactions may use in the store. In a store that is too small for it, a quarter of the quota is used. The value `0` turns the history off.',
     CORE,
     'bytes'
   ),
@@ -654,11 +654,7 @@ const TABLE = [
     'Maximum number of open transactions in one [fragment](reference/glossary.md). In an existing cluster, change the [cluster setting of the same name](guides/operate/cluster.md#settings) instead.'
   ),
   limit('maxBranches', CORE, 'Maximum number of branches in one transaction. The coordinator refuses further ones.'),
-  limit(
-    'maxLockKeys',
-    CORE,
-    'Maximum number of rows that one branch may lock. The coordinator refuses a branch that exceeds this limit.'
-  ),
+  limit('maxLockKeys', CORE, 'Maximum number of rows that one branch may lock.'),
   limit(
     'maxNameBytes',
     CORE,
@@ -668,7 +664,7 @@ const TABLE = [
   limit(
     'maxApplicationDataBytes',
     CORE,
-    'Maximum size in bytes of the data that a client stores with a branch, such as the arguments of a TCC action. The coordinator refuses a branch that exceeds this limit.',
+    'Maximum size in bytes of the data that a client stores with a branch, such as the arguments of a TCC action.',
     'bytes'
   ),
   limit(

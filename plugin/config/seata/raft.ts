@@ -113,7 +113,7 @@ export const RAFT_ROWS: readonly Row[] = [
   {
     keys: [...SERVERS, `${GROUPS}.*.serverAddr`],
     options: ['nodes', 'link', 'join'],
-    doc: 'in Seata, these settings list the servers of a Raft cluster (`store.mode: raft`). fastify-seata reads the list as the addresses of its nodes. A gateway connects to these addresses. Each node finds its own machine in the list, and listens on that address. With `--kv etcd:DIR`, the listed nodes form one cluster. If the list has several servers, the `start` command needs the option `kv`. If several Raft groups list the same host with different ports, fastify-seata uses the first port',
+    doc: 'in Seata, these settings list the servers of a Raft cluster (`store.mode: raft`). fastify-seata reads the list as the addresses of its nodes. A gateway connects to these addresses. If several Raft groups list the same host with different ports, fastify-seata uses the first port',
     values: addresses,
     unused: 'store.mode is not raft',
     warning
