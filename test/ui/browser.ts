@@ -106,7 +106,7 @@ export async function requireChineseFont(page: Page): Promise<void> {
 }
 
 /** With SCREENSHOTS=1, saves the page as a picture of the manual. */
-export async function picture(page: Page, name: string, maxHeight = 1_500): Promise<void> {
+export async function picture(page: Page, name: string, maxHeight = 2_000): Promise<void> {
   if (process.env.SCREENSHOTS !== '1') return
   if (/\p{Script=Han}/u.test(await page.locator('main').innerText())) await requireChineseFont(page)
   await page.evaluate('document.activeElement.blur()')
