@@ -282,6 +282,7 @@ longTest('ten questions at 3 a.m.', async (t) => {
   // The repair, and what it leaves in the events, in Chinese as well.
   await ask(() => page.getByRole('link', { name: dirty }).first().click())
   await says(page, /Manual action required/)
+  await says(page, /Critical path/)
   await picture(page, 'transaction')
   await page.locator('.guide').getByRole('button', { name: 'Mark as repaired' }).click()
   const dialog = page.getByRole('dialog')
