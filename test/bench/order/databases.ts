@@ -15,7 +15,7 @@ const SETTINGS = {
     // It counts nothing until `startCounting`.
     '--shared-preload-libraries=pg_stat_statements'
   ],
-  MySQL: ['--max-connections=600', '--transaction-isolation=READ-COMMITTED', '--skip-name-resolve']
+  MySQL: ['--max-connections=600', '--transaction-isolation=READ-COMMITTED']
 }
 
 const items = Array.from({ length: ITEMS }, (_, id) => `(${id}, 0)`)
