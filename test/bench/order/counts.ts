@@ -1,7 +1,7 @@
 // Counts what one order takes when it runs alone: flushes in series, and round trips and statements at its databases.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SqlServer } from '../../support/sql-server.ts'
-import { statementsOf } from './databases.ts'
+import { STATEMENTS_OF_ASKING, statementsOf } from './databases.ts'
 import { SETTLE_MS, sum } from './load.ts'
 import type { Shape } from './shapes.ts'
 import type { Shop } from './shop.ts'
@@ -20,13 +20,14 @@ export interface Counts {
 
 export async function countOrder(shop: Shop, databases: readonly SqlServer[], disk: Disk, shape: Shape) {
   const statements = async () => sum(await Promise.all(databases.map(statementsOf)))
+  const asking = sum(databases.map(({ dialect }) => STATEMENTS_OF_ASKING[dialect]))
   const usual: { ms: number; roundTrips: number; statements: number }[] = []
   for (let i = 0; i < SAMPLES; i++) {
     const [statementsBefore, tripsBefore] = [await statements(), await shop.roundTrips()]
     const ms = await shop.order(shape)
     await sleep(SETTLE_MS)
     const roundTrips = (await shop.roundTrips()) - tripsBefore
-    usual.push({ ms, roundTrips, statements: (await statements()) - statementsBefore - databases.length })
+    usual.push({ ms, roundTrips, statements: (await statements()) - statementsBefore - asking })
   }
   const least = (figure: keyof (typeof usual)[0]) => Math.min(...usual.map((one) => one[figure]))
 

@@ -42,7 +42,10 @@ export async function startCounting(server: SqlServer): Promise<void> {
   await server.set('compute_query_id', 'on')
 }
 
-/** All statements so far. Asking is one of them. */
+/** What each call of `statementsOf` adds. MySQL also counts the end of its connection. */
+export const STATEMENTS_OF_ASKING = { postgres: 1, mysql: 2 }
+
+/** All statements so far. */
 export function statementsOf(server: SqlServer): Promise<number> {
   return numberOf(server, '(SELECT sum(calls) FROM pg_stat_statements(false))', 'Questions')
 }
