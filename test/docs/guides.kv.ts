@@ -104,6 +104,7 @@ longTest(
 
 longTest('the guides to production and backup lead to two secured peers, and restore them', async (t) => {
   const [production, backup] = ['docs/guides/operate/production.md', 'docs/guides/operate/backup.md']
+  const secretKey = 's'.repeat(64)
   const database = await startMariaDb()
   t.teardown(() => database.stop())
   const [url, restored] = [await database.createDatabase(), await database.createDatabase()]
@@ -111,6 +112,7 @@ longTest('the guides to production and backup lead to two secured peers, and res
   const guide = new Guide(t, {
     'mysql://seata:secret@10.0.0.9/seata': url,
     'mysql://seata:secret@10.0.0.9/restored': restored,
+    '"SECRET"': secretKey,
     '/etc/fastify-seata': '.'
   })
   const secrets = await guide.run('echo a long password | fastify-seata password; fastify-seata token')
@@ -143,7 +145,7 @@ longTest('the guides to production and backup lead to two secured peers, and res
     tls: { ca: readFileSync(`${guide.folder}/ca.pem`) }
   }
   await t.throwsAsync(createClient(options), { code: 'SEATA_REFUSED' })
-  const client = await createClient({ ...options, accessKey: 'shop', secretKey: 'SECRET' })
+  const client = await createClient({ ...options, accessKey: 'shop', secretKey })
   const [save, verify, restore, list, declare, , , endHold] = commandsOf(backup)
   const undone: string[] = []
   const stock = { fence: false, prepare() {}, commit() {}, rollback: (item: string) => void undone.push(item) } as const
@@ -171,7 +173,7 @@ longTest('the guides to production and backup lead to two secured peers, and res
   guide.write('seata.yml', config!.replace(/^kv: .*/, blocksOf(backup, 'yaml')[0]!.replace(/storeId: .*/, pinned)))
   await run(fromStart)
   const servers = guide.servers.map(({ host, port }) => `${host}:${port}`)
-  const service = await createClient({ ...options, servers, accessKey: 'shop', secretKey: 'SECRET' })
+  const service = await createClient({ ...options, servers, accessKey: 'shop', secretKey })
   t.teardown(() => service.close())
   service.tcc<string>('stock', stock)
 
