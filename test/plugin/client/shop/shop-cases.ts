@@ -93,6 +93,8 @@ export async function busyHour(
       .split(' ')
       .slice(0, -2)
     const env = { SERVICE_TOKEN: 'secret', ...Object.fromEntries(variables.map((word) => word.split('='))) }
+    // The test's database does not flush its commits, and never crashes.
+    env.SHARED_DATABASE += '?durable=no'
     const program = new NodeProgram(t, ['--import', join(ROOT, 'examples/from-source.ts'), `${service}.js`], env, cwd)
     programs.push(program)
     const replica = { origin: (await program.line(/Server listening at (http:[^"]+)"/))[1]!, sent: 0 }
