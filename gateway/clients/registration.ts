@@ -9,7 +9,7 @@ import type { Frame } from '../../tc-core/wire/frame.ts'
 import { MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { RegisterRM, RegisterTM, UnregisterRM } from '../../tc-core/wire/messages/index.ts'
 import { parseVersion } from '../../tc-core/wire/messages/version.ts'
-import { OLDEST_FIRST } from '../../tc-core/wire/own-client.ts'
+import { OLDEST_FIRST, XA_FIRST } from '../../tc-core/wire/own-client.ts'
 import { bytesOfList, splitResourceIds } from '../../tc-core/wire/resource-list.ts'
 import { SENDS_REPORTS, TAKES_REPORTS } from '../../tc-core/wire/service-report.ts'
 import type { ClientSession } from './client-session.ts'
@@ -27,6 +27,7 @@ export const LATER = Symbol('later')
 
 /** Receives what an RM connection serves. */
 export interface RmRegistry {
+  readonly hasJavaServers: boolean
   readonly mayRollBackOldestFirst: boolean
   rmServes(session: ClientSession, resourceIds: readonly string[]): void
   rmDrops(session: ClientSession, resourceIds: readonly string[]): void
@@ -98,7 +99,12 @@ export function takeRegistration(
     registry.rmDrops(session, [earlierResourcesOf(session.clientId)])
   session.isRm = true
   registry.rmServes(session, list)
-  return accepted(type, session.isOwnClient && registry.mayRollBackOldestFirst ? OLDEST_FIRST : '')
+  return accepted(type, session.isOwnClient ? orderOfPhaseTwo(registry) : '')
+}
+
+function orderOfPhaseTwo({ hasJavaServers, mayRollBackOldestFirst }: RmRegistry): string {
+  if (!hasJavaServers) return XA_FIRST
+  return mayRollBackOldestFirst ? OLDEST_FIRST : ''
 }
 
 function identify(

@@ -4,7 +4,7 @@ import { Reader } from '../../tc-core/base/bytes.ts'
 import { str16 } from '../../tc-core/base/fields.ts'
 import { reasonIn } from '../../tc-core/operator/rollback-causes.ts'
 import { Attribute } from '../../tc-core/telemetry/span-names.ts'
-import { type LabelTexts, parseLabels, readLabels } from '../../tc-core/wire/labels.ts'
+import { type LabelTexts, parseLabels } from '../../tc-core/wire/labels.ts'
 import {
   BranchRegister,
   GlobalBegin,
@@ -15,6 +15,7 @@ import {
   readBody
 } from '../../tc-core/wire/messages/index.ts'
 import { shownResource } from '../../tc-core/wire/shown-resource.ts'
+import { readTrailer } from '../../tc-core/wire/trailer.ts'
 import { workIn } from '../../tc-core/wire/work-report.ts'
 import type { Pending } from '../clients/pending.ts'
 
@@ -62,7 +63,7 @@ export function labelsOf({ type, session, bytes, start, end, dialect }: Pending)
   try {
     const body = new Reader(bytes, start, end)
     readBody(body, dialect)
-    return parseLabels(readLabels(body))
+    return parseLabels(readTrailer(body).labels ?? '')
   } catch (error) {
     if (isBadBody(error)) return undefined
     throw error

@@ -1,6 +1,5 @@
-// Labels, such as order=4711, by which people find a transaction. Our client appends them to the body of a begin or a
-// decision. Seata's server ignores what follows the last field, and gateways pass it on.
-import type { Reader, Writer } from '../base/bytes.ts'
+// Labels, such as order=4711, by which people find a transaction. Our client sends them in the trailer of a begin or a
+// decision (trailer.ts).
 import { inline } from '../base/texts.ts'
 
 export type LabelTexts = Readonly<Record<string, string>>
@@ -9,7 +8,6 @@ export type LabelTexts = Readonly<Record<string, string>>
 export const MAX_LABELS = 8
 export const MAX_LABEL_VALUE = 80
 export const LABEL_NAME = /^(?=.{1,32}$)\p{L}[\p{L}\p{N}_.-]*$/u
-const MAX_BYTES = 4_096
 const MARK = 'labels'
 /** Precedes the name of a label in the attributes of a span. */
 const ATTRIBUTE = 'seata.label.'
@@ -37,13 +35,12 @@ export function joinLabels(earlier: LabelTexts | undefined, later: LabelTexts | 
   return Object.fromEntries(Object.entries({ ...earlier, ...later }).slice(0, MAX_LABELS))
 }
 
-export function writeLabels(w: Writer, labels: string): void {
-  w.text(MARK + labels)
+export function trailerOfLabels(labels: string): string {
+  return MARK + labels
 }
 
-/** The valid labels behind the last field of a body, as `formatLabels` writes them. */
-export function readLabels(r: Reader): string {
-  const text = r.left <= MAX_BYTES ? r.text(r.left) : ''
+/** The valid labels in the trailer of a body, as `formatLabels` writes them. */
+export function labelsIn(text: string): string {
   if (!text.startsWith(`${MARK}\n`)) return ''
   // A copy, because slices would keep the whole text in memory.
   return Buffer.from(formatLabels(Object.entries(parseLabels(text) ?? {}))).toString()

@@ -5,9 +5,9 @@ import type { ExceptionName } from '../../../tc-core/base/errors.ts'
 import type { ByteStream, Runtime } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
 import { type Frame, MAX_FRAME_BYTES } from '../../../tc-core/wire/frame.ts'
-import { writeLabels } from '../../../tc-core/wire/labels.ts'
 import { Codec, MessageType, serializerName } from '../../../tc-core/wire/messages/codes.ts'
 import { BatchResult, MergedWarp, MergeResult, readBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
+import { type Trailer, writeTrailer } from '../../../tc-core/wire/trailer.ts'
 import { bodyOf, SERVER_DIALECT, Transport, type TransportLimits } from '../../../tc-core/wire/transport.ts'
 import { SeataError } from '../common/errors.ts'
 import { Running } from '../common/running.ts'
@@ -31,10 +31,8 @@ const MAX_BODY_BYTES = MAX_FRAME_BYTES - 128
 /** A buffer that has grown beyond this is not kept. */
 const MAX_KEPT_BYTES = 256 * 1024
 
-export interface Request extends AnyMessage {
+export interface Request extends AnyMessage, Trailer {
   readonly xid?: string
-  /** See wire/labels.ts. */
-  readonly labels?: string
 }
 
 /** What all answers to the requests of TMs and RMs have. */
@@ -142,7 +140,7 @@ export class Connection {
     this.#body.pos = 0
     try {
       writeBody(this.#body, message, SERVER_DIALECT)
-      if (message.labels) writeLabels(this.#body, message.labels)
+      writeTrailer(this.#body, message)
       if (this.#body.pos > MAX_BODY_BYTES) throw new Error(`it has more than ${MAX_BODY_BYTES} bytes`)
       return this.#body.written
     } catch (cause) {

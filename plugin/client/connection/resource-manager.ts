@@ -82,6 +82,10 @@ export class ResourceManager implements Resources {
     return this.servers.mayRollBackOldestFirst
   }
 
+  get finishXaFirst(): boolean {
+    return this.servers.finishXaFirst
+  }
+
   get knowsServers(): boolean {
     return this.servers.areKnown
   }
@@ -127,10 +131,8 @@ export class ResourceManager implements Resources {
     return branchId
   }
 
-  async report(branch: Branch, status: number, isVital = false): Promise<void> {
-    const { xid, branchId, branchType, resourceId, applicationData } = branch
-    const type = BranchReport.code
-    const request = { type, xid, branchId, branchStatus: status, resourceId, applicationData, branchType }
+  async report(branch: Branch & NewBranch, status: number, isVital = false): Promise<void> {
+    const request = { ...requestFor(BranchReport.code, branch), branchId: branch.branchId, branchStatus: status }
     await this.#request(request, isVital ? this.#vital : this.#repeated)
   }
 
@@ -144,7 +146,7 @@ export class ResourceManager implements Resources {
     policy: Policy<Result>,
     traceparent = this.#caller.traceparent()
   ): Promise<Answer> {
-    const endWait = this.#caller.awaitCoordinator(request.xid)
+    const endWait = request.isInBackground ? undefined : this.#caller.awaitCoordinator(request.xid)
     let answer: Answer | undefined
     try {
       answer = await this.servers.request<Answer>(request, policy, traceparent)
@@ -161,6 +163,7 @@ export class ResourceManager implements Resources {
   }
 }
 
-function requestFor(type: number, { xid, branchType, resourceId, lockKeys, applicationData }: NewBranch) {
-  return { type, xid, branchType, resourceId, lockKey: lockKeys, applicationData }
+function requestFor(type: number, branch: NewBranch) {
+  const { xid, branchType, resourceId, lockKeys, applicationData, isInBackground = false } = branch
+  return { type, xid, branchType, resourceId, lockKey: lockKeys, applicationData, isInBackground }
 }

@@ -37,6 +37,8 @@ export interface NewBranch {
   /** `table:key,key;table:key` */
   readonly lockKeys?: string
   readonly applicationData?: string
+  /** The caller goes on without the answer: see wire/trailer.ts. */
+  readonly isInBackground?: boolean
 }
 
 export interface Resources {
@@ -46,6 +48,11 @@ export interface Resources {
    * branch has restored it.
    */
   readonly mayRollBackOldestFirst: boolean
+  /**
+   * Whether the servers finish XA branches before all others. Seata's server commits in the order of registration, so a
+   * message or an action that has overtaken the registration of an XA branch would not see that branch's rows.
+   */
+  readonly finishXaFirst: boolean
   /** False before the client has started and after it has closed, when no request can be sent. */
   readonly knowsServers: boolean
   /**
@@ -65,7 +72,7 @@ export interface Resources {
    * @param status see BranchStatus. Non-empty application data replaces that of the registration.
    * @param isVital the report is retried like a commit, also while the coordinator's store fails
    */
-  report(branch: Branch, status: number, isVital?: boolean): Promise<void>
+  report(branch: Branch & NewBranch, status: number, isVital?: boolean): Promise<void>
   /** Whether no other transaction holds one of the rows. */
   isLockable(branch: NewBranch): Promise<boolean>
 }

@@ -6,7 +6,7 @@ import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
 import { backoff } from '../../../tc-core/base/timing.ts'
 import type { RegisterTMResult } from '../../../tc-core/wire/messages/index.ts'
 import { parseVersion, V2_0_0 } from '../../../tc-core/wire/messages/version.ts'
-import { NO_CLIENTS, OLDEST_FIRST } from '../../../tc-core/wire/own-client.ts'
+import { NO_CLIENTS, OLDEST_FIRST, XA_FIRST } from '../../../tc-core/wire/own-client.ts'
 import { TAKES_REPORTS } from '../../../tc-core/wire/service-report.ts'
 import { SeataError } from '../common/errors.ts'
 import type { Settings } from '../common/options.ts'
@@ -45,6 +45,7 @@ export class Server {
   failure: Error | undefined
   version = 0
   mayRollBackOldestFirst = false
+  finishesXaFirst = false
   takesReports = false
   /** `name` with the IP address in place of the host name, as XIDs usually have it. */
   resolvedName = ''
@@ -144,6 +145,7 @@ export class Server {
     this.connection = connection
     this.version = parseVersion(version)
     this.mayRollBackOldestFirst = this.version === V2_0_0 || version.endsWith(OLDEST_FIRST)
+    this.finishesXaFirst = version.endsWith(XA_FIRST)
     this.takesReports = version.endsWith(TAKES_REPORTS)
     this.failure = undefined
     this.#readyAt = runtime.steady()

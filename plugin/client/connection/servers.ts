@@ -125,6 +125,11 @@ export class Servers implements ServerOwner {
     return !this.hasAnswering() || this.#servers.some((server) => server.mayRollBackOldestFirst)
   }
 
+  /** Also false while no server answers, because a request then waits for a server whose version is not known yet. */
+  get finishXaFirst(): boolean {
+    return this.hasAnswering() && this.#servers.every((server) => !server.connection || server.finishesXaFirst)
+  }
+
   /** False until the client has started and found servers, and after it has closed. */
   get areKnown(): boolean {
     return this.#servers.length > 0 && !this.#isClosed

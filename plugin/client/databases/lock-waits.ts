@@ -21,12 +21,15 @@ export const RESTORE_LOCK_WAITS = `SET ${MYSQL_LIMITS.map((name) => `${name} = C
  * the application stays.
  */
 export function limitLockWaits(dialect: Dialect, ms: number): string {
-  if (dialect === 'postgres') {
-    const current = "nullif(extract(epoch FROM current_setting('lock_timeout')::interval) * 1000, 0)"
-    return `SELECT set_config('lock_timeout', least(${current}, ${ms})::int::text, true)`
-  }
+  if (dialect === 'postgres') return `SELECT ${setLockTimeout(ms)}`
   const limit = (name: string) => `${name} = CAST(LEAST(@@${name}, ${Math.ceil(ms / 1000)}) AS UNSIGNED)`
   return `SET ${MYSQL_LIMITS.map((name) => `@seata_${name} = @@${name}, ${limit(name)}`)}`
+}
+
+/** `limitLockWaits` on PostgreSQL as an expression, which can be a part of another statement. */
+export function setLockTimeout(ms: number): string {
+  const current = "nullif(extract(epoch FROM current_setting('lock_timeout')::interval) * 1000, 0)"
+  return `set_config('lock_timeout', least(${current}, ${ms})::int::text, true)`
 }
 
 export function codeOf(error: unknown): unknown {

@@ -25,6 +25,9 @@ export class ForeignBranches {
   readonly #coordinator: Coordinator
   readonly #own: bigint[] = []
   #registering = 0
+  /** The ids of our branches that were registered in the background, and the registrations that still run there. */
+  readonly #late: bigint[] = []
+  readonly #inBackground = new Set<Promise<unknown>>()
 
   constructor(owner: { readonly xid: string; readonly isLauncher: boolean }, coordinator: Coordinator) {
     this.#owner = owner
@@ -41,7 +44,7 @@ export class ForeignBranches {
   }
 
   get #list(): string {
-    return ONLY_BRANCHES + this.#own.slice(0, MAX_LISTED).join()
+    return ONLY_BRANCHES + this.#late.concat(this.#own).slice(0, MAX_LISTED).join()
   }
 
   /** Awaits the registration of one of our own branches, and notes that it is not foreign. */
@@ -56,11 +59,29 @@ export class ForeignBranches {
     }
   }
 
+  /** Like `except`, for an XA branch whose request goes on meanwhile. */
+  exceptInBackground(registration: Promise<bigint>): Promise<bigint> {
+    const noted = registration
+      .then((branchId) => {
+        this.#late.push(branchId)
+        return branchId
+      })
+      .finally(() => this.#inBackground.delete(noted))
+    this.#inBackground.add(noted)
+    return noted
+  }
+
   /** Asks the coordinator whether the transaction has a foreign branch. Never rejects. */
   async find(): Promise<Finding> {
     const { xid, isLauncher } = this.#owner
-    const listed = Math.min(this.#own.length, MAX_LISTED)
+    const listed = Math.min(this.#own.length, MAX_LISTED - this.#late.length)
+    const unlisted = [...this.#inBackground]
     const finding = await this.#coordinator.findForeignBranch(xid, this.#list)
+    // The XA branches that the coordinator has found may be our own, whose ids we did not know yet.
+    if (finding === 'unclear' && unlisted.length > 0) {
+      await Promise.allSettled(unlisted)
+      return (await this.find()) === 'none' ? 'none' : 'unclear'
+    }
     if (finding !== 'found') return finding
     return isLauncher && this.calls === 1 && listed === this.#own.length + this.#registering ? 'found' : 'unclear'
   }

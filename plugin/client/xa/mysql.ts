@@ -33,6 +33,7 @@ const DENIED = [1227, 1401]
 
 export class MysqlEngine implements Engine {
   readonly dialect = 'mysql'
+  readonly needsKeyToBegin = true
   /** The tables whose storage engine has no transactions. */
   #unsafeTables: ReadonlySet<unknown> = new Set()
 
@@ -99,8 +100,8 @@ export class MysqlEngine implements Engine {
     const repeats = [defaultLevel, asked].some((level) => level && isStronger(level, 'READ COMMITTED'))
     const actual = repeats ? 'SERIALIZABLE' : 'READ COMMITTED'
     await link.send(
-      limitLockWaits('mysql', lockTimeout),
-      `SET TRANSACTION ISOLATION LEVEL ${actual}`,
+      // With @@ and without a scope, the level applies only to the next transaction.
+      `${limitLockWaits('mysql', lockTimeout)}, @@transaction_isolation = '${actual.replace(' ', '-')}'`,
       `XA START ${id}`,
       fenceStatements(FENCE_TABLE, key).begin
     )

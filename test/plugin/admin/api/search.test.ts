@@ -6,8 +6,9 @@ import Fastify, { type FastifyRequest } from 'fastify'
 import seataClient from '../../../../plugin/client/index.ts'
 import type { SeataOptions } from '../../../../plugin/index.ts'
 import { Reader } from '../../../../tc-core/base/bytes.ts'
-import { MAX_LABELS, readLabels } from '../../../../tc-core/wire/labels.ts'
+import { MAX_LABELS } from '../../../../tc-core/wire/labels.ts'
 import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
+import { readTrailer } from '../../../../tc-core/wire/trailer.ts'
 import { startApp } from '../../../support/app.ts'
 import { runCommand } from '../../../support/command.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
@@ -146,7 +147,7 @@ test('a bad label fails nothing, and is logged once', async (t) => {
   t.is(lines.filter(({ msg }) => msg.includes('label')).length, 6)
 
   // The coordinator does not rely on the client's checks.
-  const read = (text: string) => readLabels(new Reader(Buffer.from(text)))
+  const read = (text: string) => readTrailer(new Reader(Buffer.from(text))).labels!
   t.is(read(`labels\n=\nno\n${many.map((pair) => pair.join('=')).join('\n')}`).split('\n').length, MAX_LABELS + 1)
   t.deepEqual([read('other\na=1'), read(`labels\na=${'x'.repeat(5_000)}`)], ['', ''])
 })

@@ -17,8 +17,10 @@ for (const [version, may] of [
     const client = await startClient(t, gateway.port)
     declareResource(client, 'stock')
     t.true(client.resources.mayRollBackOldestFirst, 'nothing is known before the registration')
+    t.false(client.resources.finishXaFirst)
     // A request waits for the registration.
     await client.resources.isLockable({ xid: '', branchType: 0, resourceId: 'stock', lockKeys: 't:1' })
     t.is(client.resources.mayRollBackOldestFirst, may)
+    t.is(client.resources.finishXaFirst, version === '')
     t.like(await (await gateway.client()).registerRM('db'), { version: '2.6.0' }, 'other clients see no difference')
   })

@@ -248,6 +248,13 @@ test('a call is not blamed for an own branch that the question could not list', 
   }
 })
 
+test('an own XA branch that registers in the background does not hide the work of a call', async (t) => {
+  const branches = new ForeignBranches({ xid: 'x', isLauncher: true }, { findForeignBranch: async () => 'found' })
+  branches.calls = 1
+  void branches.exceptInBackground(new Promise(() => {}))
+  t.is(await branches.find(), 'found')
+})
+
 test("an upstream's demand for a rollback does not reach the outside caller", async (t) => {
   const back = await createService(t, server(), { trust: () => true })
   back.app.post('/', TRANSACTIONAL, async ({ transaction }) => {

@@ -45,8 +45,9 @@ for (const mode of ['at', 'xa'] as const)
       await Promise.all(queries.calls.map(({ result }) => result))
       // The first statement of a new connection does not count.
       const roundTrips = sent(/^(?!SELECT 1$)/).length
-      // Each transaction that writes takes an id and a flush. An XA branch takes two of both, if it has one write.
-      const flushes = (await nextId()) - firstId - sent(/'synchronous_commit', 'off'/).length
+      // Each transaction that writes takes an id and a flush. An XA branch takes a second flush.
+      const ids = (await nextId()) - firstId
+      const flushes = ids + sent(/COMMIT PREPARED/).length - sent(/'synchronous_commit', 'off'/).length
       return { roundTrips, flushes, requests: requests.callCount() }
     }
     // The first order reads the schema.

@@ -1,8 +1,10 @@
 // Clients in XA mode, on PostgreSQL, and on MySQL if MYSQLD is the path of its server.
 
+import { mock } from 'node:test'
 import type { ExecutionContext } from 'ava'
 import type { Branch, Resource } from '../../../../plugin/client/connection/resource.ts'
 import { migrate, type XaOptions } from '../../../../plugin/client/index.ts'
+import { Outbox } from '../../../../tc-core/replica/leader/outbox.ts'
 import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
 import type { Declare } from '../../../support/skip.ts'
@@ -13,6 +15,17 @@ export const BROKEN = new Error('broken')
 export const add = (id: number) => `INSERT INTO entry VALUES (${id})`
 export const take = (id: number) => `UPDATE stock SET free = free - 1 WHERE id = ${id}`
 export const rowsOf = (result: any): any[] => result.rows ?? result[0]
+
+/**
+ * Keeps the coordinator from appending a record only because time has passed. Returns a function that counts the
+ * records for which answers have waited.
+ */
+export function recordOnlyWhenAwaited(t: ExecutionContext): () => number {
+  const idle = mock.getter(Outbox.prototype, 'idleSince', () => Infinity).mock
+  const next = mock.method(Outbox.prototype, 'next').mock
+  t.teardown(() => void [idle.restore(), next.restore()])
+  return () => next.calls.filter(({ result }) => result?.replies.length).length
+}
 
 function extend(t: ExecutionContext, database: AtDatabase) {
   const { sql, dialect } = database

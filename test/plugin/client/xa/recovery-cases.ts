@@ -47,6 +47,18 @@ xaTest('a participant answers before its report arrives, and commits without it'
   t.deepEqual(await entries(), [1])
 })
 
+xaTest(
+  'a process notices that its prepared branch has vanished, even if its report was lost',
+  async (t, { service }) => {
+    const [{ api, pool, begin, branches, resources, transactions }, other] = [await service(), await service()]
+    mock.method(resources, 'report', () => new Promise(() => {}))
+    const xid = await begin()
+    await api.join(xid, () => pool.query(add(1)))
+    await other.resource.rollback(branches[0]!, '')
+    t.like(await transactions.requests.commit(xid), { needsOperator: true })
+  }
+)
+
 xaTest('a rollback that overtakes the begin or the prepare wins', async (t, { service, entries }) => {
   const [{ api, pool, begin, branches, resources, transactions }, other] = [await service(), await service()]
   const xid = await begin()

@@ -1,7 +1,8 @@
 // The first round of phase two, which calls the XA branches at once.
+
 import test from 'ava'
 import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
-import { NOT_AWAITED } from '../../../../tc-core/wire/own-client.ts'
+import { BranchRegister, BranchReport } from '../../../../tc-core/wire/messages/index.ts'
 import { Harness } from '../harness.ts'
 
 const DIRECTIONS = [
@@ -119,12 +120,17 @@ test("an absent XA service does not hold up the rollback of a later branch, but 
   t.deepEqual(called(), [])
 })
 
-test('a report that nobody awaits hastens no log record, but its answer still waits for one', (t) => {
+test('requests in the background hasten no log record, but their answers still wait for one', (t) => {
   const h = new Harness()
   const xid = h.begin()
-  const { branchId } = h.register(xid, BranchType.XA)
-  const report = { type: 13, xid, branchId, branchStatus: BranchStatus.PhaseOne_Done, applicationData: 'required' }
-  t.like(h.request({ ...report, resourceId: NOT_AWAITED }), { resultCode: 1, release: 'eventually' })
-  t.is(h.state.live(xid)!.branches[0]!.applicationData, 'required')
-  t.like(h.request({ ...report, resourceId: 'r' }), { resultCode: 1, release: 'confirmed' })
+  const branch = { xid, branchType: BranchType.XA, resourceId: 'r', lockKey: '', applicationData: '' }
+  const registration = { ...branch, type: BranchRegister.code }
+  t.like(h.request(registration), { resultCode: 1, release: 'confirmed' })
+  const { branchId, release } = h.request({ ...registration, isInBackground: true })!
+  t.is(release, 'eventually')
+
+  const report = { ...branch, type: BranchReport.code, branchId, branchStatus: BranchStatus.PhaseOne_Done }
+  t.like(h.request({ ...report, applicationData: 'required', isInBackground: true }), { release: 'eventually' })
+  t.is(h.state.live(xid)!.branch(branchId)!.applicationData, 'required')
+  t.like(h.request(report), { resultCode: 1, release: 'confirmed' })
 })
