@@ -131,6 +131,6 @@ test('requests in the background hasten no log record, but their answers still w
 
   const report = { ...branch, type: BranchReport.code, branchId, branchStatus: BranchStatus.PhaseOne_Done }
   t.like(h.request({ ...report, applicationData: 'required', isInBackground: true }), { release: 'eventually' })
-  t.is(h.state.live(xid)!.branch(branchId)!.applicationData, 'required')
+  t.is(h.state.live(xid)!.branch(branchId!)!.applicationData, 'required')
   t.like(h.request(report), { resultCode: 1, release: 'confirmed' })
 })
