@@ -11,7 +11,8 @@ for (const signal of ['SIGKILL', 'SIGTERM'] as const)
   atTest(
     `a veto holds when a peer of 1.0.0 takes over after ${signal}`,
     async (t, database) => {
-      const kv = await database.server.createDatabase()
+      // This database does not flush its commits. 1.0.0 ignores the parameter.
+      const kv = `${await database.server.createDatabase()}?durable=no`
       const peers = new Peers(t, kv)
       const ours = await peers.start()
       const flags = ['start', '--kv', kv, '--port', '0', '--http-port', '0']
