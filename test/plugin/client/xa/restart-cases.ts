@@ -1,5 +1,5 @@
 // On PostgreSQL, the first statements of a branch have no savepoint. If they fail, the branch begins again.
-import { add, BROKEN, rowsOf, xaTest } from './harness.ts'
+import { add, BROKEN, rowsOf, take, xaTest } from './harness.ts'
 
 const ignore = () => {}
 
@@ -79,6 +79,59 @@ xaTest(
       { code: 'SEATA_ROLLED_BACK' }
     )
     t.deepEqual(await entries(), [])
+  },
+  'postgres'
+)
+
+xaTest(
+  'the rollback of the first local transaction leaves another one its snapshot',
+  async (t, { service, sql, stock }) => {
+    const { commit, onConnection } = await service()
+    async function overlap(first: any, second: any) {
+      for (const one of [first, second]) await one.query('BEGIN ISOLATION LEVEL REPEATABLE READ')
+      await first.query('SELECT * FROM entry')
+      const [{ free }] = rowsOf(await second.query('SELECT free FROM stock WHERE id = 1'))
+      await sql('UPDATE stock SET free = 5 WHERE id = 1')
+      await first.query('ROLLBACK')
+      await second.query(`UPDATE stock SET free = ${free - 1} WHERE id = 1`)
+      await second.query('COMMIT')
+    }
+    const order = commit(() => onConnection((first) => onConnection((second) => overlap(first, second))))
+    await t.throwsAsync(order, { code: '40001' })
+    t.deepEqual(await stock(), [5, 10])
+  },
+  'postgres'
+)
+
+xaTest(
+  'the first local transaction can use a savepoint while a second one is open',
+  async (t, { service, entries }) => {
+    const { pool, commit, local } = await service()
+    await commit(async () => {
+      await local(async (first) => {
+        await first.query(add(1))
+        await local(async (second) => {
+          await second.query(take(1))
+          for (const sql of ['SAVEPOINT a', add(2), 'RELEASE SAVEPOINT a']) await first.query(sql)
+        })
+      })
+      await pool.query(add(3))
+    })
+    t.deepEqual(await entries(), [1, 2, 3])
+  }
+)
+
+xaTest(
+  'a read-only mode ends with its statement or local transaction, whether that is the first or the last',
+  async (t, { service, entries }) => {
+    const { pool, commit, local } = await service()
+    const ban = (one: any) => one.query("SELECT set_config('transaction_read_only', 'on', true)")
+    let id = 0
+    for (const read of [() => local(ban), () => ban(pool)]) {
+      await commit(() => read().then(() => pool.query(add(++id))))
+      await commit(() => pool.query(add(++id)).then(read))
+    }
+    t.deepEqual(await entries(), [1, 2, 3, 4])
   },
   'postgres'
 )
