@@ -3,7 +3,7 @@
 import { mock } from 'node:test'
 import type { ExecutionContext } from 'ava'
 import type { Branch, Resource } from '../../../../plugin/client/connection/resource.ts'
-import { migrate, type XaOptions } from '../../../../plugin/client/index.ts'
+import { type ClientOptions, migrate, type XaOptions } from '../../../../plugin/client/index.ts'
 import { Outbox } from '../../../../tc-core/replica/leader/outbox.ts'
 import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
@@ -27,6 +27,8 @@ export function recordOnlyWhenAwaited(t: ExecutionContext): () => number {
   return () => next.calls.filter(({ result }) => result?.replies.length).length
 }
 
+type ServiceOptions = XaOptions & { size?: number; port?: number; client?: Partial<ClientOptions> }
+
 function extend(t: ExecutionContext, database: AtDatabase) {
   const { sql, dialect } = database
   const waiters =
@@ -39,9 +41,9 @@ function extend(t: ExecutionContext, database: AtDatabase) {
     stock: async () => (await sql('SELECT free FROM stock ORDER BY id')).map(({ free }) => free),
     prepared: async () => (await sql(PREPARED[dialect])).length,
     blocked: (count = 1) => eventually(async () => (await sql(waiters)).length >= count, 'the wait for a row'),
-    async service({ size, port = database.port, ...options }: XaOptions & { size?: number; port?: number } = {}) {
+    async service({ size, port = database.port, client: ofClient, ...options }: ServiceOptions = {}) {
       const plain = database.pool(size)
-      const client = await startClient(t, port)
+      const client = await startClient(t, port, ofClient)
       const { api, resources, transactions } = client
       const { declare, register } = resources
       const [declared, branches]: [Resource[], Branch[]] = [[], []]

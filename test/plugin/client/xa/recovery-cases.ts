@@ -4,7 +4,7 @@ import { MAX_QUESTIONS, SCANS_PER_REPORT } from '../../../../plugin/client/xa/re
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { blocksOf, read } from '../../../docs/markdown.ts'
 import { startApp } from '../../../support/app.ts'
-import { eventually } from '../../../support/eventually.ts'
+import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 import { declareResource } from '../../../support/node-client.ts'
 import { add, BROKEN, xaTest } from './harness.ts'
 
@@ -39,7 +39,9 @@ xaTest('a prepared branch that has vanished fails the commit, but a failed call 
 
 xaTest('a participant answers before its report arrives, and commits without it', async (t, { service, entries }) => {
   const { api, pool, begin, resources, transactions } = await service()
-  const reports = mock.method(resources, 'report', () => new Promise(() => {})).mock
+  const held = Promise.withResolvers<void>()
+  t.teardown(() => held.resolve())
+  const reports = mock.method(resources, 'report', () => held.promise).mock
   const xid = await begin()
   await api.join(xid, () => pool.query(add(1)))
   t.is(reports.callCount(), 1)
@@ -47,17 +49,37 @@ xaTest('a participant answers before its report arrives, and commits without it'
   t.deepEqual(await entries(), [1])
 })
 
-xaTest(
-  'a process notices that its prepared branch has vanished, even if its report was lost',
-  async (t, { service }) => {
-    const [{ api, pool, begin, branches, resources, transactions }, other] = [await service(), await service()]
-    mock.method(resources, 'report', () => new Promise(() => {}))
-    const xid = await begin()
-    await api.join(xid, () => pool.query(add(1)))
-    await other.resource.rollback(branches[0]!, '')
-    t.like(await transactions.requests.commit(xid), { needsOperator: true })
-  }
-)
+xaTest('a process notices that its prepared branch has vanished, even if its report was lost', async (t, db) => {
+  const { api, pool, begin, branches, resources, transactions, xaPools } = await db.service()
+  const other = await db.service()
+  mock.method(resources, 'report', () => Promise.reject(BROKEN))
+  const xid = await begin()
+  await api.join(xid, () => pool.query(add(1)))
+  await other.resource.rollback(branches[0]!, '')
+  for (const _ of [1, 2]) await xaPools.scan()
+  t.like(await transactions.requests.commit(xid), { needsOperator: true })
+})
+
+xaTest('a client that closes first delivers its reports', async (t, { service }) => {
+  const [first, { resource, transactions }] = [
+    await service({ client: { closeTimeout: PATIENCE_MS } }),
+    await service()
+  ]
+  const { report } = first.resources
+  const delay = Promise.withResolvers<void>()
+  first.resources.report = (...args) => delay.promise.then(() => report.apply(first.resources, args))
+  const xid = await first.begin()
+  await first.api.join(xid, () => first.pool.query(add(1)))
+  const closed = first.close()
+  await resource.rollback(first.branches[0]!, '')
+  delay.resolve()
+  await closed
+  // The first call may still go to the closed client.
+  let verdict = await transactions.requests.commit(xid)
+  const hasEnded = async () => (verdict = await transactions.requests.outcome(xid)).needsOperator || verdict.settled
+  await eventually(hasEnded, 'phase two')
+  t.true(verdict.needsOperator)
+})
 
 xaTest('a rollback that overtakes the begin or the prepare wins', async (t, { service, entries }) => {
   const [{ api, pool, begin, branches, resources, transactions }, other] = [await service(), await service()]
