@@ -105,9 +105,10 @@ export class GatewayMetrics {
     return (this.#requests[type] ??= new Requests(messages.find(type)?.name ?? 'unknown'))
   }
 
-  answered(type: number, failure: Failure | null, seconds: number, traceId: string | undefined): void {
+  /** @param seconds undefined if the client has not waited for the answer */
+  answered(type: number, failure: Failure | null, seconds: number | undefined, traceId: string | undefined): void {
     const requests = this.#of(type)
-    requests.seconds.add(seconds, traceId)
+    if (seconds !== undefined) requests.seconds.add(seconds, traceId)
     // Clients try again after a conflict, so only the end of the transaction tells whether they have failed.
     if (failure && !isLockConflict(failure.exception))
       this.#countRefusal(requests.name, failure.message, limitIn(failure.message))

@@ -1,9 +1,11 @@
 // A client's request while it waits for its answer.
+
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { invariant } from '../../tc-core/base/invariant.ts'
 import type { BeginWait, Client, LinkRequest, Refusal } from '../../tc-core/link/contract.ts'
 import { type Failure, failureIn } from '../../tc-core/wire/failure.ts'
 import type { Header } from '../../tc-core/wire/frame.ts'
+import { isSentInBackground } from '../../tc-core/wire/trailer.ts'
 import type { ClientSession } from './client-session.ts'
 import { isDecision } from './treatment.ts'
 import { DECISION, ORDINARY, UNATTENDED, type WaitPolicy } from './wait-policy.ts'
@@ -88,6 +90,8 @@ export class Pending implements LinkRequest {
   /** The id of the frame. */
   readonly id: number
   readonly type: number
+  /** The client has gone on without the answer, so the time until then is nobody's wait. */
+  readonly isInBackground: boolean
   /** The client's traceparent; empty if it sent none or tracing is off. */
   readonly traceparent: string
   /** The merged request that this is a part of; null if the request has its own frame. */
@@ -159,6 +163,7 @@ export class Pending implements LinkRequest {
     this.id = header.id
     this.traceparent = header.traceparent ?? ''
     this.type = type
+    this.isInBackground = session.isOwnClient && isSentInBackground(type, body)
     this.policy = isDecision(type) ? DECISION : ORDINARY
     this.bytes = body.bytes
     this.start = body.start

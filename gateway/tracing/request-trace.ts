@@ -20,6 +20,7 @@ import { SUBJECTS } from './request-body.ts'
 interface TracedRequest {
   readonly type: number
   readonly fragment: number
+  readonly isInBackground?: boolean
   readonly client: { readonly applicationId: string }
   readonly session: { readonly ip: string; readonly port: number; readonly stream: ByteStream }
 }
@@ -79,6 +80,7 @@ export class RequestTrace implements RequestSteps {
     if (work !== '') this.#server.setAttribute(Attribute.Work, work)
     if (tracing.exports) this.#addEndpoints(request)
     if (branchType !== undefined) this.#server.setAttribute(Attribute.BranchType, branchType)
+    if (request.isInBackground) this.#server.setAttribute(Attribute.Background, true)
     if (isJava) this.#server.setAttribute(Attribute.Upstream, 'java')
     if (parent.isLocal) this.#server.setAttribute(Attribute.Outline, true)
     if (proposedBefore) this.#server.addEvent(EventName.ProposedAnew, {}, start)

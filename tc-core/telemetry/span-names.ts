@@ -40,6 +40,7 @@ export const Attribute = {
   Upstream: 'seata.upstream',
   Branches: 'seata.branches',
   BranchId: 'seata.branch.id',
+  Background: 'seata.background',
   BranchType: 'seata.branch.type',
   BranchStatus: 'seata.branch.status',
   Resource: 'seata.resource.id',

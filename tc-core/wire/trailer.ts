@@ -2,6 +2,7 @@
 // pass it on.
 import type { Reader, Writer } from '../base/bytes.ts'
 import { labelsIn, trailerOfLabels } from './labels.ts'
+import { BranchRegister, BranchReport } from './messages/index.ts'
 
 const BACKGROUND = 'background'
 const MAX_BYTES = 4_096
@@ -20,6 +21,12 @@ export interface Trailer {
 export function writeTrailer(w: Writer, { labels, isInBackground }: Trailer): void {
   if (labels) w.text(trailerOfLabels(labels))
   else if (isInBackground) w.text(BACKGROUND)
+}
+
+/** This does not decode the body, so use it only for our client, whose last fields never end like the trailer. */
+export function isSentInBackground(type: number, body: { bytes: Buffer; start: number; end: number }): boolean {
+  if (type !== BranchRegister.code && type !== BranchReport.code) return false
+  return body.bytes.toString('latin1', Math.max(body.start, body.end - BACKGROUND.length), body.end) === BACKGROUND
 }
 
 export function readTrailer(r: Reader): Trailer {

@@ -87,6 +87,13 @@ export function cleanupsIn(nodes: readonly SpanNode[]): Set<SpanNode> {
   return cleanups
 }
 
+/** Finds the requests that their clients have sent in the background, and all spans below them. */
+function backgroundIn(nodes: readonly SpanNode[]): Set<SpanNode> {
+  const found = new Set<SpanNode>()
+  for (const span of nodes) if (span.attributes[Attribute.Background] || found.has(span.above!)) found.add(span)
+  return found
+}
+
 /**
  * The times at which a transaction was refused a row lock, according to its record; empty if a span shows a conflict.
  * Of several equal refusals, the record has only the last.
@@ -101,9 +108,9 @@ export function refusalsOf({ record }: Trace, nodes: readonly SpanNode[]): numbe
  */
 export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[] {
   const root = nodes[0]!
-  const cleanups = cleanupsIn(nodes)
+  const unawaited = new Set([...cleanupsIn(nodes), ...backgroundIn(nodes)])
   const waiting = nodes
-    .filter((span) => span !== root && !cleanups.has(span))
+    .filter((span) => span !== root && !unawaited.has(span))
     .map((span): Open => {
       const kind = kindOf(span)
       return { span, kind, rank: PRECEDENCE.indexOf(kind) * 10 + span.depth, end: awaitedUntil(span) }

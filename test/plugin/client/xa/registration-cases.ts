@@ -147,16 +147,43 @@ postgresTest('a branch whose transaction was ended past the wrapper is no succes
   const { api, pool, plain, commit, begin, transactions } = await db.service({ size: 1 })
   const connections: any[] = []
   plain.on('acquire', (one: any) => connections.push(one))
-  const work = async () => {
+  const endingWith = (sql: string) => async () => {
     await pool.query(add(1))
     const connection = connections.at(-1)
-    await Object.getPrototypeOf(connection).query.call(connection, 'ROLLBACK')
+    await Object.getPrototypeOf(connection).query.call(connection, sql)
   }
-  await t.throwsAsync(commit(work), { code: 'SEATA_ROLLED_BACK', message: /past the wrapped pool/ })
+  await t.throwsAsync(commit(endingWith('ROLLBACK')), { code: 'SEATA_ROLLED_BACK', message: /past the wrapped pool/ })
   const xid = await begin()
-  await t.throwsAsync(api.join(xid, work), { code: 'SEATA_ROLLBACK_ONLY' })
+  await t.throwsAsync(api.join(xid, endingWith('ROLLBACK')), { code: 'SEATA_ROLLBACK_ONLY' })
   await transactions.requests.rollback(xid)
   t.deepEqual([await db.entries(), await db.sql('SELECT * FROM tcc_fence_log WHERE status = 2')], [[], []])
+  await t.throwsAsync(commit(endingWith('COMMIT')), { code: 'SEATA_NEEDS_OPERATOR', message: /was committed past/ })
+})
+
+postgresTest('operators see no wait for a request in the background', async (t, { service, app }) => {
+  const [{ api, pool, branches }, callee] = [await service(), await service({ resourceId: 'callee' })]
+  const reports = mock.method(callee.resources, 'report').mock
+  const xid = await api.transaction({}, async ({ xid }) => {
+    await pool.query(add(1))
+    await eventually(() => branches.length > 0, 'the registration')
+    await callee.api.join(xid, () => callee.pool.query(add(2)))
+    await reports.calls[0]!.result
+    return xid
+  })
+  const { body } = await app.inject('/metrics')
+  const timed = (type: string) => new RegExp(`duration_seconds_count\\{type="${type}"\\} (\\d+)`).exec(body)![1]
+  t.deepEqual([timed('BranchRegister'), timed('BranchReport')], ['1', '0'])
+  const spansOf = async () => (await app.inject(`/api/v1/traces/${encodeURIComponent(xid)}`)).json().spans ?? []
+  await eventually(async () => (await spansOf())[0]?.attributes['seata.status'] === 'Committed', 'the trace')
+  const requests = (await spansOf()).filter(({ name }: any) => /TC\/Branch/.test(name))
+  t.deepEqual(
+    requests.map(({ attributes, critical }: any) => [attributes['seata.background'], critical.length > 0]),
+    [
+      [true, false],
+      [undefined, true],
+      [true, false]
+    ]
+  )
 })
 
 postgresTest("a launcher's fence row does not depend on the request's role and schema", async (t, db) => {
