@@ -31,7 +31,7 @@ npm run bench -- order [--setups LIST] [--sides LIST] [--only LIST] [--released]
   --sides  ${Object.keys(ORDER_SIDES)}; dbos needs a folder with @dbos-inc/dbos-sdk in the variable DBOS
   --only   ${Object.keys(SHAPES)}
 npm run bench -- stock
-  Java's client deducts random stock in MariaDB: without a coordinator, with Seata in raft mode, and with our cluster
+  Java's client deducts random stock in MariaDB: without a coordinator, with Seata in raft mode, our cluster, and one process
 npm run bench -- long
   12 minutes of empty transactions with Seata in raft mode, and as many with our cluster
 npm run bench -- snapshot

@@ -6,7 +6,7 @@ export const pausable = new Set<number>()
 const paused = new Set<number>()
 
 /** Null resumes all. Returns whether the server was paused until now. */
-export function giveTurn(server: Server | null): boolean {
+export function giveTurn(server: Pick<Server, 'pids'> | null): boolean {
   const wasPaused = server?.pids.some((pid) => paused.has(pid)) ?? false
   paused.clear()
   for (const pid of pausable) {
