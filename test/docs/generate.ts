@@ -18,6 +18,7 @@ import { COMMAND_TABLES } from './commands.ts'
 import { withMessages } from './errors.ts'
 import { longRunChart } from './long-run-chart.ts'
 import { ROOT, read } from './markdown.ts'
+import { ORDER_TABLES, orderSummary } from './order-tables.ts'
 import { BENCHMARK_TABLES, comparison, gains, MODES, runs } from './performance.ts'
 import { pluginOptionsFile } from './plugin-options.ts'
 import { ignoredSettings, usedSettings } from './seata-settings.ts'
@@ -123,15 +124,15 @@ function withLinksFrom(page: string, text: string): string {
 
 /** What each file should contain, by its path. */
 export const GENERATED: Readonly<Record<string, (path: string) => string>> = {
-  'README.md': (path) => filled(path, { gains: () => gains('en') }),
-  'README.zh-CN.md': (path) => filled(path, { gains: () => gains('zh') }),
+  'README.md': (path) => filled(path, { gains: () => gains('en'), order: () => orderSummary('en') }),
+  'README.zh-CN.md': (path) => filled(path, { gains: () => gains('zh'), order: () => orderSummary('zh') }),
   'docs/reference/compatibility.md': (path) => filled(path, { matrix: testedClients }),
   'docs/guides/operate/cluster.md': (path) => filled(path, { settings: clusterSettings }),
   'docs/images/long-run.svg': longRunChart,
   'docs/reference/commands.md': (path) => filled(path, COMMAND_TABLES),
   'docs/reference/configuration.md': (path) => filled(path, { options: () => withLinksFrom(path, optionTables()) }),
   'docs/reference/errors.md': (path) => withMessages(read(path)),
-  'docs/reference/performance.md': (path) => filled(path, { comparison, runs: () => runs(MODES) }),
+  'docs/reference/performance.md': (path) => filled(path, { comparison, runs: () => runs(MODES), ...ORDER_TABLES }),
   'docs/reference/seata-settings.md': (path) =>
     filled(path, { used: () => withLinksFrom(path, usedSettings()), ignored: ignoredSettings }),
   'examples/helm/options.txt': () => OPTIONS.map(({ key }) => `${key}\n`).join(''),

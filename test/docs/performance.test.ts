@@ -1,8 +1,9 @@
 // The tables of measurements show one commit, and their ratios follow from the figures beside them.
 import test from 'ava'
 import type { Machine } from '../bench/proc.ts'
-import { writeResult } from '../bench/results.ts'
+import { type Measured, readResult, writeResult } from '../bench/results.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { read } from './markdown.ts'
 import { comparison, gains } from './performance.ts'
 
 const roundsOf = (server: string, rates: number[]) =>
@@ -40,4 +41,13 @@ test('the README shows the ratio of finished AT transactions for one version of 
   )
   save(folder, 'db', '2.7.0')
   t.throws(() => gains('en', folder), { message: /different versions of Seata/ })
+})
+
+test('both READMEs name the gain of a Java application with 32 callers, as it was measured', (t) => {
+  const { head, rows } = readResult<Record<string, Measured>>('stock')!.result.stock!.table
+  const column = head.indexOf('answered deductions per second')
+  const rateOf = (side: string) => parseInt(rows.find(([name]) => name === side)![column]!.replace(',', ''), 10)
+  const gain = (rateOf('a gateway and three nodes on etcd') / rateOf('Seata, raft mode')).toFixed(1)
+  t.is(/([\d.]+)\s+times\s+as\s+many\s+orders/.exec(read('README.md'))?.[1], gain)
+  t.is(/raft 模式时的 ([\d.]+) 倍/.exec(read('README.zh-CN.md'))?.[1], gain)
 })

@@ -1,22 +1,20 @@
-// The order of docs/tutorials/checkout.md in one process, for counting and measuring its cost on PostgreSQL.
+// The order of docs/tutorials/checkout.md in one process, for counting its cost on PostgreSQL.
 import { randomUUID } from 'node:crypto'
 import Fastify from 'fastify'
 import pg from 'pg'
 import client, { migrate } from '../../../../plugin/client/index.ts'
-import coordinator from '../../../../plugin/index.ts'
 import type { TestContext } from '../../../support/context.ts'
 import type { SqlServer } from '../../../support/sql-server.ts'
 
-export const ITEMS = 1000
+const ITEMS = 1000
 
 interface Options {
-  readonly mode: 'none' | 'xa' | 'at'
-  /** Default: a peer inside the app, with its store on the same server. */
-  readonly port?: number
-  readonly pay?: () => unknown
+  readonly mode: 'xa' | 'at'
+  /** The coordinator's. */
+  readonly port: number
 }
 
-export async function startCheckout(t: TestContext, server: SqlServer, { mode, port, pay = () => {} }: Options) {
+export async function startCheckout(t: TestContext, server: SqlServer, { mode, port }: Options) {
   async function open(schema: string): Promise<pg.Pool> {
     const pool = new pg.Pool({ connectionString: await server.createDatabase(), idleTimeoutMillis: 0 }).on(
       'error',
@@ -24,7 +22,7 @@ export async function startCheckout(t: TestContext, server: SqlServer, { mode, p
     )
     t.teardown(() => pool.end())
     await pool.query(schema)
-    if (mode !== 'none') await migrate(pool, { mode })
+    await migrate(pool, { mode })
     return pool
   }
   let stock = await open(`CREATE TABLE stock (item INT PRIMARY KEY, free INT, price INT);
@@ -32,28 +30,12 @@ export async function startCheckout(t: TestContext, server: SqlServer, { mode, p
   let orders = await open('CREATE TABLE orders (id TEXT PRIMARY KEY, item INT, price INT)')
   const app = Fastify({ pluginTimeout: 0 })
   t.teardown(() => app.close())
-  let [charge, confirm]: (() => unknown)[] = [pay, () => {}]
-  if (mode !== 'none') {
-    if (!port)
-      await app.register(coordinator, {
-        kv: await server.createDatabase(),
-        peers: true,
-        host: '127.0.0.1',
-        port: 0,
-        routes: 'none'
-      })
-    await app.register(client, {
-      applicationId: 'shop',
-      pool: orders,
-      trust: () => true,
-      ...(port && { servers: [`127.0.0.1:${port}`] })
-    })
-    const wrap = (pool: pg.Pool) => (mode === 'xa' ? app.seata.xa(pool) : app.seata.at(pool))
-    stock = wrap(stock)
-    orders = wrap(orders)
-    charge = app.seata.step('charge', { effects: 'external', nested: 'outside', run: pay, compensate() {} })
-    confirm = app.seata.afterCommit('confirm', { run() {} })
-  }
+  await app.register(client, { applicationId: 'shop', pool: orders, trust: () => true, servers: [`127.0.0.1:${port}`] })
+  const wrap = (pool: pg.Pool) => (mode === 'xa' ? app.seata.xa(pool) : app.seata.at(pool))
+  stock = wrap(stock)
+  orders = wrap(orders)
+  const charge = app.seata.step('charge', { effects: 'external', nested: 'outside', run() {}, compensate() {} })
+  const confirm = app.seata.afterCommit('confirm', { run() {} })
   app.post('/take/:item', { config: { transaction: { propagation: 'mandatory' } } }, async ({ params }: any) => {
     await stock.query('UPDATE stock SET free = free - 1 WHERE item = $1 AND free > 0', [params.item])
     return (await stock.query('SELECT price FROM stock WHERE item = $1', [params.item])).rows[0]
@@ -65,12 +47,12 @@ export async function startCheckout(t: TestContext, server: SqlServer, { mode, p
       const taken = await app.inject({
         method: 'POST',
         url: `/take/${params.item}`,
-        headers: app.seata?.headers() ?? {}
+        headers: app.seata.headers()
       })
       if (taken.statusCode !== 200) return reply.code(taken.statusCode).send()
       await orders.query('INSERT INTO orders VALUES ($1, $2, $3)', [randomUUID(), params.item, taken.json().price])
-      await charge!()
-      await confirm!()
+      await charge()
+      await confirm()
       return {}
     }
   )
