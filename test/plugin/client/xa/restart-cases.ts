@@ -135,3 +135,17 @@ xaTest(
   },
   'postgres'
 )
+
+xaTest('a local transaction can roll back after an inner one has only read', async (t, { service, entries }) => {
+  const { pool, commit, local } = await service()
+  await commit(async () => {
+    const failing = local(async (outer) => {
+      await outer.query(add(1))
+      await local((inner) => inner.query('SELECT 1'))
+      throw BROKEN
+    })
+    await t.throwsAsync(failing, { is: BROKEN })
+    await pool.query(add(2))
+  })
+  t.deepEqual(await entries(), [2])
+})
