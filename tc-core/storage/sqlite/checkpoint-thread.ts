@@ -4,6 +4,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { workerData } from 'node:worker_threads'
 import { Checkpoint, CheckpointSide, type SqliteThreadData } from './protocol.ts'
 import { FULL_FLUSH } from './tables.ts'
+import { withoutRestart } from './wal-restart.ts'
 
 const { path, shared } = workerData as Pick<SqliteThreadData, 'path' | 'shared'>
 const requests = new CheckpointSide(shared)
@@ -22,7 +23,7 @@ for (;;) {
   requests.wait()
   try {
     db ??= open()
-    db.exec('PRAGMA wal_checkpoint(PASSIVE)')
+    withoutRestart(path, () => db!.exec('PRAGMA wal_checkpoint(PASSIVE)'))
     requests.end(Checkpoint.Made)
   } catch {
     // The next checkpoint opens the database again if necessary and starts from the beginning.

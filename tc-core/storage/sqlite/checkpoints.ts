@@ -10,6 +10,7 @@ import { IncompleteMark, stamp } from './evidence.ts'
 import { isBusy } from './failure.ts'
 import type { CommitFlush } from './flush.ts'
 import { Checkpoint, type SqliteThreadData, type ThreadSide } from './protocol.ts'
+import { withoutRestart } from './wal-restart.ts'
 
 /** How long closing waits for a running checkpoint (ms). */
 const STOP_MS = 5_000
@@ -128,7 +129,8 @@ export class Checkpoints {
         stamp(this.#db)
         this.#writes = 'stamped'
       }
-      const { busy, log, checkpointed } = this.#db.prepare('PRAGMA wal_checkpoint(PASSIVE)').get()!
+      const copy = () => this.#db.prepare('PRAGMA wal_checkpoint(PASSIVE)').get()!
+      const { busy, log, checkpointed } = withoutRestart(this.#settings.path, copy)
       if (busy === 0 && checkpointed === log) {
         // This stamp starts the log anew, for which SQLite flushes the log's header. Otherwise SQLite could, after a
         // crash, lay the readable part of a damaged log over the newer pages.

@@ -33,7 +33,6 @@ import {
   type ThreadReply,
   type WriteKind
 } from './protocol.ts'
-import { warnOfVersion } from './version.ts'
 import { acceptWalDamage, refuseWalDamage } from './wal-guard.ts'
 
 const RESTART_MS = 500
@@ -61,7 +60,6 @@ export async function openSqlite(
   const url = `sqlite:${directory}`
   try {
     refuseOnDeno('this store')
-    warnOfVersion()
     makePrivateDirectory(directory, ['seata.db', 'seata.db-wal', 'seata.db-shm'])
     // The path is absolute, because files are also opened after the program may have changed its working directory.
     const path = resolve(directory, 'seata.db')

@@ -12,7 +12,6 @@ import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
 import { CallerSide, Kind, newShared, Outcome, ThreadSide } from '../../../tc-core/storage/sqlite/protocol.ts'
 import { openSqlite } from '../../../tc-core/storage/sqlite/sqlite.ts'
-import { damagesShared } from '../../../tc-core/storage/sqlite/version.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type Faults, openFaultyMemory } from '../../support/faulty-memory.ts'
 import { longTest } from '../../support/long-test.ts'
@@ -330,12 +329,6 @@ for (const moment of ['is being replaced', 'has just been replaced']) {
     await t.notThrowsAsync(ended)
   })
 }
-
-test('sqlite: versions that can damage a shared database are known', (t) => {
-  for (const version of ['3.51.2', '3.50.6', '3.50.4', '3.49.1', '3.44.5']) t.true(damagesShared(version), version)
-  for (const version of ['3.51.3', '3.50.7', '3.44.6', '3.52.0', '3.53.4', '4.0.0'])
-    t.false(damagesShared(version), version)
-})
 
 for (const scheme of ['sqlite', 'lmdb']) {
   test(`${scheme}: a read sees an earlier write that is not confirmed yet`, async (t) => {
