@@ -33,6 +33,10 @@ xaTest(
   'postgres'
 )
 
+xaTest('a database that does not flush its commits gets a warning', async (t, { url }) => {
+  t.regex(String(await runCommand(['migrate', url, '--mode', 'xa'])), /a crash can lose prepared branches/)
+})
+
 atTest(
   'the start names a missing setting, table or privilege',
   async (t, { pool, port, url, sql }) => {
