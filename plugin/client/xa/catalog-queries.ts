@@ -33,7 +33,11 @@ const POSTGRES = `WITH trees (occasion, name, tree) AS (
     FROM pg_inherits JOIN pg_class p ON p.oid = inhparent JOIN pg_class c ON c.oid = inhrelid WHERE p.relkind <> 'I'
   UNION SELECT 'delete', p.relname, format('DELETE FROM %I', c.relname)
     FROM pg_constraint JOIN pg_class p ON p.oid = confrelid JOIN pg_class c ON c.oid = conrelid
-    WHERE confdeltype IN ('c', 'n', 'd')`
+    WHERE confdeltype IN ('c', 'n', 'd')
+  UNION SELECT 'change', p.relname || '.' || pa.attname, format('UPDATE %I SET %I = NULL', c.relname, ca.attname)
+    FROM pg_constraint JOIN pg_class p ON p.oid = confrelid JOIN pg_class c ON c.oid = conrelid
+    JOIN pg_attribute pa ON pa.attrelid = confrelid AND pa.attnum = ANY (confkey)
+    JOIN pg_attribute ca ON ca.attrelid = conrelid AND ca.attnum = ANY (conkey) WHERE confupdtype IN ('c', 'n', 'd')`
 
 const text = (column: string): string => `CONVERT(${column} USING utf8mb4) COLLATE utf8mb4_bin`
 const fromMysql = (occasion: string, name: string, sql: string, table: string, schema: string, filter = 'TRUE') =>
@@ -60,6 +64,14 @@ const MYSQL = [
     'referential_constraints',
     'constraint_schema',
     "delete_rule IN ('CASCADE', 'SET NULL')"
+  ),
+  fromMysql(
+    "'change'",
+    "CONCAT(referenced_table_name, '.', referenced_column_name)",
+    "CONCAT('UPDATE `', table_name, '` SET `', column_name, '` = NULL')",
+    'key_column_usage JOIN information_schema.referential_constraints USING (constraint_schema, constraint_name, table_name, referenced_table_name)',
+    'constraint_schema',
+    "update_rule IN ('CASCADE', 'SET NULL')"
   )
 ].join(' UNION ')
 

@@ -9,6 +9,7 @@ import { HARMLESS, type Sql } from '../databases/sql/sql.ts'
 /**
  * When the SQL of a definition runs: at a `call` of the name, or when the table of that name is used. What is done to
  * an `alias`, such as a view, is done to the tables that its SQL reads. A name that only `exists` has no SQL.
+ * A `change` of the name `table.column` runs only if that column is set.
  * In place of SQL, a `key` has a column of the table's primary key.
  */
 type Occasion = 'exists' | 'key' | 'call' | 'alias' | 'use' | 'insert' | 'change' | 'delete'
@@ -85,6 +86,11 @@ export class Catalog {
       follow('use', all.tables)
       follow('insert', [...all.inserts, ...all.changes])
       follow('change', all.changes)
+      for (const column of [...all.assigned])
+        follow(
+          'change',
+          [...all.changes].map((table) => `${table}.${column}`)
+        )
       if (all.mayDelete) follow('delete', all.changes)
     }
     const [table, second] = sql.effects.tables

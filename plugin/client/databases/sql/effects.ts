@@ -15,6 +15,8 @@ export class Effects {
   readonly changes = new Set<string>()
   /** The words before parentheses, which may be routines. */
   readonly calls = new Set<string>()
+  /** The columns that an UPDATE or an upsert sets. */
+  readonly assigned = new Set<string>()
   readonly settings: Setting[] = []
   mayDelete = false
   /** The text reads custom settings or user variables. */
@@ -48,6 +50,7 @@ export class Effects {
     for (const access of ACCESSES)
       for (const name of other[access]) this[access === 'reads' ? reading : access].add(name)
     for (const name of other.calls) this.calls.add(name)
+    for (const name of other.assigned) this.assigned.add(name)
     for (const setting of other.settings) this.settings.push(setting)
     this.mayDelete ||= other.mayDelete
     this.readsSettings ||= other.readsSettings
@@ -85,6 +88,7 @@ export function effectsOf(statements: readonly Token[][], dialect: Dialect, dept
     else {
       noteTables(tokens, dialect, effects)
       noteCalls(tokens, effects)
+      if (tokens.includes('update')) noteAssigned(tokens, effects)
       // In a routine, a value may depend on arguments and conditions.
       for (const setting of settingsIn(tokens, dialect, depth > 0))
         effects.settings.push(depth > 0 ? { ...setting, value: undefined } : setting)
@@ -110,6 +114,20 @@ function noteCalls(tokens: readonly Token[], effects: Effects): void {
     effects.readsSettings ||= name === 'current_setting'
     effects.isUnknown ||= UNKNOWN_CALLS.test(name)
     if (/^pg_.*advisory|^(get|release)_lock$/.test(name)) effects.locks.add(ADVISORY)
+  }
+}
+
+/** Notes the names on the left of each `=` in a list of assignments. */
+function noteAssigned(tokens: readonly Token[], effects: Effects): void {
+  let [depth, listDepth, isLeft] = [0, -1, false]
+  for (const [at, token] of tokens.entries()) {
+    if (token === '(') depth++
+    else if (token === ')') depth--
+    const isEnd = depth < listDepth || (depth === listDepth && (token === 'where' || token === 'returning'))
+    if (token === 'set' || (token === 'update' && tokens[at - 1] === 'key')) [listDepth, isLeft] = [depth, true]
+    else if (isEnd) [listDepth, isLeft] = [-1, false]
+    else if (depth === listDepth && (token === ',' || token === '=')) isLeft = token === ','
+    else if (isLeft && nameIn(token)) effects.assigned.add(nameIn(token)!)
   }
 }
 

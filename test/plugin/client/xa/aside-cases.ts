@@ -42,6 +42,27 @@ xaTest("such a read never misses the request's earlier writes", async (t, { serv
   t.deepEqual(await stock(), [9, 9])
 })
 
+xaTest('nor a cascading change of a key, while other changes of the parent cause no wait', async (t, database) => {
+  await database.sql(`CREATE TABLE shelf (id INT PRIMARY KEY, item INT UNIQUE,
+      FOREIGN KEY (item) REFERENCES stock (id) ON UPDATE CASCADE);
+    CREATE TABLE tag (item INT, FOREIGN KEY (item) REFERENCES shelf (item) ON UPDATE CASCADE);
+    INSERT INTO shelf VALUES (1, 1); INSERT INTO tag VALUES (1)`)
+  const { pool, commit, local } = await database.service({ lockTimeout: 200 })
+  const readAfter = (write: string) =>
+    commit(async () => {
+      await pool.query(write)
+      await local(async (one) => {
+        await one.query('INSERT INTO tag VALUES (NULL)')
+        t.is(await freeIn(pool.query('SELECT MAX(item) AS free FROM tag')), 1)
+      })
+    })
+  await readAfter('UPDATE stock SET free = GREATEST(free, id) WHERE stock.id = 1')
+  await t.throwsAsync(readAfter('UPDATE stock SET free = (1), id = 7 WHERE id = 1'), {
+    ...UNSUPPORTED,
+    message: /earlier writes/
+  })
+})
+
 xaTest('such a read finds an old row by its key after earlier inserts, and misses no new one', async (t, database) => {
   const { pool, commit, local } = await database.service({ lockTimeout: 200 })
   const saveTwice = (id: number) =>
