@@ -229,8 +229,8 @@ longTest('ten questions at 3 a.m.', async (t) => {
   // 6. Which row is hot, and who blocks it?
   await ask(() => page.getByRole('link', { name: '5 min', exact: true }).click())
   await says(page, /conflicts in the last 5 min/)
-  await says(page, '=1". Without peers')
   await row(batch, 'nightly-repricing', 'batch-service', HOT).waitFor()
+  t.is(await page.getByText('loadControl.nightly-repricing').count(), 0)
   await ask('Locks')
   await row(HOT, /Nobody now, after [\d,]+ conflicts/).waitFor()
   await picture(page, 'locks')

@@ -52,10 +52,21 @@ function lacksSome(ranked, answer) {
   return ranked.reduce((sum, { refusals }) => sum + refusals, 0) < answer.refusals
 }
 
+/**
+ * The first name of several blocking transactions, which is empty if it is unknown. A limit only makes transactions of
+ * one name take turns, so it is no help against a single one that keeps its rows.
+ * @param {readonly Holder[]} holders
+ */
+export function nameToLimit(holders) {
+  const names = holders.map(({ transaction }) => transaction?.name.split('(', 1)[0] ?? '')
+  const repeated = names.filter((name, at) => names.includes(name, at + 1))
+  return repeated.find((name) => name !== '') ?? repeated[0]
+}
+
 /** @param {{ ranking: Answer }} props */
 function Advice({ ranking: { holders, limits = [] } }) {
-  const [found = ''] = holders.flatMap(({ transaction }) => transaction?.name.split('(', 1) ?? [])
-  if (limits.some((limit) => limit.isFixed && limit.name === found)) return null
+  const found = nameToLimit(holders)
+  if (found === undefined || limits.some((limit) => limit.isFixed && limit.name === found)) return null
   // People paste the command into a shell, and a client has chosen the name.
   const name = /^[\p{L}\w][\p{L}\w ./:-]*$/u.test(found) ? found : 'NAME'
   const command = html`<code>fastify-seata cluster set "loadControl.${name}=1"</code>`
