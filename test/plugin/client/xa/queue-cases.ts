@@ -12,13 +12,17 @@ const fastq = requireIn(import.meta.dirname)('fastq')
 const CODE = blocksOf('docs/guides/node/queues.md', 'js').join('\n')
 
 xaTest(
-  "the manual's queue passes the manual's test, without a warning",
+  "the manual's queue passes the manual's test, without a warning of late writes",
   async (t, { sql, pool, port }) => {
     await sql('CREATE TABLE orders (id INT PRIMARY KEY)')
     const { app, logged } = await createService(t, `127.0.0.1:${port}`)
     const db = app.seata.xa(pool(), { lockTimeout: PATIENCE_MS })
     await new Function('app', 'db', 'fastq', 'assert', `return (async () => {${CODE}})()`)(app, db, fastq, assert)
-    t.deepEqual(logged, [])
+    // The only line is about the database of the tests, which does not flush.
+    t.deepEqual(
+      logged.map(({ msg }) => msg),
+      ['a crash can lose prepared branches, like any commit: set fsync to on']
+    )
   },
   'postgres'
 )
