@@ -64,7 +64,8 @@ export const INTENDED_CHANGES: readonly IntendedChange[] = [
   {
     what: 'The check of `Host` needs no option.',
     types: [{ file: 'plugin/config/plugin-options.d.ts', from: 'checkHost?: Switch;', to: '' }],
-    options: ['checkHost']
+    options: ['checkHost'],
+    surface: /--help → (--check-host|SEATA_CHECK_HOST)$/
   }
 ]
 
