@@ -134,6 +134,19 @@ tests:
             exp_annotations: { summary: "A database has two resource ids, so a rollback can undo committed changes. Run fastify-seata status" }
       - { eval_time: 3m, alertname: SeataAtRisk }
 
+  - name: a coordinator on hold is unavailable, although it has its leaders
+    interval: 1m
+    input_series:
+      - { series: 'seata_open_problems{job="seata",kind="hold"}', values: 1x4 }
+      - { series: 'seata_gateway_fragments_without_leader{job="seata"}', values: 0x4 }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: SeataUnavailable
+        exp_alerts:
+          - exp_labels: { job: seata, kind: hold, severity: critical }
+            exp_annotations: { summary: "Transactions cannot begin or end: hold. Run fastify-seata status" }
+      - { eval_time: 3m, alertname: SeataAtRisk }
+
   - name: a problem that endangers data is critical, although no request fails
     interval: 1m
     input_series:

@@ -31,6 +31,7 @@ groups:
               / sum by (namespace, job) (rate(seata_gateway_requests_total[1m])) == 0
             or seata_open_problems{kind=~"store-outage|no-leader|no-nodes"}
             unless on (namespace, job) seata_gateway_fragments_without_leader == 0
+            or seata_open_problems{kind="hold"}
           ) > 0
         for: 30s
         labels: { severity: critical }
@@ -60,7 +61,7 @@ groups:
       - alert: SeataAtRisk
         expr: >-
           max by (namespace, job, kind) (
-            seata_open_problems{kind!~"store-outage|no-leader|no-nodes|upstream|split-locks|upstream-missing|store-unshared|store-repaired|store-replies|transactions|timeouts|lock-conflicts|refusals|backlog|limit-reached|store-not-durable"}
+            seata_open_problems{kind!~"hold|store-outage|no-leader|no-nodes|upstream|split-locks|upstream-missing|store-unshared|store-repaired|store-replies|transactions|timeouts|lock-conflicts|refusals|backlog|limit-reached|store-not-durable"}
             or seata_open_problems{kind="upstream"}
             and on (namespace, job)
               sum by (namespace, job) (rate(seata_gateway_requests_total{outcome="failed"}[1m]))
