@@ -80,6 +80,23 @@ test.serial('a changed file is used from then on, and one with a mistake is not'
   t.pass()
 })
 
+test.serial('a file that has lost its rules for clients admits nobody, unless it says so', async (t) => {
+  const clock = replaceBackgroundClock(t)
+  const { path, log, admission } = open(t, 'open: [health]\nclients: { allow: [{ applications: [shop] }] }')
+  const { port } = await start(t, {}, 0, admission)
+  async function admitsStranger() {
+    const client = await RawClient.connect(port)
+    t.teardown(() => client.destroy())
+    return (await client.request(tm({ applicationId: 'stranger' }), { id: 1 })).identified
+  }
+  writeFileSync(path, 'open: [health]\n')
+  await clock.until(() => JSON.stringify(log.lines).includes('the section clients is gone'))
+  t.false(await admitsStranger())
+  writeFileSync(path, 'open: [health]\nclients: {}')
+  clock.pass(2_500)
+  t.true(await admitsStranger())
+})
+
 test.serial('a secret in a file is read again when it changes, and when a missing file appears', async (t) => {
   const clock = replaceBackgroundClock(t)
   const folder = temporaryDirectory(t)
