@@ -79,7 +79,7 @@ export const traces = {
   'phase.commit': 'Commit',
   'phase.rollback': 'Rollback',
   'phase.cleanup': 'Async cleanup',
-  'phase.wait': 'Retry backoff',
+  'phase.wait': 'Waiting for a retry',
   'phase.work': 'Phase one',
   'trace.show': 'View trace',
   'trace.transaction': 'View transaction',
