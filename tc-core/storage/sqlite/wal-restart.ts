@@ -1,6 +1,7 @@
 // Avoids a bug of older versions of SQLite: if another process restarts the write-ahead log just as a checkpoint
 // begins, later commits count as copied, and are lost. See https://sqlite.org/wal.html#walresetbug.
 import { DatabaseSync } from 'node:sqlite'
+import { BUSY_MS } from './tables.ts'
 
 /** The first fixed patch release by minor version. All minor versions from FIRST_MINOR on are fixed. */
 const REPAIRED: Readonly<Record<string, number>> = { '3.44': 6, '3.50': 7, '3.51': 3 }
@@ -20,7 +21,7 @@ export function withoutRestart<T>(path: string, checkpoint: () => T, version = p
   if (!missesRestart(version)) return checkpoint()
   const reader = new DatabaseSync(path, { readOnly: true })
   try {
-    reader.exec('BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1')
+    reader.exec(`PRAGMA busy_timeout = ${BUSY_MS}; BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1`)
     return checkpoint()
   } finally {
     reader.close()
