@@ -25,7 +25,6 @@ let compiled: ValidateFunction<AccessRules> | undefined
 export function openAccessFile(path: string, logger: Logger): AccessFile {
   compiled ??= new Ajv({ allErrors: true, verbose: true, allowUnionTypes: true }).compile<AccessRules>(SCHEMA)
   const validate = compiled
-  let hadClients = false
   return new WatchedFiles(
     [path],
     ([bytes]) => {
@@ -34,11 +33,6 @@ export function openAccessFile(path: string, logger: Logger): AccessFile {
       if (rules === null || rules === undefined) throw new Error('the file is empty')
       const mistakes = validate(rules) ? mistakesIn(rules) : validate.errors!.map(mistakeOf)
       if (mistakes.length > 0) throw new Error(mistakes.join('; '))
-      const hasClients = (rules as AccessRules).clients !== undefined
-      // The first half of a file can be valid too, and must not open the port to everybody.
-      if (hadClients && !hasClients)
-        throw new Error('the section clients is gone: to admit every client, write "clients: {}"')
-      hadClients = hasClients
       return rules as AccessRules
     },
     logger

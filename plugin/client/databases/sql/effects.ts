@@ -125,24 +125,13 @@ function noteAssigned(tokens: readonly Token[], effects: Effects): void {
     else if (token === ')') depth--
     const isEnd = depth < listDepth || (depth === listDepth && (token === 'where' || token === 'returning'))
     const before = tokens[at - 1]
-    if (token === 'set' ? before !== 'character' : token === 'update' && before === 'key')
+    const isOfCharacterSet = before === 'character' && listDepth >= 0
+    if (token === 'set' ? !isOfCharacterSet : token === 'update' && before === 'key')
       [listDepth, isLeft] = [depth, true]
     else if (isEnd) [listDepth, isLeft] = [-1, false]
     else if (depth === listDepth && (token === ',' || token === '=')) isLeft = token === ','
-    else if (isLeft && nameIn(token) && !keepsValue(tokens, at)) effects.assigned.add(nameIn(token)!)
+    else if (isLeft && nameIn(token)) effects.assigned.add(nameIn(token)!)
   }
-}
-
-/** ORMs write `ON CONFLICT (id) DO UPDATE SET id = EXCLUDED.id`, which cannot change that column. */
-function keepsValue(tokens: readonly Token[], at: number): boolean {
-  const column = nameIn(tokens[at])
-  const [equals, table, dot, value, next = ','] = tokens.slice(at + 1, at + 6)
-  if (equals !== '=' || nameIn(table) !== 'excluded' || dot !== '.' || nameIn(value) !== column) return false
-  const conflict = tokens.lastIndexOf('conflict', at)
-  const target = tokens.slice(conflict + 2, tokens.indexOf(')', conflict))
-  const isPlainTarget = tokens[conflict + 1] === '(' && !target.includes('(')
-  const isWholeValue = next === ',' || next === ')' || next === 'where' || next === 'returning'
-  return isWholeValue && isPlainTarget && target.some((token) => nameIn(token) === column)
 }
 
 /** A name is a table if it begins an item of a list of tables. Each level of parentheses has its own list. */

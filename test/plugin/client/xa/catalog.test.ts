@@ -150,14 +150,11 @@ test('a new name is looked up once, and may do anything while the database does 
 })
 
 test('the columns that a statement can change', (t) => {
-  const upsert = 'INSERT INTO a VALUES (1, 2) ON CONFLICT'
   for (const [sql, columns] of Object.entries({
     'UPDATE a SET x = CAST(3 AS CHAR CHARACTER SET utf8mb4), id = 7 WHERE y = 1': ['x', 'id'],
-    [`${upsert} ("id") DO UPDATE SET "id" = EXCLUDED."id", x = EXCLUDED.x`]: ['x'],
-    [`${upsert} (id) DO UPDATE SET id = EXCLUDED.id + 1`]: ['id'],
-    [`${upsert} (id) DO UPDATE SET id = EXCLUDED.x`]: ['id'],
-    [`${upsert} (lower(id)) DO UPDATE SET id = EXCLUDED.id`]: ['id'],
-    [`${upsert} ON CONSTRAINT other DO UPDATE SET id = EXCLUDED.id`]: ['id']
+    "UPDATE character SET id = 'Ann'": ['id'],
+    // A key that ignores case can change in this way.
+    "INSERT INTO a VALUES ('Ann') ON CONFLICT (id) DO UPDATE SET id = EXCLUDED.id": ['id']
   }))
     t.deepEqual([...readSql(sql, 'postgres').effects.assigned], columns, sql)
 })
