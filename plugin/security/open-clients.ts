@@ -22,13 +22,17 @@ export function openAdmission(
   const total = beginRate > 0 ? ({ each: 'all', perSecond: beginRate, burst: beginBurst || beginRate } as const) : null
   if (file === null && total === null) return null
   try {
-    const rules = file?.content.clients ?? {}
+    let rules = file?.content.clients ?? {}
     file?.alsoWatch(secretFiles(rules))
     const admission = new ClientAdmission({ rules, total, audit, logger, clock: systemRuntime })
     file?.onChange(({ clients = {} }) => {
       file.alsoWatch(secretFiles(clients))
       try {
+        // The first half of a file can be valid too, and must not open the port to everybody.
+        if (rules.allow && !clients.allow)
+          throw new Error('clients.allow is gone: to admit every client, write "allow: [{}]"')
         admission.change(clients)
+        rules = clients
       } catch (error) {
         logger.error({ trouble: (error as Error).message }, 'the rules for clients stay as they were')
       }

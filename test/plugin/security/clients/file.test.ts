@@ -24,7 +24,7 @@ function open(t: TestContext, text: string, options: object = {}, command: 'gate
   const config = configure({ access: path, ...(command === 'gateway' && { nodes: 'n:9091' }), ...options }, command)
   const file = openAccessFile(path, log)
   t.teardown(() => file.close())
-  return { path, log, admission: openAdmission(config, file, NO_AUDIT, log) }
+  return { path, log, file, admission: openAdmission(config, file, NO_AUDIT, log) }
 }
 
 test('the examples in the docs are valid', (t) => {
@@ -80,19 +80,27 @@ test.serial('a changed file is used from then on, and one with a mistake is not'
   t.pass()
 })
 
-test.serial('a file that has lost its rules for clients admits nobody, unless it says so', async (t) => {
+test.serial('a file that has lost its rules for clients admits no stranger, unless it says so', async (t) => {
   const clock = replaceBackgroundClock(t)
-  const { path, log, admission } = open(t, 'open: [health]\nclients: { allow: [{ applications: [shop] }] }')
+  const { path, log, file, admission } = open(t, 'open: [health]\nclients: { allow: [{ applications: [shop] }] }')
   const { port } = await start(t, {}, 0, admission)
   async function admitsStranger() {
     const client = await RawClient.connect(port)
     t.teardown(() => client.destroy())
     return (await client.request(tm({ applicationId: 'stranger' }), { id: 1 })).identified
   }
-  writeFileSync(path, 'open: [health]\n')
-  await clock.until(() => JSON.stringify(log.lines).includes('the section clients is gone'))
-  t.false(await admitsStranger())
-  writeFileSync(path, 'open: [health]\nclients: {}')
+  const refusals = () => log.lines.filter((line) => JSON.stringify(line).includes('clients.allow is gone')).length
+  for (const [before, half] of ['open: [health]\n', 'clients: { rates: [{ perSecond: 1 }] }'].entries()) {
+    writeFileSync(path, half)
+    await clock.until(() => refusals() > before)
+    t.false(await admitsStranger())
+  }
+  t.deepEqual(
+    file.content,
+    { clients: { rates: [{ perSecond: 1 }] } },
+    'the rest of the file applies, such as its tokens'
+  )
+  writeFileSync(path, 'clients: { allow: [{}] }')
   clock.pass(2_500)
   t.true(await admitsStranger())
 })
