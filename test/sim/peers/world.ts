@@ -53,7 +53,7 @@ export class PeersWorld {
     this.aim = options.aim ?? without
     this.snapshotRecords = seed % 2 === 0 ? 15 : 200
     if (this.aim === 'slow-leader-stays')
-      Object.assign(this, { statementMs: 200, snapshotRecords: 15, rules: { ...this.rules, fragments: 2 } })
+      Object.assign(this, { statementMs: 250, snapshotRecords: 15, rules: { ...this.rules, fragments: 2 } })
     this.#site = new Site('shop', this)
   }
 
