@@ -123,11 +123,12 @@ function noteAssigned(tokens: readonly Token[], effects: Effects): void {
   for (const [at, token] of tokens.entries()) {
     if (token === '(') depth++
     else if (token === ')') depth--
-    const isEnd = depth < listDepth || (depth === listDepth && (token === 'where' || token === 'returning'))
-    const before = tokens[at - 1]
-    const isOfCharacterSet = before === 'character' && listDepth >= 0
-    if (token === 'set' ? !isOfCharacterSet : token === 'update' && before === 'key')
-      [listDepth, isLeft] = [depth, true]
+    // A key word begins nothing inside a value, as in CHARACTER SET, and a column may be named like one.
+    const isInValue = listDepth >= 0 && depth > listDepth
+    const isColumn = tokens[at - 1] === '.' || tokens[at + 1] === '='
+    const isEnd = depth < listDepth || (!isInValue && !isColumn && (token === 'where' || token === 'returning'))
+    const isStart = !isInValue && !isColumn && (token === 'set' || (token === 'update' && tokens[at - 1] === 'key'))
+    if (isStart) [listDepth, isLeft] = [depth, true]
     else if (isEnd) [listDepth, isLeft] = [-1, false]
     else if (depth === listDepth && (token === ',' || token === '=')) isLeft = token === ','
     else if (isLeft && nameIn(token)) effects.assigned.add(nameIn(token)!)

@@ -153,6 +153,10 @@ test('the columns that a statement can change', (t) => {
   for (const [sql, columns] of Object.entries({
     'UPDATE a SET x = CAST(3 AS CHAR CHARACTER SET utf8mb4), id = 7 WHERE y = 1': ['x', 'id'],
     "UPDATE character SET id = 'Ann'": ['id'],
+    'UPDATE a SET x = (SELECT 1 FROM b FOR NO KEY UPDATE), y = coalesce(set, 1), id = 7': ['x', 'y', 'id'],
+    'UPDATE a SET x = a.returning, returning = 1, id = 7 RETURNING y, z': ['x', 'returning', 'id'],
+    'WITH b AS (UPDATE c SET x = 1 WHERE y = 1) UPDATE a SET (id, z) = (1, 2)': ['x', 'id', 'z'],
+    'INSERT INTO a SET x = 1 ON DUPLICATE KEY UPDATE id = 7': ['x', 'id'],
     // A key that ignores case can change in this way.
     "INSERT INTO a VALUES ('Ann') ON CONFLICT (id) DO UPDATE SET id = EXCLUDED.id": ['id']
   }))
