@@ -25,8 +25,9 @@ export class ForeignBranches {
   readonly #coordinator: Coordinator
   readonly #own: bigint[] = []
   #registering = 0
-  /** The ids of our branches that were registered in the background, and the registrations that still run there. */
+  /** The ids of our branches that were registered in the background. */
   readonly #late: bigint[] = []
+  /** The registrations in the background that have no answer yet. */
   readonly #inBackground = new Set<Promise<unknown>>()
 
   constructor(owner: { readonly xid: string; readonly isLauncher: boolean }, coordinator: Coordinator) {

@@ -2,7 +2,8 @@
 //
 // A launcher does not wait for it, because only the prepare needs the answer, and no commit is sent without that. The
 // coordinator then stores it with the transaction's next request, such as the registration of a called service, which
-// saves a flush. A participant waits, so that it does no work for a transaction that has ended.
+// saves a flush. A participant waits, so that it does no work for a transaction that has ended. A launcher also waits on
+// MySQL, which needs the branch's id to begin, and with Seata's server, which commits in the order of registration.
 import type { SeataError } from '../common/errors.ts'
 import type { Branch } from '../connection/resource.ts'
 import type { ManagedTransaction, TransactionRequests } from '../transactions/transaction.ts'
