@@ -1,6 +1,10 @@
 // A mock of Nacos, alone or as a cluster. It answers as the versions 2.5.1 and 3.0.3 were seen to answer; the versions 3.2 follow Nacos's issue tracker.
+import { mock } from 'node:test'
+import { FIRST_READ_TIMEOUT_MS } from '../../../../plugin/config/seata/nacos.ts'
+import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { parseVersion } from '../../../../tc-core/wire/messages/version.ts'
 import type { TestContext } from '../../../support/context.ts'
+import { PATIENCE_MS } from '../../../support/eventually.ts'
 import { HttpRegistry, type Received, type Reply } from './http-registry.ts'
 
 export interface NacosOptions {
@@ -22,6 +26,15 @@ export interface Instance {
   enabled: boolean
 }
 
+/** A server's start sends many requests to Nacos within one time limit, which a busy machine could exceed. */
+function extendFirstRead(t: TestContext): void {
+  const { timer } = systemRuntime
+  const extended = mock.method(systemRuntime, 'timer', (ms: number, then: () => void) =>
+    timer(ms === FIRST_READ_TIMEOUT_MS ? PATIENCE_MS : ms, then)
+  )
+  t.teardown(() => extended.mock.restore())
+}
+
 export class FakeNacos {
   readonly servers: HttpRegistry[] = []
   /** What each member knows. The last one is responsible for every address, and tells the others. */
@@ -39,6 +52,7 @@ export class FakeNacos {
   }
 
   static async start(t: TestContext, options: NacosOptions = {}): Promise<FakeNacos> {
+    extendFirstRead(t)
     const nacos = new FakeNacos(options)
     for (let member = 0; member < (options.members ?? 1); member++) {
       nacos.instances.push(new Map())
