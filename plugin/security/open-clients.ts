@@ -30,7 +30,7 @@ export function openAdmission(
       try {
         // The first half of a file can be valid too, and must not open the port to everybody.
         if (rules.allow && !clients.allow)
-          throw new Error('clients.allow is gone: to admit every client, keep it, and add the rule {}')
+          throw new Error('clients.allow is gone: to admit every client, restore it, and add the rule {}')
         admission.change(clients)
         rules = clients
       } catch (error) {

@@ -1,4 +1,5 @@
 // The queries whose rows are the definitions of catalog.ts. They leave out the triggers of AT, which are idle in XA.
+// No statement assigns a generated column, so its cascades follow every change of its table.
 import type { Dialect } from '../databases/database.ts'
 
 /** Lower OIDs belong to PostgreSQL's own objects. */
@@ -34,7 +35,8 @@ const POSTGRES = `WITH trees (occasion, name, tree) AS (
   UNION SELECT 'delete', p.relname, format('DELETE FROM %I', c.relname)
     FROM pg_constraint JOIN pg_class p ON p.oid = confrelid JOIN pg_class c ON c.oid = conrelid
     WHERE confdeltype IN ('c', 'n', 'd')
-  UNION SELECT 'change', p.relname || '.' || pa.attname, format('UPDATE %I SET %I = NULL', c.relname, ca.attname)
+  UNION SELECT 'change', p.relname || CASE pa.attgenerated WHEN '' THEN '.' || pa.attname ELSE '' END,
+      format('UPDATE %I SET %I = NULL', c.relname, ca.attname)
     FROM pg_constraint JOIN pg_class p ON p.oid = confrelid JOIN pg_class c ON c.oid = conrelid
     JOIN pg_attribute pa ON pa.attrelid = confrelid AND pa.attnum = ANY (confkey)
     JOIN pg_attribute ca ON ca.attrelid = conrelid AND ca.attnum = ANY (conkey) WHERE confupdtype IN ('c', 'n', 'd')`
@@ -43,6 +45,10 @@ const text = (column: string): string => `CONVERT(${column} USING utf8mb4) COLLA
 const fromMysql = (occasion: string, name: string, sql: string, table: string, schema: string, filter = 'TRUE') =>
   `SELECT ${[occasion, name, sql].map(text)} FROM information_schema.${table}
    WHERE ${schema} NOT IN ('sys', 'mysql', 'information_schema', 'performance_schema') AND ${filter}`
+
+const REFERENCED = "CONCAT(referenced_table_name, '.', referenced_column_name)"
+const GENERATED = `SELECT ${text("CONCAT(g.table_name, '.', g.column_name)")} FROM information_schema.columns g
+  WHERE g.generation_expression <> '' OR g.extra LIKE '%on update%'`
 
 const MYSQL = [
   fromMysql("'exists'", 'table_name', "''", 'tables', 'table_schema'),
@@ -67,7 +73,7 @@ const MYSQL = [
   ),
   fromMysql(
     "'change'",
-    "CONCAT(referenced_table_name, '.', referenced_column_name)",
+    `IF(${text(REFERENCED)} IN (${GENERATED}), referenced_table_name, ${REFERENCED})`,
     "CONCAT('UPDATE `', table_name, '` SET `', column_name, '` = NULL')",
     'key_column_usage JOIN information_schema.referential_constraints USING (constraint_schema, constraint_name, table_name, referenced_table_name)',
     'constraint_schema',

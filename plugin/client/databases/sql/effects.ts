@@ -88,7 +88,7 @@ export function effectsOf(statements: readonly Token[][], dialect: Dialect, dept
     else {
       noteTables(tokens, dialect, effects)
       noteCalls(tokens, effects)
-      if (tokens.includes('update')) noteAssigned(tokens, effects)
+      if (tokens.includes('update')) noteAssigned(tokens, dialect, effects)
       // In a routine, a value may depend on arguments and conditions.
       for (const setting of settingsIn(tokens, dialect, depth > 0))
         effects.settings.push(depth > 0 ? { ...setting, value: undefined } : setting)
@@ -117,17 +117,21 @@ function noteCalls(tokens: readonly Token[], effects: Effects): void {
   }
 }
 
+/** What precedes the name of a column, a variable or a parameter. */
+const BEFORE_NAME = words('. @ :')
+
 /** Notes the names on the left of each `=` in a list of assignments. */
-function noteAssigned(tokens: readonly Token[], effects: Effects): void {
+function noteAssigned(tokens: readonly Token[], dialect: Dialect, effects: Effects): void {
   let [depth, listDepth, isLeft] = [0, -1, false]
   for (const [at, token] of tokens.entries()) {
     if (token === '(') depth++
     else if (token === ')') depth--
-    // A key word begins nothing inside a value, as in CHARACTER SET, and a column may be named like one.
+    // A key word begins nothing inside a value, as in CHARACTER SET, and it may also be the name of something.
     const isInValue = listDepth >= 0 && depth > listDepth
-    const isColumn = tokens[at - 1] === '.' || tokens[at + 1] === '='
-    const isEnd = depth < listDepth || (!isInValue && !isColumn && (token === 'where' || token === 'returning'))
-    const isStart = !isInValue && !isColumn && (token === 'set' || (token === 'update' && tokens[at - 1] === 'key'))
+    const isName = BEFORE_NAME.has(tokens[at - 1]) || tokens[at + 1] === '='
+    const word = isInValue || isName ? '' : token
+    const isEnd = depth < listDepth || word === 'where' || (word === 'returning' && dialect === 'postgres')
+    const isStart = word === 'set' || (word === 'update' && tokens[at - 1] === 'key')
     if (isStart) [listDepth, isLeft] = [depth, true]
     else if (isEnd) [listDepth, isLeft] = [-1, false]
     else if (depth === listDepth && (token === ',' || token === '=')) isLeft = token === ','

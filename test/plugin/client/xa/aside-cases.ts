@@ -42,25 +42,41 @@ xaTest("such a read never misses the request's earlier writes", async (t, { serv
   t.deepEqual(await stock(), [9, 9])
 })
 
-xaTest('nor a cascading change of a key, while other changes of the parent cause no wait', async (t, database) => {
-  await database.sql(`CREATE TABLE shelf (id INT PRIMARY KEY, item INT UNIQUE,
-      FOREIGN KEY (item) REFERENCES stock (id) ON UPDATE CASCADE);
-    CREATE TABLE tag (item INT, FOREIGN KEY (item) REFERENCES shelf (item) ON UPDATE CASCADE);
-    INSERT INTO shelf VALUES (1, 1); INSERT INTO tag VALUES (1)`)
+/** Gives a function that writes, and then reads the table `tag` beside a local transaction. */
+async function tagReader(t, database) {
   const { pool, commit, local } = await database.service({ lockTimeout: 200 })
-  const readAfter = (write: string) =>
+  return (...write: unknown[]) =>
     commit(async () => {
-      await pool.query(write)
+      await pool.query(...write)
       await local(async (one) => {
         await one.query('INSERT INTO tag VALUES (NULL)')
         t.is(await freeIn(pool.query('SELECT MAX(item) AS free FROM tag')), 1)
       })
     })
+}
+const MISSES_WRITES = { ...UNSUPPORTED, message: /earlier writes/ }
+
+xaTest('nor a cascading change of a key, while other changes of the parent cause no wait', async (t, database) => {
+  await database.sql(`CREATE TABLE shelf (id INT PRIMARY KEY, item INT UNIQUE,
+      FOREIGN KEY (item) REFERENCES stock (id) ON UPDATE CASCADE);
+    CREATE TABLE tag (item INT, FOREIGN KEY (item) REFERENCES shelf (item) ON UPDATE CASCADE);
+    INSERT INTO shelf VALUES (1, 1); INSERT INTO tag VALUES (1)`)
+  const readAfter = await tagReader(t, database)
   await readAfter('UPDATE stock SET free = GREATEST(free, id) WHERE stock.id = 1')
-  await t.throwsAsync(readAfter('UPDATE stock SET free = (1), id = 7 WHERE id = 1'), {
-    ...UNSUPPORTED,
-    message: /earlier writes/
-  })
+  await t.throwsAsync(readAfter('UPDATE stock SET free = (1), id = 7 WHERE id = 1'), MISSES_WRITES)
+  if (database.dialect !== 'mysql') return
+  await readAfter('UPDATE stock SET ? WHERE id = ?', [{ free: 5 }, 1])
+  await t.throwsAsync(readAfter('UPDATE stock SET ? WHERE id = ?', [{ id: 7 }, 1]), MISSES_WRITES)
+  await t.throwsAsync(readAfter('UPDATE stock SET ? WHERE id = 1', { id: 7 }), MISSES_WRITES)
+})
+
+xaTest('nor the cascade of a generated key', async (t, database) => {
+  await database.sql(`CREATE TABLE shelf (id INT PRIMARY KEY, place INT,
+      item INT GENERATED ALWAYS AS (place + 1) STORED UNIQUE);
+    CREATE TABLE tag (item INT, FOREIGN KEY (item) REFERENCES shelf (item) ON UPDATE CASCADE);
+    INSERT INTO shelf (id, place) VALUES (1, 0); INSERT INTO tag VALUES (1)`)
+  const readAfter = await tagReader(t, database)
+  await t.throwsAsync(readAfter('UPDATE shelf SET place = 6'), MISSES_WRITES)
 })
 
 xaTest('such a read finds an old row by its key after earlier inserts, and misses no new one', async (t, database) => {

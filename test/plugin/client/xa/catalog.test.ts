@@ -161,4 +161,6 @@ test('the columns that a statement can change', (t) => {
     "INSERT INTO a VALUES ('Ann') ON CONFLICT (id) DO UPDATE SET id = EXCLUDED.id": ['id']
   }))
     t.deepEqual([...readSql(sql, 'postgres').effects.assigned], columns, sql)
+  for (const value of [':where', '@where', 'NOT returning'])
+    t.deepEqual([...readSql(`UPDATE a SET x = ${value}, id = 7`, 'mysql').effects.assigned], ['x', 'id'], value)
 })
