@@ -210,14 +210,8 @@ function sqlOf(connection: Connection, method: Method, [sql, given]: Arguments):
   const text = String(typeof sql === 'string' ? sql : sql?.sql)
   const values = valuesOf([sql, given])
   if (method === 'execute' || values === undefined || values === null) return text
-  const addsColumns = /\bupdate\b/i.test(text) && [values].flat().some(hasFields)
-  const addsNames = addsColumns || /\?\?|::/.test(text) || hasRawSql(values) || connection.config.queryFormat
+  const addsNames = /\?\?|::/.test(text) || hasRawSql(values) || connection.config.queryFormat
   return addsNames ? connection.format(text, values, (sql as { namedPlaceholders?: boolean }).namedPlaceholders) : text
-}
-
-/** The driver writes such a value as assignments, as in `SET ?`. */
-function hasFields(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !(value instanceof Date) && !ArrayBuffer.isView(value)
 }
 
 /** The driver expands lists of rows, and objects in a list. The limit on the depth ends cycles. */

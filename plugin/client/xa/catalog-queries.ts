@@ -47,8 +47,8 @@ const fromMysql = (occasion: string, name: string, sql: string, table: string, s
    WHERE ${schema} NOT IN ('sys', 'mysql', 'information_schema', 'performance_schema') AND ${filter}`
 
 const REFERENCED = "CONCAT(referenced_table_name, '.', referenced_column_name)"
-const GENERATED = `SELECT ${text("CONCAT(g.table_name, '.', g.column_name)")} FROM information_schema.columns g
-  WHERE g.generation_expression <> '' OR g.extra LIKE '%on update%'`
+const GENERATED = `SELECT ${text("LOWER(CONCAT(g.table_name, '.', g.column_name))")}
+  FROM information_schema.columns g WHERE g.generation_expression <> '' OR g.extra LIKE '%on update%'`
 
 const MYSQL = [
   fromMysql("'exists'", 'table_name', "''", 'tables', 'table_schema'),
@@ -73,7 +73,7 @@ const MYSQL = [
   ),
   fromMysql(
     "'change'",
-    `IF(${text(REFERENCED)} IN (${GENERATED}), referenced_table_name, ${REFERENCED})`,
+    `IF(${text(`LOWER(${REFERENCED})`)} IN (${GENERATED}), referenced_table_name, ${REFERENCED})`,
     "CONCAT('UPDATE `', table_name, '` SET `', column_name, '` = NULL')",
     'key_column_usage JOIN information_schema.referential_constraints USING (constraint_schema, constraint_name, table_name, referenced_table_name)',
     'constraint_schema',

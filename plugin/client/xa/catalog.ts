@@ -65,6 +65,7 @@ export class Catalog {
 
   #expand(sql: Sql, values: unknown): Effects {
     const all = new Effects().add(sql.effects)
+    if (all.assignsFields) for (const field of fieldsIn(values)) all.assigned.add(field.toLowerCase())
     const hiddenTables: string[] = []
     const followed = new Set<string>()
     const follow = (occasion: Occasion, names: Iterable<string>, reading: Access = 'reads') => {
@@ -112,4 +113,12 @@ export class Catalog {
     if (!this.#effects.has(definition)) this.#effects.set(definition, effectsOfBody(sql, this.#dialect))
     return this.#effects.get(definition)!
   }
+}
+
+/** The names of the fields of the parameters. A single object may be one parameter, or hold the named ones. */
+function fieldsIn(values: unknown, depth = 2): string[] {
+  if (depth === 0 || typeof values !== 'object' || values === null || ArrayBuffer.isView(values)) return []
+  const entries = values instanceof Map ? [...values] : Object.entries(values)
+  // A field may be named `table.column`.
+  return entries.flatMap(([name, value]) => [String(name).split('.').at(-1)!, ...fieldsIn(value, depth - 1)])
 }

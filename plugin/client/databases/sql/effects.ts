@@ -18,6 +18,8 @@ export class Effects {
   /** The columns that an UPDATE or an upsert sets. */
   readonly assigned = new Set<string>()
   readonly settings: Setting[] = []
+  /** A parameter names further such columns, as mysql2 writes an object's fields for `SET ?`. */
+  assignsFields = false
   mayDelete = false
   /** The text reads custom settings or user variables. */
   readsSettings = false
@@ -52,6 +54,7 @@ export class Effects {
     for (const name of other.calls) this.calls.add(name)
     for (const name of other.assigned) this.assigned.add(name)
     for (const setting of other.settings) this.settings.push(setting)
+    this.assignsFields ||= other.assignsFields
     this.mayDelete ||= other.mayDelete
     this.readsSettings ||= other.readsSettings
     this.isUnknown ||= other.isUnknown
@@ -135,6 +138,7 @@ function noteAssigned(tokens: readonly Token[], dialect: Dialect, effects: Effec
     if (isStart) [listDepth, isLeft] = [depth, true]
     else if (isEnd) [listDepth, isLeft] = [-1, false]
     else if (depth === listDepth && (token === ',' || token === '=')) isLeft = token === ','
+    else if (isLeft && (token === '?' || token === ':')) effects.assignsFields = true
     else if (isLeft && nameIn(token)) effects.assigned.add(nameIn(token)!)
   }
 }
