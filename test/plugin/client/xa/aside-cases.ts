@@ -1,6 +1,7 @@
 // Reads that a local transaction awaits from the pool, in a table that it has written.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { once } from 'node:events'
+import type { ExecutionContext } from 'ava'
 import { eventually } from '../../../support/eventually.ts'
 import { countsOf } from '../requests/pools.ts'
 import { add, BROKEN, rowsOf, take, xaTest } from './harness.ts'
@@ -43,12 +44,12 @@ xaTest("such a read never misses the request's earlier writes", async (t, { serv
 })
 
 /** Gives a function that writes, and then reads the table `tag` beside a local transaction. */
-async function tagReader(t, database) {
+async function tagReader(t: ExecutionContext, database: any) {
   const { pool, commit, local } = await database.service({ lockTimeout: 200 })
   return (...write: unknown[]) =>
     commit(async () => {
       await pool.query(...write)
-      await local(async (one) => {
+      await local(async (one: any) => {
         await one.query('INSERT INTO tag VALUES (NULL)')
         t.is(await freeIn(pool.query('SELECT MAX(item) AS free FROM tag')), 1)
       })
