@@ -1,6 +1,7 @@
 // For ipv6.kv.ts, within its network: starts a node with its etcd and two gateways as the chart does, commits, and prints the addresses in use.
+import { signedGet } from '../../gateway/http/signed-post.ts'
 import { createClient } from '../../plugin/client/index.ts'
-import { eventually } from '../support/eventually.ts'
+import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
 import { KEY, render } from './chart.ts'
 import { Pods } from './pods.ts'
@@ -19,8 +20,8 @@ const pods = new Pods({ teardown: (undo) => teardowns.unshift(undo) }, objects)
 for (const pod of pods.all) pods.start(pod)
 await pods.named('seata-node-0').process.line(/node, links on/)
 const { port, httpPort } = await pods.named('seata-gateway-0').process.ready()
-const headers = { authorization: `Bearer ${KEY.clusterKey.value}` }
-const get = async (path: string): Promise<any> => (await fetch(`http://${HOST}:${httpPort}${path}`, { headers })).json()
+const get = async (path: string) =>
+  JSON.parse((await signedGet(`http://${HOST}:${httpPort}${path}`, KEY.clusterKey.value, PATIENCE_MS)).text)
 await eventually(async () => (await get('/api/v1/status')).items.length === 3, 'an answer of each process')
 await eventually(async () => (await get('/api/v1/cluster')).ok, 'all leaders')
 

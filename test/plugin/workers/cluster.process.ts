@@ -12,7 +12,12 @@ interface Detail {
 
 longTest('node and gateway have workers too, and one that is killed comes back', async (t) => {
   const kv = `sqlite:${temporaryDirectory(t)}`
-  const env = { SEATA_HTTP_PORT: '0', SEATA_WORKERS: '2', SEATA_CLUSTER_KEY: 'only we know this key of the cluster' }
+  const env = {
+    SEATA_OPEN: 'api,metrics',
+    SEATA_HTTP_PORT: '0',
+    SEATA_WORKERS: '2',
+    SEATA_CLUSTER_KEY: 'only we know this key of the cluster'
+  }
   const nodes = new ServerProcess(t, ['node', '--name', 'n', '--kv', kv, '--link', '127.0.0.1:0'], env)
   const [, link, nodeHttp] = await nodes.line(/links on (\S+), HTTP on (\S+), store sqlite:\S+, 2 workers/)
   const gateways = new ServerProcess(t, ['gateway', '--nodes', link!, '--port', '0'], env)
