@@ -7,37 +7,40 @@ import { withOmissions } from '../history/omissions.ts'
 import type { Packer } from '../history/packer.ts'
 import { Segments } from '../history/segments.ts'
 import type { Period } from '../operator/periods.ts'
-import type { LogAccess, Machine } from '../replication/context.ts'
-import { catchUp } from '../replication/follow.ts'
-import { encodeRecord, RecordKind } from '../replication/record.ts'
+import type { LogAccess } from '../replication/context.ts'
+import type { Keys } from '../replication/keys.ts'
+import { decodeRecord, encodeRecord, type Header, RecordKind } from '../replication/record.ts'
 import { writeSlot } from '../replication/slot.ts'
-import { toolLog } from './stored-state.ts'
+import { manifestAt } from '../replication/snapshots.ts'
 
 const NOTHING = Buffer.alloc(0)
-/** Reads a log only to find its end. The state may not fit into the memory of a command. */
-const SKIPPER: Machine = { load: () => ({ take() {}, end() {} }), apply() {} }
+
+/** The last record of a log, which may be part of its snapshot. */
+export type LogEnd = Pick<Header, 'index' | 'term'>
+export const EMPTY_LOG: LogEnd = { index: 0, term: 0 }
+
+/** The end of a log after one more value of a backup, which has at most one snapshot, and then its records in order. */
+export function endAfter(end: LogEnd, keys: Keys, key: string, value: Buffer): LogEnd {
+  if (key === keys.manifest(1)) return manifestAt(keys, 1, value)
+  const index = end.index + 1
+  return key === keys.entry(index) ? { index, term: decodeRecord(value, index, key).term } : end
+}
 
 /**
- * Appends the hold to the log of a fragment, in a term of its own. An interrupted restore may have done so before,
- * which does no harm.
+ * Appends the hold to the log of a fragment, in a term of its own. An interrupted restore may have written the same
+ * records before. Resolves with false if other records are there.
  * @param since the time of the backup (Unix ms)
  */
-export async function putOnHold(access: LogAccess, since: number): Promise<void> {
+export async function putOnHold(access: LogAccess, end: LogEnd, since: number): Promise<boolean> {
   const effects = new Writer(64)
   writeEffect(effects, { type: HoldChanged.code, xid: '', isOn: true, since })
-  const log = toolLog(access, SKIPPER)
-  const append = async (kind: number, index: number, term: number, payload: Buffer) => {
-    const record = encodeRecord({ kind, index, term, writer: 0n, node: '', payload })
+  const append = async (kind: number, index: number, payload: Buffer) => {
+    const record = encodeRecord({ kind, index, term: end.term + 1, writer: 0n, node: '', payload })
     return (await writeSlot(access, access.keys.entry(index), record)).kind === 'written'
   }
-  // An index is taken only if a write of an interrupted restore has arrived late.
-  for (let isWritten = false; !isWritten; ) {
-    await catchUp(log)
-    const { index, term } = log.position
-    isWritten =
-      (await append(RecordKind.Lead, index + 1, term + 1, NOTHING)) &&
-      (await append(RecordKind.Data, index + 2, term + 1, effects.written))
-  }
+  return (
+    (await append(RecordKind.Lead, end.index + 1, NOTHING)) && append(RecordKind.Data, end.index + 2, effects.written)
+  )
 }
 
 /**

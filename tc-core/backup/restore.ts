@@ -19,7 +19,7 @@ import { markHold } from '../replication/hold-mark.ts'
 import { readAll, retry, writeSlot } from '../replication/slot.ts'
 import type { Storage } from '../storage/common/port.ts'
 import { MemoryData, openMemory } from '../storage/memory.ts'
-import { noteUnknownPeriod, putOnHold } from './after-backup.ts'
+import { EMPTY_LOG, endAfter, type LogEnd, noteUnknownPeriod, putOnHold } from './after-backup.ts'
 import { keyInStore, logOf, readBackup, type Summary, type Trailer } from './file.ts'
 import { type Access, StoreCalls } from './store-calls.ts'
 
@@ -90,10 +90,15 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
     if (further.length > 0) await writeIdentities(metas, log)
 
     const batch = new Batch()
+    const ends = new Map<Access, LogEnd>()
     const { checksum } = await readBackup(backup.path, async ({ part, key, value }, bytes) => {
       const name = logOf(key)
       const access = name === 'groups' ? groups : fragments[Number(name)]
-      if (access && !backup.dropped.has(part)) await batch.set(access, keyInStore(key, cluster), value)
+      if (access && !backup.dropped.has(part)) {
+        const stored = keyInStore(key, cluster)
+        ends.set(access, endAfter(ends.get(access) ?? EMPTY_LOG, access.keys, stored, value))
+        await batch.set(access, stored, value)
+      }
       progress(bytes)
     })
     if (checksum !== backup.checksum) throw failed(`${backup.path} has changed meanwhile`)
@@ -101,8 +106,11 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
     await batch.write()
     if (!options.isPlannedMove) {
       const { at } = backup.summary
+      const hold = async (access: Access) => {
+        if (!(await putOnHold(access, ends.get(access) ?? EMPTY_LOG, at))) throw notEmpty(access, cluster)
+      }
       // A fragment that was removed has no transactions, and no leader that could end its hold.
-      await Promise.all(fragments.slice(0, log.state.total).map((access) => putOnHold(access, at)))
+      await Promise.all(fragments.slice(0, log.state.total).map(hold))
       await noteUnknownPeriod(fragments[0]!, packer, {
         kind: 'restored',
         from: at,

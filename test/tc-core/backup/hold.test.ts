@@ -2,7 +2,9 @@
 
 import test, { type ExecutionContext } from 'ava'
 import { startUndoLogCleanup } from '../../../gateway/operations/undo-log-cleanup.ts'
+import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { ANN, endHold, operationsOf } from '../../support/hold.ts'
+import { controlled } from '../../support/storage.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 import { backupOf, restoreTo } from './virtual-backup.ts'
 
@@ -42,6 +44,43 @@ test('a hold survives a further backup, even if that is restored as a planned mo
   const cluster = await restoredFrom(t, await restoredFrom(t, source), true)
   const { node, machine } = await cluster.single()
   t.deepEqual(await cluster.settle(endHold(operationsOf(node, machine))), [xid])
+})
+
+test('the hold follows a snapshot and any records, also if the restore is interrupted while it writes it', async (t) => {
+  const source = new VirtualCluster(RULES)
+  // Readers ignore a record whose term is lower than an earlier one, so the log needs a later term than the first.
+  const earlier = await source.node(1)
+  await source.advance(3_000)
+  earlier.kill()
+  await source.node(1, { snapshots: { records: 3 } })
+  await source.advance(15_000)
+  const { client } = await source.gatewayTo([1])
+  const xids: string[] = []
+  for (let count = 1; count <= 5; count++) {
+    xids.push(await client.begin())
+    await source.advance(1_000)
+    const [path, target] = [await backupOf(t, source), new VirtualCluster(RULES)]
+    let appends = 0
+    const first = controlled(target.data, {
+      before(kind, key) {
+        if (kind === 'setIfAbsent' && key.includes(':0}:e:') && ++appends > 1) throw new StorageError('it is full')
+      }
+    })
+    await t.throwsAsync(restoreTo(target, path, { first, isPlannedMove: false }), { message: /it is full/ })
+    await restoreTo(target, path, { isPlannedMove: false })
+    const { node, machine } = await target.single()
+    t.deepEqual((await target.settle(endHold(operationsOf(node, machine)))).sort(), xids.toSorted())
+  }
+})
+
+test('a restore fails if another record has taken the place of the hold', async (t) => {
+  const [path, target] = [await backupOf(t, (await withOpenTransaction()).source), new VirtualCluster(RULES)]
+  const first = controlled(target.data, {
+    before(kind, key) {
+      if (kind === 'setIfAbsent' && key.includes(':0}:e:')) target.data.values.set(key, Buffer.from('another'))
+    }
+  })
+  await t.throwsAsync(restoreTo(target, path, { first, isPlannedMove: false }), { message: /is not empty/ })
 })
 
 test('a planned move is not on hold', async (t) => {
