@@ -2,7 +2,7 @@
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import type { Dialect } from '../databases/database.ts'
-import { ACCESSES, type Access, Effects, effectsOfBody } from '../databases/sql/effects.ts'
+import { ACCESSES, type Access, ANY_COLUMN, Effects, effectsOfBody } from '../databases/sql/effects.ts'
 import type { Row } from '../databases/sql/row.ts'
 import { HARMLESS, type Sql } from '../databases/sql/sql.ts'
 
@@ -39,6 +39,7 @@ export class Catalog {
 
   load(): Promise<void> {
     return (this.#loading ??= this.#fetch()
+      .then((definitions) => definitions.flatMap(withAnyColumn))
       .then((definitions) => void (this.#byName = Map.groupBy(definitions, ([, name]) => name.toLowerCase())))
       .finally(() => (this.#loading = undefined)))
   }
@@ -65,7 +66,6 @@ export class Catalog {
 
   #expand(sql: Sql, values: unknown): Effects {
     const all = new Effects().add(sql.effects)
-    if (all.assignsFields) for (const field of fieldsIn(values)) all.assigned.add(field.toLowerCase())
     const hiddenTables: string[] = []
     const followed = new Set<string>()
     const follow = (occasion: Occasion, names: Iterable<string>, reading: Access = 'reads') => {
@@ -115,10 +115,9 @@ export class Catalog {
   }
 }
 
-/** The names of the fields of the parameters. A single object may be one parameter, or hold the named ones. */
-function fieldsIn(values: unknown, depth = 2): string[] {
-  if (depth === 0 || typeof values !== 'object' || values === null || ArrayBuffer.isView(values)) return []
-  const entries = values instanceof Map ? [...values] : Object.entries(values)
-  // A field may be named `table.column`.
-  return entries.flatMap(([name, value]) => [String(name).split('.').at(-1)!, ...fieldsIn(value, depth - 1)])
+/** What the change of one column runs may also run if the column is not known. */
+function withAnyColumn(definition: Definition): Definition[] {
+  const [occasion, name, sql] = definition
+  if (occasion !== 'change' || !name.includes('.')) return [definition]
+  return [definition, [occasion, name.replace(/[^.]*$/, ANY_COLUMN), sql]]
 }

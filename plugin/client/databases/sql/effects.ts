@@ -7,6 +7,9 @@ import { type Dialect, literalIn, nameIn, scan, type Token, tokensOf, words } fr
 export const ACCESSES = ['reads', 'locks', 'inserts', 'changes'] as const
 export type Access = (typeof ACCESSES)[number]
 
+/** Stands for columns that only a parameter names, as in mysql2's `SET ?`. */
+export const ANY_COLUMN = '*'
+
 /** Names are in lower case, and without their schemas. */
 export class Effects {
   readonly reads = new Set<string>()
@@ -18,8 +21,6 @@ export class Effects {
   /** The columns that an UPDATE or an upsert sets. */
   readonly assigned = new Set<string>()
   readonly settings: Setting[] = []
-  /** A parameter names further such columns, as mysql2 writes an object's fields for `SET ?`. */
-  assignsFields = false
   mayDelete = false
   /** The text reads custom settings or user variables. */
   readsSettings = false
@@ -54,7 +55,6 @@ export class Effects {
     for (const name of other.calls) this.calls.add(name)
     for (const name of other.assigned) this.assigned.add(name)
     for (const setting of other.settings) this.settings.push(setting)
-    this.assignsFields ||= other.assignsFields
     this.mayDelete ||= other.mayDelete
     this.readsSettings ||= other.readsSettings
     this.isUnknown ||= other.isUnknown
@@ -138,7 +138,7 @@ function noteAssigned(tokens: readonly Token[], dialect: Dialect, effects: Effec
     if (isStart) [listDepth, isLeft] = [depth, true]
     else if (isEnd) [listDepth, isLeft] = [-1, false]
     else if (depth === listDepth && (token === ',' || token === '=')) isLeft = token === ','
-    else if (isLeft && (token === '?' || token === ':')) effects.assignsFields = true
+    else if (isLeft && (token === '?' || token === ':')) effects.assigned.add(ANY_COLUMN)
     else if (isLeft && nameIn(token)) effects.assigned.add(nameIn(token)!)
   }
 }

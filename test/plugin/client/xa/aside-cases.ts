@@ -66,9 +66,7 @@ xaTest('nor a cascading change of a key, while other changes of the parent cause
   await readAfter('UPDATE stock SET free = GREATEST(free, id) WHERE stock.id = 1')
   await t.throwsAsync(readAfter('UPDATE stock SET free = (1), id = 7 WHERE id = 1'), MISSES_WRITES)
   if (database.dialect !== 'mysql') return
-  await readAfter('UPDATE stock SET ? WHERE id = ?', [{ free: 5 }, 1])
   await t.throwsAsync(readAfter('UPDATE stock SET ? WHERE id = ?', [{ id: 7 }, 1]), MISSES_WRITES)
-  await t.throwsAsync(readAfter('UPDATE stock SET ? WHERE id = 1', { 'stock.ID': 7 }), MISSES_WRITES)
   const named = { sql: 'UPDATE stock SET free = :free WHERE id = :id', namedPlaceholders: true }
   await readAfter(named, { free: 5, id: 1 })
   await t.throwsAsync(readAfter({ ...named, sql: 'UPDATE stock SET :row LIMIT 1' }, { row: { id: 7 } }), MISSES_WRITES)
