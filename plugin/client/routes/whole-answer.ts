@@ -110,9 +110,12 @@ async function isAccepted({ request, own, options }: Reading, answer: UpstreamAn
 }
 
 /** Whether a hook has removed the errors of a mutation. The caller can cause that with If-None-Match. */
-function hasHiddenErrors({ own }: Reading, { statusCode }: UpstreamAnswer, mutation: Operation): boolean {
+function hasHiddenErrors({ own, request }: Reading, { statusCode }: UpstreamAnswer, mutation: Operation): boolean {
   const sent = own.serialize()
-  if (!sent && statusCode === NOT_MODIFIED) throw new Error('the status 304 hides whether the mutation has errors')
+  // An opaque request is most likely no GraphQL, and without that header, a 304 is the answer that the service meant.
+  const mayHide = mutation !== 'opaque' || 'if-none-match' in request.headers
+  if (!sent && statusCode === NOT_MODIFIED && mayHide)
+    throw new Error('the status 304 hides whether the mutation has errors')
   return sent !== undefined && afterRollback({ headers: {}, body: sent.body }, mutation) !== undefined
 }
 

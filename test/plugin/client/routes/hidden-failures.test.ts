@@ -85,9 +85,10 @@ async function start(t: ExecutionContext, way: 'route' | 'stream' | 'proxy', opt
     })
   }
   const origin = await listen()
-  return async (request: object, given: Answer) => {
+  return async (request: object, given: Answer, more = {}) => {
     answer = given
-    const response = await fetch(origin, { method: 'POST', headers: JSON_TYPE, body: JSON.stringify(request) })
+    const headers = { ...JSON_TYPE, ...more }
+    const response = await fetch(origin, { method: 'POST', headers, body: JSON.stringify(request) })
     return [response.status, await response.text(), given.works === false ? 'no work' : await fate(xids.length - 1)]
   }
 }
@@ -166,6 +167,13 @@ for (const way of ['route', 'stream', 'proxy'] as const) {
 test('a persisted operation without work may be a query, and keeps its partial data', async (t) => {
   const ask = await start(t, 'route')
   t.deepEqual(await ask({ documentId: 'read' }, { body: PARTIAL, works: false }), [200, PARTIAL, 'no work'])
+})
+
+test('a 304 for a long request commits, unless the caller may have caused it', async (t) => {
+  const ask = await start(t, 'proxy')
+  const [long, answer] = [{ text: 'a'.repeat(MAX_KEPT_BYTES) }, { body: '', status: 304 }]
+  t.deepEqual(await ask(long, answer), [304, '', 'committed'])
+  t.regex(String(await ask(long, answer, { 'if-none-match': '"a"' })), /^500,.*304 hides.*,rolled back$/)
 })
 
 test('padding does not hide a mutation from a proxy', async (t) => {
