@@ -1,5 +1,7 @@
 // Writes a backup to empty stores. The first record of the cluster log is written last. Until then a marker takes its
 // place, so that no process starts on partial data, and only the same restore can continue after an interruption.
+// The marker also has the time of the first attempt. So all attempts write the same generation, and a late write of an
+// interrupted one changes nothing.
 
 import { SeataError } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
@@ -63,8 +65,8 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
   const calls = new StoreCalls(cluster, options.clock)
   return calls.run('SEATA_RESTORE_FAILED', async () => {
     checkCount(backup.summary, further.length + 1)
-    const { log, records } = await newClusterLog(backup, options, calls)
-    const layout = log.state.stores
+    const now = Math.floor(options.clock.now())
+    const layout = (await newClusterLog(backup, options, calls, now)).log.state.stores
     const metas = [first, ...further].map((storage) => calls.access(storage, 'meta'))
     const fragments = Array.from({ length: layout.known }, (_, n) =>
       calls.access([first, ...further][layout.of(n)]!, n)
@@ -72,11 +74,10 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
     const groups = calls.access(first, 'groups')
     const meta = metas[0]!
     const head = meta.keys.entry(1)
-    const marker = Buffer.from(`${RESTORING} ${backup.checksum} ${metas.length}`)
+    const marker = `${RESTORING} ${backup.checksum} ${metas.length} `
     // Each store has a marker of its own, because a repeated command may name other ones.
     const markers = metas.map((access) => ({ access, key: access === meta ? head : meta.keys.restoring }))
-    const isMarked = async (access: (typeof metas)[number], key: string) =>
-      (await readAll(access, [key]))[0]?.equals(marker)
+    const isMarked = async (access: Access, key: string) => isMarker((await readAll(access, [key]))[0], marker)
     // Only the first store's marker shows an unfinished restore. A restore that was killed at its very end leaves the
     // other markers behind, in stores that then go into use.
     const isRepeated = await isMarked(meta, head)
@@ -85,8 +86,15 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
       if (!isRepeated || !(await isMarked(access, key)))
         for (const log of logs) await checkEmpty(log, cluster, log === meta ? marker : null)
     }
-    for (const { access, key } of markers)
-      if ((await writeSlot(access, key, marker)).kind !== 'written') throw notEmpty(access, cluster)
+    const mark = async ({ access, key }: (typeof markers)[number]) => {
+      const outcome = await writeSlot(access, key, Buffer.from(marker + now))
+      if (outcome.kind === 'written') return now
+      if (outcome.kind !== 'taken' || !isMarker(outcome.bytes, marker)) throw notEmpty(access, cluster)
+      return Number(outcome.bytes.toString().slice(marker.length))
+    }
+    const begunAt = await mark(markers[0]!)
+    for (const other of markers.slice(1)) await mark(other)
+    const { log, records } = await newClusterLog(backup, options, calls, begunAt)
     if (further.length > 0) await writeIdentities(metas, log)
 
     const batch = new Batch()
@@ -114,7 +122,7 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
       await noteUnknownPeriod(fragments[0]!, packer, {
         kind: 'restored',
         from: at,
-        to: Math.max(at, log.state.stores.generation)
+        to: Math.max(at, layout.generation)
       })
     }
     // Nodes may have noted that the store was emptied.
@@ -141,8 +149,9 @@ function checkCount({ stores }: Summary, given: number): void {
  */
 async function newClusterLog(
   { clusterLog }: CheckedBackup,
-  { cluster, further, clock }: RestoreOptions,
-  calls: StoreCalls
+  { cluster, further }: RestoreOptions,
+  calls: StoreCalls,
+  time: number
 ) {
   const data = new MemoryData()
   for (const [key, value] of clusterLog) data.values.set(keyInStore(key, cluster), value)
@@ -151,7 +160,7 @@ async function newClusterLog(
   await log.change((state) => {
     // A group of a managed etcd may have been about to become a store.
     const isMerged = further.length === 0 && (state.stores.count > 1 || state.stores.groups.length > 0)
-    const generation = Math.max(Math.floor(clock.now()), state.stores.generation + 1)
+    const generation = Math.max(time, state.stores.generation + 1)
     return [
       { type: Restored.code, generation },
       ...withoutMembers(state),
@@ -179,10 +188,15 @@ function withoutMembers(state: ClusterState): ClusterEffect[] {
  * Every log that was ever used has its first record or its first manifest. The `marker` of a killed attempt may have
  * arrived in the first store only now.
  */
-async function checkEmpty(access: Access, cluster: string, marker: Buffer | null): Promise<void> {
+async function checkEmpty(access: Access, cluster: string, marker: string | null): Promise<void> {
   const { keys } = access
   const values = await readAll(access, [keys.entry(1), keys.manifest(1), keys.history(1), keys.storeOwner])
-  if (values.some((value) => value !== null && !marker?.equals(value))) throw notEmpty(access, cluster)
+  if (values.some((value) => value !== null && !isMarker(value, marker))) throw notEmpty(access, cluster)
+}
+
+/** Whether the value is this marker, with the time of any attempt. */
+function isMarker(value: Buffer | null | undefined, marker: string | null): boolean {
+  return marker !== null && value?.toString('latin1', 0, marker.length) === marker
 }
 
 function notEmpty({ storage }: Access, cluster: string): SeataError {

@@ -90,6 +90,23 @@ test('after an interruption, nothing starts on the store, and only the same rest
   t.like(await client.commit(xid), { globalStatus: GlobalStatus.Committed })
 })
 
+test('a repeated restore writes the same cluster log, so a late write of the first attempt changes nothing', async (t) => {
+  const { path } = await withOneTransaction(t)
+  const target = new VirtualCluster()
+  const head = new Keys('test', 'meta').entry(1)
+  const first = controlled(target.data, {
+    before(kind, key) {
+      if (kind === 'set' && key === head) throw new StorageError('the disk is full')
+    }
+  })
+  await t.throwsAsync(restoreTo(target, path, { first }), { message: /disk is full/ })
+  const written = () => [...target.data.values].filter(([key]) => key !== head)
+  const before = written()
+  await target.advance(1_000)
+  await restoreTo(target, path)
+  t.deepEqual(written(), before)
+})
+
 test('a restore that is repeated with another further store checks that this one is empty', async (t) => {
   const source = new VirtualCluster({ fragments: 2 })
   const [used, fresh] = [new MemoryData(), new MemoryData()]
