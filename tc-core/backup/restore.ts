@@ -208,9 +208,12 @@ async function writeIdentities(metas: readonly Access[], log: ClusterLog): Promi
   const ids = [FIRST_STORE, ...log.state.stores.added.map(({ id }) => id)]
   for (const [i, access] of metas.entries()) {
     const { keys, storage } = access
-    const outcome = await writeSlot(access, keys.storeId, Buffer.from(ids[i]!))
-    if (outcome.kind !== 'written') throw failed(`${storage.url} is given twice, or is not empty`)
-    if (i > 0) await retry(access, () => access.lane.set(keys.storeOwner, Buffer.from(log.fullId)))
+    const write = async (key: string, text: string) => {
+      if ((await writeSlot(access, key, Buffer.from(text))).kind !== 'written')
+        throw failed(`${storage.url} is given twice, or is not empty`)
+    }
+    await write(keys.storeId, ids[i]!)
+    if (i > 0) await write(keys.storeOwner, log.fullId)
   }
 }
 

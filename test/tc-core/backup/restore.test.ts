@@ -161,6 +161,28 @@ test('a marker that a finished restore could not delete does not let another one
   await t.throwsAsync(again, { message: /is not empty/ })
 })
 
+test('nor does a marker that arrives after another restore has filled that store', async (t) => {
+  const source = new VirtualCluster({ fragments: 2 })
+  const [original, late, shared] = [new MemoryData(), new MemoryData(), new MemoryData()]
+  await source.node(1, { stores: [openMemory(original)] })
+  await source.gatewayTo([1])
+  const path = await backupOf(t, source, { further: async () => [openMemory(original)] })
+  const [killed, other] = [new VirtualCluster(), new VirtualCluster()]
+  const first = controlled(killed.data, {
+    before(kind) {
+      if (kind === 'set') throw new StorageError('the disk is full')
+    }
+  })
+  await t.throwsAsync(restoreTo(killed, path, { first, further: [openMemory(late)] }), { message: /disk is full/ })
+  await other.advance(1_000)
+  await restoreTo(other, path, { further: [openMemory(shared)] })
+  const { restoring } = new Keys('test', 'meta')
+  shared.values.set(restoring, late.values.get(restoring)!)
+  const before = new Map(shared.values)
+  await t.throwsAsync(restoreTo(killed, path, { further: [openMemory(shared)] }), { message: /is not empty/ })
+  t.deepEqual(shared.values, before)
+})
+
 test('the moves of transaction groups are restored', async (t) => {
   const { source } = await withOneTransaction(t)
   const key = new Keys('test', 'groups').entry(1)
