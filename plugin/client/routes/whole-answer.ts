@@ -37,6 +37,7 @@ export interface Replacement {
 
 const MULTI_STATUS = 207
 const NOT_MODIFIED = 304
+const CONDITIONS = ['if-none-match', 'if-modified-since']
 const ABOUT_BYTES = ['content-encoding', 'content-length']
 
 /**
@@ -112,8 +113,8 @@ async function isAccepted({ request, own, options }: Reading, answer: UpstreamAn
 /** Whether a hook has removed the errors of a mutation. The caller can cause that with If-None-Match. */
 function hasHiddenErrors({ own, request }: Reading, { statusCode }: UpstreamAnswer, mutation: Operation): boolean {
   const sent = own.serialize()
-  // An opaque request is most likely no GraphQL, and without that header, a 304 is the answer that the service meant.
-  const mayHide = mutation !== 'opaque' || 'if-none-match' in request.headers
+  // An opaque request is most likely no GraphQL, and without a condition, a 304 is the answer that the service meant.
+  const mayHide = mutation !== 'opaque' || CONDITIONS.some((name) => name in request.headers)
   if (!sent && statusCode === NOT_MODIFIED && mayHide)
     throw new Error('the status 304 hides whether the mutation has errors')
   return sent !== undefined && afterRollback({ headers: {}, body: sent.body }, mutation) !== undefined

@@ -173,7 +173,8 @@ test('a 304 for a long request commits, unless the caller may have caused it', a
   const ask = await start(t, 'proxy')
   const [long, answer] = [{ text: 'a'.repeat(MAX_KEPT_BYTES) }, { body: '', status: 304 }]
   t.deepEqual(await ask(long, answer), [304, '', 'committed'])
-  t.regex(String(await ask(long, answer, { 'if-none-match': '"a"' })), /^500,.*304 hides.*,rolled back$/)
+  for (const condition of [{ 'if-none-match': '"a"' }, { 'if-modified-since': new Date(0).toUTCString() }])
+    t.regex(String(await ask(long, answer, condition)), /^500,.*304 hides.*,rolled back$/)
 })
 
 test('padding does not hide a mutation from a proxy', async (t) => {
