@@ -1,7 +1,7 @@
 // What the client takes a statement to do.
 import test from 'ava'
 import type { Dialect } from '../../../../plugin/client/databases/database.ts'
-import { ACCESSES, type Effects } from '../../../../plugin/client/databases/sql/effects.ts'
+import { ACCESSES, ANY_COLUMN, type Effects } from '../../../../plugin/client/databases/sql/effects.ts'
 import { readSql } from '../../../../plugin/client/databases/sql/sql.ts'
 import { isSelfContained } from '../../../../plugin/client/xa/aside.ts'
 import { Catalog, MAX_ABSENT_NAMES } from '../../../../plugin/client/xa/catalog.ts'
@@ -163,4 +163,10 @@ test('the columns that a statement can change', (t) => {
     t.deepEqual([...readSql(sql, 'postgres').effects.assigned], columns, sql)
   for (const value of [':where', '@where', 'NOT returning'])
     t.deepEqual([...readSql(`UPDATE a SET x = ${value}, id = 7`, 'mysql').effects.assigned], ['x', 'id'], value)
+  for (const [sql, isOpen] of Object.entries({
+    'UPDATE a SET x = 1, ? WHERE id = ?': true,
+    'INSERT INTO a VALUES (1) ON DUPLICATE KEY UPDATE ?': true,
+    'UPDATE a SET x := ? ORDER BY y, z LIMIT ?': false
+  }))
+    t.is(readSql(sql, 'mysql').effects.assigned.has(ANY_COLUMN), isOpen, sql)
 })
