@@ -60,7 +60,7 @@ app.put('/', { config: { transaction: true } }, async (request, reply) => {
 })
 const { location = 'dropped' } = (await app.inject({ method: 'PUT', url: '/' })).headers
 const { body } = await app.inject({ method: 'POST', url: '/' })
-const { statusCode } = await app.inject('/ui/')
+const { status: statusCode } = await fetch(app.seata.routesUrl + '/ui/')
 await app.close()
 await provider.forceFlush()
 console.log(JSON.stringify({ body, location, statusCode, spans: exporter.getFinishedSpans().map(({ name }) => name) }))
