@@ -146,6 +146,8 @@ export class Links implements Upstream, NodeLinkOwner {
     const { members } = this.#view
     const isNode = ({ node, address, isUp, born, trouble }: NodeLink) =>
       members.length === 0 ||
+      // A peer's own node may be unable to join, and knows why.
+      node === this.#options.ownNode?.name ||
       members.some(({ link }) => link === address) ||
       (isUp ? born !== this.#view.born || members.some(({ name }) => name === node) : Boolean(trouble.linkTrouble))
     return this.#all.filter(isNode).map(({ node, address, isUp, relay, terms, trouble, born, aheadMs = 0 }) => ({
