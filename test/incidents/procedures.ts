@@ -36,7 +36,8 @@ const nodesOf = ({ servers }: Site) => servers.filter(({ isNode }) => isNode)
 const withoutHttpTo =
   (some: (site: Site) => Server[]): Cause =>
   (site) => {
-    for (const { http } of some(site)) site.web.blocked.add(http)
+    // A peer also has the port of its node.
+    for (const { http, address } of some(site)) site.web.blocked.add(http).add(`${address}:7191`)
     return () => site.web.blocked.clear()
   }
 
@@ -70,7 +71,7 @@ const OF_TLS: readonly Incident[] = [
     options: WITH_TLS,
     seconds: 20,
     cause: renewedWith(certified({ by: createCertificate({ name: 'other' }) })),
-    first: /^node-lost.*(n2|10\.0\.0\.2).*TLS fails.*certificate/
+    first: /^node-lost.*[np]2.*TLS fails.*certificate/
   },
   {
     ...OUTAGE,
