@@ -122,7 +122,6 @@ function noteCalls(tokens: readonly Token[], effects: Effects): void {
 
 /** What precedes the name of a column, a variable or a parameter. */
 const BEFORE_NAME = words('. @ :')
-const BEFORE_COLUMN = words('set update , .')
 
 /** Notes the names on the left of each `=` in a list of assignments. */
 function noteAssigned(tokens: readonly Token[], dialect: Dialect, effects: Effects): void {
@@ -138,8 +137,8 @@ function noteAssigned(tokens: readonly Token[], dialect: Dialect, effects: Effec
     const isStart = word === 'set' || (word === 'update' && tokens[at - 1] === 'key')
     if (isStart) [listDepth, isLeft] = [depth, true]
     else if (isEnd) [listDepth, isLeft] = [-1, false]
-    else if (depth === listDepth && (token === ',' || token === '=')) isLeft = token === ','
-    else if (isLeft && (token === '?' || token === ':') && BEFORE_COLUMN.has(tokens[at - 1]))
+    else if (depth === listDepth && (token === ',' || token === '=' || token === ':=')) isLeft = token === ','
+    else if (isLeft && (token === '?' || token === ':') && dialect === 'mysql' && tokens[at - 1] !== 'limit')
       effects.assigned.add(ANY_COLUMN)
     else if (isLeft && nameIn(token)) effects.assigned.add(nameIn(token)!)
   }

@@ -165,6 +165,8 @@ test('the columns that a statement can change', (t) => {
     t.deepEqual([...readSql(`UPDATE a SET x = ${value}, id = 7`, 'mysql').effects.assigned], ['x', 'id'], value)
   for (const [sql, isOpen] of Object.entries({
     'UPDATE a SET x = 1, ? WHERE id = ?': true,
+    'UPDATE a SET slot_? = ?': true,
+    'UPDATE a SET :row': true,
     'INSERT INTO a VALUES (1) ON DUPLICATE KEY UPDATE ?': true,
     'UPDATE a SET x := ? ORDER BY y, z LIMIT ?': false
   }))
