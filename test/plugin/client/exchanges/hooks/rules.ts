@@ -16,6 +16,10 @@ export const losesConditional = (one: Case): boolean =>
   one.isConditional &&
   (forwards(one) || one.way === 'Response' || (one.isMutation && one.way === 'bound'))
 
+/** A hook can also answer 304 without a condition. If that replaces a forwarded mutation's answer, it must roll back. */
+const hidesMutation = (one: Case, plain: Seen): boolean =>
+  one.isMutation && one.way === 'from' && one.answer === 'success' && !one.isConditional && plain.status === 304
+
 /** Undefined where the rules leave it open. */
 function isSuccess(one: Case, plain: Seen): boolean | undefined {
   const { answer, way, meddlers } = one
@@ -23,7 +27,7 @@ function isSuccess(one: Case, plain: Seen): boolean | undefined {
   const refusesAtOnce = (hook: Case['meddlers'][number]) =>
     typeof hook !== 'string' && SEE_STREAMS.includes(hook.place) && hook.when !== 'later' && refuses(hook)
   if (answer === 'broken') return meddlers.some(refusesAtOnce) ? false : undefined
-  if (plain.status >= 400 || plain.acts.some(refuses)) return false
+  if (plain.status >= 400 || plain.acts.some(refuses) || hidesMutation(one, plain)) return false
   if (answer === 'success' && one.isMutation && losesConditional(one)) return undefined
   // commitIf reads the body that a hook has put in the handler's place, and cannot read a stream that is gone.
   const hides = ({ act }: Seen['acts'][number]) =>
@@ -102,7 +106,7 @@ export function* brokenRules(one: Case, plain: Seen, seen: Seen): Iterable<strin
 
   // The error of the commit takes the place of the response, and hooks meddle with it in turn.
   if ((commit === 'stuck' && isCommitted) || (commit === 'forbidden' && success !== false)) return
-  if (losesConditional(one)) return
+  if (losesConditional(one) || hidesMutation(one, plain)) return
   const status = isForbidden(plain.status) ? 500 : plain.status
   // The caller has the ETag of a compressed body.
   if (isUncompressed(one) && plain.status === 304) return
