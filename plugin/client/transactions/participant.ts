@@ -52,7 +52,7 @@ export class Participant extends Scope {
       stopTimer()
       // Stays among the open transactions until the handler ends, so that a closing client lets the late work run.
       const leave = () => open.delete(this)
-      if (this.handler!.isRunning) this.handler!.onEnd = leave
+      if (this.handler!.isRunning) void this.handler!.whenEnded().then(leave)
       else setImmediate(leave)
     }
   }

@@ -167,7 +167,10 @@ export abstract class Scope implements ManagedTransaction {
     if (!this.isEnded) await (this.#ended ??= Promise.withResolvers()).promise
     if (!this.isCommittedEarly && !this.handler?.isRunning) return true
     await this.pendingOutcome()
-    return this.outcome !== 'committed'
+    if (this.outcome !== 'committed') return true
+    if (this.isCommittedEarly) return false
+    await this.handler!.whenEnded()
+    return true
   }
 
   /** Rolls back when the signal is aborted, or at once if it is aborted already. */

@@ -81,8 +81,8 @@ export interface Handler {
    * What the handler waits for, and what to change if that takes too long. The text goes into the error of a timeout.
    */
   readonly delay: string | undefined
-  /** Called when `isRunning` ends. */
-  onEnd: (() => void) | undefined
+  /** Resolves when `isRunning` has ended. */
+  whenEnded(): Promise<void>
 }
 
 /**
@@ -154,8 +154,8 @@ export interface ManagedTransaction extends Transaction {
    */
   onWait(listener: () => void): () => void
   /**
-   * Resolves with true as soon as `isEnded`. But if the work goes on, as after `commit()` or in a handler that has
-   * answered, it waits for the outcome, and resolves with false after a commit.
+   * Resolves with true as soon as `isEnded`. But the work may go on after a commit. So a handler that has answered is
+   * awaited too, and after the app's own successful `commit()`, the result is false.
    */
   whenWorkIsOver(): Promise<boolean>
   /** The transaction of this process in which this one is nested, or else this one. */

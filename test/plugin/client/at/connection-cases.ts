@@ -13,8 +13,9 @@ import client, { migrate } from '../../../../plugin/client/index.ts'
 import { BREAKS, brokenLogin, REFUSALS } from '../../../support/broken-login.ts'
 import { eventually, turns } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
+import { connect, countsOf, firstValue } from '../requests/pools.ts'
 import { countRoundTrips } from '../round-trips.ts'
-import { type AtDatabase, fullAtTest } from './harness.ts'
+import { type AtDatabase, atTest, fullAtTest } from './harness.ts'
 
 const EXTERNAL = { effects: 'external', nested: 'outside' } as const
 const END_LEASES = "UPDATE tcc_fence_log SET gmt_modified = gmt_modified - INTERVAL '1' HOUR"
@@ -359,3 +360,27 @@ fullAtTest(
     t.deepEqual(await database.sql('SELECT id FROM note ORDER BY id'), [{ id: 1 }, { id: 2 }])
   }
 )
+
+atTest('a handler that goes on after its answer keeps a refused connection until it ends', async (t, database) => {
+  await database.migrate('CREATE TABLE note (id INT PRIMARY KEY)')
+  const [plain, app] = [database.pool(), Fastify({ pluginTimeout: 0 })]
+  t.teardown(() => app.close())
+  await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`], trust: () => true })
+  const pool = app.seata.at(plain)
+  const seen: string[] = []
+  app.get('/', { config: { transaction: { timeout: 600_000 } } }, async (_, reply) => {
+    const [used, forgotten] = [await connect(pool), await connect(pool)]
+    await t.throwsAsync(forgotten.query('BEGIN; COMMIT'), { code: 'SEATA_STATEMENT_UNSUPPORTED' })
+    await reply.send()
+    await pool.query('SELECT 1').then(() => turns())
+    seen.push(await firstValue(used, 'SELECT 7').finally(() => used.release()))
+  })
+  await app.ready()
+  const call = () => app.inject({ url: '/', headers: app.seata.headers() })
+  for (const request of [call, () => app.seata.transaction({ timeout: 600_000 }, call)]) {
+    t.is((await request()).statusCode, 200)
+    await eventually(() => seen.length > 0, 'the end of the handler')
+    t.deepEqual(seen.splice(0), ['7'])
+    await eventually(() => countsOf(plain).all === countsOf(plain).idle, 'the return of both connections')
+  }
+})
