@@ -16,9 +16,11 @@ export const losesConditional = (one: Case): boolean =>
   one.isConditional &&
   (forwards(one) || one.way === 'Response' || (one.isMutation && one.way === 'bound'))
 
-/** A hook can also answer 304 without a condition. If that replaces a forwarded mutation's answer, it must roll back. */
-const hidesMutation = (one: Case, plain: Seen): boolean =>
-  one.isMutation && one.way === 'from' && one.answer === 'success' && !one.isConditional && plain.status === 304
+/** A hook can also answer 304 without a condition. If that hides the answer of a mutation, it must roll back. */
+function hidesMutation(one: Case, plain: Seen): boolean {
+  const isHidden = forwards(one) || (one.way === 'Response' && plain.acts.some(({ act }) => act === 'empty'))
+  return one.isMutation && one.answer === 'success' && !one.isConditional && plain.status === 304 && isHidden
+}
 
 /** Undefined where the rules leave it open. */
 function isSuccess(one: Case, plain: Seen): boolean | undefined {
@@ -106,7 +108,12 @@ export function* brokenRules(one: Case, plain: Seen, seen: Seen): Iterable<strin
 
   // The error of the commit takes the place of the response, and hooks meddle with it in turn.
   if ((commit === 'stuck' && isCommitted) || (commit === 'forbidden' && success !== false)) return
-  if (losesConditional(one) || hidesMutation(one, plain)) return
+  if (losesConditional(one)) return
+  if (hidesMutation(one, plain) && !isCommitted && !plain.acts.some(refuses)) {
+    const hasMeddled = seen.acts.length > plain.acts.length || one.meddlers.includes('circuit-breaker')
+    if (!hasMeddled && seen.status !== 500) yield `rule 3: ${seen.status} instead of 500`
+    return
+  }
   const status = isForbidden(plain.status) ? 500 : plain.status
   // The caller has the ETag of a compressed body.
   if (isUncompressed(one) && plain.status === 304) return
