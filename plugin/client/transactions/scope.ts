@@ -168,8 +168,8 @@ export abstract class Scope implements ManagedTransaction {
     if (!this.isCommittedEarly && !this.handler?.isRunning) return true
     await this.pendingOutcome()
     if (this.outcome !== 'committed') return true
-    if (this.isCommittedEarly) return false
-    await this.handler!.whenEnded()
+    if (this.isCommittedEarly || !this.handler?.isAsync) return false
+    await this.handler.whenEnded()
     return true
   }
 

@@ -75,6 +75,8 @@ export interface OpenBranch {
 /** The handler of a route, which may go on after its answer has ended the transaction's work. */
 export interface Handler {
   readonly isRunning: boolean
+  /** It has returned a promise. Any other handler counts as ended with its response, but its callbacks may go on. */
+  readonly isAsync: boolean
   /** The response has not left completely. */
   readonly isSending: boolean
   /**
@@ -154,8 +156,8 @@ export interface ManagedTransaction extends Transaction {
    */
   onWait(listener: () => void): () => void
   /**
-   * Resolves with true as soon as `isEnded`. But the work may go on after a commit. So a handler that has answered is
-   * awaited too, and after the app's own successful `commit()`, the result is false.
+   * Resolves with true as soon as `isEnded`. But the work may go on after a commit. So an async handler that has answered
+   * is awaited too. The result is false if that end is unknown: after `commit()`, and for a handler with callbacks.
    */
   whenWorkIsOver(): Promise<boolean>
   /** The transaction of this process in which this one is nested, or else this one. */

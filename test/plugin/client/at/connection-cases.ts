@@ -368,16 +368,21 @@ atTest('a handler that goes on after its answer keeps a refused connection until
   await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`], trust: () => true })
   const pool = app.seata.at(plain)
   const seen: string[] = []
-  app.get('/', { config: { transaction: { timeout: 600_000 } } }, async (_, reply) => {
-    const [used, forgotten] = [await connect(pool), await connect(pool)]
-    await t.throwsAsync(forgotten.query('BEGIN; COMMIT'), { code: 'SEATA_STATEMENT_UNSUPPORTED' })
+  async function work(reply, { forgets }) {
+    const [used, refused] = [await connect(pool), await connect(pool)]
+    await t.throwsAsync(refused.query('BEGIN; COMMIT'), { code: 'SEATA_STATEMENT_UNSUPPORTED' })
+    if (!forgets) refused.release()
     await reply.send()
     await pool.query('SELECT 1').then(() => turns())
     seen.push(await firstValue(used, 'SELECT 7').finally(() => used.release()))
-  })
+  }
+  const config = { transaction: { timeout: 600_000 } }
+  app.get('/async', { config }, (_, reply) => work(reply, { forgets: true }))
+  app.get('/callback', { config }, (_, reply) => void work(reply, { forgets: false }))
   await app.ready()
-  const call = () => app.inject({ url: '/', headers: app.seata.headers() })
-  for (const request of [call, () => app.seata.transaction({ timeout: 600_000 }, call)]) {
+  const call = (url) => app.inject({ url, headers: app.seata.headers() })
+  const joined = () => app.seata.transaction(config.transaction, () => call('/async'))
+  for (const request of [() => call('/async'), joined, () => call('/callback')]) {
     t.is((await request()).statusCode, 200)
     await eventually(() => seen.length > 0, 'the end of the handler')
     t.deepEqual(seen.splice(0), ['7'])
