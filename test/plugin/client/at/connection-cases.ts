@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { mock } from 'node:test'
-import Fastify from 'fastify'
+import Fastify, { type FastifyReply } from 'fastify'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { Fence } from '../../../../plugin/client/branches/fence/fence.ts'
@@ -368,7 +368,7 @@ atTest('a handler that goes on after its answer keeps a refused connection until
   await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`], trust: () => true })
   const pool = app.seata.at(plain)
   const seen: string[] = []
-  async function work(reply, { forgets }) {
+  async function work(reply: FastifyReply, { forgets }: { forgets: boolean }) {
     const [used, refused] = [await connect(pool), await connect(pool)]
     await t.throwsAsync(refused.query('BEGIN; COMMIT'), { code: 'SEATA_STATEMENT_UNSUPPORTED' })
     if (!forgets) refused.release()
@@ -379,10 +379,14 @@ atTest('a handler that goes on after its answer keeps a refused connection until
   const config = { transaction: { timeout: 600_000 } }
   app.get('/async', { config }, (_, reply) => work(reply, { forgets: true }))
   app.get('/callback', { config }, (_, reply) => void work(reply, { forgets: false }))
+  app.get('/returns', { config }, (_, reply) => {
+    void work(reply, { forgets: false })
+    return reply
+  })
   await app.ready()
-  const call = (url) => app.inject({ url, headers: app.seata.headers() })
+  const call = (url: string) => app.inject({ url, headers: app.seata.headers() })
   const joined = () => app.seata.transaction(config.transaction, () => call('/async'))
-  for (const request of [() => call('/async'), joined, () => call('/callback')]) {
+  for (const request of [() => call('/async'), joined, () => call('/callback'), () => call('/returns')]) {
     t.is((await request()).statusCode, 200)
     await eventually(() => seen.length > 0, 'the end of the handler')
     t.deepEqual(seen.splice(0), ['7'])
