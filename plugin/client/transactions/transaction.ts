@@ -156,8 +156,9 @@ export interface ManagedTransaction extends Transaction {
    */
   onWait(listener: () => void): () => void
   /**
-   * Resolves with true as soon as `isEnded`. But the work may go on after a commit. So an async handler that has answered
-   * is awaited too. The result is false if that end is unknown: after `commit()`, and for a handler with callbacks.
+   * Resolves with true as soon as `isEnded`. But the work may go on after a commit. So an async handler that has
+   * answered is awaited too. The result is false if the end of the work is unknown, which is so after `commit()` and
+   * for a handler with callbacks.
    */
   whenWorkIsOver(): Promise<boolean>
   /** The transaction of this process in which this one is nested, or else this one. */
