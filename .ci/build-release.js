@@ -121,7 +121,6 @@ try {
   else {
     check(values)
     const files = build(work, values)
-    // Not with `cpSync`, which crashes Node.js 22 on Windows if a path has Chinese characters.
     if (!existsSync(values.out)) mkdirSync(values.out, { recursive: true })
     for (const name of readdirSync(files)) {
       copyFileSync(join(files, name), join(values.out, name))

@@ -19,10 +19,10 @@ checkout() {
   stage npm ci || summary
 }
 
-# Installs the outside programs that tests need, unless all are there (Debian).
+# Installs the outside programs that tests need, unless all are there (Debian). Debian's Java and Go are too old.
 install_tools() {
   local tool missing=""
-  for tool in java javac mvn mariadbd etcd etcdctl redis-server go prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl ip psql /usr/sbin/pgbouncer /usr/sbin/nginx /usr/sbin/nft /usr/sbin/haproxy pip3 /usr/share/zookeeper/bin/zkServer.sh \
+  for tool in mvn mariadbd etcd etcdctl redis-server prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl ip psql /usr/sbin/pgbouncer /usr/sbin/nginx /usr/sbin/nft /usr/sbin/haproxy pip3 /usr/share/zookeeper/bin/zkServer.sh \
     podman crun /usr/lib/podman/{netavark,aardvark-dns} /usr/sbin/iptables catatonit busybox wget nc.openbsd systemd-analyze rsync pg_ctlcluster; do
     command -v "$tool" > /dev/null || missing+=" $tool"
   done
@@ -33,7 +33,7 @@ install_tools() {
   [ "$(id -u)" = 0 ] || sudo=sudo
   $sudo apt-get update -qq
   $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
-    openjdk-17-jdk-headless maven mariadb-server etcd-server etcd-client redis-server zookeeper golang-go prometheus prometheus-alertmanager strace chromium stunnel4 curl openssl \
+    maven mariadb-server etcd-server etcd-client redis-server zookeeper prometheus prometheus-alertmanager strace chromium stunnel4 curl openssl \
     postgresql pgbouncer nginx-light python3-pip iproute2 nftables haproxy galera-4 rsync \
     podman crun netavark aardvark-dns iptables catatonit busybox wget netcat-openbsd systemd \
     > "$work/apt.log" 2>&1 || { tail -20 "$work/apt.log"; return 1; }
@@ -62,13 +62,11 @@ lint_packages() {
   done
 }
 
-# The oldest Node.js of `engines`. It runs TypeScript only with a flag.
+# The oldest Node.js of `engines`.
 on_oldest_node() { # arguments of ava
-  options='--experimental-strip-types --disable-warning=ExperimentalWarning' on_node "$(node -p "require('./package.json').engines.node.slice(2)").0" "$@"
-}
-on_node() { # version, arguments of ava
-  npm install --no-audit --no-fund --ignore-scripts --prefix "$work/node-$1" "node-linux-$(node -p process.arch)@$1" || return 1
-  PATH=$(echo "$work/node-$1"/node_modules/node-*/bin):$PATH NODE_OPTIONS=${options-} node_modules/.bin/ava "${@:2}"
+  local package=$(node -p "'node-linux-' + process.arch + '@' + require('./package.json').engines.node.slice(2)").0
+  npm install --no-audit --no-fund --ignore-scripts --prefix "$work/node" "$package" || return 1
+  PATH=$(echo "$work"/node/node_modules/node-*/bin):$PATH node_modules/.bin/ava "$@"
 }
 
 # Debian's etcd is old, so others are built from their Go module.
@@ -83,7 +81,7 @@ as_test() { "$@" && echo '1 passed, 0 failed'; }
 
 # Stages run in a shell of their own.
 export work
-export -f as_test from_conda install_{tools,consul,helm,kubernetes,compose,actionlint,mysql} lint_packages on_oldest_node on_node build_etcd
+export -f as_test from_conda install_{tools,consul,helm,kubernetes,compose,actionlint,mysql} lint_packages on_oldest_node build_etcd
 
 # The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".
 counted() { # result log

@@ -18,6 +18,6 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       # Development dependencies count too, because the package has some of them built in.
       - run: npm audit --audit-level=moderate

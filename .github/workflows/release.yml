@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [bugs, console, coverage, etcd, fuzz, java, newest, oldest, packages, peers, plugin, procedures, processes, quick, seeds, sim, stores, upgrades]
+        part: [bugs, console, coverage, etcd, fuzz, java, oldest, packages, peers, plugin, procedures, processes, quick, seeds, sim, stores, upgrades]
     uses: ./.github/workflows/script.yml
     with:
       command: .ci/release ${{ matrix.part }}
@@ -37,7 +37,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - id: names
         run: |
           echo "image=ghcr.io/${GITHUB_REPOSITORY,,}" >> "$GITHUB_OUTPUT"
@@ -100,7 +100,7 @@ jobs:
     steps:
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - uses: actions/download-artifact@v4
         with:
           name: release

@@ -18,7 +18,7 @@ jobs:
     # The scripts install Debian's packages. The init process reaps the servers that tests kill.
     # Without privileges, the tests that need a full disk or network namespaces would be skipped.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v4
@@ -29,6 +29,10 @@ jobs:
         with:
           go-version: stable
           cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       # The scripts use it for what Debian lacks, such as MySQL and Helm.
       - uses: mamba-org/setup-micromamba@v2
         with:

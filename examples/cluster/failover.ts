@@ -44,7 +44,7 @@ export async function showFailover(
 ${load.done} orders committed (${spread.join(', ')}), and ${load.failed} failed
 see the trace of the first order after the last kill:
   http://${http}/ui/#/traces/${xid}
-  npx node plugin/cli.ts tx trace ${xid} --at ${http}`)
+  node plugin/cli.ts tx trace ${xid} --at ${http}`)
   if (traceId) console.log(`  in your tracing backend, the trace ${traceId}`)
   console.log(`orders go on; watch them at http://${http}/ui/`)
 }

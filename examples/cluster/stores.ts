@@ -19,15 +19,15 @@ export interface Member {
 const at = (port: number) => `127.0.0.1:${port}`
 
 const hasEtcd = () => spawnSync('etcd', ['--version']).status === 0
-const hasGo = () => Number(/go1\.(\d+)/.exec(String(spawnSync('go', ['version']).stdout))?.[1]) >= 21
+const hasGo = () => Number(/go1\.(\d+)/.exec(String(spawnSync('go', ['version']).stdout))?.[1]) >= 27
 
 /** Throws an error that says what to install. */
 export function starterOf(kind: string): typeof startEtcd {
   if (kind === 'raft' && hasGo()) return startRaft
-  const go = kind === 'raft' ? 'Go 1.21 or later (https://go.dev/dl), or ' : ''
+  const go = kind === 'raft' ? 'Go 1.27 or later (https://go.dev/dl), or ' : ''
   if (!hasEtcd())
     throw new Error(`The cluster needs a store. Install ${go}etcd (apt install etcd-server, or brew install etcd).`)
-  if (kind === 'raft') console.log('Go 1.21 or later is not installed, so the store is etcd instead of raftkv')
+  if (kind === 'raft') console.log('Go 1.27 or later is not installed, so the store is etcd instead of raftkv')
   return startEtcd
 }
 

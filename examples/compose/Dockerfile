@@ -2,13 +2,13 @@
 # Only nodes with `--kv etcd:DIR` need etcd. `--target without-etcd` leaves it out, and ETCD_IMAGE can name a mirror.
 ARG ETCD_IMAGE=gcr.io/etcd-development/etcd:v3.5.37
 
-FROM node:24 AS build
+FROM node:26 AS build
 WORKDIR /src
 COPY . .
 RUN npm ci --ignore-scripts && npm pack && tar -xzf fastify-seata-*.tgz && rm -r node_modules
 
 # The packed package, with the versions of the dependencies that it was tested with.
-FROM node:24-alpine AS without-etcd
+FROM node:26-alpine AS without-etcd
 # Deployments of Seata's image check its health with these programs, and may mount their settings below /root.
 # BusyBox's own wget and nc try only one address of localhost, which may be ::1.
 RUN apk add --no-cache bash curl wget netcat-openbsd && chmod 711 /root

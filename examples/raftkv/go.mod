@@ -1,9 +1,9 @@
 module raftkv
 
-go 1.21
+go 1.27
 
 require (
-	github.com/hashicorp/raft v1.7.2
+	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
 	github.com/hashicorp/raft-wal v0.4.2
 	github.com/tidwall/redcon v1.6.4

@@ -46,7 +46,7 @@ export function readList(
 
 /** Servers that keep their sessions in memory take any page size. */
 async function readAtOnce(first: Page<JavaSession>, read: ReadPage): Promise<SessionList> {
-  for (let { total } = first; ; ) {
+  for (let { total } = first; ;) {
     const size = 2 * total + PAGE_SIZE
     const page = await read(1, size)
     if (isWhole(page, size)) return { sessions: page.items, isComplete: true }

@@ -145,7 +145,7 @@ export class ClusterOperations implements Operations {
 
   async act(action: Action, actor: Actor): Promise<ActionPlan> {
     const done = new Set<number>()
-    for (let fragment = await this.#fragmentFor(action); ; ) {
+    for (let fragment = await this.#fragmentFor(action); ;) {
       const plan = await this.#actAt(fragment, action, actor)
       done.add(fragment)
       // A row that was locked while its table moved is free only when its other homes have released it too.
@@ -171,7 +171,7 @@ export class ClusterOperations implements Operations {
     const until = runtime.steady() + QUERY_TIMEOUT_MS
     /** What a refusal after a lost attempt means: mostly that the attempt was successful. */
     const refusedLater = (next: ActionPlan) => (wasDone(action, plan, next) ? plan : next)
-    for (let isRetry = false; ; ) {
+    for (let isRetry = false; ;) {
       const answer = await this.#queries.askOnce(fragment, { ask: 'act', action, actor }, { key, isRetry })
       if (typeof answer === 'object') return answer.refused && isRetry ? refusedLater(answer) : shownPlan(answer)
       if (answer === 'late') throw mayBeDone(fragment)

@@ -26,9 +26,6 @@ export function tuneHeap(set: (flag: string) => void = setFlagsFromString, cores
   // generation. Dead ones there keep the young objects that they refer to alive, and each collection copies those:
   // pauses of 25 to 35 ms instead of 5.
   set('--no-allocation-site-pretenuring')
-  // In a lull, V8 collects to give memory back. No request exists then, so it would also drop their hidden classes,
-  // and with them the optimized code of the request path. V8 complains of unknown flags, so we check the version.
-  if (process.versions.node.startsWith('24.')) set('--no-memory-reducer-favors-memory')
   let growing = false
   const decide = () => {
     if (getHeapStatistics().used_heap_size < SMALL_BYTES === growing) return

@@ -65,7 +65,7 @@ export function consistentCut(
   const causes = logs.map((records, fragment) =>
     records.map(({ payload }, i) => {
       const needed: string[] = []
-      for (const r = new Reader(payload); r.left > 0; ) {
+      for (const r = new Reader(payload); r.left > 0;) {
         const effect = readEffect(r)
         const { is = [], follows = [] } = stepsOf(effect, fragment)
         for (const step of follows) needed.push(`${effect.xid} ${step}`)

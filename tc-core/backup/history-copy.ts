@@ -47,7 +47,7 @@ export class HistoryCopy {
     try {
       await segments.find()
       // A segment is deleted only when a newer catalog does without it, so try again with that catalog.
-      for (let newest = -1; segments.newest > newest; ) {
+      for (let newest = -1; segments.newest > newest;) {
         newest = segments.newest
         if (await this.#copyCatalog()) return
         await segments.find()

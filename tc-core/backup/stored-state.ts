@@ -35,7 +35,7 @@ async function read(access: LogAccess, fragment: number, follow: typeof readBefo
   const machine: Machine = {
     load: () => new Restoration((state = empty())),
     apply: ({ payload }) => {
-      for (const r = new Reader(payload); r.left > 0; ) state.apply(readEffect(r))
+      for (const r = new Reader(payload); r.left > 0;) state.apply(readEffect(r))
     }
   }
   const log = toolLog(access, machine)

@@ -1,7 +1,7 @@
 // The versions of Node.js that the packages need.
 
-/** The same as `engines` in package.json. */
-export const OLDEST = [22, 15] as const
+/** The same as `engines` in package.json. Before 26.10, `fetch` can fail calls when an HTTP/2 connection ends. */
+export const OLDEST = [26, 10] as const
 
 /** Returns an error message, or null if the version is supported. */
 export function tooOld(version: string): string | null {

@@ -1,5 +1,6 @@
 // Refuses an old Node.js. This module is imported first, because some other import would fail without explaining why.
-import { tooOld } from './node-version.ts'
+import { OTHER_RUNTIME, tooOld } from './node-version.ts'
 
 const message = tooOld(process.version)
-if (message !== null) throw new Error(message)
+// Bun and Deno report the version of Node.js that they imitate.
+if (message !== null && !OTHER_RUNTIME) throw new Error(message)

@@ -49,8 +49,7 @@ export class WallClock {
    */
   at(steady: number): number {
     if (steady - this.#correctedAt >= CORRECT_EVERY_MS) this.#correct(steady)
-    const time = this.#offset + steady
-    return time > this.#minimum ? time : this.#minimum
+    return Math.max(this.#offset + steady, this.#minimum)
   }
 
   #correct(steady: number): void {

@@ -73,7 +73,7 @@ export async function lineRangesOf(
   pause: () => Promise<void>
 ): Promise<LineRange[]> {
   const ranges: LineRange[] = []
-  for (let start = 0; start < lines.length; ) {
+  for (let start = 0; start < lines.length;) {
     const newline = lines.indexOf(NEWLINE, start + SLICE_BYTES)
     const end = newline < 0 ? lines.length : newline + 1
     for (const range of lineRangesIn(lines.subarray(start, end), needle)) {
@@ -87,7 +87,7 @@ export async function lineRangesOf(
 
 function lineRangesIn(lines: Buffer, needle: Buffer | null): LineRange[] {
   const ranges: LineRange[] = []
-  for (let at = 0; at < lines.length; ) {
+  for (let at = 0; at < lines.length;) {
     const found = needle ? lines.indexOf(needle, at) : at
     if (found < 0) break
     const start = needle ? Math.max(at, lines.lastIndexOf(NEWLINE, found) + 1) : at

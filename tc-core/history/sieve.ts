@@ -71,7 +71,7 @@ export class Sieve {
   async *lines(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
     let rest = ''
     for await (const chunk of chunks) {
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         // The rest of a divided line is read alone, because joining two strings copies both.
         const end = chunk.indexOf(NEWLINE, rest === '' ? at + SLICE_BYTES : at) + 1 || chunk.length
         const slice = chunk.subarray(at, end)
@@ -92,7 +92,7 @@ export class Sieve {
   *#pick(text: string): Generator<string> {
     const first = this.#words[0]!
     const mayHaveWords = !this.#isOfTrace || text.search(first) >= 0
-    for (let start = 0; start < text.length; ) {
+    for (let start = 0; start < text.length;) {
       if (!this.#isOfTrace) {
         first.lastIndex = start
         const found = first.exec(text)

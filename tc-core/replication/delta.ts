@@ -36,7 +36,7 @@ export function* writeRanges(ranges: readonly Range[]): Generator<Buffer> {
 
 function* readRanges(table: readonly Buffer[]): Generator<Range> {
   for (const chunk of table) {
-    for (const r = new Reader(chunk); r.left > 0; ) yield { at: r.u53(), start: r.u53(), length: r.u53() }
+    for (const r = new Reader(chunk); r.left > 0;) yield { at: r.u53(), start: r.u53(), length: r.u53() }
   }
 }
 
@@ -84,7 +84,7 @@ export async function joinDelta(
     pieces = []
   }
   for (const [cursor, start, end] of partsOf(table, own, base)) {
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const piece = cursor.piece(at, end)
       if (piece) {
         pieces.push(piece)

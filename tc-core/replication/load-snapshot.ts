@@ -61,7 +61,7 @@ async function* read(
     return some
   }
   let found = 0
-  for (let done = 0, next = get(0); next; ) {
+  for (let done = 0, next = get(0); next;) {
     const some = await next
     if (!some.every((chunk) => chunk !== null)) throw new Missing()
     // The store reads the next chunks while these are processed.

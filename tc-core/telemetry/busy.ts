@@ -19,9 +19,7 @@ type CpuTimes = Readonly<Record<'at' | 'main' | 'all', number>>
 
 function cpuTimes(): CpuTimes {
   const ms = ({ user, system }: NodeJS.CpuUsage) => (user + system) / 1000
-  const all = process.cpuUsage()
-  // Before Node.js 22.19, only the time of all threads together is known.
-  return { at: performance.now(), main: ms(process.threadCpuUsage?.() ?? all), all: ms(all) }
+  return { at: performance.now(), main: ms(process.threadCpuUsage()), all: ms(process.cpuUsage()) }
 }
 
 /**

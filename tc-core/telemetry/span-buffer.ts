@@ -87,7 +87,7 @@ export class SpanBuffer implements SpanSink {
     // The system provides the buffer's pages only when they are written.
     const memory = (this.#memory ??= Buffer.allocUnsafeSlow(this.#max))
     if ((this.#blocks - this.#free.length + 1) * BLOCK + line.length > memory.length) return false
-    for (let from = 0; from < line.length; ) {
+    for (let from = 0; from < line.length;) {
       const used = part.length % BLOCK
       if (used === 0) part.blocks.push(this.#free.pop() ?? this.#blocks++)
       const copied = line.copy(memory, part.blocks.at(-1)! * BLOCK + used, from, from + BLOCK - used)

@@ -76,7 +76,7 @@ function readMessage(bytes: Buffer): GrpcMessage {
 
 function readEntry(bytes: Uint8Array): [key: string, value: string] {
   const entry: [string, string] = ['', '']
-  for (const r = protobuf.Reader.create(bytes); r.pos < r.len; ) {
+  for (const r = protobuf.Reader.create(bytes); r.pos < r.len;) {
     const tag = r.uint32()
     if (tag === TAG.key) entry[0] = r.string()
     else if (tag === TAG.value) entry[1] = r.string()

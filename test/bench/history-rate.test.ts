@@ -62,7 +62,7 @@ async function load(shops: readonly Shop[], first: number, count: number): Promi
 
 async function countFound({ server }: Shop): Promise<number> {
   const orders = new Set<string>()
-  for (let after: string | null = ''; after !== null; ) {
+  for (let after: string | null = ''; after !== null;) {
     const query = new URLSearchParams({ search: 'checkout', limit: '1000', ...(after && { after }) })
     const page: any = await (
       await fetch(`http://127.0.0.1:${server.healthPorts[0]}/api/v1/transactions?${query}`)

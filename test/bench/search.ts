@@ -28,7 +28,7 @@ const { values, positionals } = parseArgs({
 async function find({ healthPorts }: Server, search: string): Promise<{ xid: string; seconds: string }> {
   const start = performance.now()
   const found: TransactionSummary[] = []
-  for (let after: string | null = ''; after !== null; ) {
+  for (let after: string | null = ''; after !== null;) {
     const query = new URLSearchParams({ search, ...(after && { after }) })
     const page: any = await (await fetch(`http://127.0.0.1:${healthPorts[0]}/api/v1/transactions?${query}`)).json()
     if (page.unavailable?.length !== 0) throw new Error(JSON.stringify(page))

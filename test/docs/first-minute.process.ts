@@ -74,8 +74,8 @@ const commandWith = (word: string) => commandsOf('README.md').find((command) => 
 
 test('the example of a first route prints what its page shows', async (t) => {
   const [shown] = blocksOf('examples/first-route/README.md', 'text')
-  const guide = new Guide(t, { 'npx node': 'npx node --import ./examples/from-source.ts' })
-  t.deepEqual(linesOf(await guide.run('npx node examples/first-route/app.ts')), linesOf(shown!))
+  const guide = new Guide(t, { 'node examples': 'node --import ./examples/from-source.ts examples' })
+  t.deepEqual(linesOf(await guide.run('node examples/first-route/app.ts')), linesOf(shown!))
 })
 
 // Our coordinator speaks the protocol of a Java server. test/java has the gateway in front of real ones.

@@ -57,9 +57,9 @@ export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^npm install \.\/fastify-seata-/, 'test/upgrade/package.upgrade.ts'],
   [/^cd examples\/first-transaction/, 'test/interop/example.ts'],
   [/^npm run demo:cluster$/, 'test/kv/example-cluster.kv.ts'],
-  [/^npx node examples\/automation\//, 'test/kv/automation-example.kv.ts'],
-  [/^npx node examples\/shop\//, 'test/java/shop.java.ts'],
-  [/^npx node transfers.ts/, 'test/traces/jaeger.traces.ts'],
+  [/^node examples\/automation\//, 'test/kv/automation-example.kv.ts'],
+  [/^node examples\/shop\//, 'test/java/shop.java.ts'],
+  [/^node transfers.ts/, 'test/traces/jaeger.traces.ts'],
   [/^fastify-seata start --kv mysql:\S+ --host 0.0.0.0$/, 'test/kv/peers.kv.ts'],
   [/^helm (install|upgrade)/, 'test/deploy/api-server.kv.ts'],
   // The settings of Seata's clients, which get them as properties there.

@@ -48,7 +48,7 @@ export class Load {
 
   /** Resolves when `count` more transactions are done. It only fails if the load stands still, however slow the machine is. */
   async more(count: number, when = 'of the load'): Promise<void> {
-    for (const goal = this.done + count; this.done < goal; ) {
+    for (const goal = this.done + count; this.done < goal;) {
       const { done } = this
       await eventually(() => this.done > done, `the next transaction ${when}`)
     }

@@ -128,7 +128,7 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
   client.start()
   let sent = 0
   let last = performance.now()
-  for (let due = 0; sent < options.frames || (sent < maxFrames && !isEnough()); ) {
+  for (let due = 0; sent < options.frames || (sent < maxFrames && !isEnough());) {
     const now = performance.now()
     due = Math.min(due + ((now - last) * options.rate) / 1000, sent + MAX_FRAMES_A_TICK)
     last = now

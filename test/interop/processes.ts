@@ -28,8 +28,8 @@ export async function download(build: Promise<void>, registry: string): Promise<
 }
 
 const PACKAGES: Readonly<Record<string, string>> = {
-  javac: 'a Java development kit, 17 or later (Debian: openjdk-17-jdk-headless)',
-  java: 'a Java development kit, 17 or later (Debian: openjdk-17-jdk-headless)',
+  javac: 'a Java development kit, 25 or later',
+  java: 'a Java development kit, 25 or later',
   mvn: 'Apache Maven (Debian: maven)',
   mariadbd: 'MariaDB (Debian: mariadb-server)',
   mariadb: 'the client of MariaDB (Debian: mariadb-client)',

@@ -104,7 +104,7 @@ export class EtcdServers {
 
   /** Waits until at least `agreeing` members, by default a majority, agree on a leader, and returns it. */
   async leader(agreeing = Math.floor(this.#members.length / 2) + 1): Promise<number> {
-    for (const until = performance.now() + PATIENCE_MS; ; ) {
+    for (const until = performance.now() + PATIENCE_MS; ;) {
       const states = await Promise.all(this.#members.map((member) => this.#state(member)))
       const votes = new Map<string, number>()
       for (const state of states) if (state) votes.set(state.leader, (votes.get(state.leader) ?? 0) + 1)

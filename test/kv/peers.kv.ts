@@ -243,7 +243,7 @@ longTest('two peers need few statements: under load at both, and when they are i
   const total = 10_000
   let left = total
   const call = async (_: unknown, caller: number) => {
-    for (const client = clients[caller % 2]!; left-- > 0; ) {
+    for (const client = clients[caller % 2]!; left-- > 0;) {
       const { xid } = await client.begin()
       await client.register(xid, 'db', BranchType.AT, `t:${caller}`)
       t.is((await client.commit(xid)).globalStatus, GlobalStatus.Committed)

@@ -92,7 +92,7 @@ longTest('the files of a release are complete, and their examples run', async (t
 
   for (const name of ['fastify-seata', 'fastify-seata/client', 'fastify-seata-client']) {
     const program = `Object.defineProperty(process, 'version', { value: 'v20.20.0' }); import('${name}')`
-    await t.throwsAsync(node('--eval', program), { message: /needs Node.js 22.15 or later, but this is v20.20.0/ })
+    await t.throwsAsync(node('--eval', program), { message: /needs Node.js 26.10 or later, but this is v20.20.0/ })
   }
 
   cpSync(join(out, 'node_modules/fastify-seata/examples'), join(out, 'examples'), { recursive: true })

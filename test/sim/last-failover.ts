@@ -52,7 +52,7 @@ export class LastFailover {
   /** Waits until the records and chunks that newer snapshots replace are deleted. */
   async #swept(fragment: number): Promise<void> {
     const { time } = this.#cluster.network
-    for (const until = time.now + SWEPT_MS; ; ) {
+    for (const until = time.now + SWEPT_MS; ;) {
       const left = storedBeyond(this.#kv, fragment, RECORDS)
       if (left.length === 0) return
       if (time.now > until) throw new Breach(`after ${SNAPSHOTS} snapshots there are ${left.join(' and ')}`)

@@ -95,7 +95,7 @@ async function recover(restored: Restored, network: Network, kv: Kv, before: Sta
   victim.start()
   await operator.run()
   const replicas = new Replicas(cluster)
-  for (const end = network.time.now + REST_MS; ; ) {
+  for (const end = network.time.now + REST_MS; ;) {
     await machine.sleep(500)
     const left = [...replicas.left(kv), ...[...uncalled].map((id) => `branch ${id} was not called`)]
     if (left.length === 0) return

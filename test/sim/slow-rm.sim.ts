@@ -31,7 +31,7 @@ function slowClient(steady: Steady, seed: number) {
     connection.request(message, (answer) => {
       answered = answer
     })
-    for (const late = steady.time.now + 20_000; answered === undefined && steady.time.now < late; )
+    for (const late = steady.time.now + 20_000; answered === undefined && steady.time.now < late;)
       await steady.advance(10)
     return answered ?? null
   }

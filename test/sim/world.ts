@@ -463,7 +463,7 @@ class World implements Stage {
 
   /** Locks all rows again and again, until that succeeds and no other client is busy. */
   async #probeRows(): Promise<void> {
-    for (let all = false; !all || this.#isBusy; ) {
+    for (let all = false; !all || this.#isBusy;) {
       all = await this.#takeRows()
       await this.#pause(20)
     }

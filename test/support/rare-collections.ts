@@ -6,6 +6,5 @@ export function collectRarely(): void {
   setFlagsFromString('--no-parallel-scavenge')
   setFlagsFromString('--heap-growing-percent=300')
   // Each fragment allocates megabytes of buffers, and V8 would collect the whole heap after every 64 MiB of them.
-  // V8 prints an error for a flag that it does not know, so only the version that the scripts use gets this one.
-  if (process.versions.node.startsWith('24.')) setFlagsFromString('--external-memory-accounted-in-global-limit')
+  setFlagsFromString('--external-memory-accounted-in-global-limit')
 }

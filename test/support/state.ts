@@ -26,5 +26,5 @@ export function restore(state: State, chunks: Iterable<Buffer>): void {
 
 /** Reads the effects of a record in order. */
 export function readEffects(payload: Buffer, take: (effect: Effect) => void): void {
-  for (const r = new Reader(payload); r.left > 0; ) take(readEffect(r))
+  for (const r = new Reader(payload); r.left > 0;) take(readEffect(r))
 }

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as ourArguments from '../../plugin/commands/common/arguments.ts'
 import * as ourConfig from '../../plugin/config/config.ts'
 import type * as ourOptions from '../../plugin/config/options/options.ts'

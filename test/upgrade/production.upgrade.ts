@@ -41,7 +41,7 @@ function placeOrders(client: Awaited<ReturnType<typeof entry.createClient>>) {
   })
   return {
     async more(): Promise<void> {
-      for (const goal = told.size + ORDERS_PER_STEP; told.size < goal; ) {
+      for (const goal = told.size + ORDERS_PER_STEP; told.size < goal;) {
         const { size } = told
         await eventually(() => told.size > size, 'the next order')
       }

@@ -1,4 +1,4 @@
-// Writes the data sets of a released version that `test:upgrade` opens: `npx node test/upgrade/store.ts COMMIT`, once with each release.
+// Writes the data sets of a released version that `test:upgrade` opens: `node test/upgrade/store.ts COMMIT`, once with each release.
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { Cluster } from '../e2e/cluster.ts'

@@ -40,7 +40,7 @@ export async function select(
 async function fitting(operations: Operations, filter: TransactionFilter): Promise<Selection> {
   const selected: Selected[] = []
   const unavailable = new Set<number>()
-  for (let after: Cursor | null | undefined; after !== null; ) {
+  for (let after: Cursor | null | undefined; after !== null;) {
     const page = await operations.transactions(filter, { limit: MAX_AT_ONCE, ended: false, ...(after && { after }) })
     if (page.matches! > MAX_AT_ONCE)
       throw new Refused(409, `${page.matches} transactions fit, and ${MAX_AT_ONCE} is the limit: use more filters`)

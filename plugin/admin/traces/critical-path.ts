@@ -129,7 +129,7 @@ export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[]
    */
   const open = new Map<number, Open>()
   let before: SpanNode | undefined
-  for (let from = root.start; from < root.end - PRECISION_MS; ) {
+  for (let from = root.start; from < root.end - PRECISION_MS;) {
     while (waiting.length > 0 && waiting.at(-1)!.span.start <= from) {
       const next = waiting.pop()!
       if (next.end > (open.get(next.rank)?.end ?? 0)) open.set(next.rank, next)

@@ -121,7 +121,7 @@ export class PhaseTwo implements Resource {
    */
   async deleteOld(isClosed: () => boolean): Promise<void> {
     const { settings, transactions, schema } = this.#parts
-    for (let after = ''; !isClosed(); ) {
+    for (let after = ''; !isClosed();) {
       const rows = await schema.withLog((undoLog, session) => undoLog.old(session, settings.retention, after))
       if (rows.length === 0) return
       const ended: LoggedBranch[] = []

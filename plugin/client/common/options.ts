@@ -21,8 +21,7 @@ export type Nested = 'outside' | 'join'
 
 /** A pool of `pg`, of `mysql2` or of `mysql2/promise`. The drivers are optional, so their types cannot be imported. */
 export type DatabasePool =
-  | { readonly totalCount: number; connect(): Promise<unknown> }
-  | { getConnection(...args: never[]): unknown }
+  { readonly totalCount: number; connect(): Promise<unknown> } | { getConnection(...args: never[]): unknown }
 
 /** See docs/reference/client.md. All times are in ms. */
 export interface ClientOptions {

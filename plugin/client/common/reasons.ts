@@ -66,7 +66,7 @@ export function withReason<T extends Error>(error: T, reason = error.message): T
 /** An error and its causes, the outermost first. */
 function chainOf(error: unknown): Thrown[] {
   const chain: Thrown[] = []
-  for (let next = error; typeof next === 'object' && next !== null && chain.length < MAX_DEPTH; ) {
+  for (let next = error; typeof next === 'object' && next !== null && chain.length < MAX_DEPTH;) {
     chain.push(next)
     next = (next as Thrown).cause ?? (next as Thrown).errors?.[0]
   }

@@ -61,7 +61,7 @@ export class Discovery {
   async #follow(): Promise<void> {
     const { signal } = this.#stop
     let url = this.#urls[this.#runtime.below(this.#urls.length)]!
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       const hadLogin = Boolean(this.#token)
       try {
         this.#token ??= await this.#login(url)

@@ -226,7 +226,7 @@ export class Servers implements ServerOwner {
       let cause: Error | undefined
       let hasSpareAttempt = true
       let lateAnswers = 0
-      for (let failures = 0; ; ) {
+      for (let failures = 0; ;) {
         if (this.#isClosed) throw clientClosed(xid)
         const chosen = this.#choose(xid)
         // A request that has only one attempt does not spend it on a connection that is probably lost.

@@ -24,12 +24,9 @@ export function watchStream(stream: ClientHttp2Stream): () => boolean {
       : stream.id! > goAway.lastStreamId
 }
 
-/** Whether the built-in `fetch` speaks HTTP/2 over TLS, as it does from Node.js 26 on. */
-export const HAS_HTTP2_FETCH = Number.parseInt(process.versions.undici ?? '', 10) >= 8
-
 /** `fetch` passes every body as a generator, even a short text. Undici can send that only once, unlike a buffer. */
 export function needsBuffer(origin: string, headers: Record<string, unknown>, body: unknown): body is Body {
-  if (!HAS_HTTP2_FETCH || !origin.startsWith('https:')) return false
+  if (!origin.startsWith('https:')) return false
   const length = Object.entries(headers).find(([name]) => name.toLowerCase() === 'content-length')?.[1]
   return Object.prototype.toString.call(body) === '[object AsyncGenerator]' && Number(length) <= MAX_KEPT_BODY_BYTES
 }
@@ -38,7 +35,7 @@ export function needsBuffer(origin: string, headers: Record<string, unknown>, bo
 export async function bufferIfReady(body: Body): Promise<Buffer | Body> {
   const chunks: Uint8Array[] = []
   const nextTurn = setImmediate()
-  for (let bytes = 0; ; ) {
+  for (let bytes = 0; ;) {
     const next = body.next()
     const step = await Promise.race([next, nextTurn])
     if (step?.done) return Buffer.concat(chunks)

@@ -18,7 +18,7 @@ import {
   XID_SPELLINGS
 } from './headers.ts'
 
-/** Newer versions of Node.js keep the real host and port of a request under a symbol of this name. */
+/** Node.js keeps the real host and port of a request under a symbol of this name. Bun and Deno may lack it. */
 const AUTHORITY = 'kAuthority'
 /** The requests of `reply.from` that have the XID already. All clients of the process see each request. */
 const forwarded = new WeakSet<ClientRequest>()
@@ -133,8 +133,8 @@ function statusOf(request: ClientRequest): number | undefined {
 }
 
 /**
- * The request's origin, if it is in `origins`. A request does not show its port. Newer versions of Node.js keep the
- * port under a symbol; otherwise it is in `Host`, unless the caller has set that header.
+ * The request's origin, if it is in `origins`. A request does not show its port. Without the symbol AUTHORITY, the
+ * port is in `Host`, unless the caller has set that header.
  */
 function listedOrigin(
   request: ClientRequest,

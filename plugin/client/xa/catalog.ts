@@ -80,7 +80,7 @@ export class Catalog {
         }
       }
     }
-    for (let count = -1; count < followed.size; ) {
+    for (let count = -1; count < followed.size;) {
       count = followed.size
       for (const access of ACCESSES) follow('alias', all[access], access)
       follow('call', all.calls)

@@ -13,6 +13,4 @@ export type Integer = number | `${number}` | `${number}_${string}`
 export type Size = Integer | `${number}${'b' | 'B' | `${Choice<'k' | 'm' | 'g' | 't'>}${'' | 'i'}${'' | 'b' | 'B'}`}`
 /** A number in the unit of the option, or a text such as `'30s'` or `'PT1M30S'`. */
 export type Duration =
-  | Integer
-  | `${number}${Choice<'ms' | 's' | 'm' | 'min' | 'h' | 'd'>}`
-  | `${Choice<'p' | 'pt'>}${number}${string}`
+  Integer | `${number}${Choice<'ms' | 's' | 'm' | 'min' | 'h' | 'd'>}` | `${Choice<'p' | 'pt'>}${number}${string}`

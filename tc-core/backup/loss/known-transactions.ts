@@ -18,7 +18,7 @@ export function transactionsIn(records: readonly Record[]): KnownTransaction[] {
     if (term < newestTerm) continue
     newestTerm = term
     try {
-      for (const r = new Reader(payload); r.left > 0; ) {
+      for (const r = new Reader(payload); r.left > 0;) {
         const effect = readEffect(r)
         const { xid } = effect
         const isStatus = effect.type === StatusChanged.code || effect.type === SessionEnded.code

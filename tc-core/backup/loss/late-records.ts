@@ -29,7 +29,7 @@ export async function withLateRecords(
   if (around === null) return kept
   const values = new Map<number, Buffer>()
   // The new log begins behind the last record that is found, so the search goes on from there.
-  for (let first = Math.max(kept.stored.index + 1, around - REACH), end = around; first <= end + REACH; ) {
+  for (let first = Math.max(kept.stored.index + 1, around - REACH), end = around; first <= end + REACH;) {
     const found = await readRange(log, (n) => log.keys.entry(n), first, end + REACH)
     for (const [n, bytes] of found) values.set(n, bytes)
     first = end + REACH + 1

@@ -18,7 +18,7 @@ export interface Remains {
 /** @param snapshots indexes behind which the log may go on after a gap of any length */
 export async function readRemains(log: LogAccess, after: number, snapshots: readonly number[] = []): Promise<Remains> {
   const values = new Map<number, Buffer>()
-  for (let first = after + 1, next: number | null = null; Number.isFinite(first); ) {
+  for (let first = after + 1, next: number | null = null; Number.isFinite(first);) {
     for (const [n, bytes] of await readRange(log, (n) => log.keys.entry(n), first, first + BATCH - 1))
       values.set(n, bytes)
     first += BATCH

@@ -155,7 +155,7 @@ export class ClusterLog {
 
   async #read(): Promise<void> {
     const options = this.#options
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const first = this.#index + 1
       const anchor = this.#anchor
       const names = Array.from({ length: BATCH }, (_, i) => this.#keys.entry(first + i))
@@ -262,7 +262,7 @@ export class ClusterLog {
     const key = this.#keys.probe(node)
     const probe = ++this.#probes
     await retry(this.#options, () => lane.set(key, Buffer.from(`${writer}:${probe}`)))
-    for (const since = now(); !abandoned(); ) {
+    for (const since = now(); !abandoned();) {
       const index = this.#index + 1
       const anchor = this.#anchor
       const names = [key, this.#keys.entry(index), anchor?.key ?? key]

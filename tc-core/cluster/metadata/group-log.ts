@@ -56,7 +56,7 @@ export class GroupLog {
   async change(change: GroupChange, expired: () => boolean): Promise<GroupAnswer> {
     const { writer, node } = this.#options
     const options = { ...this.#options, keys: this.#keys, abandoned: () => expired() || this.#options.abandoned() }
-    for (let isThorough = !this.#hasRead; ; ) {
+    for (let isThorough = !this.#hasRead; ;) {
       await this.#read(options, isThorough)
       this.#hasRead = true
       const next = changed(this.#state, change)

@@ -42,7 +42,7 @@ export function packTransactions(
   from: number,
   bytes: number
 ): Pick<KnownFragment, 'recent' | 'recentFrom'> {
-  for (let count = all.length; ; ) {
+  for (let count = all.length; ;) {
     const recent = deflateSync(JSON.stringify(all.slice(all.length - count))).toString('base64')
     const left = all.at(-count - 1)
     if (recent.length <= bytes || count === 0) return { recent, recentFrom: Math.max(from, left ? left[1] + 1 : 0) }

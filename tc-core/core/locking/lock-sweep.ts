@@ -66,7 +66,7 @@ export class Sweep implements Due {
   due(): void {
     const f = this.#f
     this.#round ??= f.state.locks.foreign.values()
-    for (let n = 0; n < SLICE; ) {
+    for (let n = 0; n < SLICE;) {
       const { value: owner } = this.#round.next()
       if (!owner) {
         this.#round = null

@@ -61,7 +61,7 @@ export function readLockKey(xid: string, lockKey: string, max: number): LockKey 
   /** Tables and keys read so far. Those that name no row count too, because they also take time. */
   let looks = 0
   const most = 2 * max
-  for (let at = 0; at < lockKey.length && rows.length <= max && looks++ <= most; ) {
+  for (let at = 0; at < lockKey.length && rows.length <= max && looks++ <= most;) {
     const semicolon = lockKey.indexOf(';', at)
     const end = semicolon < 0 ? lockKey.length : semicolon
     const part = lockKey.slice(at, end)

@@ -11,8 +11,7 @@ import type { Refusal } from './possible.ts'
 
 /** Without an actor, only the plan is wanted. Without an action, the hold is to end. */
 export type Order =
-  | { readonly action: Action; readonly actor: Actor | null }
-  | { readonly action: null; readonly actor: Actor }
+  { readonly action: Action; readonly actor: Actor | null } | { readonly action: null; readonly actor: Actor }
 
 type Fields = Readonly<Record<string, unknown>>
 

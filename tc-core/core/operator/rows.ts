@@ -11,13 +11,13 @@ import { locksRows } from '../model/modes.ts'
 function eachRow(lockKey: string, each: (table: string, from: number, to: number) => boolean): void {
   // Both searches go on where they ended, because a key without commas may have thousands of tables.
   let comma = -1
-  for (let at = 0; at < lockKey.length; ) {
+  for (let at = 0; at < lockKey.length;) {
     const semicolon = lockKey.indexOf(';', at)
     const end = semicolon < 0 ? lockKey.length : semicolon
     const colon = lockKey.indexOf(':', at)
     if (colon < 0 || colon > end || isBlank(lockKey, colon + 1, end)) return
     const table = lockKey.slice(at, colon)
-    for (let from = colon + 1; from <= end; ) {
+    for (let from = colon + 1; from <= end;) {
       if (comma < from) comma = lockKey.indexOf(',', from)
       if (comma < 0) comma = lockKey.length
       const to = Math.min(comma, end)

@@ -63,7 +63,7 @@ export class Backlog {
   scan(bytes: Buffer): Scanned {
     const starts: number[] = []
     const transactions: (Transaction | null)[] = []
-    for (const r = this.#r.reset(bytes, 0, bytes.length); r.left > 0; ) {
+    for (const r = this.#r.reset(bytes, 0, bytes.length); r.left > 0;) {
       const start = r.pos
       skipEffect(r)
       starts.push(start)

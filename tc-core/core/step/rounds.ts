@@ -13,9 +13,7 @@ import { Progress } from './progress.ts'
 
 /** A home's answer to the question of a round. */
 export type RoundAnswer =
-  | MessageOf<typeof LockResult>
-  | MessageOf<typeof LockQueryResult>
-  | MessageOf<typeof StatusQueryResult>
+  MessageOf<typeof LockResult> | MessageOf<typeof LockQueryResult> | MessageOf<typeof StatusQueryResult>
 
 interface OpenRound {
   readonly requests: readonly Request[]

@@ -29,12 +29,7 @@ export const isBusy = (error: unknown): boolean => codeOf(error) === Code.Busy
 
 /** To be called after any failure. A transaction that stayed open would take later writes, and never commit them. */
 export function rollBack(db: DatabaseSync): void {
-  // Node.js 22.15 has no `isTransaction`.
-  try {
-    db.exec('ROLLBACK')
-  } catch (error) {
-    if (!/no transaction is active/.test((error as Error).message)) throw error
-  }
+  if (db.isTransaction) db.exec('ROLLBACK')
 }
 
 /** @param path the path of the database */

@@ -102,10 +102,10 @@ export class CommitFlush {
 
 function rewrite(fd: number): void {
   const part = Buffer.allocUnsafe(COPY_BYTES)
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const length = readSync(fd, part, 0, part.length, at)
     if (length === 0) return
-    for (let done = 0; done < length; ) done += writeSync(fd, part, done, length - done, at + done)
+    for (let done = 0; done < length;) done += writeSync(fd, part, done, length - done, at + done)
     at += length
   }
 }

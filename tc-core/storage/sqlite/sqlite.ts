@@ -192,7 +192,7 @@ class SqliteThread {
         this.#worker = worker
         resolve()
       })
-      worker.on('error', (error) => {
+      worker.on('error', (error: Error) => {
         reject(error)
         this.#threadEnded(error.message)
       })

@@ -85,10 +85,8 @@ function moveFromFirstLayout(db: DatabaseSync): void {
   const isThere = db.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 'kv'").get() !== undefined
   if (isThere) {
     const tables = new Tables(db)
-    // Not with `iterate`: Node.js 22.15 frees a statement while its iterator still needs it.
-    const next = db.prepare('SELECT k, v FROM kv WHERE k > ? ORDER BY k LIMIT 1')
-    let row = db.prepare('SELECT k, v FROM kv ORDER BY k LIMIT 1').get()
-    for (; row; row = next.get(row.k as string)) tables.setIfAbsent(row.k as string, row.v as Uint8Array)
+    for (const { k, v } of db.prepare('SELECT k, v FROM kv ORDER BY k').iterate())
+      tables.setIfAbsent(k as string, v as Uint8Array)
     db.exec('DROP TABLE kv')
   }
   db.exec("CREATE VIEW kv AS SELECT 'made by a later version' AS unreadable")
@@ -211,8 +209,7 @@ export class Tables {
 }
 
 function statementsOf(db: DatabaseSync, table: string, key: string) {
-  // Node.js 22.15 binds some empty buffers as NULL.
-  const insert = `INSERT INTO ${table} (${key}, v) VALUES (?, coalesce(?, x'')) ON CONFLICT`
+  const insert = `INSERT INTO ${table} (${key}, v) VALUES (?, ?) ON CONFLICT`
   return {
     insert: db.prepare(`${insert} DO NOTHING`),
     upsert: db.prepare(`${insert} DO UPDATE SET v = excluded.v`),

@@ -112,7 +112,7 @@ function readHeader(header: Header, streams: Buffer): Archive {
 function unpackLzma2(packed: Buffer, size: number): Buffer {
   let total = 0
   let pieces = 0
-  for (let pos = 0; packed.readUInt8(pos) !== 0; ) {
+  for (let pos = 0; packed.readUInt8(pos) !== 0;) {
     const control = packed.readUInt8(pos)
     const low = packed.readUInt16BE(pos + 1) + 1
     // An uncompressed chunk, or a compressed one: then the size has five more bits, and a byte with parameters may

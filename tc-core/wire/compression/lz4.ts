@@ -38,7 +38,7 @@ function unpackFrame(body: Buffer, out: Unpacked): void {
 }
 
 function unpackBlocks(body: Buffer, out: Unpacked): void {
-  for (let pos = 0; ; ) {
+  for (let pos = 0; ;) {
     if (pos + BLOCK_HEADER_BYTES > body.length || body.toString('latin1', pos, pos + 8) !== BLOCK_MAGIC)
       throw new Error('it is not an LZ4 block')
     const method = body.readUInt8(pos + 8) & 0xf0

@@ -16,7 +16,7 @@ async function unanswered(isGo: boolean) {
   const client = new Peer(machine.connect(steady.cluster.addresses[0]!))
   every(machine, 5_000, () => client.send(MessageType.Ping, 0))
   const until = async (condition: () => boolean) => {
-    for (const late = steady.time.now + 60_000; !condition() && steady.time.now < late; ) await steady.advance(50)
+    for (const late = steady.time.now + 60_000; !condition() && steady.time.now < late;) await steady.advance(50)
   }
   const ask = async (message: Message) => {
     let answer: Message | undefined

@@ -18,7 +18,7 @@ function after(list: readonly TransactionSummary[], cursor: Cursor | undefined):
 
 async function everything(fake: FakeFragments, limit: number, ended: boolean): Promise<string[]> {
   const all: string[] = []
-  for (let next: Cursor | null | undefined; next !== null; ) {
+  for (let next: Cursor | null | undefined; next !== null;) {
     const page = await fake.operations.transactions({}, { limit, ended, ...(next && { after: next }) })
     all.push(...page.items.map(({ xid }) => xid))
     next = page.next

@@ -1,6 +1,6 @@
 // The routing table row by row, the ring, and the XIDs that the gateway proposes.
 import test from 'ava'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { treatmentOf } from '../../../gateway/clients/treatment.ts'
 import { Ring } from '../../../gateway/routing/ring.ts'
 import { fragmentOfXid } from '../../../gateway/routing/route.ts'

@@ -127,7 +127,7 @@ test("requests that Seata's raft server was sent get the same answer, byte for b
     new Promise<ReturnType<typeof read>>((resolve, reject) => {
       const chunks: Buffer[] = []
       const socket = connect(Number(new URL(url).port), '127.0.0.1', () => socket.write(asked))
-      socket.on('data', (chunk) => chunks.push(chunk))
+      socket.on('data', (chunk: Buffer) => chunks.push(chunk))
       socket.once('error', reject).once('end', () => resolve(read(Buffer.concat(chunks))))
     })
 

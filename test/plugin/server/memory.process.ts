@@ -39,7 +39,7 @@ test('begins that do not fit are refused, running transactions go on, and later 
   }
   // A garbage collection measures the heap anew, and may find it above the limit. Then several must end first.
   let fits = false
-  for (const half = xids.length / 2; xids.length > half && !fits; ) fits = await replaced()
+  for (const half = xids.length / 2; xids.length > half && !fits;) fits = await replaced()
   t.true(fits, 'where some have ended another fits')
 
   await first.kill('SIGKILL')

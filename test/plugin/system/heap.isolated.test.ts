@@ -19,7 +19,6 @@ test('a small heap may grow much before it is collected, and a large one as V8 d
     return next
   }
   t.is(told.shift(), '--no-allocation-site-pretenuring')
-  if (process.versions.node.startsWith('24.')) t.is(told.shift(), '--no-memory-reducer-favors-memory')
   t.deepEqual(told, ['--heap-growing-percent=400'])
   const alive: number[][] = Array.from({ length: 100 }, () => new Array(131_072).fill(1.5))
   await collected()

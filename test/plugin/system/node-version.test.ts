@@ -9,9 +9,9 @@ test('the oldest supported Node.js is the one in package.json', (t) => {
 })
 
 test('older versions get an error message, and all others none', (t) => {
-  for (const version of ['v20.20.2', 'v22.14.9', 'v18.0.0'])
-    t.is(tooOld(version), `fastify-seata needs Node.js 22.15 or later, but this is ${version}`)
-  for (const version of ['v22.15.0', 'v22.20.1', 'v24.0.0', 'v100.0.0']) t.is(tooOld(version), null)
+  for (const version of ['v20.20.2', 'v26.9.9', 'v24.24.0'])
+    t.is(tooOld(version), `fastify-seata needs Node.js 26.10 or later, but this is ${version}`)
+  for (const version of ['v26.10.0', 'v26.15.1', 'v27.0.0', 'v100.0.0']) t.is(tooOld(version), null)
 })
 
 /** Names that Node 20 does not have. An import of one fails before any of our code runs. */

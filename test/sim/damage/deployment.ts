@@ -170,7 +170,7 @@ export class Deployment {
   }
 
   async within(ms: number, isTrue: () => boolean): Promise<boolean> {
-    for (const until = this.time.now + ms; !isTrue() && this.time.now < until; ) await this.outside.sleep(100)
+    for (const until = this.time.now + ms; !isTrue() && this.time.now < until;) await this.outside.sleep(100)
     return isTrue()
   }
 }

@@ -107,7 +107,7 @@ export class Recovery {
       values.get(key)?.equals(bytes) || numberIn(key) <= fragments[Number(/:(\d+)}/.exec(key)![1])]!.has
     for (const [key, bytes] of records) {
       if (!isKept(key, bytes)) continue
-      for (const r = new Reader(decodeRecord(bytes, numberIn(key), key).payload); r.left > 0; )
+      for (const r = new Reader(decodeRecord(bytes, numberIn(key), key).payload); r.left > 0;)
         effects.push(readEffect(r))
     }
     const history = [...values].flatMap(([key, bytes]) => (key.includes(':h:') ? linesOf(bytes) : [])).join()

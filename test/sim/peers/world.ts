@@ -120,7 +120,7 @@ export class PeersWorld {
     if (has('deliberateRestore', 0.02)) return deliberateRestore(site)
     for (const [name, run] of Object.entries(BAD_MOMENTS)) if (has(name, 0.02)) return run(site)
     if (has('age', 0.06)) await this.#startOnOldStore()
-    for (let count = random.pick([1, 2, 2, 3, 3, 5]); site.peers.size < count; ) site.start()
+    for (let count = random.pick([1, 2, 2, 3, 3, 5]); site.peers.size < count;) site.start()
     await site.serves('after the start')
     await this.#calm('after the start')
     for (let left = 1 + random.below(2); left > 0 && this.#options.faults !== false; left--) {

@@ -251,7 +251,7 @@ export class Harness {
 /** Packs everything that can be packed. */
 export function packAll(state: State): void {
   // The first round only finds out what is idle.
-  for (let rounds = 2; rounds > 0; ) if (state.packIdle(Number.POSITIVE_INFINITY)) rounds--
+  for (let rounds = 2; rounds > 0;) if (state.packIdle(Number.POSITIVE_INFINITY)) rounds--
 }
 
 export function clientOf(version: string, applicationId = 'app'): Client {

@@ -50,7 +50,7 @@ test('kill -9 and restart: every transaction that ended is found', async (t) => 
   await load.connect()
   await eventually(isQuiet, 'the end of all transactions once more')
   const found = new Map<string, TransactionSummary>()
-  for (let after = ''; ; ) {
+  for (let after = ''; ;) {
     const page = await get<Page>(`transactions?ended=true&limit=200${after}`)
     for (const one of page.items) found.set(one.xid, one)
     if (!page.next) break

@@ -1,6 +1,6 @@
 // Deltas in the store: a reader gets the bytes of the whole snapshot, damage is noticed, and a base stays exactly as long as it is needed.
 import test from 'ava'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { findLeads, saveSnapshot, trim } from '../../../tc-core/replication/barrier.ts'
 import { searchLeftovers } from '../../../tc-core/replication/chunk-sweep.ts'
 import { claim } from '../../../tc-core/replication/claim.ts'

@@ -1,6 +1,7 @@
 // Invalid streams: random bytes, and damaged frames of real peers. The reader refuses them or continues; it never loops.
 import test from 'ava'
-import fc, { type Arbitrary } from 'fast-check'
+import type { Arbitrary } from 'fast-check'
+import * as fc from 'fast-check'
 import { Reader } from '../../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../../tc-core/base/fields.ts'
 import { decompress, isKnownCompressor } from '../../../tc-core/wire/compression/compress.ts'

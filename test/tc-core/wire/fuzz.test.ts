@@ -1,6 +1,6 @@
 // Every message in every form: values generated from its schema survive encoding and decoding, and a truncated body is reported as incomplete.
 import test from 'ava'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Reader, ShortInput, Writer } from '../../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../../tc-core/base/fields.ts'
 import { type AnyMessage, skipFields } from '../../../tc-core/base/schema.ts'

@@ -1,6 +1,7 @@
 // Generates messages from their schemas. A new schema needs no change here, a new field type one line.
 // FUZZ_SEED and FUZZ_FACTOR select other runs and more of them. A failure prints its seed and the smallest case.
-import fc, { type Arbitrary } from 'fast-check'
+import type { Arbitrary } from 'fast-check'
+import * as fc from 'fast-check'
 import * as fields from '../../../tc-core/base/fields.ts'
 import type { AnyMessage, Schema } from '../../../tc-core/base/schema.ts'
 import * as m from '../../../tc-core/wire/messages/index.ts'

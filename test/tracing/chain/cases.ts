@@ -1,5 +1,5 @@
 // The orders that the judge places: every way into the chain, and every fault at every place.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Fault, MODES, type Order, PROXIES, SERVICES } from './order.ts'
 
 const CALLERS = ['no trace', 'sampled', 'unsampled', 'with baggage'] as const

@@ -27,7 +27,7 @@ export function scan(text: string, dialect: Dialect): Scanned {
   const skipped = SKIPPED[dialect]
   const quotes = new Map<number, Token>()
   let bare = ''
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     skipped.lastIndex = at
     const found = skipped.exec(text)
     if (!found) return { bare: bare + text.slice(at), quotes }
@@ -52,7 +52,7 @@ function tokenOf(quoted: string, markLength = 1): Token {
 function endOfComment(text: string, from: number): number {
   const marks = /\/\*|\*\//g
   marks.lastIndex = from
-  for (let depth = 1; depth > 0; ) {
+  for (let depth = 1; depth > 0;) {
     const mark = marks.exec(text)
     if (!mark) return text.length
     depth += mark[0] === '/*' ? 1 : -1

@@ -7,15 +7,13 @@ import { openRedis } from '../../../../gateway/discovery/registry/redis.ts'
 import { openZooKeeper } from '../../../../gateway/discovery/registry/zookeeper.ts'
 import { createCertificate } from '../../../plugin/security/tls/certificates.ts'
 import type { TestContext } from '../../../support/context.ts'
-import { IS_NODE_22, newerNodeTest } from '../../../support/newer-node.ts'
 import { StandIn } from '../../../tc-core/storage/redis/stand-in.ts'
 import { FakeZooKeeper } from './fake-zookeeper.ts'
 import { HttpRegistry, open } from './http-registry.ts'
 
 const [known, unknown] = [createCertificate(), createCertificate()]
 // As NODE_EXTRA_CA_CERTS does at the start of a process.
-if (!IS_NODE_22)
-  test.before(() => nodeTls.setDefaultCACertificates([...nodeTls.getCACertificates('default'), known.cert]))
+test.before(() => nodeTls.setDefaultCACertificates([...nodeTls.getCACertificates('default'), known.cert]))
 
 const START = {
   async http(t, tls) {
@@ -35,7 +33,7 @@ const START = {
 } satisfies Record<string, (t: TestContext, tls: typeof known) => Promise<ReturnType<typeof open>>>
 
 for (const [name, start] of Object.entries(START)) {
-  newerNodeTest(`${name}: a certificate of a known authority is accepted, others are refused`, async (t) => {
+  test.serial(`${name}: a certificate of a known authority is accepted, others are refused`, async (t) => {
     const registry = await start(t, known)
     await registry.keep()
     await registry.remove()

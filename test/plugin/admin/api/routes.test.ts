@@ -98,7 +98,7 @@ test('transactions are found by filters and page by page', async (t) => {
     [xids[2]]
   )
   const seen: string[] = []
-  for (let next: string | null = ''; next !== null; ) {
+  for (let next: string | null = ''; next !== null;) {
     const { body } = await get(`/transactions?limit=2${next && `&after=${next}`}`)
     t.is(body.matches, 5)
     seen.push(...body.items.map(({ xid }: any) => xid))

@@ -1,6 +1,6 @@
 // What the other callers of Seata's console need: seata-k8s, the naming server's groups, proxies; and that no input causes a failure.
 import test from 'ava'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { startApp } from '../../../support/app.ts'
 import { slowTest } from '../../../support/slow-test.ts'
 import { openConsole } from './console.ts'

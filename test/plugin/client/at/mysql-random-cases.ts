@@ -1,5 +1,5 @@
 // Random statements over all kinds of columns of MySQL and MariaDB: after the rollback, the tables are the same byte for byte. SEED and RUNS choose other runs.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { atTest } from './harness.ts'
 
 // Each value is SQL.
@@ -167,8 +167,7 @@ atTest(
     await fc.assert(property, {
       seed: Number(process.env.SEED ?? 1),
       numRuns,
-      endOnFailure: true,
-      includeErrorInReport: true
+      endOnFailure: true
     })
     t.true(changed > numRuns / 2)
   },

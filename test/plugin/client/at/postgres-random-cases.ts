@@ -1,5 +1,5 @@
 // Random statements over all kinds of columns: after the rollback, the tables are the same byte for byte. SEED and RUNS choose other runs.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { atSql } from '../../../../plugin/client/at/migration.ts'
 import { IS_LONG } from '../../../support/runs.ts'
 import { type AtDatabase, atTest, type Service } from './harness.ts'
@@ -126,8 +126,7 @@ async function assertUndone(database: AtDatabase, service: Service, work: (befor
 const RUNS = {
   seed: Number(process.env.SEED ?? 1),
   numRuns: Number(process.env.RUNS ?? (IS_LONG ? 100 : 10)),
-  endOnFailure: true,
-  includeErrorInReport: true
+  endOnFailure: true
 }
 
 atTest(

@@ -201,7 +201,7 @@ longTest('an app can bundle the client with webpack', async (t) => {
     const seata = await createClient({ applicationId: 'shop', servers: ['${server()}'] })
     console.log(await seata.transaction({}, () => 'committed').finally(seata.close))`
   )
-  const stats = await webpack({ mode: 'none', target: 'node22', entry, output: { path } })
+  const stats = await webpack({ mode: 'none', target: 'node26', entry, output: { path } })
   t.is((await promisify(execFile)(process.execPath, [join(path, 'main.js')])).stdout, 'committed\n')
   t.is(stats.toString('errors-only'), '')
   t.true(readdirSync(path).length < 10)

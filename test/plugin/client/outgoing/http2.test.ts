@@ -4,18 +4,15 @@ import { constants, createSecureServer, type ServerHttp2Stream } from 'node:http
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
-import { Agent, fetch, RetryAgent } from 'undici'
+import { Agent, fetch } from 'undici'
 import { createClient } from '../../../../plugin/client/index.ts'
-import { bufferIfReady, HAS_HTTP2_FETCH, MAX_KEPT_BODY_BYTES } from '../../../../plugin/client/outgoing/http2.ts'
+import { bufferIfReady, MAX_KEPT_BODY_BYTES } from '../../../../plugin/client/outgoing/http2.ts'
 import { silentLog } from '../../../support/log.ts'
-import { newerNodeTest } from '../../../support/newer-node.ts'
-import { skipUnless } from '../../../support/skip.ts'
 import { createCertificate } from '../../security/tls/certificates.ts'
 import { sharedCoordinator } from '../routes/service.ts'
 
 const server = sharedCoordinator()
 const { cert, key } = createCertificate()
-const RETRY = { methods: ['GET', 'POST'], errorCodes: ['UND_ERR_SOCKET', 'UND_ERR_INFO', 'ERR_HTTP2_STREAM_ERROR'] }
 
 /** The service speaks only HTTP/2. It answers each request with its body, but gives the second one to `disturb`. */
 async function start(t: ExecutionContext, disturb: (stream: ServerHttp2Stream, first: number) => void) {
@@ -38,8 +35,7 @@ async function start(t: ExecutionContext, disturb: (stream: ServerHttp2Stream, f
   })
   const agent = new Agent({ allowH2: true, connect: { ca: cert }, connections: 1 })
   t.teardown(() => Promise.all([seata.close(), agent.destroy(), service.close()]).then(() => {}))
-  // Unlike the undici of Node.js 26, this version repeats such a call only if it is told to.
-  const dispatcher = new RetryAgent(agent, { ...RETRY, minTimeout: 1 } as never).compose(seata.interceptor)
+  const dispatcher = agent.compose(seata.interceptor)
   const call = async (body?: string) =>
     (await fetch(origin, { dispatcher, method: body ? 'POST' : 'GET', body })).text()
   await call()
@@ -48,12 +44,12 @@ async function start(t: ExecutionContext, disturb: (stream: ServerHttp2Stream, f
 
 const goAwayBefore = ({ session }: ServerHttp2Stream, first: number) => session!.goaway(0, first)
 
-newerNodeTest('a call commits if it is sent again because the service has not read it', async (t) => {
+test.serial('a call commits if it is sent again because the service has not read it', async (t) => {
   t.is(await (await start(t, goAwayBefore))(), '')
   t.is(await (await start(t, (stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM)))(), '')
 })
 
-skipUnless(HAS_HTTP2_FETCH, 'needs Node.js 26')('a body can be sent again, up to a limit', async (t) => {
+test.serial('a body can be sent again, up to a limit', async (t) => {
   const body = 'x'.repeat(MAX_KEPT_BODY_BYTES)
   t.true((await (await start(t, goAwayBefore))(body)) === body)
   await t.throwsAsync((await start(t, goAwayBefore))(`${body}x`), { message: 'fetch failed' })

@@ -1,4 +1,5 @@
 // The XID on outgoing calls, without Fastify.
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import {
   type ClientRequest,
@@ -16,7 +17,6 @@ import { Agent, getGlobalDispatcher, interceptors, Pool, RetryAgent, request, se
 import { createClient } from '../../../../plugin/client/index.ts'
 import { turns } from '../../../support/eventually.ts'
 import { silentLog } from '../../../support/log.ts'
-import { IS_NODE_22, newerNodeTest } from '../../../support/newer-node.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { slowTest } from '../../../support/slow-test.ts'
 import { createCertificate } from '../../security/tls/certificates.ts'
@@ -146,7 +146,6 @@ slowTest('200 calls over 2 sockets each carry their own XID or none, with two cl
 })
 
 test.serial('a redirect to an unlisted origin gets no XID', async (t) => {
-  // The dispatcher of Node.js 22 is too old for the interceptors of the package.
   useDispatcher(t, new Agent())
   const unlisted = await startCallee(t)
   const listed = await startCallee(t, (_, response) => response.writeHead(307, { location: unlisted.origin }).end())
@@ -188,7 +187,16 @@ test.serial('node:http: a call whose headers cannot be changed is not sent', asy
   t.is(listed.requests.length, 0)
 })
 
-newerNodeTest('node:http: Host does not choose the origin', async (t) => {
+/** Makes requests look like those of a runtime that does not keep their real port. Call it before the client starts. */
+function hideAuthority(t: ExecutionContext): void {
+  const hide = ({ request }: any) => {
+    delete request[Object.getOwnPropertySymbols(request).find(({ description }) => description === 'kAuthority')!]
+  }
+  subscribe('http.client.request.created', hide)
+  t.teardown(() => void unsubscribe('http.client.request.created', hide))
+}
+
+test.serial('node:http: Host does not choose the origin', async (t) => {
   const [listed, unlisted] = [await startCallee(t), await startCallee(t)]
   const seata = await start(t, listed.origin)
   await seata.transaction({}, async ({ xid }) => {
@@ -198,55 +206,50 @@ newerNodeTest('node:http: Host does not choose the origin', async (t) => {
   })
 })
 
-if (IS_NODE_22)
-  test.serial(
-    'node:http: a call whose Host hides the port is not sent, on a new connection or a used one',
-    async (t) => {
-      const listed = await startCallee(t)
-      const seata = await start(t, listed.origin)
-      for (const host of ['127.0.0.1', '127.0.0.1', 'shop.example']) {
-        const work = () => t.throwsAsync(nodeHttp(listed.origin, { headers: { host } }), { code: 'SEATA_CALL_FAILED' })
-        await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
-        await nodeHttp(listed.origin, {})
-      }
-      t.is(listed.requests.length, 3)
-    }
-  )
-
-if (IS_NODE_22)
-  test.serial('node:http: nor is it sent through a tunnel, while calls to other ports are', async (t) => {
-    const [listed, tunnel] = [await startCallee(t), await startCallee(t)]
-    const seata = await start(t, listed.origin)
-    const agent = new HttpAgent()
-    agent.createConnection = () => connect(Number(new URL(tunnel.origin).port), '127.0.0.1')
-    const options = { agent, headers: { host: '127.0.0.1' } }
-    const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
+test.serial('node:http: a call whose Host hides the port is not sent, on a new connection or a used one', async (t) => {
+  hideAuthority(t)
+  const listed = await startCallee(t)
+  const seata = await start(t, listed.origin)
+  for (const host of ['127.0.0.1', '127.0.0.1', 'shop.example']) {
+    const work = () => t.throwsAsync(nodeHttp(listed.origin, { headers: { host } }), { code: 'SEATA_CALL_FAILED' })
     await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
-    await seata.transaction({}, () => nodeHttp('http://127.0.0.1', { agent }))
-    t.is(tunnel.requests.length, 1)
-  })
+    await nodeHttp(listed.origin, {})
+  }
+  t.is(listed.requests.length, 3)
+})
 
-if (IS_NODE_22)
-  test.serial('node:http: nor through a tunnel whose agent does not tell the port', async (t) => {
-    const [listed, tunnel] = [await startCallee(t), await startCallee(t)]
-    const seata = await start(t, listed.origin)
-    // The packages tunnel and tunnel-agent keep a plain list of sockets, and https-proxy-agent 5 none.
-    const sockets: Socket[] = []
-    const addRequest = (request: ClientRequest) => {
-      request.setHeader('Proxy-Authorization', 'Basic YTpi').setHeader('Proxy-Connection', 'close')
-      sockets.push(connect(Number(new URL(tunnel.origin).port), '127.0.0.1'))
-      request.onSocket(sockets.at(-1)!)
-    }
-    const agent = { sockets, addRequest } as unknown as HttpAgent
-    const options = { agent, headers: { host: '127.0.0.1' } }
-    const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
-    await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
-    await seata.transaction({}, () => nodeHttp('http://127.0.0.1', { agent, auth: 'a:b', headers: { accept: '*/*' } }))
-    await seata.transaction({}, () =>
-      nodeHttp(tunnel.origin, { agent, headers: { host: new URL(tunnel.origin).host } })
-    )
-    t.is(tunnel.requests.length, 2)
-  })
+test.serial('node:http: nor is it sent through a tunnel, while calls to other ports are', async (t) => {
+  hideAuthority(t)
+  const [listed, tunnel] = [await startCallee(t), await startCallee(t)]
+  const seata = await start(t, listed.origin)
+  const agent = new HttpAgent()
+  agent.createConnection = () => connect(Number(new URL(tunnel.origin).port), '127.0.0.1')
+  const options = { agent, headers: { host: '127.0.0.1' } }
+  const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
+  await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
+  await seata.transaction({}, () => nodeHttp('http://127.0.0.1', { agent }))
+  t.is(tunnel.requests.length, 1)
+})
+
+test.serial('node:http: nor through a tunnel whose agent does not tell the port', async (t) => {
+  hideAuthority(t)
+  const [listed, tunnel] = [await startCallee(t), await startCallee(t)]
+  const seata = await start(t, listed.origin)
+  // The packages tunnel and tunnel-agent keep a plain list of sockets, and https-proxy-agent 5 none.
+  const sockets: Socket[] = []
+  const addRequest = (request: ClientRequest) => {
+    request.setHeader('Proxy-Authorization', 'Basic YTpi').setHeader('Proxy-Connection', 'close')
+    sockets.push(connect(Number(new URL(tunnel.origin).port), '127.0.0.1'))
+    request.onSocket(sockets.at(-1)!)
+  }
+  const agent = { sockets, addRequest } as unknown as HttpAgent
+  const options = { agent, headers: { host: '127.0.0.1' } }
+  const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
+  await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
+  await seata.transaction({}, () => nodeHttp('http://127.0.0.1', { agent, auth: 'a:b', headers: { accept: '*/*' } }))
+  await seata.transaction({}, () => nodeHttp(tunnel.origin, { agent, headers: { host: new URL(tunnel.origin).host } }))
+  t.is(tunnel.requests.length, 2)
+})
 
 test.serial('node:http: a call whose defaultPort hides the port is not sent', async (t) => {
   const [listed, tunnel] = [await startCallee(t), await startCallee(t)]

@@ -1,6 +1,6 @@
 // Which node claims the lead, and when: a table of situations, and the property that among living nodes one always does in the end.
 import test from 'ava'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type ElectionView, shouldLead } from '../../../../tc-core/cluster/leadership/election.ts'
 
 /** What one node knows of another. Cut off: it is alive, but its store does not answer. */

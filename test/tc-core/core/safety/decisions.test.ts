@@ -19,7 +19,7 @@ const RETRY_MS = 1_000
 const CALL_MS = 10_000
 
 function passWhile(h: Harness, condition: () => boolean): void {
-  for (const end = h.now + 20 * CALL_MS; h.now < end && condition(); ) h.pass(RETRY_MS / 2)
+  for (const end = h.now + 20 * CALL_MS; h.now < end && condition();) h.pass(RETRY_MS / 2)
 }
 
 function begun(types: readonly number[], options: HarnessOptions = {}) {

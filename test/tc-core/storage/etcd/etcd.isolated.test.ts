@@ -12,7 +12,6 @@ import { createCertificate } from '../../../plugin/security/tls/certificates.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { replaceGlobalClock } from '../../../support/global-clock.ts'
-import { newerNodeTest } from '../../../support/newer-node.ts'
 import { cluster, type Fate, holding, open, reached, StandIn, StandInData } from './server.ts'
 
 // The engine gives a member a second to answer. On this clock, a busy machine makes no member late.
@@ -314,7 +313,7 @@ test.serial('only the connection to the chosen member stays open, and closing en
   await eventually(() => good.inside.size === 0)
 })
 
-newerNodeTest('etcds uses TLS: an untrusted certificate is refused, a trusted one is accepted', async (t) => {
+test.serial('etcds uses TLS: an untrusted certificate is refused, a trusted one is accepted', async (t) => {
   const { key, cert } = createCertificate()
   const pair = { private_key: Buffer.from(key), cert_chain: Buffer.from(cert) }
   const member = await StandIn.start(t, new StandInData(), ServerCredentials.createSsl(null, [pair]))

@@ -34,7 +34,12 @@ export async function laneTo(t: ExecutionContext, cluster: StandIn, tuning?: Par
 
 /** Writes like the log: repeats until the outcome is known. */
 export function slot(lane: Lane, key: string, value: string) {
-  const options = { lane, sleep: () => new Promise<void>(setImmediate), onTrouble: () => {}, abandoned: () => false }
+  const options = {
+    lane,
+    sleep: () => new Promise<void>((then) => setImmediate(then)),
+    onTrouble: () => {},
+    abandoned: () => false
+  }
   return writeSlot(options, key, bytes(value))
 }
 

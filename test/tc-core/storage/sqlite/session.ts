@@ -27,7 +27,7 @@ async function checkpointAfter(cause: () => unknown) {
 const STEPS: Record<string, (argument: string) => unknown> = {
   // Old records are deleted, as in a log, so that the size of the database says little about its age.
   write: async () => {
-    for (const end = last + WRITES; last < end; ) {
+    for (const end = last + WRITES; last < end;) {
       const deleted = ++last > KEPT ? [keyOf(last - KEPT)] : []
       await Promise.all([
         lane.set(keyOf(last), valueAt(last)),

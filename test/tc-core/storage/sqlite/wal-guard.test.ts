@@ -168,8 +168,7 @@ const CHANGES: [name: string, settings: string, Change][] = [
 ]
 
 for (const [name, settings, change] of CHANGES) {
-  const declare = skipUnless(name !== 'a restore in place' || 'backup' in sqlite, 'needs Node.js 22.16')
-  declare(`${name} is not refused, before or after the next checkpoint`, async (t) => {
+  test.serial(`${name} is not refused, before or after the next checkpoint`, async (t) => {
     const store = open(t, settings)
     const { db, grow, checkpoint, file, wal } = store
     const old = new DatabaseSync(pathWith(t, file()))

@@ -10,7 +10,6 @@ import { readHeadMap, writeHeadMap } from '../../../../tc-core/wire/head-map.ts'
 import { javaCompressors } from '../../../golden/golden.ts'
 import { longTest } from '../../../support/long-test.ts'
 import { measurement } from '../../../support/measuring.ts'
-import { newerNodeTest } from '../../../support/newer-node.ts'
 import { hex } from '../frames.ts'
 
 const { Gzip, Zip, SevenZ, Bzip2, Lz4, Deflater, Zstd } = Compressor
@@ -54,9 +53,7 @@ for (const compressor of packers) {
     }
   })
 
-  // Node.js 22.15 unpacks incomplete zstd data to a shorter body, which a client could also send unpacked.
-  const declare = compressor === Compressor.Zstd ? newerNodeTest : test
-  declare(`compressor ${compressor}: incomplete, damaged or foreign data throws`, (t) => {
+  test(`compressor ${compressor}: incomplete, damaged or foreign data throws`, (t) => {
     const packed = Buffer.from(compress(compressor, body))
     for (let n = 0; n < packed.length; n++) {
       t.throws(() => decompress(compressor, packed.subarray(0, n), 1000), undefined, `${n} bytes of ${packed.length}`)

@@ -1,7 +1,7 @@
 // Seata's numeric codes for each client version, version numbers, and XIDs.
 
 import test from 'ava'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { ExceptionName } from '../../../../tc-core/base/errors.ts'
 import * as codes from '../../../../tc-core/wire/messages/codes.ts'
 import { parseVersion } from '../../../../tc-core/wire/messages/version.ts'

@@ -1,6 +1,6 @@
 // The protobuf serializer: recorded bodies byte for byte, every message encoded and decoded, and invalid bytes.
 import test from 'ava'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Reader, Writer } from '../../../../tc-core/base/bytes.ts'
 import { type AnyMessage, UnreadableMessage } from '../../../../tc-core/base/schema.ts'
 import { FrameReader } from '../../../../tc-core/wire/frame.ts'
