@@ -22,16 +22,16 @@ const COMMANDS = ['start', 'node', 'gateway'] as const
 const DRAWN = runs(5, 60)
 
 /** Of all that a pattern allows, what people write: hosts, folders and words. The rest was taken, and failed later. */
-function drawnFrom(pattern: string): string[] {
+async function drawnFrom(pattern: string): Promise<string[]> {
   const matches = new RegExp(pattern)
   // fast-check knows no lookaheads, so the filter below applies them.
   const simple = new RegExp(pattern.replace(/\(\?[=!](?:[^()]|\([^()]*\))*\)/g, ''))
-  const drawn = fc.sample(fc.stringMatching(simple), { numRuns: DRAWN, seed: 1 })
+  const drawn = await fc.sample(fc.stringMatching(simple), { numRuns: DRAWN, seed: 1 })
   return drawn.map((text) => text.replace(/[^\w.:/,-]/g, 'a')).filter((text) => matches.test(text))
 }
 
 /** Everything that may be given, or what it may look like. */
-function valuesOf(option: Option): (string | number | boolean)[] {
+async function valuesOf(option: Option): Promise<(string | number | boolean)[]> {
   if (option.type === 'boolean') return [true, false]
   if (option.type === 'integer') return [option.default, option.minimum, option.maximum, option.minimum + 1]
   const { pattern, values = [] } = option
@@ -39,7 +39,8 @@ function valuesOf(option: Option): (string | number | boolean)[] {
   // Short keys are refused now, and a second key needs a first.
   if (/clusterKey$/i.test(option.key))
     return option.key === 'clusterKey' ? ['', 'k'.repeat(32), ` "${'k'.repeat(32)}"`] : ['']
-  return [option.default, ...(pattern ? drawnFrom(pattern) : fc.sample(fc.string(), { numRuns: DRAWN, seed: 1 }))]
+  const drawn = pattern ? drawnFrom(pattern) : fc.sample(fc.string(), { numRuns: DRAWN, seed: 1 })
+  return [option.default, ...(await drawn)]
 }
 
 /** Fails where `theirs` takes something and `ours` does not understand the same. What this version has besides does not matter. */
@@ -65,13 +66,13 @@ for (const commit of PEERS) {
   const kept = released.OPTIONS.filter((option) => !isRemovedOption(option))
 
   for (const command of COMMANDS) {
-    longUnless(command === 'start')(`${command} has every option of ${commit}`, (t) => {
+    longUnless(command === 'start')(`${command} has every option of ${commit}`, async (t) => {
       const file = join(temporaryDirectory(t), 'seata.yml')
       // Without nodes there is no gateway.
       const needed = command === 'gateway' ? { nodes: 'n1:9091' } : {}
       for (const option of kept.filter((one) => released.hasOption(command, one))) {
         const [flag, variable] = [released.flagOf(option), released.variableOf(option)]
-        for (const value of valuesOf(option)) {
+        for (const value of await valuesOf(option)) {
           const ways: [args: string[], env: NodeJS.ProcessEnv][] = [
             [[`${flag}=${value}`], { SEATA_NODES: needed.nodes }],
             [[flag, `${value}`], { SEATA_NODES: needed.nodes }],
@@ -89,9 +90,9 @@ for (const commit of PEERS) {
     })
   }
 
-  test(`the plugin has every option of ${commit}`, (t) => {
+  test(`the plugin has every option of ${commit}`, async (t) => {
     for (const option of kept.filter((one) => released.hasOption('plugin', one)))
-      for (const value of valuesOf(option)) {
+      for (const value of await valuesOf(option)) {
         const read = (by: typeof ourConfig) => () => by.configure({ [option.key]: value }, 'plugin')
         same(t, read(released), read(ourConfig), option, value)
       }

@@ -93,9 +93,9 @@ longTest('the ring spreads ids evenly: max/mean at most 1.15 for 3 to 16 fragmen
   }
 })
 
-slowTest('an XID goes to one existing fragment, whatever fragments are open', (t) => {
+slowTest('an XID goes to one existing fragment, whatever fragments are open', async (t) => {
   const fragments = fc.uniqueArray(fc.integer({ min: 0, max: 40 }), { minLength: 1, maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(fragments, fragments, fc.string(), (before, after, key) => {
       const chosen = new Ring(before).fragmentOf(key)
       t.true(before.includes(chosen))

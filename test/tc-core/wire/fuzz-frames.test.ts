@@ -112,32 +112,35 @@ const survivor = fc.property(real, fc.array(mutation, { maxLength: 4 }), size, f
   )
 )
 
-test('damaged frames of real peers cause only FrameErrors, and splitting them changes nothing', (t) => {
+test('damaged frames of real peers cause only FrameErrors, and splitting them changes nothing', async (t) => {
   t.true(golden.length > 1000)
-  fc.assert(survivor, runs(6000))
+  await fc.assert(survivor, runs(6000))
   t.pass()
 })
 
-slowTest('random bytes after a valid beginning cause only FrameErrors, and splitting them changes nothing', (t) => {
-  const length = fc.oneof(fc.integer({ min: 16, max: 80 }), fc.integer())
-  const head = fc.oneof({ weight: 6, arbitrary: fc.constant(16) }, fc.integer({ min: -0x8000, max: 0x7fff }))
-  const v1 = fc.tuple(length, head, fc.nat(5), fc.integer()).map((all) => header(...all))
-  const type = fc.oneof(fc.constantFrom(...m.messages.schemas.map(({ code }) => code)), fc.nat(0xffff))
-  const v0 = fc.tuple(fc.nat(255), type).map(([flags, type]) => {
-    const bytes = Buffer.from('dada00000000000000000000000a', 'hex')
-    bytes[3] = flags
-    bytes.writeUInt16BE(type, 4)
-    return bytes
-  })
-  const start = fc.oneof(v1, v0, fc.constant(Buffer.from([0xda, 0xda])), fc.constant(Buffer.alloc(0)))
-  const rest = fc.oneof(fc.uint8Array({ maxLength: 100 }), fc.array(fc.constantFrom(0, 1, 0xda), { maxLength: 60 }))
-  const part = fc.tuple(start, rest).map(([start, rest]) => Buffer.concat([start, Buffer.from(rest)]))
-  const stream = fc.array(part, { minLength: 1, maxLength: 4 }).map((parts) => Buffer.concat(parts))
-  fc.assert(fc.property(stream, size, fc.boolean(), survives), runs(10_000))
-  t.pass()
-})
+slowTest(
+  'random bytes after a valid beginning cause only FrameErrors, and splitting them changes nothing',
+  async (t) => {
+    const length = fc.oneof(fc.integer({ min: 16, max: 80 }), fc.integer())
+    const head = fc.oneof({ weight: 6, arbitrary: fc.constant(16) }, fc.integer({ min: -0x8000, max: 0x7fff }))
+    const v1 = fc.tuple(length, head, fc.nat(5), fc.integer()).map((all) => header(...all))
+    const type = fc.oneof(fc.constantFrom(...m.messages.schemas.map(({ code }) => code)), fc.nat(0xffff))
+    const v0 = fc.tuple(fc.nat(255), type).map(([flags, type]) => {
+      const bytes = Buffer.from('dada00000000000000000000000a', 'hex')
+      bytes[3] = flags
+      bytes.writeUInt16BE(type, 4)
+      return bytes
+    })
+    const start = fc.oneof(v1, v0, fc.constant(Buffer.from([0xda, 0xda])), fc.constant(Buffer.alloc(0)))
+    const rest = fc.oneof(fc.uint8Array({ maxLength: 100 }), fc.array(fc.constantFrom(0, 1, 0xda), { maxLength: 60 }))
+    const part = fc.tuple(start, rest).map(([start, rest]) => Buffer.concat([start, Buffer.from(rest)]))
+    const stream = fc.array(part, { minLength: 1, maxLength: 4 }).map((parts) => Buffer.concat(parts))
+    await fc.assert(fc.property(stream, size, fc.boolean(), survives), runs(10_000))
+    t.pass()
+  }
+)
 
-test('random bytes as a body of any type cause only errors about the body', (t) => {
+test('random bytes as a body of any type cause only errors about the body', async (t) => {
   const type = fc.constantFrom(...m.messages.schemas.map(({ code }) => code))
   const garbage = fc.oneof(
     fc.uint8Array({ maxLength: 200 }),
@@ -150,6 +153,6 @@ test('random bytes as a body of any type cause only errors about the body', (t) 
       if (!m.isBadBody(error)) throw error
     }
   })
-  fc.assert(read, runs(20_000))
+  await fc.assert(read, runs(20_000))
   t.pass()
 })

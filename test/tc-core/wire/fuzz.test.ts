@@ -23,7 +23,7 @@ function thrownBy(run: () => unknown): unknown {
 }
 
 for (const t of m.messages.schemas) {
-  test(`${t.name}: random messages can be encoded and decoded in every dialect, and encode to the same bytes again`, (a) => {
+  test(`${t.name}: random messages can be encoded and decoded in every dialect, and encode to the same bytes again`, async (a) => {
     for (const d of dialects) {
       const roundTrip = (message: AnyMessage) => {
         const body = write(message, d)
@@ -33,11 +33,11 @@ for (const t of m.messages.schemas) {
         a.deepEqual(read, normal(message, d))
         a.true(write(read, d).equals(body))
       }
-      fc.assert(fc.property(messageOf(t), roundTrip), runs(60))
+      await fc.assert(fc.property(messageOf(t), roundTrip), runs(60))
     }
   })
 
-  test(`${t.name}: a body that is truncated at any byte is reported as incomplete`, (a) => {
+  test(`${t.name}: a body that is truncated at any byte is reported as incomplete`, async (a) => {
     for (const d of dialects) {
       const cutShort = (message: AnyMessage) => {
         const body = write(message, d)
@@ -47,26 +47,26 @@ for (const t of m.messages.schemas) {
           if (!m.isBadBody(error) || error !== ShortInput.instance) throw error ?? new Error(`${n} bytes are enough`)
         }
       }
-      fc.assert(fc.property(messageOf(t), cutShort), runs(10))
+      await fc.assert(fc.property(messageOf(t), cutShort), runs(10))
     }
     a.pass()
   })
 }
 
 for (const t of m.messages.schemas.filter((t) => t.entries.every(([, field]) => !field.when) && !t.sized)) {
-  test(`${t.name}: skipping its fields moves as far as reading them`, (a) => {
+  test(`${t.name}: skipping its fields moves as far as reading them`, async (a) => {
     const skip = (message: AnyMessage) => {
       const body = Buffer.concat([write(message, { version: 1, shortMsg: false }), hex('ffff')])
       const r = new Reader(body, 2)
       skipFields(t, r)
       return r.left === 2
     }
-    fc.assert(fc.property(messageOf(t), skip), runs(100))
+    await fc.assert(fc.property(messageOf(t), skip), runs(100))
     a.pass()
   })
 }
 
-test('a writer that has to grow writes what a large one does', (t) => {
+test('a writer that has to grow writes what a large one does', async (t) => {
   const growing = fc.property(
     fc.constantFrom(...m.messages.schemas).chain(messageOf),
     fc.constantFrom(0, 1, 2),
@@ -75,6 +75,6 @@ test('a writer that has to grow writes what a large one does', (t) => {
       return write(said, d, new Writer(1)).equals(write(said, d, new Writer(512 * 1024)))
     }
   )
-  fc.assert(growing, runs(500))
+  await fc.assert(growing, runs(500))
   t.pass()
 })

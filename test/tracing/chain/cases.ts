@@ -31,11 +31,12 @@ function modesFor(calls: Order['calls'], fault?: Fault): fc.Arbitrary<Order['mod
   })
 }
 
-export function casesOf(seed: number): Case[] {
+export function casesOf(seed: number): Promise<Case[]> {
   const wanted: Partial<Case>[] = [...ENTRIES, ...CALLS.flatMap((calls) => FAULTS.map((fault) => ({ calls, fault })))]
-  return wanted.map(({ calls = 'chain', ...given }, id) => {
+  return Array.fromAsync(wanted, async ({ calls = 'chain', ...given }, id): Promise<Case> => {
     const rest = fc.tuple(fc.constantFrom(...ENTRIES), modesFor(calls, given.fault), fc.boolean())
-    const [entry, modes, isFetch] = fc.sample(rest, { seed: seed * 1_000 + id, numRuns: 5, unbiased: true }).at(-1)!
+    const drawn = await fc.sample(fc.noBias(rest), { seed: seed * 1_000 + id, numRuns: 5 })
+    const [entry, modes, isFetch] = drawn.at(-1)!
     return { id, ...entry, modes, calls, transport: isFetch ? 'fetch' : 'node:http', ...given }
   })
 }

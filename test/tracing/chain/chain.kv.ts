@@ -71,7 +71,7 @@ const namedIn = (text: string) => [
 
 test.before(async () => {
   chain = await startChain({ teardown: (then) => teardowns.push(then) })
-  for (const one of casesOf(Number(process.env.SEED ?? 1))) {
+  for (const one of await casesOf(Number(process.env.SEED ?? 1))) {
     const label = JSON.stringify(one)
     const headers = { 'content-type': 'application/json', ...headersOf(one) }
     const response = await fetch(chain.urlOf(one), { method: 'POST', headers, body: label })

@@ -145,24 +145,19 @@ atTest(
     const service = await database.service()
     const branch = fc.tuple(session, fc.array(statementOf(Object.values(types)), { minLength: 1, maxLength: 12 }))
     let changed = 0
-    const property = fc.asyncProperty(
-      branch,
-      fc.array(branch, { minLength: 1, maxLength: 3 }),
-      async (fill, branches) => {
-        await database.sql('DELETE FROM part ORDER BY id LIMIT 1; DELETE IGNORE FROM wide WHERE id > 6')
-        await service.onConnection((connection) => runAll(connection, fill))
-        const before = await database.dump()
-        const result = await service.rollBack(async () => {
-          for (const one of branches) await service.onConnection((connection) => runAll(connection, one))
-          if ((await database.dump()) !== before) changed++
-        })
-        if (result !== 'rolledBack') throw service.lines.findLast(({ fields }) => fields?.err)?.fields?.err
-        const [was, is] = [before, await database.dump()].map((dump) => dump.split(/[,\n]/)) as [string[], string[]]
-        const place = was.findIndex((value, i) => value !== is[i])
-        if (place >= 0 || is.length > was.length)
-          throw new Error(`value ${place} was ${was[place]}, and is ${is[place]}`)
-      }
-    )
+    const property = fc.property(branch, fc.array(branch, { minLength: 1, maxLength: 3 }), async (fill, branches) => {
+      await database.sql('DELETE FROM part ORDER BY id LIMIT 1; DELETE IGNORE FROM wide WHERE id > 6')
+      await service.onConnection((connection) => runAll(connection, fill))
+      const before = await database.dump()
+      const result = await service.rollBack(async () => {
+        for (const one of branches) await service.onConnection((connection) => runAll(connection, one))
+        if ((await database.dump()) !== before) changed++
+      })
+      if (result !== 'rolledBack') throw service.lines.findLast(({ fields }) => fields?.err)?.fields?.err
+      const [was, is] = [before, await database.dump()].map((dump) => dump.split(/[,\n]/)) as [string[], string[]]
+      const place = was.findIndex((value, i) => value !== is[i])
+      if (place >= 0 || is.length > was.length) throw new Error(`value ${place} was ${was[place]}, and is ${is[place]}`)
+    })
     const numRuns = Number(process.env.RUNS ?? 20)
     await fc.assert(property, {
       seed: Number(process.env.SEED ?? 1),

@@ -135,7 +135,7 @@ atTest(
     await database.migrate(SCHEMA)
     const service = await database.service()
     let changed = 0
-    const property = fc.asyncProperty(
+    const property = fc.property(
       statements,
       fc.array(statements, { minLength: 1, maxLength: 3 }),
       async (fill, branches) => {
@@ -199,25 +199,21 @@ atTest(
     await database.migrate()
     const service = await database.service()
     const counts = { undone: 0, refused: 0 }
-    const property = fc.asyncProperty(
-      graph,
-      fc.array(block, { minLength: 1, maxLength: 3 }),
-      async (schema, blocks) => {
-        await database.sql(schema)
-        await database.sql((await atSql(service.plain)).join(';'))
-        await assertUndone(database, service, () =>
-          service
-            .onConnection((connection) => runAll(connection, blocks))
-            .then(
-              () => counts.undone++,
-              (error) => {
-                if (error.code === 'SEATA_CANNOT_UNDO') counts.refused++
-                else if (!/^23/.test(error.code)) throw error
-              }
-            )
-        )
-      }
-    )
+    const property = fc.property(graph, fc.array(block, { minLength: 1, maxLength: 3 }), async (schema, blocks) => {
+      await database.sql(schema)
+      await database.sql((await atSql(service.plain)).join(';'))
+      await assertUndone(database, service, () =>
+        service
+          .onConnection((connection) => runAll(connection, blocks))
+          .then(
+            () => counts.undone++,
+            (error) => {
+              if (error.code === 'SEATA_CANNOT_UNDO') counts.refused++
+              else if (!/^23/.test(error.code)) throw error
+            }
+          )
+      )
+    })
     await fc.assert(property, RUNS)
     t.log(counts)
     t.true(counts.undone > 2 * counts.refused)

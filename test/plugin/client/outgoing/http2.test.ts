@@ -4,7 +4,7 @@ import { constants, createSecureServer, type ServerHttp2Stream } from 'node:http
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
-import { Agent, fetch } from 'undici'
+import { Agent, fetch, RetryAgent } from 'undici'
 import { createClient } from '../../../../plugin/client/index.ts'
 import { bufferIfReady, MAX_KEPT_BODY_BYTES } from '../../../../plugin/client/outgoing/http2.ts'
 import { silentLog } from '../../../support/log.ts'
@@ -13,6 +13,7 @@ import { sharedCoordinator } from '../routes/service.ts'
 
 const server = sharedCoordinator()
 const { cert, key } = createCertificate()
+const RETRY = { methods: ['GET', 'POST'], errorCodes: ['UND_ERR_SOCKET', 'UND_ERR_INFO', 'ERR_HTTP2_STREAM_ERROR'] }
 
 /** The service speaks only HTTP/2. It answers each request with its body, but gives the second one to `disturb`. */
 async function start(t: ExecutionContext, disturb: (stream: ServerHttp2Stream, first: number) => void) {
@@ -35,7 +36,8 @@ async function start(t: ExecutionContext, disturb: (stream: ServerHttp2Stream, f
   })
   const agent = new Agent({ allowH2: true, connect: { ca: cert }, connections: 1 })
   t.teardown(() => Promise.all([seata.close(), agent.destroy(), service.close()]).then(() => {}))
-  const dispatcher = agent.compose(seata.interceptor)
+  // By itself, undici repeats only the calls that the service has not read.
+  const dispatcher = new RetryAgent(agent, { ...RETRY, minTimeout: 1 } as never).compose(seata.interceptor)
   const call = async (body?: string) =>
     (await fetch(origin, { dispatcher, method: body ? 'POST' : 'GET', body })).text()
   await call()

@@ -173,7 +173,11 @@ test.serial('undici: headers of each form are kept, and a call without an origin
       t.like(requests.at(-1)!.headers, { a: '1, 2', tx_xid: xid })
     }
     const pool = new Pool(origin).compose(seata.interceptor)
-    await t.throwsAsync(pool.request({ path: '/', method: 'GET' }), { code: 'SEATA_OPTION_INVALID' })
+    await pool.request({ path: '/pool', method: 'GET' })
+    t.like(requests.at(-1), { url: '/pool', headers: { tx_xid: xid } })
+    // Before undici 8, a Pool does not tell an interceptor its origin.
+    const dispatch = seata.interceptor((_options: object, _handler: object) => true)
+    t.throws(() => dispatch({ path: '/', method: 'GET' }, {}), { code: 'SEATA_OPTION_INVALID' })
   })
 })
 

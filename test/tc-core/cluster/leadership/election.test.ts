@@ -79,7 +79,7 @@ const names = ['a', 'b', 'c', 'd', 'e']
 /** The steps of all nodes before it, and the time for nodes that were not heard: the longest possible wait. */
 const BOUND_MS = 150 * (names.length - 1) + 300
 
-test('whatever the living nodes know of each other, one of them claims within a bound when the last leader is gone', (t) => {
+test('whatever the living nodes know of each other, one of them claims within a bound when the last leader is gone', async (t) => {
   const some = fc.record({
     placement: fc.shuffledSubarray(names, { minLength: 1 }),
     lastLeader: fc.constantFrom('', 'x', ...names),
@@ -89,7 +89,7 @@ test('whatever the living nodes know of each other, one of them claims within a 
       maxLength: 25
     })
   })
-  fc.assert(
+  await fc.assert(
     fc.property(some, ({ placement, lastLeader, alive, knowledge }) => {
       const electors = placement.filter((name) => alive.includes(name))
       fc.pre(electors.length > 0)
@@ -109,8 +109,8 @@ test('whatever the living nodes know of each other, one of them claims within a 
   t.pass()
 })
 
-test('when all nodes know the same, exactly one claims at once, and the next one not before a step', (t) => {
-  fc.assert(
+test('when all nodes know the same, exactly one claims at once, and the next one not before a step', async (t) => {
+  await fc.assert(
     fc.property(fc.shuffledSubarray(names, { minLength: 1 }), fc.subarray(names), (placement, alive) => {
       const others = Object.fromEntries(names.map((name) => [name, alive.includes(name) ? 'alive' : 'gone'] as const))
       const electors = placement.filter((name) => alive.includes(name))

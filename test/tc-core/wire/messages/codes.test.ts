@@ -108,10 +108,10 @@ test('a version is a comparable number, whatever its suffix is', (t) => {
   }
 })
 
-test('versions are compared part by part', (t) => {
+test('versions are compared part by part', async (t) => {
   const part = fc.nat(999)
   const triple = fc.tuple(part, part, part)
-  fc.assert(
+  await fc.assert(
     fc.property(triple, triple, (a, b) => {
       const [x, y] = [parseVersion(a.join('.')), parseVersion(`${b.join('.')}-SNAPSHOT`)]
       const i = a.findIndex((n, i) => n !== b[i])
@@ -132,10 +132,10 @@ test("a transaction id has the layout of Seata's own: worker, ms since 2020-05-0
   t.is(transactionId(MAX_FRAGMENT, EPOCH_MS + 2 ** 41 - 1, 4095), 2n ** 63n - 1n)
 })
 
-test('an XID contains its fragment, whatever its host is', (t) => {
+test('an XID contains its fragment, whatever its host is', async (t) => {
   const host = fc.constantFrom('', 'h:1:', '10.0.0.1:8091:', '2001:db8::1:8091:', 'ö:1:', '99999999999999999999:')
   const ms = fc.integer({ min: EPOCH_MS, max: Date.UTC(2089, 0) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(MAX_FRAGMENT), ms, fc.nat(4095), host, (fragment, ms, sequence, host) => {
       const id = transactionId(fragment, ms, sequence)
       const xid = `${host}${id}`

@@ -76,7 +76,7 @@ function sayable(message: AnyMessage): AnyMessage {
 const OWN: readonly number[] = [m.Operate.code, m.OperateResult.code]
 
 for (const table of m.messages.schemas.filter(({ code }) => !OWN.includes(code))) {
-  test(`${table.name}: random messages survive a conversion to protobuf and to Seata's own serializer`, (t) => {
+  test(`${table.name}: random messages survive a conversion to protobuf and to Seata's own serializer`, async (t) => {
     const roundTrip = (generated: AnyMessage) => {
       const message = normal(sayable(generated), V2)
       const read = readProtobuf(writeProtobuf(message, APACHE), { ...APACHE })
@@ -84,7 +84,7 @@ for (const table of m.messages.schemas.filter(({ code }) => !OWN.includes(code))
       m.writeBody(w, read, V2)
       t.deepEqual(m.readBody(new Reader(w.written), V2), normal(message, V2))
     }
-    fc.assert(fc.property(messageOf(table), roundTrip), runs(60))
+    await fc.assert(fc.property(messageOf(table), roundTrip), runs(60))
   })
 }
 
@@ -102,7 +102,7 @@ test('values that protobuf cannot express are replaced by the closest ones', (t)
   t.like(after({ type: 17, globalStatus: -1 }), { globalStatus: GlobalStatus.UnKnown })
 })
 
-test('invalid bytes cause only errors about the body', (t) => {
+test('invalid bytes cause only errors about the body', async (t) => {
   const body = writeProtobuf({ type: 11, xid: 'x', lockKey: 't:1' } as AnyMessage, APACHE)
   const start = body.indexOf('Proto', 4) + 5
   const bad = [
@@ -125,7 +125,7 @@ test('invalid bytes cause only errors about the body', (t) => {
       if (!m.isBadBody(error)) throw error
     }
   })
-  fc.assert(garbage, runs(5000))
+  await fc.assert(garbage, runs(5000))
 })
 
 test('unknown fields are skipped', (t) => {
