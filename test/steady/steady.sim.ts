@@ -203,6 +203,17 @@ const PLANTED_BUGS: Record<string, [plant: () => unknown, title: string, rule: s
     'six nodes: a table saturates its node',
     'automation does no harm'
   ],
+  'a home that is far behind is asked again': [
+    () => {
+      const { isBehind } = Progress.prototype
+      mock.method(Progress.prototype, 'isBehind', function (this: Progress, ...args: Parameters<typeof isBehind>) {
+        const [, askedAt, , now] = args
+        return now - askedAt <= 2_000 && isBehind.apply(this, args)
+      })
+    },
+    'six nodes: a fivefold burst',
+    'only begins are refused'
+  ],
   'a link is read to its end': [
     () => mock.method(TurnLimit.prototype, 'count', () => {}),
     'cluster: a fivefold burst on shared cores',

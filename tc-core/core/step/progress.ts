@@ -1,8 +1,8 @@
 // Tells whether a home is silent only because it has a backlog. Asking it again would then add to its work, and delay
 // it further. Homes answer in order, so a question is not lost while answers to earlier ones keep arriving.
 
-/** Older questions are repeated in any case (ms). */
-const MAX_LAG_MS = 2_000
+/** Without recent answers, older questions are repeated however long the last answer took (ms). */
+const MAX_GUESS_MS = 2_000
 
 interface Home {
   /** When the newest question that the home has answered was asked, and when its last answer came (Unix ms). */
@@ -33,7 +33,7 @@ export class Progress {
    */
   isBehind(home: number, askedAt: number, waited: number, now: number): boolean {
     const known = this.#homes.get(home)
-    if (!known || now - askedAt > MAX_LAG_MS) return false
-    return known.askedAt <= askedAt && (known.answeredAt > now - waited / 2 || now - askedAt < 2 * known.took)
+    if (!known || known.askedAt > askedAt) return false
+    return known.answeredAt > now - waited / 2 || now - askedAt < Math.min(2 * known.took, MAX_GUESS_MS)
   }
 }

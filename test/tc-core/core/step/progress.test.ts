@@ -59,10 +59,18 @@ for (const [name, repeatMs] of [
   })
 }
 
-test('limit: a home counts as behind for two seconds', (t) => {
+test('limit: a slow home that has fallen silent counts as behind for two seconds', (t) => {
   const progress = new Progress()
-  progress.answered(1, 0, 2_000)
-  t.deepEqual([progress.isBehind(1, 1, 100, 2_001), progress.isBehind(1, 1, 100, 2_002)], [true, false])
+  progress.answered(1, 0, 1_500)
+  t.deepEqual([progress.isBehind(1, 1, 100, 2_000), progress.isBehind(1, 1, 100, 2_001)], [true, false])
+})
+
+test('a home is not asked again while it answers earlier questions, however far it is behind', (t) => {
+  const progress = new Progress()
+  progress.answered(1, 0, 3_000)
+  t.deepEqual([progress.isBehind(1, 1, 1_600, 3_799), progress.isBehind(1, 1, 1_600, 3_800)], [true, false])
+  progress.answered(1, 2, 3_001)
+  t.false(progress.isBehind(1, 1, 1_600, 3_002))
 })
 
 test('a home that answers even repetitions late gets twice that time', (t) => {
