@@ -72,7 +72,10 @@ test('a body that is slow or too long is passed on whole, without waiting for it
 
 test('a call rolls back if it is sent again although the service may have read it', async (t) => {
   for (const disturb of [
-    (stream: ServerHttp2Stream) => stream.session!.goaway(0, stream.id),
+    ({ session, id }: ServerHttp2Stream) => {
+      session!.goaway(0, id)
+      session!.destroy()
+    },
     (stream: ServerHttp2Stream) => stream.close(constants.NGHTTP2_INTERNAL_ERROR)
   ])
     await t.throwsAsync((await start(t, disturb))(), { code: 'SEATA_ROLLED_BACK', message: /again/ })
