@@ -4,6 +4,14 @@
 /** Without recent answers, older questions are repeated however long the last answer took (ms). */
 const MAX_GUESS_MS = 2_000
 
+/** A message that was not repeated is looked at again this soon, because the backlog may have hidden its loss (ms). */
+const MAX_LOOK_MS = 800
+
+/** The time until a message is due again. It doubles. */
+export function nextDelay(delay: number, isAnyHomeBehind: boolean): number {
+  return isAnyHomeBehind ? Math.min(2 * delay, MAX_LOOK_MS) : 2 * delay
+}
+
 interface Home {
   /** When the newest question that the home has answered was asked, and when its last answer came (Unix ms). */
   askedAt: number

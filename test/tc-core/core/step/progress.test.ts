@@ -4,9 +4,9 @@ import { Progress } from '../../../../tc-core/core/step/progress.ts'
 import { holds, locked, lose, named, open, scripted } from '../script.ts'
 import type { Packet, World } from '../world-of-fragments.ts'
 
-/** Three transactions of fragment 0 send a message to home 1, a millisecond apart. Returns these messages, which have not arrived. */
-function sendThree(w: World, name: 'lockRows' | 'unlockRows'): Packet[] {
-  const all = ['1', '4', '7'].map((row) => ({ row, transaction: open(w, 0) }))
+/** Transactions of fragment 0 send a message to home 1, a millisecond apart. Returns these, which have not arrived. */
+function sendEach(w: World, name: 'lockRows' | 'unlockRows', rows = ['1', '4', '7']): Packet[] {
+  const all = rows.map((row) => ({ row, transaction: open(w, 0) }))
   if (name === 'unlockRows') for (const { row, transaction } of all) holds(w, transaction, [row])
   for (const { row, transaction } of all) {
     w.elapse(1)
@@ -26,7 +26,7 @@ for (const [name, repeatMs] of [
   /** How many of three messages are repeated if the home answers one of them after `ms`. */
   const repeated = (answered: number, ms: number) => {
     const w = scripted()
-    const sent = sendThree(w, name)
+    const sent = sendEach(w, name)
     w.elapse(ms)
     w.net.push(sent[answered]!)
     w.settle()
@@ -46,13 +46,32 @@ for (const [name, repeatMs] of [
 
   test(`${name}: after an outage, the answer to the first repetition does not hold back the others`, (t) => {
     const w = scripted()
-    sendThree(w, name)
+    sendEach(w, name)
     for (let ms = 0; ms <= repeatMs; ms++) {
       w.elapse(1)
       w.settle()
     }
     t.is(locked(w, 1), name === 'lockRows' ? 3 : 0)
   })
+
+  for (const backlogMs of [2_400, 3_040])
+    test(`${name} is repeated within a second after a backlog of ${backlogMs} ms has hidden its loss`, (t) => {
+      const w = scripted()
+      const rows = Array.from({ length: backlogMs / 40 + 1 }, (_, n) => String(3 * n + 1))
+      const backlog = sendEach(w, name, rows).slice(0, -1)
+      for (const packet of backlog) {
+        w.net.push(packet)
+        w.settle((one) => one === packet || !named(name)(one))
+        w.elapse(40)
+        w.settle((one) => !named(name)(one))
+        lose(w, named(name))
+      }
+      for (let ms = 0; ms < 1_000; ms += 20) {
+        w.elapse(20)
+        w.settle()
+      }
+      t.is(locked(w, 1), name === 'lockRows' ? rows.length : 0)
+    })
 
   test(`${name} is repeated if the home has fallen silent`, (t) => {
     t.is(repeated(0, 10), 2)
