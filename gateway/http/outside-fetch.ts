@@ -4,6 +4,9 @@ import { isInNoProxy } from '../../tc-core/base/proxy.ts'
 
 export type Fetch = (url: string, init?: RequestInit) => Promise<Response>
 
+/** With HTTP/2, a request that times out leaves its connection open, and later ones would use the dead connection. */
+export const ONLY_HTTP1 = { allowH2: false }
+
 let direct: Promise<Fetch> | undefined
 
 /** Node's `fetch` uses the proxy by itself, but does not understand every entry of NO_PROXY, such as a network. */
@@ -18,7 +21,7 @@ export const outsideFetch: Fetch = async (url, init) => {
 /** Never uses a proxy. undici is loaded only when needed; Node's own fetch takes no other way to connect. */
 export async function fetchOver(connect?: buildConnector.connector): Promise<Fetch> {
   const { Agent, fetch } = await import('undici')
-  const dispatcher = new Agent(connect && { connect })
+  const dispatcher = new Agent({ ...ONLY_HTTP1, connect })
   return ((url: string, init: object) => fetch(url, { ...init, dispatcher })) as unknown as Fetch
 }
 
@@ -27,7 +30,7 @@ export async function fetchOverTls(optionsOf: () => buildConnector.BuildOptions)
   const { buildConnector } = await import('undici')
   return fetchOver((target, then) => {
     try {
-      buildConnector(optionsOf())(target, then)
+      buildConnector({ ...ONLY_HTTP1, ...optionsOf() })(target, then)
     } catch (error) {
       then(error as Error, null)
     }

@@ -9,7 +9,7 @@ import { type HttpAnswer, type HttpRequest, httpRequest } from '../../tc-core/ba
 import { isInNoProxy, proxyVariables } from '../../tc-core/base/proxy.ts'
 import { untraced, untracedHeaders } from '../../tc-core/base/untraced.ts'
 import { openTelemetry } from '../../tc-core/telemetry/tracing.ts'
-import { type Fetch, fetchOver } from './outside-fetch.ts'
+import { type Fetch, fetchOver, ONLY_HTTP1 } from './outside-fetch.ts'
 
 export type Connect = buildConnector.connector
 
@@ -47,7 +47,7 @@ export function connectSomePeersWith(own: Connect, applies: (address: string) =>
     connects.at(-1) ??
     ((target, then) =>
       void import('undici')
-        .then((undici) => undici.buildConnector({})(target, then))
+        .then((undici) => undici.buildConnector(ONLY_HTTP1)(target, then))
         .catch((error) => then(error, null)))
   return connectPeersWith((target, then) => {
     const address = formatAddress({ host: target.hostname, port: Number(target.port) })
