@@ -33,10 +33,16 @@ jobs:
         with:
           distribution: temurin
           java-version: 25
+      - uses: actions/setup-python@v6
+        with:
+          python-version: '3.15'
       # The scripts use it for what Debian lacks, such as MySQL and Helm.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: 3.10.3
       # The checkout belongs to another user than the container's.
       - run: git config --global --add safe.directory '*'
       - run: bash -c "$COMMAND"

@@ -43,7 +43,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
   pgbouncer: 'PgBouncer (Debian: pgbouncer)',
   python3: 'Python (Debian: python3)',
   nginx: 'nginx (Debian: nginx-light)',
-  go: 'Go, 1.21 or later (Debian: golang-go)',
+  go: 'Go, 1.27 or later',
   stunnel: 'stunnel (Debian: stunnel4)'
 }
 const DIRECTORIES = [

@@ -13,8 +13,6 @@ const MODULE = 'github.com/jaegertracing/jaeger'
 /** This version of the module contains Jaeger 2.12.0. */
 const VERSION = 'v1.75.0'
 const BUILD_MS = 1_800_000
-/** Its go.mod requires Go 1.24. */
-const GO_MINOR = 24
 
 /** The path of the program: JAEGER=PATH, or where an earlier run has built it. */
 function programAt(): string {
@@ -22,11 +20,10 @@ function programAt(): string {
   return process.env.JAEGER ?? join(cache, 'fastify-seata', 'jaeger-2.12.0')
 }
 
-/** Whether there is a Jaeger, or a Go version that can build it. JAEGER=none disables it. */
+/** Whether there is a Jaeger, or Go to build it. JAEGER=none disables it. */
 export function hasJaeger(): boolean {
   if (process.env.JAEGER === 'none') return false
-  const [, minor = '0'] = /go1\.(\d+)/.exec(spawnSync('go', ['version'], { encoding: 'utf8' }).stdout ?? '') ?? []
-  return existsSync(programAt()) || Number(minor) >= GO_MINOR
+  return existsSync(programAt()) || spawnSync('go', ['version']).status === 0
 }
 
 /** Returns the path of the program. Builds it first if needed, which takes minutes. */

@@ -67,7 +67,7 @@ test('npm pack gives a package that works in an empty project: import, types and
   writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'user', type: 'module', private: true }))
   const file = await packageFile()
   t.is(readFileSync(join(file, '../package.json'), 'utf8'), readFileSync(join(root, 'package.json'), 'utf8'))
-  const installed = run('npm', ['install', '--no-audit', '--no-fund', file, 'fastify@5', '@types/node@24'], project)
+  const installed = run('npm', ['install', '--no-audit', '--no-fund', file, 'fastify@5', '@types/node@26'], project)
   t.is(installed.status, 0, installed.stderr)
 
   // TypeScript's older module resolution (`moduleResolution: node`) ignores `exports`.
