@@ -5,7 +5,7 @@ import type { HomeMessage } from '../model/lock-messages.ts'
 import type { Due } from '../model/timers.ts'
 import { failure, NOT_NOW } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
-import { nextDelay } from '../step/progress.ts'
+import { MAX_LAG_MS } from '../step/progress.ts'
 import type { RoundAnswer } from '../step/rounds.ts'
 
 /**
@@ -84,13 +84,14 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
       this.close()
       return this.silent(home!)
     }
-    const lost = [...this.#open].filter(
-      ([home]) => !f.rounds.progress.isBehind(home, this.#askedAt, this.#retryDelay, f.now)
-    )
-    if (lost.length > 0) this.#repeatedAt = f.now
-    for (const [home, message] of lost) f.send(home, message, 'now')
-    this.#retryDelay = nextDelay(this.#retryDelay, lost.length < this.#open.size)
-    f.timers.set(this, Math.min(f.now + this.#retryDelay, deadline))
+    for (const [home, message] of this.#open) {
+      if (f.rounds.progress.isBehind(home, this.#askedAt, this.#retryDelay, f.now)) continue
+      this.#repeatedAt = f.now
+      f.send(home, message, 'now')
+    }
+    this.#retryDelay *= 2
+    const lastChance = this.#askedAt + MAX_LAG_MS
+    f.timers.set(this, f.now < lastChance ? Math.min(f.now + this.#retryDelay, lastChance) : deadline)
   }
 
   /** Ends the round: it asks no more, and ignores later answers. */

@@ -9,7 +9,6 @@ import { type Branch, type Debt, isOwed, type Session } from '../model/global-se
 import { Rollbacking, type RowsFreed, UnlockRows } from '../model/lock-messages.ts'
 import type { Due } from '../model/timers.ts'
 import type { Context } from '../step/context.ts'
-import { nextDelay } from '../step/progress.ts'
 import { keeps } from '../step/rules.ts'
 
 /** First and longest delay before homes that have not confirmed are told again (ms). The delay doubles each time. */
@@ -49,7 +48,7 @@ export class Unlock implements Due {
     const lost = this.#session.debts.filter((debt) => !isUnderWay(debt))
     if (lost.length > 0) this.#repeatedAt = f.now
     tellHomes(f, this.#session, lost)
-    this.#repeat = Math.min(nextDelay(this.#repeat, lost.length < this.#session.debts.length), LAST_REPEAT_MS)
+    this.#repeat = Math.min(this.#repeat * 2, LAST_REPEAT_MS)
     f.timers.set(this, f.now + this.#repeat)
   }
 

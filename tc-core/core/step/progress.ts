@@ -1,16 +1,10 @@
 // Tells whether a home is silent only because it has a backlog. Asking it again would then add to its work, and delay
 // it further. Homes answer in order, so a question is not lost while answers to earlier ones keep arriving.
 
+/** Older questions are repeated in any case, because a backlog can hide their loss (ms). A round ends soon after. */
+export const MAX_LAG_MS = 4_500
 /** Without recent answers, older questions are repeated however long the last answer took (ms). */
 const MAX_GUESS_MS = 2_000
-
-/** A message that was not repeated is looked at again this soon, because the backlog may have hidden its loss (ms). */
-const MAX_LOOK_MS = 800
-
-/** The time until a message is due again. It doubles. */
-export function nextDelay(delay: number, isAnyHomeBehind: boolean): number {
-  return isAnyHomeBehind ? Math.min(2 * delay, MAX_LOOK_MS) : 2 * delay
-}
 
 interface Home {
   /** When the newest question that the home has answered was asked, and when its last answer came (Unix ms). */
@@ -41,7 +35,7 @@ export class Progress {
    */
   isBehind(home: number, askedAt: number, waited: number, now: number): boolean {
     const known = this.#homes.get(home)
-    if (!known || known.askedAt > askedAt) return false
+    if (!known || known.askedAt > askedAt || now - askedAt >= MAX_LAG_MS) return false
     return known.answeredAt > now - waited / 2 || now - askedAt < Math.min(2 * known.took, MAX_GUESS_MS)
   }
 }

@@ -131,7 +131,7 @@ test('a home that does not answer is asked again, and given up after its time: a
     lose(w, named('lockRows'))
     w.elapse(100)
   }
-  t.is(asked, 6)
+  t.is(asked, 7)
   t.is(register.state, 'asked')
   w.elapse(100)
   lose(w, named('lockRows'))

@@ -4,12 +4,12 @@ import { Progress } from '../../../../tc-core/core/step/progress.ts'
 import { holds, locked, lose, named, open, scripted } from '../script.ts'
 import type { Packet, World } from '../world-of-fragments.ts'
 
-/** Transactions of fragment 0 send a message to home 1, a millisecond apart. Returns these, which have not arrived. */
-function sendEach(w: World, name: 'lockRows' | 'unlockRows', rows = ['1', '4', '7']): Packet[] {
+/** Transactions of fragment 0 send a message to home 1, one after the other. Returns these, which have not arrived. */
+function sendEach(w: World, name: 'lockRows' | 'unlockRows', rows = ['1', '4', '7'], gapMs = 1): Packet[] {
   const all = rows.map((row) => ({ row, transaction: open(w, 0) }))
   if (name === 'unlockRows') for (const { row, transaction } of all) holds(w, transaction, [row])
   for (const { row, transaction } of all) {
-    w.elapse(1)
+    w.elapse(gapMs)
     if (name === 'lockRows') transaction.register([row])
     else transaction.end('commit')
     w.settle((packet) => !named(name)(packet))
@@ -54,20 +54,20 @@ for (const [name, repeatMs] of [
     t.is(locked(w, 1), name === 'lockRows' ? 3 : 0)
   })
 
-  for (const backlogMs of [2_400, 3_040])
-    test(`${name} is repeated within a second after a backlog of ${backlogMs} ms has hidden its loss`, (t) => {
+  for (const backlogMs of [2_400, 4_800])
+    test(`${name} is repeated in time after a backlog of ${backlogMs} ms has hidden its loss`, (t) => {
       const w = scripted()
       const rows = Array.from({ length: backlogMs / 40 + 1 }, (_, n) => String(3 * n + 1))
-      const backlog = sendEach(w, name, rows).slice(0, -1)
-      for (const packet of backlog) {
-        w.net.push(packet)
-        w.settle((one) => one === packet || !named(name)(one))
-        w.elapse(40)
-        w.settle((one) => !named(name)(one))
+      const queue = sendEach(w, name, rows, 0).slice(0, -1)
+      const repeats: Packet[] = []
+      for (let ms = 10; ms <= (name === 'lockRows' ? 4_950 : 6_300); ms += 10) {
+        w.elapse(10)
+        w.settle((packet) => !named(name)(packet))
+        repeats.push(...w.net.filter(named(name)))
         lose(w, named(name))
-      }
-      for (let ms = 0; ms < 1_000; ms += 20) {
-        w.elapse(20)
+        // The home answers in order, so repetitions wait behind its backlog.
+        if (queue.length === 0) w.net.push(...repeats.splice(0))
+        else if (ms % 40 === 0) w.net.push(queue.shift()!)
         w.settle()
       }
       t.is(locked(w, 1), name === 'lockRows' ? rows.length : 0)
@@ -84,7 +84,7 @@ test('limit: a slow home that has fallen silent counts as behind for two seconds
   t.deepEqual([progress.isBehind(1, 1, 100, 2_000), progress.isBehind(1, 1, 100, 2_001)], [true, false])
 })
 
-test('a home is not asked again while it answers earlier questions, however far it is behind', (t) => {
+test('a home is not asked again while it answers earlier questions, also after two seconds', (t) => {
   const progress = new Progress()
   progress.answered(1, 0, 3_000)
   t.deepEqual([progress.isBehind(1, 1, 1_600, 3_799), progress.isBehind(1, 1, 1_600, 3_800)], [true, false])
