@@ -1,6 +1,5 @@
 // Follows README.md and the first tutorials.
-import { spawnSync } from 'node:child_process'
-import { cpSync, symlinkSync, writeFileSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
@@ -10,19 +9,6 @@ import { eventually } from '../support/eventually.ts'
 import { NodeProgram } from '../support/processes.ts'
 import { Guide } from './guide.ts'
 import { blocksOf, commandsOf, ROOT } from './markdown.ts'
-
-test('npm ci does not warn if the Node.js of the system is too old', (t) => {
-  const cwd = temporaryDirectory(t)
-  const manifest = { name: 'too-new', engines: { node: '>=999' } }
-  writeFileSync(join(cwd, 'package.json'), JSON.stringify(manifest))
-  writeFileSync(join(cwd, 'package-lock.json'), JSON.stringify({ lockfileVersion: 3, packages: { '': manifest } }))
-  // `npm run` passes the settings of the project on as variables.
-  const env = { ...process.env, npm_config_loglevel: undefined }
-  const warnings = () => spawnSync('npm', ['ci', '--offline', '--no-audit'], { cwd, env, encoding: 'utf8' }).stderr
-  t.regex(warnings(), /EBADENGINE/)
-  cpSync(join(ROOT, '.npmrc'), join(cwd, '.npmrc'))
-  t.is(warnings(), '')
-})
 
 test('the program of the README prints a commit, a rollback and the address of its console', async (t) => {
   const folder = temporaryDirectory(t)

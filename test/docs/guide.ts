@@ -59,7 +59,7 @@ export class Guide {
     const script = `. ${variables}; ${isServer ? `exec ${line}` : `${line}; export -p > ${variables}`}`
     const PATH = [join(this.folder, 'bin'), dirname(process.execPath), process.env.PATH].join(delimiter)
     const child = spawn('sh', ['-aec', script], {
-      cwd: /^np[mx] /.test(line) ? ROOT : this.folder,
+      cwd: /^np[mx] |^node --import \.\/examples\//.test(line) ? ROOT : this.folder,
       env: { ...process.env, PATH, SEATA_PORT: '0', SEATA_HTTP_PORT: '0' },
       stdio: ['ignore', 'pipe', 'pipe'],
       // A process group of its own, so that its children end with it.
