@@ -1,6 +1,6 @@
 // `fetch` for services outside the cluster, and `fetch` that avoids the proxy of Node.js.
 import type { buildConnector } from 'undici'
-import { proxyFor } from '../../tc-core/base/proxy.ts'
+import { isInNoProxy } from '../../tc-core/base/proxy.ts'
 
 export type Fetch = (url: string, init?: RequestInit) => Promise<Response>
 
@@ -9,12 +9,9 @@ export const ONLY_HTTP1 = { allowH2: false }
 
 let direct: Promise<Fetch> | undefined
 
-/**
- * Node's `fetch` uses the proxy by itself. It serves only for that, because it speaks HTTP/2, and does not understand
- * every entry of NO_PROXY, such as a network.
- */
+/** Node's `fetch` uses the proxy by itself, but does not understand every entry of NO_PROXY, such as a network. */
 export const outsideFetch: Fetch = async (url, init) => {
-  if (proxyFor(new URL(url))) return fetch(url, init)
+  if (!isInNoProxy(new URL(url))) return fetch(url, init)
   direct ??= fetchOver()
   const response = await (await direct)(url, init)
   // Callers recognize a response by Node's own class.
