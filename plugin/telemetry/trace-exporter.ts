@@ -5,10 +5,7 @@ import { isInNoProxy, proxyFor, throughProxy } from '../../tc-core/base/proxy.ts
 import type { Env, Protocol } from './otel-env.ts'
 import { EXPORTERS, type SpanExporter } from './sdk.ts'
 
-/**
- * Loads only the package of this protocol. The exporters do not notice by themselves that Node.js was told to use a
- * proxy.
- */
+/** Loads only the package of this protocol, and makes it use the same proxy as our other requests. */
 export async function exporterOf(protocol: Protocol, env: Env, warn: (text: string) => void): Promise<SpanExporter> {
   const endpoint = variable(env, 'ENDPOINT') || `http://localhost:${protocol === 'grpc' ? 4317 : 4318}`
   const url = URL.parse(endpoint.includes('://') ? endpoint : `https://${endpoint}`)
@@ -18,10 +15,9 @@ export async function exporterOf(protocol: Protocol, env: Env, warn: (text: stri
     return new OTLPTraceExporter()
   }
   const { OTLPTraceExporter } = await EXPORTERS[protocol]()
-  const proxy = url && proxyFor(url)
-  return new OTLPTraceExporter(
-    proxy ? { httpAgentOptions: { keepAlive: true, ...throughProxy(proxy), ...certificates(env, warn) } } : {}
-  )
+  // By itself, the exporter would use HTTP_PROXY without being told to, and also for networks in NO_PROXY.
+  const proxy = throughProxy(url ? proxyFor(url) : '')
+  return new OTLPTraceExporter({ httpAgentOptions: { keepAlive: true, ...proxy, ...certificates(env, warn) } })
 }
 
 /**

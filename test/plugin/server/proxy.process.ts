@@ -109,16 +109,16 @@ test('the console of a Java server is reached through it, and a refusal of the p
     import { parseJavaUrl } from './gateway/java/java-url.ts'
     const client = new ConsoleClient({ url: parseJavaUrl('${upstream}'), servers: [{ up: true }], version: 0 })
     console.log(await client.sessions({}, 1, 1).then(({ total }) => total, ({ message }) => message))`
-  const ask = async (NO_PROXY = '') => {
-    const child = new NodeProgram(t, ['--input-type=module', '-e', program], { ...proxy.env, NO_PROXY })
+  const ask = async (env = {}) => {
+    const child = new NodeProgram(t, ['--input-type=module', '-e', program], { ...proxy.env, ...env })
     await child.exited
     return child.stdout
   }
   t.is(await ask(), '0\n')
   t.is(proxy.ports.size, 1)
-  proxy.tunnels = 'refuse'
-  t.regex(await ask(), /Proxy response \(403\)/)
-  t.is(await ask('127.0.0.0/8'), '0\n')
+  const HTTP_PROXY = proxy.url.replace('me:', 'stranger:')
+  t.regex(await ask({ HTTP_PROXY }), /Proxy Authentication Required \(407\)/)
+  t.is(await ask({ HTTP_PROXY, NO_PROXY: '127.0.0.0/8' }), '0\n')
 })
 
 test('a network in NO_PROXY counts for all requests', async (t) => {
@@ -137,6 +137,14 @@ test('a network in NO_PROXY counts for all requests', async (t) => {
   const headers = { 'content-type': 'application/json' }
   await fetch(`${base}/api/v1/auth/oidc`, { method: 'POST', headers, body: JSON.stringify({ base }) })
   await eventually(() => [registry, collector, provider].every(({ paths }) => paths.length > 0), 'the requests')
+  t.deepEqual([...proxy.ports], [])
+})
+
+test('spans avoid the proxy unless Node.js is told to use it', async (t) => {
+  const [proxy, collector] = [await ForwardProxy.start(t), await listen(t, createPlainServer())]
+  const otel = { OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${collector.port}` }
+  await traceOne(t, { ...proxy.env, NODE_USE_ENV_PROXY: undefined, ...otel })
+  await eventually(() => collector.paths.length > 0, 'the spans')
   t.deepEqual([...proxy.ports], [])
 })
 
