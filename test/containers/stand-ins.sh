@@ -9,7 +9,10 @@ add() { # program place
   local program library
   program=$(command -v "$1") || { echo "$1 is not installed" >&2; exit 1; }
   install -D "$program" "root$2"
-  for library in $(ldd "$program" 2> /dev/null | grep -o '/[^ ]*'); do install -D "$library" "root$library"; done
+  for library in $(ldd "$program" 2> /dev/null | grep -o '/[^ ]*'); do
+    # The image lacks this machine's list of further folders with libraries.
+    case $library in /lib* | /usr/lib*) install -D "$library" "root$library" ;; *) install -D -t root/usr/lib "$library" ;; esac
+  done
 }
 script() { install -D /dev/stdin "root$1"; }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { ROOT } from '../package/project.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { INTENDED_CHANGES } from './intended-changes.ts'
+import { INTENDED_CHANGES, NEW_ENGINES } from './intended-changes.ts'
 import { checkTypes, clientPackageOf, compile, manifestOf, packageOf, TYPE_CHECK, typesIn } from './packages.ts'
 import { checkout, LAST } from './released.ts'
 
@@ -79,7 +79,7 @@ for (const [name, build] of Object.entries({ 'fastify-seata': packageOf, 'fastif
   test.serial(`each entry of ${name} fits programs written against the last release`, async (t) => {
     const [theirs, ours] = [withIntendedChanges(t, build(checkout(LAST))), build(ROOT)]
     const { exports, engines } = manifestOf(theirs)
-    t.like(manifestOf(ours), { name, exports, engines })
+    t.like(manifestOf(ours), { name, exports, engines: NEW_ENGINES ?? engines })
     for (const entry of Object.values(exports).filter((one) => typeof one === 'object')) {
       const [before, now] = [join(theirs, entry.default), join(ours, entry.default)]
       const [old, current] = [await import(before), await import(now)]

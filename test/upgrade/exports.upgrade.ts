@@ -1,11 +1,12 @@
 // What `import 'fastify-seata'` gives: every export of the last release is here, with types that fit the programs written against it.
+
 import { execFileSync } from 'node:child_process'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import { optionsFor } from '../../plugin/config/options/options.ts'
-import { isRemovedOption } from './intended-changes.ts'
+import { isRemovedOption, NEW_ENGINES } from './intended-changes.ts'
 import { checkTypes, manifestOf, packageOf, typesIn } from './packages.ts'
 import { checkout, internalsOf, LAST } from './released.ts'
 
@@ -29,7 +30,7 @@ const theirs = packageOf(released)
 
 test('the package has what that of the last release has', async (t) => {
   const [before, now] = [manifestOf(theirs), manifestOf(ours)]
-  t.like(now, { bin: before.bin, exports: before.exports, engines: before.engines })
+  t.like(now, { bin: before.bin, exports: before.exports, engines: NEW_ENGINES ?? before.engines })
   const entry = (made: string) => import(pathToFileURL(join(made, 'dist/plugin/index.js')).href)
   const [old, module] = (await Promise.all([entry(theirs), entry(ours)])) as Record<string, unknown>[]
   t.true(Object.keys(old!).length > 0)

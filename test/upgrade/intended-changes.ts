@@ -11,9 +11,12 @@ export interface IntendedChange {
   readonly defaults?: Readonly<Record<string, unknown>>
   /** What is gone from the surface, each as `surface.upgrade.ts` reports it. */
   readonly surface?: RegExp
+  /** The new `engines` of both packages. */
+  readonly engines?: { readonly node: string }
 }
 
 export const INTENDED_CHANGES: readonly IntendedChange[] = [
+  { what: 'The packages need Node.js 26.', engines: { node: '>=26.10' } },
   {
     what: 'An action with a fence must state its effects.',
     types: [
@@ -70,6 +73,8 @@ export const INTENDED_CHANGES: readonly IntendedChange[] = [
 ]
 
 export const NEW_DEFAULTS = Object.assign({}, ...INTENDED_CHANGES.map(({ defaults }) => defaults))
+
+export const NEW_ENGINES = INTENDED_CHANGES.findLast(({ engines }) => engines)?.engines
 
 export const isRemovedOption = ({ key }: { readonly key: string }): boolean =>
   INTENDED_CHANGES.some(({ options }) => options?.includes(key))
