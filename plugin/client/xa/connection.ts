@@ -188,7 +188,8 @@ export class XaConnection implements Interceptor {
     if (this.#failedSetting && !(transaction && isEnd(kind))) throw this.#failedSetting
     if (!transaction || (this.#isInPlainLocal && isEnd(kind))) return this.#stepOutside(sql, send, isStream)
     if (isEnd(kind)) return this.#end(kind === 'commit').then(() => resultOf(engine.dialect, kind.toUpperCase()))
-    if (transaction.isEnded && (await this.#isCleanUp(sql))) return send()
+    // On a closed connection, the driver's error would not tell the loan that its borrower has been refused.
+    if (transaction.isEnded && (await this.#isCleanUp(sql)) && !this.#shared?.isClosed) return send()
     this.#branches.assertInTime(transaction, sql.text)
     const branch = this.#branches.branchOf(transaction)
     const refusal = this.#refusalOf(sql, kind, branch)

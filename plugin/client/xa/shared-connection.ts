@@ -14,6 +14,8 @@ export class SharedConnection {
   formerOwner: object | undefined
   /** The connection is closed when its last user has let go. Until then, others may still need it. */
   mustClose = false
+  /** A rollback has closed it under its users, to end a statement. */
+  isClosed = false
   #users = 0
   readonly #unused = Promise.withResolvers<void>()
 

@@ -3,6 +3,7 @@ import { finished } from 'node:stream/promises'
 import { eventually } from '../../../support/eventually.ts'
 import { requireIn } from '../at/orms/orms.ts'
 import { install } from '../libraries/install.ts'
+import { countsOf } from '../requests/pools.ts'
 import { add, rowsOf, take, type XaDatabase, xaTest } from './harness.ts'
 
 const UNSUPPORTED = { code: 'SEATA_STATEMENT_UNSUPPORTED' }
@@ -361,4 +362,36 @@ xaTest('after a failed clean-up, nothing is sent on a connection that may close 
     // The release of the second would close the connection, and mysql2 would then never answer this.
     await t.throwsAsync(first.query(cleanUp), { code: 'SEATA_TRANSACTION_ENDED' })
   })
+})
+
+xaTest('a borrower that gives up when its clean-up meets a closed connection costs none', async (t, database) => {
+  const { dialect, sql } = database
+  const [routine, cleanUp, sleep, sleepers] =
+    dialect === 'mysql'
+      ? [
+          'CREATE PROCEDURE leave_tenant() BEGIN SET @tenant = NULL; END',
+          'CALL leave_tenant()',
+          'SLEEP',
+          "information_schema.processlist WHERE state = 'User sleep' AND db = DATABASE()"
+        ]
+      : [
+          "CREATE FUNCTION leave_tenant() RETURNS text LANGUAGE sql AS $$ SELECT set_config('app.tenant', '', false) $$",
+          'SELECT leave_tenant()',
+          'pg_sleep',
+          "pg_stat_activity WHERE wait_event = 'PgSleep' AND datname = current_database()"
+        ]
+  await sql(routine)
+  const { api, pool, plain } = await database.service()
+  const caller = new AbortController()
+  let work: Promise<unknown> | undefined
+  const request = api.transaction({ signal: caller.signal, timeout: 600_000 }, async () => {
+    const one = await connect(pool)
+    await one.query(add(1))
+    await (work = one.query(`SELECT ${sleep}(600)`).finally(() => one.query(cleanUp)))
+  })
+  await eventually(async () => (await sql(`SELECT 1 FROM ${sleepers}`)).length > 0, 'the statement')
+  caller.abort()
+  await t.throwsAsync(request)
+  await t.throwsAsync(work!, { code: 'SEATA_TRANSACTION_ENDED' })
+  await eventually(() => countsOf(plain).all === countsOf(plain).idle, 'the return of the connection')
 })
