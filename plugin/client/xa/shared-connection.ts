@@ -14,7 +14,7 @@ export class SharedConnection {
   formerOwner: object | undefined
   /** The connection is closed when its last user has let go. Until then, others may still need it. */
   mustClose = false
-  /** A rollback has closed it under its users, to end a statement. */
+  /** Its branch has closed it while it still had users, for example to end a statement. */
   isClosed = false
   #users = 0
   readonly #unused = Promise.withResolvers<void>()
@@ -25,7 +25,11 @@ export class SharedConnection {
       lend(async (link) => {
         // Each user may listen for its errors. It may also break when all have released it, and none listens.
         const connection = (link.connection as EventEmitter).setMaxListeners(0).on('error', ignore)
-        resolve(link)
+        const destroy = () => {
+          this.isClosed = true
+          link.destroy()
+        }
+        resolve({ ...link, destroy })
         await this.#unused.promise
         if (this.mustClose) link.destroy()
         else connection.off('error', ignore)
