@@ -59,7 +59,7 @@ const ROWS: Record<string, Row> = {
     'six nodes'
   ],
   'one path to the store is slow': [troubles.slowPath, 60, 'cluster', 'peers'],
-  'a table saturates its node': [troubles.saturation('AT', 1.2), 50, 'six nodes'],
+  'a table saturates its node': [troubles.saturation('AT', 1.3), 50, 'six nodes'],
   'the only fragment is saturated': [troubles.saturation('TCC', 1.1), 50, 'peers'],
   'a fivefold burst': [troubles.burst(), 15, 'peers', 'one peer', 'cluster', 'six nodes'],
   'a fivefold burst on shared cores': [troubles.burst(() => new SharedCores(2, 3)), 10, 'cluster', 'peers'],
