@@ -13,13 +13,15 @@ type Group = 'first' | 'further'
 export class ManagedNodes {
   readonly folder: string
   readonly #t: TestContext
+  readonly #host: string
   readonly #ports = new Map<string, number>()
   readonly processes = new Map<string, ServerProcess>()
   /** The checkout whose version is started from now on. Default: this one. */
   checkout: string | undefined
 
-  private constructor(t: TestContext) {
+  private constructor(t: TestContext, host: string) {
     this.#t = t
+    this.#host = host
     this.folder = temporaryDirectory(t)
     // etcd outlives a node that is killed.
     t.teardown(() => {
@@ -28,8 +30,8 @@ export class ManagedNodes {
     })
   }
 
-  static async prepare(t: TestContext, names: readonly string[]): Promise<ManagedNodes> {
-    const nodes = new ManagedNodes(t)
+  static async prepare(t: TestContext, names: readonly string[], host = '127.0.0.1'): Promise<ManagedNodes> {
+    const nodes = new ManagedNodes(t, host)
     for (const name of names) nodes.#ports.set(name, await freePort())
     return nodes
   }
@@ -40,12 +42,12 @@ export class ManagedNodes {
   }
 
   link(name: string): string {
-    return `127.0.0.1:${this.#ports.get(name)}`
+    return `${this.#host}:${this.#ports.get(name)}`
   }
 
   /** The address where etcd serves nodes. */
   client(name: string, group: Group = 'first'): string {
-    return `127.0.0.1:${this.#ports.get(name)! + (group === 'first' ? 1_000 : 3_000)}`
+    return `${this.#host}:${this.#ports.get(name)! + (group === 'first' ? 1_000 : 3_000)}`
   }
 
   start(

@@ -13,8 +13,9 @@ const KEY = { SEATA_CLUSTER_KEY: 'only we know this key of the cluster' }
 const LONG_MS = 600_000
 
 longTest('the managed etcd of 0.2.0 opens with its transactions, and is then closed to services', async (t) => {
-  const nodes = await ManagedNodes.prepare(t, ALL)
-  const own = issue(nodes, 'seata', ['127.0.0.1'])
+  // 0.2.0 sends the host of its etcd as the TLS server name, where Node.js 25 and later refuse an IP address.
+  const nodes = await ManagedNodes.prepare(t, ALL, 'localhost')
+  const own = issue(nodes, 'seata', ['localhost', '127.0.0.1'])
   const service = issue(nodes, 'payments', ['payments'])
   const links = ALL.map((name) => nodes.link(name)).join(',')
   const args = ['gateway', '--nodes', links, '--port', '0', '--http-port', '0', ...flagsOf(own)]
