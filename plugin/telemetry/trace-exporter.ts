@@ -1,7 +1,9 @@
 // Creates the exporter of traces. It reads most variables itself: endpoint, headers, timeout, compression,
 // certificates.
 import { readFileSync } from 'node:fs'
-import { isInNoProxy, proxyFor, throughProxy } from '../../tc-core/base/proxy.ts'
+import { isIP } from 'node:net'
+import { checkServerIdentity } from 'node:tls'
+import { isInNoProxy, proxyFor, throughProxy, withoutBrackets } from '../../tc-core/base/proxy.ts'
 import type { Env, Protocol } from './otel-env.ts'
 import { EXPORTERS, type SpanExporter } from './sdk.ts'
 
@@ -12,7 +14,12 @@ export async function exporterOf(protocol: Protocol, env: Env, warn: (text: stri
   if (protocol === 'grpc') {
     if (url) tellGrpc(url)
     const { OTLPTraceExporter } = await EXPORTERS.grpc()
-    return new OTLPTraceExporter()
+    const host = withoutBrackets(url?.hostname ?? '')
+    const isInsecure = !endpoint.includes('://') && variable(env, 'INSECURE')?.toLowerCase() === 'true'
+    if (!isIP(host) || url?.protocol !== 'https:' || isInsecure) return new OTLPTraceExporter()
+    // A bad certificate must not stop the coordinator. The exporter then reports it with each export.
+    const credentials = await credentialsFor(host, certificates(env, warn)).catch(() => undefined)
+    return new OTLPTraceExporter(credentials && { credentials })
   }
   const { OTLPTraceExporter } = await EXPORTERS[protocol]()
   // By itself, the exporter would use HTTP_PROXY without being told to, and also for networks in NO_PROXY.
@@ -33,13 +40,29 @@ function tellGrpc(url: URL): void {
   else if (proxy) env.grpc_proxy ||= proxy
 }
 
+/**
+ * TLS for a collector at an IP address. gRPC always sends a server name, and Node.js refuses an IP address there. The
+ * exporter takes no options for its channel, so the credentials set another name. The certificate must still name the
+ * address.
+ */
+async function credentialsFor(ip: string, { ca, cert, key }: ReturnType<typeof certificates>) {
+  const { ChannelCredentials } = await import('@grpc/grpc-js')
+  const credentials = ChannelCredentials.createSsl(ca, cert && key, key && cert, {
+    checkServerIdentity: (_, certificate) => checkServerIdentity(ip, certificate)
+  })
+  const connector = credentials._createSecureConnector.bind(credentials)
+  credentials._createSecureConnector = (target, options, call) =>
+    connector(target, { ...options, 'grpc.ssl_target_name_override': 'collector' }, call)
+  return credentials
+}
+
 function variable(env: Env, name: string): string | undefined {
   return env[`OTEL_EXPORTER_OTLP_TRACES_${name}`]?.trim() || env[`OTEL_EXPORTER_OTLP_${name}`]?.trim()
 }
 
 /**
- * Reads the certificate files that the variables name, because an exporter that gets options for its agent no longer
- * does so.
+ * Reads the certificate files that the variables name, because an exporter that gets options for its agent, or
+ * credentials, no longer does so.
  */
 function certificates(env: Env, warn: (text: string) => void) {
   const read = (name: string) => {

@@ -62,14 +62,14 @@ export class Receiver {
     )
   })
 
-  static async start(t: TestContext): Promise<Receiver> {
+  static async start(t: TestContext, grpcCredentials?: ServerCredentials): Promise<Receiver> {
     const receiver = new Receiver()
     t.teardown(() => receiver.close())
-    await receiver.listen()
+    await receiver.listen(grpcCredentials)
     return receiver
   }
 
-  async listen(): Promise<void> {
+  async listen(grpcCredentials = ServerCredentials.createInsecure()): Promise<void> {
     await new Promise<void>((resolve) => this.#http.listen(0, '127.0.0.1', resolve))
     this.httpPort = (this.#http.address() as AddressInfo).port
     const whole = (bytes: Buffer) => bytes
@@ -93,9 +93,7 @@ export class Receiver {
       }
     )
     this.grpcPort = await new Promise<number>((resolve, reject) =>
-      this.#grpc.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, port) =>
-        error ? reject(error) : resolve(port)
-      )
+      this.#grpc.bindAsync('127.0.0.1:0', grpcCredentials, (error, port) => (error ? reject(error) : resolve(port)))
     )
   }
 

@@ -1,7 +1,12 @@
 // The SDK of the commands: enabled by OpenTelemetry's variables, over each protocol of OTLP. All spans are sent before the end.
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
+import { join } from 'node:path'
+import { ServerCredentials } from '@grpc/grpc-js'
 import test from 'ava'
+import { createCertificate } from '../plugin/security/tls/certificates.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 import { longTest, longUnless } from '../support/long-test.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
 import { Receiver } from './receiver.ts'
@@ -36,6 +41,59 @@ for (const protocol of ['grpc', 'http/protobuf', 'http/json'] as const) {
     }
   )
 }
+
+/** A collector that speaks gRPC over TLS and asks for a client's certificate, with the variables that fit it. */
+async function secureReceiver(t: Parameters<typeof connect>[0], names: string[]) {
+  const by = createCertificate({ name: 'authority', names: [] })
+  const [own, client] = [createCertificate({ names, by }), createCertificate({ by })]
+  const pair = { cert_chain: Buffer.from(own.cert), private_key: Buffer.from(own.key) }
+  const receiver = await Receiver.start(t, ServerCredentials.createSsl(Buffer.from(by.cert), [pair], true))
+  const folder = temporaryDirectory(t)
+  const save = (name: string, text: string) => {
+    writeFileSync(join(folder, name), text)
+    return join(folder, name)
+  }
+  const env = {
+    OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc',
+    OTEL_EXPORTER_OTLP_ENDPOINT: `https://127.0.0.1:${receiver.grpcPort}`,
+    OTEL_EXPORTER_OTLP_CERTIFICATE: save('ca.pem', by.cert),
+    OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE: save('client.pem', client.cert),
+    OTEL_EXPORTER_OTLP_CLIENT_KEY: save('client.key', client.key)
+  }
+  return { receiver, env }
+}
+
+const transactionsIn = ({ spans }: Receiver) => spans.filter(({ name }) => name === 'seata.transaction').length
+
+test('gRPC reaches an IP address over TLS, with or without a scheme', async (t) => {
+  const { receiver, env } = await secureReceiver(t, ['127.0.0.1'])
+  // The scheme counts more than this variable.
+  await run(t, { ...env, OTEL_EXPORTER_OTLP_INSECURE: 'true' })
+  await run(t, { ...env, OTEL_EXPORTER_OTLP_ENDPOINT: `127.0.0.1:${receiver.grpcPort}` })
+  t.is(transactionsIn(receiver), 2)
+})
+
+longTest('gRPC reaches an IP address without TLS if a variable says so', async (t) => {
+  const receiver = await Receiver.start(t)
+  await run(t, {
+    OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc',
+    OTEL_EXPORTER_OTLP_ENDPOINT: `127.0.0.1:${receiver.grpcPort}`,
+    OTEL_EXPORTER_OTLP_INSECURE: 'True'
+  })
+  t.is(transactionsIn(receiver), 1)
+})
+
+test('gRPC sends nothing to a collector whose certificate lacks its IP address', async (t) => {
+  const { receiver, env } = await secureReceiver(t, ['collector', 'localhost'])
+  t.regex((await run(t, env)).stderr, /OpenTelemetry: .*127\.0\.0\.1 is not in the cert's list/)
+  t.deepEqual(receiver.spans, [])
+})
+
+longTest('a bad key for gRPC stops nothing, and the log says so', async (t) => {
+  const { env } = await secureReceiver(t, ['127.0.0.1'])
+  const { stderr } = await run(t, { ...env, OTEL_EXPORTER_OTLP_CLIENT_KEY: env.OTEL_EXPORTER_OTLP_CERTIFICATE })
+  t.regex(stderr, /OpenTelemetry: .*DECODER/)
+})
 
 test('the variables decide: no traces, or a share of them', async (t) => {
   const receiver = await Receiver.start(t)
