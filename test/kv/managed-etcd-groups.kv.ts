@@ -2,13 +2,18 @@
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
+import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
+import { extendRequestTimeouts } from '../support/request-timeouts.ts'
 import { ManagedNodes } from './managed.ts'
 
 const SIX = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']
 const LONG_MS = 180_000
+
+// Beside so many servers, a node can take longer to answer than a command waits.
+extendRequestTimeouts()
 
 longTest('six nodes form two stores, which outlive a lost disk, a lost node and a restart of all nodes', async (t) => {
   const nodes = await ManagedNodes.prepare(t, [...SIX, 'n7'])
@@ -41,10 +46,7 @@ longTest('six nodes form two stores, which outlive a lost disk, a lost node and 
   const load = new Load(port, judge, 3)
   t.teardown(() => load.kill())
   const running = load.run(4)
-  const run = async (...words: string[]) => {
-    const command = new ServerProcess(t, [...words, '--at', await at()])
-    return { code: (await command.exited).code, stderr: command.stderr }
-  }
+  const leave = async (name: string) => runCommand(['leave', name, '--at', await at()])
   const crash = async (name: string) => {
     await load.more(50, `with ${name}`)
     await nodes.processes.get(name)!.kill('SIGKILL')
@@ -52,7 +54,7 @@ longTest('six nodes form two stores, which outlive a lost disk, a lost node and 
     await load.more(50, `without ${name}`)
   }
   const [wiped, lost, kept] = second as [string, string, string]
-  t.regex((await run('leave', kept)).stderr, /drain it first/)
+  await t.throwsAsync(leave(kept), { message: /drain it first/ })
 
   await crash(wiped)
   nodes.loseDisk(wiped)
@@ -67,7 +69,7 @@ longTest('six nodes form two stores, which outlive a lost disk, a lost node and 
   await crash(lost)
   nodes.start('n7', first)
   await nodes.ready('n7')
-  t.is((await run('leave', lost)).code, 0)
+  t.deepEqual(await leave(lost), [`${lost} has left the cluster`])
   t.deepEqual(
     (await whole('n7')).map((names) => names.sort()),
     [first.sort(), [wiped, kept, 'n7'].sort()]
