@@ -17,6 +17,9 @@ interface Config {
   readonly destroyed?: boolean
   /** Set by pg-cursor. */
   close?(...args: unknown[]): unknown
+  readonly state?: string
+  /** The callback of the cursor's running read. */
+  _cb?: ((error: unknown) => void) | null
   on?(event: string, listener: () => void): unknown
 }
 
@@ -126,6 +129,7 @@ function clientMembers(client: Client, interceptor: Interceptor) {
       const [stream, bound] = [args[0] as Config, withBoundCallback(args)]
       let isStarted = false
       const isUnwanted = watchEarlyEnd(stream)
+      reportLateError(stream)
       const start = () => {
         isStarted = true
         if (!isUnwanted()) void client.query(...bound)
@@ -190,6 +194,20 @@ function watchEarlyEnd(stream: Config): () => boolean {
     }
   // A COPY whose source has failed ends only when the database has heard of that.
   return () => isClosed || (stream.destroyed === true && !('writableEnded' in stream))
+}
+
+/**
+ * A cursor ignores errors once it has its last row, but completes that read only when the database is ready again. If a
+ * rollback closed the connection in between, the reader would hang, and never release the connection.
+ */
+function reportLateError(stream: Config): void {
+  const { handleError, cursor = stream } = stream
+  stream.handleError = (error, connection) => {
+    const { state, _cb: endRead } = cursor
+    if (state !== 'done' || !endRead) return handleError?.call(stream, error, connection)
+    cursor._cb = null
+    endRead(error)
+  }
 }
 
 function withBoundCallback([config, values, callback]: Arguments): Arguments {

@@ -129,6 +129,36 @@ xaTest(
 )
 
 xaTest(
+  'a rollback right after the last row of a cursor or a stream of pg fails its reader',
+  async (t, { service, entries }) => {
+    const [{ pool, commit, rollBack }, { Cursor, QueryStream }] = [await service({ size: 1 }), await cursors()]
+    const readers = [
+      (one: any) => one.query(new Cursor('TABLE stock')).read(10),
+      (one: any) => one.query(new QueryStream('TABLE stock')).toArray()
+    ]
+    for (const read of readers) {
+      let end: string | undefined
+      await rollBack(async () => {
+        const one = await pool.connect()
+        // After its last row, a cursor asks the database whether it is ready. This keeps that answer from coming.
+        const hasAsked = new Promise((resolve) => (one.connection.sync = resolve))
+        await one.query(add(1))
+        void read(one)
+          .then(JSON.stringify, ({ message }: Error) => message)
+          .then((text: string) => (end = text))
+          .finally(() => one.release())
+        await hasAsked
+      })
+      await eventually(() => end !== undefined, 'the end of the reader')
+      t.is(end, 'Connection terminated')
+    }
+    await commit(() => pool.query(add(2)))
+    t.deepEqual(await entries(), [2])
+  },
+  'postgres'
+)
+
+xaTest(
   'SET LOCAL ends with its local transaction',
   async (t, { service }) => {
     const { pool, commit, local } = await service({ lockTimeout: 1000 })
