@@ -12,7 +12,7 @@ import { connect, NodeProgram } from '../support/processes.ts'
 
 const SETUPS = {
   '@sentry/node': (at: string, rate: number) =>
-    `vendor.init({ dsn: 'http://key@${at}/1', tracesSampleRate: ${rate}, defaultIntegrations: false, registerEsmLoaderHooks: false })`,
+    `vendor.init({ dsn: 'http://key@${at}/1', tracesSampleRate: ${rate}, defaultIntegrations: false, enableOpenTelemetrySetup: true })`,
   'dd-trace': (at: string, rate: number) =>
     `new (vendor.init({ url: 'http://${at}', sampleRate: ${rate}, plugins: false, flushInterval: 50 }).TracerProvider)().register()`
 }
