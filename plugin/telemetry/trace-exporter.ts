@@ -12,13 +12,13 @@ export async function exporterOf(protocol: Protocol, env: Env, warn: (text: stri
   const endpoint = variable(env, 'ENDPOINT') || `http://localhost:${protocol === 'grpc' ? 4317 : 4318}`
   const url = URL.parse(endpoint.includes('://') ? endpoint : `https://${endpoint}`)
   if (protocol === 'grpc') {
-    if (url) tellGrpc(url)
+    // A unix socket has no host.
+    if (url?.host) tellGrpc(url)
     const { OTLPTraceExporter } = await EXPORTERS.grpc()
     const host = withoutBrackets(url?.hostname ?? '')
-    const isInsecure = !endpoint.includes('://') && variable(env, 'INSECURE')?.toLowerCase() === 'true'
-    if (!isIP(host) || url?.protocol !== 'https:' || isInsecure) return new OTLPTraceExporter()
+    if (!isIP(host) || !usesTls(endpoint, env)) return new OTLPTraceExporter()
     // A bad certificate must not stop the coordinator. The exporter then reports it with each export.
-    const credentials = await credentialsFor(host, certificates(env, warn)).catch(() => undefined)
+    const credentials = await credentialsFor(host, env, warn).catch(() => undefined)
     return new OTLPTraceExporter(credentials && { credentials })
   }
   const { OTLPTraceExporter } = await EXPORTERS[protocol]()
@@ -40,12 +40,20 @@ function tellGrpc(url: URL): void {
   else if (proxy) env.grpc_proxy ||= proxy
 }
 
+/** The rule by which the exporter for gRPC chooses TLS. */
+function usesTls(endpoint: string, env: Env): boolean {
+  if (endpoint.startsWith('https://')) return true
+  return !endpoint.startsWith('http://') && variable(env, 'INSECURE')?.toLowerCase() !== 'true'
+}
+
 /**
  * TLS for a collector at an IP address. gRPC always sends a server name, and Node.js refuses an IP address there. The
  * exporter takes no options for its channel, so the credentials set another name. The certificate must still name the
  * address.
  */
-async function credentialsFor(ip: string, { ca, cert, key }: ReturnType<typeof certificates>) {
+async function credentialsFor(ip: string, env: Env, warn: (text: string) => void) {
+  const { ca, cert, key } = certificates(env, warn)
+  if (!cert !== !key) warn('a client certificate needs both its file and its key, so none is sent')
   const { ChannelCredentials } = await import('@grpc/grpc-js')
   const credentials = ChannelCredentials.createSsl(ca, cert && key, key && cert, {
     checkServerIdentity: (_, certificate) => checkServerIdentity(ip, certificate)

@@ -1,8 +1,9 @@
 // The SDK of the commands: enabled by OpenTelemetry's variables, over each protocol of OTLP. All spans are sent before the end.
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
+import { type AddressInfo, createServer, connect as dial } from 'node:net'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { ServerCredentials } from '@grpc/grpc-js'
 import test from 'ava'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
@@ -65,12 +66,27 @@ async function secureReceiver(t: Parameters<typeof connect>[0], names: string[])
 
 const transactionsIn = ({ spans }: Receiver) => spans.filter(({ name }) => name === 'seata.transaction').length
 
-test('gRPC reaches an IP address over TLS, with or without a scheme', async (t) => {
+test('gRPC reaches an IP address over TLS, with any scheme but http, or none', async (t) => {
   const { receiver, env } = await secureReceiver(t, ['127.0.0.1'])
   // The scheme counts more than this variable.
   await run(t, { ...env, OTEL_EXPORTER_OTLP_INSECURE: 'true' })
   await run(t, { ...env, OTEL_EXPORTER_OTLP_ENDPOINT: `127.0.0.1:${receiver.grpcPort}` })
-  t.is(transactionsIn(receiver), 2)
+  await run(t, { ...env, OTEL_EXPORTER_OTLP_ENDPOINT: `grpc://127.0.0.1:${receiver.grpcPort}` })
+  t.is(transactionsIn(receiver), 3)
+})
+
+test('gRPC reaches a unix socket', async (t) => {
+  const receiver = await Receiver.start(t)
+  const path = join(temporaryDirectory(t), 'collector')
+  const relay = createServer((socket) => pipeline(socket, dial(receiver.grpcPort, '127.0.0.1'), socket, () => {}))
+  await once(relay.listen(path), 'listening')
+  t.teardown(() => relay.close())
+  await run(t, {
+    OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc',
+    OTEL_EXPORTER_OTLP_ENDPOINT: `unix://${path}`,
+    OTEL_EXPORTER_OTLP_INSECURE: 'true'
+  })
+  t.is(transactionsIn(receiver), 1)
 })
 
 longTest('gRPC reaches an IP address without TLS if a variable says so', async (t) => {
@@ -89,10 +105,11 @@ test('gRPC sends nothing to a collector whose certificate lacks its IP address',
   t.deepEqual(receiver.spans, [])
 })
 
-longTest('a bad key for gRPC stops nothing, and the log says so', async (t) => {
+longTest('a bad or missing key for gRPC stops nothing, and the log says so', async (t) => {
   const { env } = await secureReceiver(t, ['127.0.0.1'])
   const { stderr } = await run(t, { ...env, OTEL_EXPORTER_OTLP_CLIENT_KEY: env.OTEL_EXPORTER_OTLP_CERTIFICATE })
   t.regex(stderr, /OpenTelemetry: .*DECODER/)
+  t.regex((await run(t, { ...env, OTEL_EXPORTER_OTLP_CLIENT_KEY: '' })).stderr, /needs both its file and its key/)
 })
 
 test('the variables decide: no traces, or a share of them', async (t) => {
