@@ -5,22 +5,15 @@ import { ownUse } from '../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
 import { Loan, watched } from './loan.ts'
 import { type Interceptor, type Mode, type Send, unsupported } from './mode.ts'
+import { queueStream, type Stream } from './postgres-streams.ts'
 
 interface Config {
   readonly text?: string
   readonly values?: unknown
   readonly callback?: unknown
   readonly submit?: unknown
-  handleError?(error: unknown, connection: unknown): void
   /** Set by pg-query-stream. */
   readonly cursor?: Config
-  readonly destroyed?: boolean
-  /** Set by pg-cursor. */
-  close?(...args: unknown[]): unknown
-  readonly state?: string
-  /** The callback of the cursor's running read. */
-  _cb?: ((error: unknown) => void) | null
-  on?(event: string, listener: () => void): unknown
 }
 
 type Arguments = [config: string | Config, values?: unknown, callback?: unknown]
@@ -126,19 +119,13 @@ function clientMembers(client: Client, interceptor: Interceptor) {
       if (interceptor.passes(sql, isStream)) return client.query(...withBoundCallback(args))
       const { callback, send } = queryOf(argumentsAtCall(args, client))
       if (!isStream) return deliver(interceptor.run(sql, send(client)), callback)
-      const [stream, bound] = [args[0] as Config, withBoundCallback(args)]
-      let isStarted = false
-      const isUnwanted = watchEarlyEnd(stream)
-      reportLateError(stream)
-      const start = () => {
-        isStarted = true
-        if (!isUnwanted()) void client.query(...bound)
-      }
-      // Once the driver has the stream, it reports the errors itself. A rollback must not crash a program that only
-      // pipes the stream.
-      interceptor
-        .stream(sql, start)
-        .catch((error) => (isStarted ? stream.on?.('error', ignore) : stream.handleError?.(error, client.connection)))
+      const [stream, bound] = [args[0] as Stream, withBoundCallback(args)]
+      queueStream(
+        stream,
+        client.connection,
+        (start) => interceptor.stream(sql, start),
+        () => client.query(...bound)
+      )
       return stream
     },
 
@@ -178,36 +165,6 @@ function sqlOf(text: string, values: unknown): string {
     const value = values[number - 1]
     return typeof value !== 'object' && /^[\w.]+(-\w+)*$|^$/.test(String(value)) ? `'${value}'` : parameter
   })
-}
-
-/**
- * Returns a function that tells whether the reader has left while the stream was queued. Such a stream must not start,
- * because its cursor would never be closed.
- */
-function watchEarlyEnd(stream: Config): () => boolean {
-  const { close } = stream
-  let isClosed = false
-  if (close)
-    stream.close = (...args) => {
-      isClosed = true
-      return close.apply(stream, args)
-    }
-  // A COPY whose source has failed ends only when the database has heard of that.
-  return () => isClosed || (stream.destroyed === true && !('writableEnded' in stream))
-}
-
-/**
- * A cursor ignores errors once it has its last row, but completes that read only when the database is ready again. If a
- * rollback closed the connection in between, the reader would hang, and never release the connection.
- */
-function reportLateError(stream: Config): void {
-  const { handleError, cursor = stream } = stream
-  stream.handleError = (error, connection) => {
-    const { state, _cb: endRead } = cursor
-    if (state !== 'done' || !endRead) return handleError?.call(stream, error, connection)
-    cursor._cb = null
-    endRead(error)
-  }
 }
 
 function withBoundCallback([config, values, callback]: Arguments): Arguments {

@@ -134,7 +134,14 @@ xaTest(
     const [{ pool, commit, rollBack }, { Cursor, QueryStream }] = [await service({ size: 1 }), await cursors()]
     const readers = [
       (one: any) => one.query(new Cursor('TABLE stock')).read(10),
-      (one: any) => one.query(new QueryStream('TABLE stock')).toArray()
+      (one: any) => one.query(new QueryStream('TABLE stock')).toArray(),
+      (one: any) =>
+        new Promise((_, reject) =>
+          one
+            .query(new QueryStream('TABLE stock'), reject)
+            .on('error', () => {})
+            .resume()
+        )
     ]
     for (const read of readers) {
       let end: string | undefined
@@ -154,6 +161,43 @@ xaTest(
     }
     await commit(() => pool.query(add(2)))
     t.deepEqual(await entries(), [2])
+  },
+  'postgres'
+)
+
+xaTest(
+  'a failed read of a cursor gets no second error',
+  async (t, { service }) => {
+    const [{ commit, onConnection }, { Cursor }] = [await service(), await cursors()]
+    const [cursor, errors]: [any, string[]] = [new Cursor('SELECT 1 / 0'), []]
+    const work = async (one: any) => {
+      await new Promise((resolve) => one.query(cursor).read(1, ({ message }: Error) => resolve(errors.push(message))))
+      await cursor.close()
+    }
+    await commit(() => onConnection(work))
+    // pg does this after its `query_timeout`, whose timer a cursor never stops.
+    cursor.handleError(new Error('Query read timeout'))
+    t.deepEqual(errors, ['division by zero'])
+  },
+  'postgres'
+)
+
+xaTest(
+  'a reader of COPY TO that comes after the rollback fails',
+  async (t, { service, blocked }) => {
+    const copy = requireIn(await install('pg-query-stream', 'pg-copy-streams'))('pg-copy-streams')
+    const [{ pool, rollBack }, other] = [await service(), await service({ resourceId: 'other' })]
+    let [one, stream]: any[] = []
+    await other.rollBack(async () => {
+      await other.pool.query(take(1))
+      await rollBack(async () => {
+        one = await pool.connect()
+        stream = one.query(copy.to('COPY (SELECT * FROM stock FOR UPDATE) TO STDOUT'))
+        await blocked()
+      })
+    })
+    await eventually(() => stream.closed, 'the end of the stream').finally(() => one.release())
+    await t.throwsAsync(stream.toArray(), { code: 'ERR_STREAM_PREMATURE_CLOSE' })
   },
   'postgres'
 )
