@@ -169,7 +169,7 @@ xaTest(
   'a failed read of a cursor gets no second error',
   async (t, { service }) => {
     const [{ commit, onConnection }, { Cursor }] = [await service(), await cursors()]
-    const [cursor, errors]: [any, string[]] = [new Cursor('SELECT 1 / 0'), []]
+    const [cursor, errors]: [any, string[]] = [new Cursor('SELECT 1 / (free - 10) FROM stock'), []]
     const work = async (one: any) => {
       await new Promise((resolve) => one.query(cursor).read(1, ({ message }: Error) => resolve(errors.push(message))))
       await cursor.close()
