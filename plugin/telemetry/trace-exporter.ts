@@ -12,7 +12,7 @@ export async function exporterOf(protocol: Protocol, env: Env, warn: (text: stri
   const endpoint = variable(env, 'ENDPOINT') || `http://localhost:${protocol === 'grpc' ? 4317 : 4318}`
   const url = URL.parse(endpoint.includes('://') ? endpoint : `https://${endpoint}`)
   if (protocol === 'grpc') {
-    // A unix socket has no host.
+    // A Unix socket has no host.
     if (url?.host) tellGrpc(url)
     const { OTLPTraceExporter } = await EXPORTERS.grpc()
     const host = withoutBrackets(url?.hostname ?? '')

@@ -75,7 +75,7 @@ test('gRPC reaches an IP address over TLS, with any scheme but http, or none', a
   t.is(transactionsIn(receiver), 3)
 })
 
-test('gRPC reaches a unix socket', async (t) => {
+test('gRPC reaches a Unix socket', async (t) => {
   const receiver = await Receiver.start(t)
   const path = join(temporaryDirectory(t), 'collector')
   const relay = createServer((socket) => pipeline(socket, dial(receiver.grpcPort, '127.0.0.1'), socket, () => {}))

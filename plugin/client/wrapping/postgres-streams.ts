@@ -38,8 +38,12 @@ export function queueStream(
     isStarted = true
     if (!isUnwanted()) submit()
   }
-  // Once the driver has the stream, it reports the errors itself.
-  inTurn(start).catch((error) => (isStarted ? endAtError(stream) : stream.handleError?.(error, connection)))
+  inTurn(start).catch((error) => {
+    // A write that was refused must not go unnoticed, so nothing listens for its error in the program's place.
+    if (isStarted || 'readableEnded' in stream) endAtError(stream)
+    // Once the driver has the stream, it reports the errors itself.
+    if (!isStarted) stream.handleError?.(error, connection)
+  })
 }
 
 const isCopyFrom = (stream: Stream): boolean => 'writableEnded' in stream

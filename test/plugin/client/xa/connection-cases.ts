@@ -183,21 +183,21 @@ xaTest(
 )
 
 xaTest(
-  'a reader of COPY TO that comes after the rollback fails',
+  'a reader of COPY TO that comes after the rollback fails, whether that has started or not',
   async (t, { service, blocked }) => {
     const copy = requireIn(await install('pg-query-stream', 'pg-copy-streams'))('pg-copy-streams')
     const [{ pool, rollBack }, other] = [await service(), await service({ resourceId: 'other' })]
-    let [one, stream]: any[] = []
+    let [one, ...streams]: any[] = []
     await other.rollBack(async () => {
       await other.pool.query(take(1))
       await rollBack(async () => {
         one = await pool.connect()
-        stream = one.query(copy.to('COPY (SELECT * FROM stock FOR UPDATE) TO STDOUT'))
+        streams = [1, 2].map(() => one.query(copy.to('COPY (SELECT * FROM stock FOR UPDATE) TO STDOUT')))
         await blocked()
       })
     })
-    await eventually(() => stream.closed, 'the end of the stream').finally(() => one.release())
-    await t.throwsAsync(stream.toArray(), { code: 'ERR_STREAM_PREMATURE_CLOSE' })
+    await eventually(() => streams.every(({ closed }) => closed), 'the end of the streams').finally(() => one.release())
+    for (const stream of streams) await t.throwsAsync(stream.toArray(), { code: 'ERR_STREAM_PREMATURE_CLOSE' })
   },
   'postgres'
 )
