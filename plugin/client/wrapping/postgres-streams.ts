@@ -28,6 +28,7 @@ interface Cursor {
 export function queueStream(
   stream: Stream,
   connection: unknown,
+  transaction: { readonly isRollbackOnly: boolean } | undefined,
   inTurn: (start: () => void) => Promise<unknown>,
   submit: () => unknown
 ): void {
@@ -39,8 +40,8 @@ export function queueStream(
     if (!isUnwanted()) submit()
   }
   inTurn(start).catch((error) => {
-    // A write that was refused must not go unnoticed, so nothing listens for its error in the program's place.
-    if (isStarted || 'readableEnded' in stream) endAtError(stream)
+    // A refused stream may be a write, so it must not go unnoticed while its transaction can still commit.
+    if (isStarted || transaction?.isRollbackOnly) endAtError(stream)
     // Once the driver has the stream, it reports the errors itself.
     if (!isStarted) stream.handleError?.(error, connection)
   })

@@ -109,10 +109,10 @@ function wrap(client: Client, mode: Mode, inner: Interceptor, isShared = false):
       .then(ignore, ignore)
       .then(() => client.release(true))
   const interceptor = new Loan(inner, mode, 'postgres', close)
-  return { client, interceptor, wrapper: withMembers(client, clientMembers(client, interceptor), isShared) }
+  return { client, interceptor, wrapper: withMembers(client, clientMembers(client, mode, interceptor), isShared) }
 }
 
-function clientMembers(client: Client, interceptor: Interceptor) {
+function clientMembers(client: Client, mode: Mode, interceptor: Interceptor) {
   return {
     query(...args: Arguments) {
       const { sql, isStream } = queryOf(args)
@@ -123,6 +123,7 @@ function clientMembers(client: Client, interceptor: Interceptor) {
       queueStream(
         stream,
         client.connection,
+        mode.current() ?? interceptor.owner,
         (start) => interceptor.stream(sql, start),
         () => client.query(...bound)
       )

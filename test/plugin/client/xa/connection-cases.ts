@@ -203,6 +203,23 @@ xaTest(
 )
 
 xaTest(
+  'only the program listens for the refusal of a stream, while its transaction can commit',
+  async (t, { service }) => {
+    const [{ commit, onConnection }, { QueryStream }] = [await service(), await cursors()]
+    const work = async (one: any) => {
+      await one.query('BEGIN READ ONLY')
+      const stream = one.query(new QueryStream(`${add(1)} RETURNING id`))
+      const listeners = new Promise((resolve) => stream.on('error', () => resolve(stream.listenerCount('error'))))
+      stream.resume()
+      t.is(await listeners, 1)
+      await one.query('COMMIT')
+    }
+    await commit(() => onConnection(work))
+  },
+  'postgres'
+)
+
+xaTest(
   'SET LOCAL ends with its local transaction',
   async (t, { service }) => {
     const { pool, commit, local } = await service({ lockTimeout: 1000 })
