@@ -84,8 +84,16 @@ test('every command that a page names exists, and has its flags', async (t) => {
   }
 })
 
-/** Names of JDBC, Seata, stunnel and certificates that the source does not spell in this way. */
-const FOREIGN = ['beforeImage', 'checkIP', 'requireSSL', 'afterImage', 'serverAuth', 'clientAuth']
+/** Names of JDBC, Seata, Sentry, stunnel and certificates that the source does not spell in this way. */
+const FOREIGN = [
+  'beforeImage',
+  'checkIP',
+  'requireSSL',
+  'afterImage',
+  'serverAuth',
+  'clientAuth',
+  'enableOpenTelemetrySetup'
+]
 
 test('every option, variable, error and field that a page names is known to the code', (t) => {
   const code = product + textOf('examples/**/*.{ts,yaml,java}')

@@ -71,6 +71,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
     '@exodus/bytes',
     '@fastify/http-proxy',
     '@fastify/swagger',
+    '@grpc/grpc-js',
     '@opentelemetry/api',
     '@opentelemetry/exporter-trace-otlp-grpc',
     '@opentelemetry/exporter-trace-otlp-http',
