@@ -19,7 +19,7 @@ import { invariant } from '../base/invariant.ts'
 import { anchorOf, recordAnchor, writeAnchored } from './anchor.ts'
 import type { LogContext } from './context.ts'
 import { advance } from './follow.ts'
-import { ASSUMED_RETRIED, confirmChunks, confirmTail } from './late-writes.ts'
+import { assumedRetried, confirmChunks, confirmTail } from './late-writes.ts'
 import { mayGoBack } from './loss-proof.ts'
 import { encodeRecord, type Header, type RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
@@ -45,7 +45,7 @@ export class Appender {
   constructor(log: LogContext, onDeposed: () => void) {
     this.#log = log
     this.#onDeposed = onDeposed
-    this.#retried = mayGoBack(log) ? ASSUMED_RETRIED : 0
+    this.#retried = mayGoBack(log) ? assumedRetried(log) : 0
     this.#term = log.position.term
     this.#next = log.position.index + 1
   }

@@ -4,20 +4,22 @@
 import { ANY_VALUE, confirmAnchor, explainMissing, lastChunkAnchor } from './anchor.ts'
 import { type LogAccess, type LogContext, MAX_BATCH } from './context.ts'
 import { confirmSnapshot } from './known-snapshot.ts'
-import { acceptsLateCopies } from './loss-proof.ts'
+import { acceptsLateCopies, mayGoBack } from './loss-proof.ts'
 import { keeps } from './rules.ts'
 import { readAll, retry } from './slot.ts'
 
 /**
- * Only its writer knows whether a record was retried. So this many of another writer's last records are assumed to be.
+ * How many of another writer's last records count as retried. Only that writer knows, so this is as many as one read
+ * can check. A hole among them stops the log instead of being repaired, so an embedded store, in which only damage can
+ * make one, gets a short check.
  */
-export const ASSUMED_RETRIED = 5
+export const assumedRetried = (log: LogAccess): number => (mayGoBack(log) ? MAX_BATCH : 5)
 
 /**
  * Checks the end of a fragment's log, and its snapshot if that end reaches back to it.
  * @param retried how many of the last records may have a copy on its way
  */
-export async function confirmTail(log: LogContext, retried = ASSUMED_RETRIED): Promise<void> {
+export async function confirmTail(log: LogContext, retried = assumedRetried(log)): Promise<void> {
   if (!needsChecks(log)) return
   const { index, snapshot } = log.position
   if (snapshot > 0 && index - retried <= snapshot) {
@@ -40,7 +42,7 @@ const needsChecks = (log: LogContext) => acceptsLateCopies(log) && keeps(log, 'a
 export async function confirmRecords(
   log: LogAccess,
   index: number,
-  retried = ASSUMED_RETRIED,
+  retried = assumedRetried(log),
   trimmed = 0
 ): Promise<void> {
   const first = Math.max(index - retried, trimmed + 1)

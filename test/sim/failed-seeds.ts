@@ -27,5 +27,7 @@ export const FAILED_SEEDS: Readonly<Record<number, string>> = {
   297695077:
     'a joining node rightly refused a gap that a late write had left after a loss, and that counted as a crash',
   3000980: 'the history was read through a gateway that had just started, and was still connecting',
-  9100041: 'a leader wrote a whole snapshot into an emptied store, and the judge did not look beyond the lost manifests'
+  9100041:
+    'a leader wrote a whole snapshot into an emptied store, and the judge did not look beyond the lost manifests',
+  395998665: 'late writes put seven records in a row into an emptied store, and the next leader checked only six'
 }

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { backUp } from '../../../tc-core/backup/backup.ts'
 import { BackupWriter } from '../../../tc-core/backup/file.ts'
 import { type GroupChange, type GroupState, NO_CHANGE, NO_MOVES } from '../../../tc-core/link/group-state.ts'
+import { MAX_BATCH } from '../../../tc-core/replication/context.ts'
 import { numberIn } from '../../../tc-core/replication/keys.ts'
 import { decodeRecord } from '../../../tc-core/replication/record.ts'
 import { syncPacker } from '../../support/sync-packer.ts'
@@ -35,7 +36,7 @@ export type Verdict = 'served' | 'refused' | 'no evidence'
 /** The time that the page of guarantees gives a running process to miss the end of a log. */
 const NOTICE_MS = 2_000
 /** On Redis, a hole among so many last records can be what late writes have left of a loss: see late-writes.ts. */
-const TAIL_RECORDS = 6
+const TAIL_RECORDS = MAX_BATCH + 1
 
 /** Two groups move, so that each record of the groups' log has another state. */
 const GROUP_CHANGES: readonly GroupChange[] = ['first', 'second'].flatMap((id, i) => [

@@ -4,6 +4,7 @@ import test from 'ava'
 import { isNextTaken } from '../../../tc-core/replication/anchor.ts'
 import { saveSnapshot, trim } from '../../../tc-core/replication/barrier.ts'
 import { appendTransfer, claim } from '../../../tc-core/replication/claim.ts'
+import { MAX_BATCH } from '../../../tc-core/replication/context.ts'
 import { catchUp } from '../../../tc-core/replication/follow.ts'
 import { lacks } from '../../../tc-core/replication/log-end.ts'
 import { Abandoned } from '../../../tc-core/replication/slot.ts'
@@ -78,6 +79,16 @@ test('safety rule 6: the first append after a transfer notices a loss that a lat
   await catchUp(log)
   data.values.delete(keys.entry(last))
   await t.throwsAsync(write(log, ['three']), GIVES_UP)
+  t.deepEqual(log.losses, [keys.entry(last)])
+})
+
+test('safety rule 6: a claim notices a loss behind as many late writes as one read can check', async (t) => {
+  const { data, leader, last, log } = await following()
+  for (let n = 0; n < MAX_BATCH; n++) await write(leader, [`late ${n}`])
+  await catchUp(log)
+  t.is(log.position.index, last + MAX_BATCH)
+  data.values.delete(keys.entry(last))
+  await t.throwsAsync(claim(log), GIVES_UP)
   t.deepEqual(log.losses, [keys.entry(last)])
 })
 
