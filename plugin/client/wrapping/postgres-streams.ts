@@ -1,5 +1,6 @@
 // Cursors, streams and COPY of `pg`. Their libraries expect neither to wait for a turn, nor that a rollback closes their
 // connection. A reader that hangs in either case would never release that connection.
+import type { ManagedTransaction } from '../transactions/transaction.ts'
 
 /** What we use of pg-cursor, pg-query-stream and pg-copy-streams. Each has only some of it. */
 export interface Stream {
@@ -28,7 +29,7 @@ interface Cursor {
 export function queueStream(
   stream: Stream,
   connection: unknown,
-  transaction: { readonly isRollbackOnly: boolean } | undefined,
+  transaction: ManagedTransaction | undefined,
   inTurn: (start: () => void) => Promise<unknown>,
   submit: () => unknown
 ): void {
@@ -41,7 +42,7 @@ export function queueStream(
   }
   inTurn(start).catch((error) => {
     // A refused stream may be a write, so it must not go unnoticed while its transaction can still commit.
-    if (isStarted || transaction?.isRollbackOnly) endAtError(stream)
+    if (isStarted || transaction?.isRollbackOnly || transaction?.outcome === 'rolledBack') endAtError(stream)
     // Once the driver has the stream, it reports the errors itself.
     if (!isStarted) stream.handleError?.(error, connection)
   })
