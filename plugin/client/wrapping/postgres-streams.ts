@@ -1,5 +1,5 @@
-// Cursors, streams and COPY of `pg`. Their libraries expect neither to wait for a turn, nor that a rollback closes their
-// connection. A reader that hangs in either case would never release that connection.
+// Cursors, streams and COPY of `pg`. Their libraries expect neither to wait for a turn, nor that a rollback closes
+// their connection. A reader that hangs in either case would never release that connection.
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 
 /** What we use of pg-cursor, pg-query-stream and pg-copy-streams. Each has only some of it. */
