@@ -48,7 +48,7 @@ export function declareResource(
   resources.declare({ id, branchTypes: [BranchType.TCC], commit: handler('commit'), rollback: handler('rollback') })
   const register = async (applicationData = '') =>
     resources.register({
-      xid: transactions.required().xid,
+      xid: transactions.assertWorking().xid,
       branchType: BranchType.TCC,
       resourceId: id,
       applicationData

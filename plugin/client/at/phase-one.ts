@@ -61,13 +61,18 @@ export class PhaseOne implements Branches {
     this.#locks = new LockQueries(parts.resources, parts.resourceId, parts.poolSize)
   }
 
+  get transactions(): Transactions {
+    return this.#parts.transactions
+  }
+
   get locals(): LocalTransactions {
     return this.#parts.locals
   }
 
   current(): ManagedTransaction | undefined {
     const { transactions, settings } = this.#parts
-    return transactions.current() ?? (settings.respectLocks ? undefined : transactions.lockCheck())
+    const place = transactions.place()
+    return place.transaction ?? (settings.respectLocks ? undefined : place.lockCheck)
   }
 
   lockCheckFor(sql: string): ManagedTransaction | undefined {
@@ -96,7 +101,8 @@ export class PhaseOne implements Branches {
 
   noteOutside(sql: unknown): void {
     const { transactions, schema } = this.#parts
-    if (transactions.isAfterCommit && readSql(String(sql), schema.dialect).isWriting) transactions.noteLateWork()
+    const isLate = transactions.place().kind === 'committed'
+    if (isLate && readSql(String(sql), schema.dialect).isWriting) transactions.noteLateWork()
   }
 
   async ready(transaction: ManagedTransaction): Promise<void> {
@@ -254,7 +260,7 @@ export class PhaseOne implements Branches {
   #areFree(xid: string, lockKeys: string): Promise<boolean> {
     return xid
       ? this.#locks.areFree(xid, lockKeys)
-      : this.#locks.areFreeNow(this.#parts.transactions.servedXid, lockKeys)
+      : this.#locks.areFreeNow(this.#parts.transactions.place().servedXid, lockKeys)
   }
 
   async #check(xid: string, lockKeys: string, what: string): Promise<void> {
@@ -288,8 +294,7 @@ export class PhaseOne implements Branches {
 
   async reportStayed(transaction: ManagedTransaction, error: SeataError): Promise<void> {
     const { resources, resourceId } = this.#parts
-    transaction.noteBranch()
-    transaction.markFailed(error)
+    transaction.forbidCommit(error)
     const applicationData = JSON.stringify({ stayed: error.message })
     // If this registration fails too, only the caller learns that the change has stayed.
     await resources
@@ -326,8 +331,7 @@ export class PhaseOne implements Branches {
       throw invalidOption('keys', 'an array of at most maxRows keys')
     // The caller may reuse its array and its objects.
     const keys: RowKey[] = Array.from(given, (key) => (typeof key === 'object' ? { ...key } : key))
-    await this.current()?.pendingOutcome()
-    const transaction = this.current()
+    const transaction = await this.#parts.transactions.admit(() => this.current())
     transaction?.assertOpen()
     const table = (await schema.installation()).tables.find((one) => one.lockName === name || one.name === name)
     if (!table) throw invalidOption(String(name), 'the name of a table with the triggers for automatic rollback')

@@ -65,7 +65,7 @@ export class AtPools {
       const [phaseOne, phaseTwo] = [new PhaseOne(parts), new PhaseTwo(parts, engine, this.#log)]
       this.#resources.declare(phaseTwo)
       const mode = atMode(phaseOne, schema.dialect, (connection) => engine.capture(connection, settings))
-      const wrapper = this.#wrappers.wrap(pool, { ...mode, transactions: this.#transactions }, 'at')
+      const wrapper = this.#wrappers.wrap(pool, mode, 'at')
       this.#wrapped.set(wrapper, { ...parts, phaseOne, phaseTwo })
       this.#timer ??= this.#transactions.outside(() =>
         setInterval(() => this.maintain(), MAINTENANCE_INTERVAL_MS).unref()

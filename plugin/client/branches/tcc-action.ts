@@ -136,9 +136,7 @@ export class TccAction implements Resource {
     try {
       return { ...branch, branchId: await transaction.foreignBranches.except(this.#parts.resources.register(branch)) }
     } catch (error) {
-      if (!hasCode(error, 'SEATA_NO_ANSWER')) throw error
-      transaction.noteBranch()
-      transaction.markFailed(error)
+      if (hasCode(error, 'SEATA_NO_ANSWER')) transaction.forbidCommit(error)
       throw error
     }
   }
@@ -175,8 +173,7 @@ export class TccAction implements Resource {
     // If the handler failed after a write beside its client, the fence would skip the rollback, and the write would
     // stay. A handler that suspends its transaction wants just that.
     const ban: WriteBan = {
-      isInForce: () =>
-        this.#attempts.get(keyOf(attempt.branch)) === attempt && !transactions.suspendedXids.includes(xid),
+      isInForce: () => this.#attempts.get(keyOf(attempt.branch)) === attempt && !transactions.place().hasSuspended(xid),
       refuse: () => this.#refuse(attempt, 'effects', "'external', because its phase one writes beside its client")
     }
     return withWriteBan(fence && !isExternal ? ban : undefined, () =>
@@ -219,7 +216,7 @@ export class TccAction implements Resource {
     const isWithdrawn = await this.#withdraw(branch)
     if (!isWithdrawn || attempt.hasNested) transaction.markFailed(error)
     if (isWithdrawn || transaction.isLauncher) return
-    if (!(await this.#report(attempt, { failed: true }))) transaction.noteBranch()
+    if (!(await this.#report(attempt, { failed: true }))) transaction.forbidCommit(error)
   }
 
   /** Reports the progress of phase one. Resolves with whether the coordinator has confirmed it. */

@@ -118,8 +118,7 @@ export class Call {
    * @param reason follows the callee's origin in the message
    */
   #forbidCommit(reason: string, remedy?: string): void {
-    this.#transaction.noteBranch()
-    this.#transaction.markFailed(this.#error(reason, remedy && `: ${remedy}`))
+    this.#transaction.forbidCommit(this.#error(reason, remedy && `: ${remedy}`))
   }
 
   findBranches(): Promise<Finding> {
@@ -161,8 +160,9 @@ export class Call {
       prepare: async () => {
         const finding = await owner.withinTimeout(find())
         if (finding === 'none') return
-        owner.noteBranch()
-        throw this.#error(reason, `. ${DOUBTS[finding]}: ${remedy}`)
+        const error = this.#error(reason, `. ${DOUBTS[finding]}: ${remedy}`)
+        owner.forbidCommit(error)
+        throw error
       },
       abort: nothing,
       settle: nothing

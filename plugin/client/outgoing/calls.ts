@@ -1,8 +1,9 @@
-// Which outgoing calls carry the XID, and which may fail.
+// The outgoing calls of one client: what all transports ask before they send one.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { invalidOption, type SeataError } from '../common/errors.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { Call, type CallKind } from './call.ts'
+import { type CallerPlace, type OutgoingCall, type Plan, planCall } from './plan.ts'
 
 export class Calls {
   readonly transactions: Transactions
@@ -20,14 +21,17 @@ export class Calls {
   }
 
   mayFail<T>(work: () => T | PromiseLike<T>): Promise<T> {
-    return this.#tolerant.run(this.transactions.peek(), async () => await work())
+    return this.#tolerant.run(this.transactions.place().transaction, async () => await work())
   }
 
-  /** Tells a transaction that has committed or failed of a call to a listed origin from its context. */
-  noteIfLate(origin: () => string): void {
-    const { transactions, origins } = this
-    if (transactions.isAfterCommit && origins.has(origin())) transactions.noteLateWork()
-    if (transactions.isAfterFailure && origins.has(origin())) transactions.current()
+  /** Plans a call, and tells its transaction what must be known of it. After `wait`, use `transactions.admit`. */
+  plan(call: OutgoingCall, place: CallerPlace = this.transactions.place()): Plan {
+    const plan = planCall(place, call)
+    if (plan.kind === 'untouched' && plan.isLate) {
+      this.transactions.giveUpFailed()
+      this.transactions.noteLateWork()
+    }
+    return plan
   }
 
   /** Makes the commit wait for a call. Throws SEATA_TRANSACTION_ENDED. */

@@ -49,6 +49,11 @@ export function isXidHeader(name: string): boolean {
   return XID_SPELLINGS.includes(name.toLowerCase())
 }
 
+/** The values of the XID headers among these. */
+export function xidsIn(headers: Iterable<readonly [name: string, value: unknown]>): unknown[] {
+  return [...headers].flatMap(([name, value]) => (isXidHeader(name) ? value : []))
+}
+
 /** Whether a header belongs to a call in a transaction, and so must not reach an origin that gets no XID. */
 export function isCallHeader(name: string): boolean {
   return isXidHeader(name) || name === WORK_HEADER || name === WRITERS_HEADER

@@ -5,14 +5,8 @@ import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { checkWithheld } from './call.ts'
 import type { Calls } from './calls.ts'
-import {
-  isXidHeader,
-  joinHeaders,
-  ROLLBACK_ONLY_HEADER,
-  WITHHELD_HEADER,
-  XID_SPELLINGS,
-  xidHeaders
-} from './headers.ts'
+import { joinHeaders, ROLLBACK_ONLY_HEADER, WITHHELD_HEADER, XID_SPELLINGS, xidHeaders, xidsIn } from './headers.ts'
+import { READ_METHODS } from './plan.ts'
 
 const ON_BUN = 'use node:http or the global fetch, and import the client before code that keeps fetch'
 export const UNSEEN_ON_DENO =
@@ -21,7 +15,7 @@ const watching = new Set<Calls>()
 
 // Replaced at the import, because libraries keep the function that they find when they are loaded.
 if (OTHER_RUNTIME)
-  globalThis.fetch = new Proxy(fetch, { apply: (native, _self, [input, init]) => send(native, input, init) })
+  globalThis.fetch = new Proxy(fetch, { apply: (native, _self, [input, init]) => fetchWith(native, input, init) })
 
 /** Adds the XID for this client, until the returned function is called. */
 export function watchNativeFetch(calls: Calls): () => void {
@@ -29,15 +23,21 @@ export function watchNativeFetch(calls: Calls): () => void {
   return () => void watching.delete(calls)
 }
 
-async function send(native: typeof fetch, input: string | URL | Request, init?: RequestInit): Promise<Response> {
+/** Does the work of `fetch` with the runtime's own function. */
+export async function fetchWith(
+  native: typeof fetch,
+  input: string | URL | Request,
+  init?: RequestInit
+): Promise<Response> {
   const request = input instanceof Request ? input : undefined
   const url = URL.parse(request?.url ?? String(input))
-  const calls = url && [...watching].find((one) => one.origins.has(url.origin) && one.transactions.current())
-  const pending = calls?.transactions.current()?.pendingOutcome()
-  if (pending) await pending
-  const transaction = calls?.transactions.current()
+  const inside = [...watching].filter(({ transactions }) => transactions.place().kind !== 'outside')
+  const calls = inside.find(({ origins }) => origins.has(url?.origin ?? '')) ?? inside[0]
+  if (!url || !calls) return native(input, init)
+  const headers = new Headers(init?.headers ?? request?.headers)
+  const method = init?.method ?? request?.method ?? 'GET'
+  const plan = calls.plan({ method, isListed: calls.origins.has(url.origin), xids: xidsIn(headers), canWait: true })
   const sendWith = (added: Record<string, string>, removed: readonly string[]) => {
-    const headers = new Headers(init?.headers ?? request?.headers)
     for (const name of removed) headers.delete(name)
     for (const [name, value] of Object.entries(added)) headers.set(name, value)
     // A copy would lose the fields of a Request that is given as the options, because they are getters.
@@ -46,12 +46,13 @@ async function send(native: typeof fetch, input: string | URL | Request, init?: 
       (init instanceof Request ? new Request(init, { headers }) : { ...init, headers }) as RequestInit
     )
   }
-  if (!url || !calls || !transaction) {
-    const sender = [...watching].map(({ transactions }) => transactions.working()).find(Boolean)
-    if (!url || !sender || [...new Headers(init?.headers ?? request?.headers).keys()].some(isXidHeader))
-      return native(input, init)
+  if (plan.kind === 'untouched') return native(input, init)
+  if (plan.kind === 'wait') return calls.transactions.admit(() => fetchWith(native, input, init))
+  const { transaction } = plan
+  if (plan.kind === 'refuse') throw transaction.refuseLateWork()
+  if (plan.kind === 'withhold') {
     const response = await sendWith({ [WITHHELD_HEADER]: 'true' }, [])
-    checkWithheld(sender, url.origin, response.headers.get(ROLLBACK_ONLY_HEADER))
+    checkWithheld(transaction, url.origin, response.headers.get(ROLLBACK_ONLY_HEADER))
     return response
   }
   const call = calls.begin(transaction, url.origin)
@@ -73,8 +74,7 @@ async function send(native: typeof fetch, input: string | URL | Request, init?: 
 export function refuseBypass(request: UndiciRequest, transaction: ManagedTransaction): void {
   const { xid } = transaction
   for (const [name, value] of Object.entries(xidHeaders(xid))) request.addHeader(name, value)
-  if (request.method === 'GET' || request.method === 'HEAD') return
+  if (READ_METHODS.includes(request.method)) return
   const message = `this call to ${request.origin} needs Node.js: on Bun, ${ON_BUN}`
-  transaction.noteBranch()
-  transaction.markFailed(new SeataError('SEATA_OPTION_INVALID', message, { xid }))
+  transaction.forbidCommit(new SeataError('SEATA_OPTION_INVALID', message, { xid }))
 }

@@ -9,13 +9,13 @@ import { type Call, checkWithheld } from './call.ts'
 import type { Calls } from './calls.ts'
 import {
   callHeaders,
-  isXidHeader,
   REPORT_HEADERS,
   ROLLBACK_ONLY_HEADER,
   removeReport,
   traceHeaders,
   WITHHELD_HEADER,
-  XID_SPELLINGS
+  XID_SPELLINGS,
+  xidsIn
 } from './headers.ts'
 
 /** Node.js keeps the real host and port of a request under a symbol of this name. Bun and Deno may lack it. */
@@ -34,43 +34,43 @@ export function watchNodeHttp(calls: Calls): () => void {
       forwarded.add(request)
       if (!request.headersSent) request.removeHeader(FORWARD_HEADER)
     }
-    if (forwarded.has(request)) return
-    const transaction = calls.transactions.peek()
-    calls.noteIfLate(() => `${request.protocol}//${request.getHeader('host')}`)
+    const { kind, transaction } = calls.transactions.place()
     // CONNECT only opens a tunnel for another request, although its Host names the same target.
-    if (!transaction || request.method === 'CONNECT') return
+    if (forwarded.has(request) || kind === 'outside' || request.method === 'CONNECT') return
     try {
-      const origin = listedOrigin(request, transaction, calls.origins)
-      if (origin === undefined) return withholdXid(request)
-      const pending = calls.transactions.current()?.pendingOutcome()
-      if (pending && request.headersSent && calls.transactions.isAfterFailure) return
-      if (pending && !request.headersSent) {
-        calls.transactions.noteLateWork()
-        holdBack(
-          request,
-          pending.then(() => calls.transactions.current()?.assertOpen())
-        )
-        return
-      }
-      transaction.assertOpen()
-      if (request.headersSent) throw refuse(transaction, `a call to ${origin} has Expect, or its headers as an array`)
-      setHeaders(request, transaction)
-      const call = calls.begin(transaction, origin)
-      running.set(request, call)
-      // Listeners of 'response' or 'error' would change what Node.js does if the caller has none.
-      request.once(errorMonitor, call.end)
-      request.once('close', () => call.end(statusOf(request) ?? new Error('the connection was closed')))
+      const host = `${request.protocol}//${request.getHeader('host')}`
+      carryOut(request, transaction ? listedOrigin(request, transaction, calls.origins) : host)
     } catch (error) {
       // Nothing has been sent yet, and the callee must not work outside the transaction.
       request.destroy(error as Error)
     }
   }
 
-  function withholdXid(request: ClientRequest): void {
-    const transaction = calls.transactions.working()
-    if (!transaction || request.headersSent || request.getHeaderNames().some(isXidHeader)) return
-    request.setHeader(WITHHELD_HEADER, 'true')
-    withheld.set(request, transaction)
+  /** Throws if the request must not be sent. */
+  function carryOut(request: ClientRequest, origin = ''): void {
+    const { method, headersSent } = request
+    const xids = xidsIn(Object.entries(request.getHeaders()))
+    const plan = calls.plan({ method, isListed: calls.origins.has(origin), xids, canWait: !headersSent })
+    switch (plan.kind) {
+      case 'refuse':
+        throw plan.transaction.refuseLateWork()
+      case 'wait':
+        return holdBack(request, Promise.resolve(calls.transactions.admit(() => carryOut(request, origin))))
+      case 'withhold':
+        if (headersSent) return
+        request.setHeader(WITHHELD_HEADER, 'true')
+        return void withheld.set(request, plan.transaction)
+      case 'join': {
+        const { transaction } = plan
+        if (headersSent) throw refuse(transaction, `a call to ${origin} has Expect, or its headers as an array`)
+        setHeaders(request, transaction)
+        const call = calls.begin(transaction, origin)
+        running.set(request, call)
+        // Listeners of 'response' or 'error' would change what Node.js does if the caller has none.
+        request.once(errorMonitor, call.end)
+        request.once('close', () => call.end(statusOf(request) ?? new Error('the connection was closed')))
+      }
+    }
   }
 
   function onResponse(message: unknown): void {

@@ -14,6 +14,7 @@ import { intercept, stopIntercepting } from './global-dispatcher.ts'
 import { WITHHELD_HEADER } from './headers.ts'
 import { refuseBypass, UNSEEN_ON_DENO, watchNativeFetch } from './native-fetch.ts'
 import { watchNodeHttp } from './node-http.ts'
+import type { CallerPlace, OutgoingCall, Plan } from './plan.ts'
 import { createInterceptor, type Interceptor } from './undici.ts'
 
 export interface OutgoingApi {
@@ -57,6 +58,11 @@ export class Outgoing {
     ]
   }
 
+  /** See `Calls.plan`. */
+  plan(call: OutgoingCall, place: CallerPlace): Plan {
+    return this.#calls.plan(call, place)
+  }
+
   isListed(origin: string): boolean {
     return this.#calls.origins.has(origin)
   }
@@ -80,13 +86,14 @@ export class Outgoing {
   /** Handles a request that has passed no interceptor. One that another caller may have issued is left alone. */
   #checkMissed(request: UndiciRequest): void {
     const { transactions, origins } = this.#calls
-    const transaction =
-      OTHER_RUNTIME === 'Bun' && !transactions.isAfterFailure ? transactions.peek() : transactions.working()
-    if (!transaction) return
+    const { kind } = transactions.place()
+    if (OTHER_RUNTIME === 'Bun' ? kind === 'afterFailure' : kind !== 'working' || !isIssuersContext()) return
     const isListed = origins.has(URL.parse(String(request.origin))?.origin ?? '')
-    if (OTHER_RUNTIME === 'Bun') return isListed ? refuseBypass(request, transaction) : undefined
-    if (!isIssuersContext()) return
-    if (!isListed) return void request.addHeader(WITHHELD_HEADER, 'true')
+    const plan = this.#calls.plan({ method: request.method, isListed, xids: [], canWait: false })
+    if (plan.kind === 'untouched' || plan.kind === 'wait') return
+    const { transaction } = plan
+    if (OTHER_RUNTIME === 'Bun') return plan.kind === 'withhold' ? undefined : refuseBypass(request, transaction)
+    if (plan.kind === 'withhold') return void request.addHeader(WITHHELD_HEADER, 'true')
     // The app may pass on only the callee's refusal, which names no cure.
     const err = refuseOwnDispatcher(request, transaction)
     this.#log.error({ xid: transaction.xid }, err.message)

@@ -12,10 +12,10 @@ import {
   callHeaders,
   headerIn,
   isCallHeader,
-  isXidHeader,
   ROLLBACK_ONLY_HEADER,
   traceHeaders,
-  WITHHELD_HEADER
+  WITHHELD_HEADER,
+  xidsIn
 } from './headers.ts'
 import { bufferIfReady, needsBuffer } from './http2.ts'
 
@@ -69,52 +69,64 @@ export function createInterceptor(calls: Calls): Interceptor {
         return dispatch(isListed ? options : { ...options, headers: toObject(withoutXid(options.headers)) }, handler)
       }
       const { transactions } = calls
-      calls.noteIfLate(() => originOf(options))
-      if (!transactions.peek()) return dispatch(options, handler)
+      const place = transactions.place()
+      if (place.kind === 'outside') return dispatch(options, handler)
       // An iterator of headers can be read only once.
       if (Symbol.iterator in Object(options.headers) && !Array.isArray(options.headers))
         options = { ...options, headers: toObject(listOf(options.headers)) }
+      const given = listOf(options.headers)
       // A socket keeps the context in which it was opened, and later serves other callers.
-      const send = (sent: DispatchOptions, observed: object) => transactions.outside(() => dispatch(sent, observed))
-      if (withoutXid(options.headers).some((header) => marksForward(...header))) return send(options, observe(handler))
+      const send: Dispatch = (sent, observed) => transactions.outside(() => dispatch(sent, observed))
+      if (given.some((header) => marksForward(...header))) return send(options, observe(handler))
       const origin = originOf(options)
-      if (origin === '' && calls.origins.size > 0) {
+      if (origin === '' && calls.origins.size > 0 && place.transaction) {
         const message = 'a call in a transaction needs the option origin, also on a Pool or Client'
-        throw new SeataError('SEATA_OPTION_INVALID', message, { xid: transactions.peek()!.xid })
+        throw new SeataError('SEATA_OPTION_INVALID', message, { xid: place.transaction.xid })
       }
-      if (!calls.origins.has(origin)) {
-        const working = transactions.working()
-        const given = listOf(options.headers)
-        if (!working || given.some(([name]) => isXidHeader(name))) return send(options, observe(handler))
-        const headers = { ...toObject(given), [WITHHELD_HEADER]: 'true' }
-        const check: OnAnswer = (answer) =>
-          checkWithheld(working, origin, headerIn(answer.headers, ROLLBACK_ONLY_HEADER))
-        return send({ ...options, headers }, observe(handler, undefined, check))
-      }
-      const transaction = transactions.current()!
-      const pending = transaction.pendingOutcome()
-      if (pending) {
-        pending.then(() => intercept(dispatch)(options, handler)).catch((error) => reject(handler, error))
-        return true
-      }
-      const headers = toObject(withXid(options.headers, transaction))
-      const attempts = new Attempts(calls.begin(transaction, origin), calls.origins)
-      const sent = { ...options, [carries]: true, headers: { ...headers, [CALL_HEADER]: attempts.id } }
-      const observed = observe(handler, attempts, (answer) => attempts.checkAnswer(answer))
-      if (needsBuffer(origin, headers, options.body)) {
-        bufferIfReady(options.body)
-          .then((body) => send({ ...sent, body }, observed))
-          .catch((error) => reject(observed, error))
-        return true
-      }
-      try {
-        return send(sent, observed)
-      } catch (error) {
-        attempts.end(error as Error)
-        attempts.close()
-        throw error
+      const { method } = options
+      const plan = calls.plan({ method, isListed: calls.origins.has(origin), xids: xidsIn(given), canWait: true })
+      switch (plan.kind) {
+        case 'untouched':
+          return send(options, observe(handler))
+        case 'refuse':
+          throw plan.transaction.refuseLateWork()
+        case 'wait':
+          Promise.resolve(transactions.admit(() => intercept(dispatch)(options, handler))).catch((error) =>
+            reject(handler, error)
+          )
+          return true
+        case 'withhold': {
+          const headers = { ...toObject(given), [WITHHELD_HEADER]: 'true' }
+          const check: OnAnswer = (answer) =>
+            checkWithheld(plan.transaction, origin, headerIn(answer.headers, ROLLBACK_ONLY_HEADER))
+          return send({ ...options, headers }, observe(handler, undefined, check))
+        }
+        case 'join':
+          return join(plan.transaction, options, handler, send)
       }
     }
+
+  function join(transaction: ManagedTransaction, options: DispatchOptions, handler: object, send: Dispatch): boolean {
+    const origin = originOf(options)
+    const headers = toObject(withXid(options.headers, transaction))
+    const attempts = new Attempts(calls.begin(transaction, origin), calls.origins)
+    const sent = { ...options, [carries]: true, headers: { ...headers, [CALL_HEADER]: attempts.id } }
+    const observed = observe(handler, attempts, (answer) => attempts.checkAnswer(answer))
+    if (needsBuffer(origin, headers, options.body)) {
+      bufferIfReady(options.body)
+        .then((body) => send({ ...sent, body }, observed))
+        .catch((error) => reject(observed, error))
+      return true
+    }
+    try {
+      return send(sent, observed)
+    } catch (error) {
+      attempts.end(error as Error)
+      attempts.close()
+      throw error
+    }
+  }
+
   return intercept as unknown as Interceptor
 }
 

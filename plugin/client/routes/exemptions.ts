@@ -2,6 +2,7 @@
 import { METHODS } from 'node:http'
 import type { FastifyRequest } from 'fastify'
 import { invalidOption } from '../common/errors.ts'
+import { READ_METHODS } from '../outgoing/plan.ts'
 import type { Propagation } from '../transactions/transaction.ts'
 
 export interface MethodOptions {
@@ -9,7 +10,6 @@ export interface MethodOptions {
   readonly methods?: readonly string[] | undefined
 }
 
-export const READ_METHODS: readonly string[] = ['GET', 'HEAD', 'OPTIONS']
 const NEVER_JOIN: readonly unknown[] = ['requiresNew', 'notSupported', 'never']
 
 /** A misspelled method would silently run without a transaction. */

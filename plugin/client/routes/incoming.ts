@@ -10,8 +10,8 @@ import {
   WRITERS_HEADER,
   XID_SPELLINGS
 } from '../outgoing/headers.ts'
+import { READ_METHODS } from '../outgoing/plan.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
-import { READ_METHODS } from './exemptions.ts'
 import { withStatus } from './response.ts'
 
 /** Says whether the caller may make this request a part of its transaction. It runs after all `preHandler` hooks. */

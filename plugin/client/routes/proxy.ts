@@ -3,16 +3,10 @@ import type { FastifyReply } from 'fastify'
 import { SeataError } from '../common/errors.ts'
 import type { ClientParts } from '../instance/client.ts'
 import { checkWithheld } from '../outgoing/call.ts'
-import {
-  ROLLBACK_ONLY_HEADER,
-  WITHHELD_HEADER,
-  WRITERS_HEADER,
-  XID_SPELLINGS,
-  xidHeaders
-} from '../outgoing/headers.ts'
+import { ROLLBACK_ONLY_HEADER, WITHHELD_HEADER, WRITERS_HEADER, xidHeaders, xidsIn } from '../outgoing/headers.ts'
+import { type CallerPlace, type Plan, planCall, READ_METHODS } from '../outgoing/plan.ts'
 import { UPSTREAM } from '../transactions/call-log.ts'
 import { isTemporary } from './busy.ts'
-import { READ_METHODS } from './exemptions.ts'
 import { Forwarding, type ForwardingRoute } from './forwarding.ts'
 import { writersOf } from './incoming.ts'
 import { patchFrom } from './patched-reply.ts'
@@ -31,18 +25,23 @@ export function forwardInTransaction(route: ForwardingRoute, { transactions, out
     // The caller may have been told that all work is rolled back. Throwing would crash a handler that forwards in a
     // callback.
     if (exchange.isGivenUp) return
-    // A request after a failure or after the decision, such as the fallback of an error handler, gets no XID. With the
-    // XID, its work would be rolled back.
-    const isFallback = exchange.failure !== undefined || (!isProxy && transaction.outcome !== undefined)
-    if (isFallback && (isProxy || !transaction.isLauncher) && writes(reply, given)) refuseFallback(route)
-    else if (isFallback) transactions.outside(() => sendUnguarded(route, from, given))
-    else if (unlisted !== undefined) sendUnguarded(route, from, given, () => outgoing.warnOfUnlisted(unlisted))
-    else new Forwarding(route, outgoing, given).start(from)
+    const place = placeOf(route)
+    const needsXid = isProxy || !transaction.isLauncher
+    const call = { method: methodOf(reply, given), isListed: unlisted === undefined, canWait: false, needsXid }
+    // The app's own hook may add an XID, which shows only while the request is made.
+    const planWith = (xids: readonly unknown[]) => outgoing.plan({ ...call, xids }, place)
+    const { kind } = planCall(place, { ...call, xids: [] })
+    if (kind === 'join') return new Forwarding(route, outgoing, given).start(from)
+    if (kind === 'refuse' && place.kind === 'afterFailure') return refuseFallback(route)
+    if (kind === 'refuse') throw transaction.refuseLateWork()
+    const start = () => sendWithoutXid(route, from, given, planWith, () => outgoing.warnOfUnlisted(unlisted!))
+    if (place.kind === 'afterFailure') transactions.outside(start)
+    else start()
   }
 
   patchFrom(reply, (from, given, source = '/') => {
     if (isProxy) return send(from, given)
-    const hasLeft = transaction.outcome === 'committed' || transactions.suspendedXids.includes(transaction.xid)
+    const hasLeft = transaction.outcome === 'committed' || transactions.place().hasSuspended(transaction.xid)
     if (hasLeft) return from(given)
     const base = baseOf(from)
     const sendTo = (upstream: Base) => {
@@ -57,38 +56,39 @@ export function forwardInTransaction(route: ForwardingRoute, { transactions, out
   })
 }
 
-function writes(reply: FastifyReply, given: FromOptions): boolean {
-  return !READ_METHODS.includes(methodOf(reply, given))
+/**
+ * A callback may forward from any context, so the route tells the place. A request after a failure or after the
+ * decision, such as the fallback of an error handler, gets no XID. With the XID, its work would be rolled back.
+ */
+function placeOf({ exchange, isProxy }: ForwardingRoute): CallerPlace {
+  const { transaction, failure } = exchange
+  if (failure || (!isProxy && transaction.outcome)) return { kind: 'afterFailure', transaction }
+  return { kind: transaction.isEnded ? 'ended' : 'working', transaction }
 }
 
-/**
- * Adds no XID, although the app's own hook may.
- * @param onNoXid given if the request belongs to the transaction, as opposed to the handling of its failure
- */
-function sendUnguarded(
+function sendWithoutXid(
   { reply, exchange }: ForwardingRoute,
   from: From,
   given: FromOptions,
-  onNoXid?: () => void
+  planWith: (xids: readonly unknown[]) => Plan,
+  onWithheld: () => void
 ): void {
+  let isWithheld = false
   from({
     ...given,
     rewriteRequestHeaders(request, headers) {
       const sent = given.rewriteRequestHeaders?.(request, headers) ?? headers
-      if (
-        Object.keys(sent).some(
-          (name) => XID_SPELLINGS.includes(name.toLowerCase()) && sent[name] === exchange.transaction.xid
-        )
-      )
-        return sent
-      onNoXid?.()
-      if (writes(reply, given)) escaped.add(reply)
+      const xids = xidsIn(Object.entries(sent))
+      isWithheld = planWith(xids).kind === 'withhold'
+      if (xids.includes(exchange.transaction.xid)) return sent
+      if (isWithheld) onWithheld()
+      if (!READ_METHODS.includes(methodOf(reply, given))) escaped.add(reply)
       const cause = exchange.failure?.cause
       if (cause instanceof Error) forbidRetryIfEscaped(reply, cause)
-      return onNoXid ? { ...sent, [WITHHELD_HEADER]: 'true' } : sent
+      return isWithheld ? { ...sent, [WITHHELD_HEADER]: 'true' } : sent
     },
     onResponse(_request, _reply, answer) {
-      if (onNoXid) checkWithheld(exchange.transaction, UPSTREAM, answer.headers[ROLLBACK_ONLY_HEADER])
+      if (isWithheld) checkWithheld(exchange.transaction, UPSTREAM, answer.headers[ROLLBACK_ONLY_HEADER])
       // This answer waits for the decision too, and a bare HTTP/2 stream would not survive that wait.
       return passOn(reply, given, { ...answer, stream: new UpstreamBody(answer) })
     }

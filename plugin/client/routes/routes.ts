@@ -8,6 +8,7 @@ import { checkKeys } from '../common/options.ts'
 import { withReason } from '../common/reasons.ts'
 import type { ClientParts } from '../instance/client.ts'
 import { NO_WORK_HEADER } from '../outgoing/headers.ts'
+import { READ_METHODS } from '../outgoing/plan.ts'
 import type { Labels } from '../transactions/labels.ts'
 import type { ManagedTransaction, TransactionOptions } from '../transactions/transaction.ts'
 import { checkTransactionOptions, workingInAnyClient } from '../transactions/transaction-manager.ts'
@@ -15,17 +16,11 @@ import { writerName } from '../transactions/writers.ts'
 import { inviteRetry, markIfBusy } from './busy.ts'
 import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
 import { Exchange, type ExchangeOptions } from './exchange.ts'
-import {
-  checkMethods,
-  exemptionOf,
-  explainExemption,
-  type MethodOptions,
-  READ_METHODS,
-  runsAlone
-} from './exemptions.ts'
+import { checkMethods, exemptionOf, explainExemption, type MethodOptions, runsAlone } from './exemptions.ts'
 import { Idempotency, type IdempotencyOptions } from './idempotency.ts'
 import {
   isWithheld,
+  msSinceArrival,
   refuseOffer,
   refuseOnPlainRoute,
   refuseWithheld,
@@ -138,9 +133,9 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
       (isPlain(request) ? refuseOnPlainRoute(reply, { name, missesGuard, hasWriter }) : undefined)
     const next = () => transactions.outside(() => done(error))
     // Like its other calls, an error handler's request waits for the rollback.
-    const pending = isInjected && transactions.isAfterFailure && transactions.current()?.pendingOutcome()
-    if (pending) void pending.then(next)
-    else if (transactions.peek()) next()
+    const place = transactions.place()
+    if (isInjected && place.kind === 'afterFailure') void transactions.admit(next)
+    else if (place.transaction) next()
     else done(error)
   })
 }
@@ -244,7 +239,10 @@ function addHooks(
       const labels = typeof given === 'function' ? () => given(request) : given
       const { timeout, independent } = options
       transaction = await transactions.open({ name, timeout, propagation, labels, independent }, xid, traceparent)
-      if (transaction?.isLauncher === false) transaction.writers.noteCaller(writersOf(request))
+      if (transaction?.isLauncher === false) {
+        transaction.writers.noteCaller(writersOf(request))
+        transaction.isCallerOurs = msSinceArrival(request) !== undefined
+      }
       if (claim) answerOptions = await idempotency.claim(reply, transaction!, claim, answerOptions)
     } catch (error) {
       if (hasCode(error, 'SEATA_KEY_IN_USE')) inviteRetry(reply)

@@ -16,10 +16,8 @@ export interface Facts {
   readonly error: HttpError | undefined
   /** What the handler got from its own call of `commit`. */
   readonly commitError: HttpError | undefined
-  /** An error handler has answered with a body of its own, under the status that we have set for `error`. */
-  readonly keepsPreset: boolean
-  /** The caller has our client, and so obeys the header Seata-Rollback-Only. */
-  readonly isCallerOurs: boolean
+  /** `set`: the reply has the status of `error`. `kept`: an error handler has sent a body, and no status of its own. */
+  readonly preset: 'none' | 'set' | 'kept'
 }
 
 /** The status that may leave: the given one, or 500. */
@@ -35,7 +33,7 @@ function isTrueForLauncher(status: number, facts: Facts): boolean {
   if (status < 500) return !mayBeCommitted || isHandlersChoice(facts)
   if (secondAttempts.some((one) => one.outcome !== 'rolledBack')) return false
   // Plain SQL may be an audit row or a second attempt. Only an error handler that sets the 503 vouches for it.
-  if (hasWorkAfterFailure && facts.keepsPreset) return false
+  if (hasWorkAfterFailure && facts.preset === 'kept') return false
   return !mayBeCommitted && !hasCode(facts.error ?? facts.commitError, 'SEATA_NEEDS_OPERATOR')
 }
 
@@ -51,9 +49,9 @@ function isHandlersChoice({ own, failure, error, commitError }: Facts): boolean 
  * work, or if somebody will prevent the commit. Otherwise only the status can stop a caller in Java.
  */
 function isTrueForParticipant(status: number, facts: Facts): boolean {
-  const { isRollbackOnly, forbidsCommit, isVetoed } = facts.transaction
+  const { isRollbackOnly, forbidsCommit, isVetoed, isCallerOurs } = facts.transaction
   if (status >= 500 || !isRollbackOnly) return true
-  return isRefusal(status, facts) && (!forbidsCommit || isVetoed || facts.isCallerOurs)
+  return isRefusal(status, facts) && (!forbidsCommit || isVetoed || isCallerOurs)
 }
 
 /** Whether the route has said no, even if a hook has hidden that behind a successful status. */

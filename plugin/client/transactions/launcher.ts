@@ -73,7 +73,7 @@ export class Launcher extends Scope {
   }
 
   override enterAfterFailure<T>(cause: unknown, callback: () => T): T {
-    return this.shared.storage.run({ failed: this, cause }, inSpan, this.span, callback) as T
+    return this.shared.context.within({ entered: this, failure: { cause } }, () => inSpan(this.span, callback))
   }
 
   commit(): Promise<void> {

@@ -16,8 +16,7 @@ export const MAX_SENDING_MS = 12_000
 
 export class Participant extends Scope {
   readonly isLauncher = false
-  #hasAsked = false
-  #pending: Promise<void> | undefined
+  #learning: Promise<unknown> | 'over' | undefined
   readonly #cancels: (() => Promise<unknown>)[] = []
   #vetoing: Promise<void> | 'tried' | undefined
 
@@ -26,14 +25,18 @@ export class Participant extends Scope {
    * before its answer, so the rest of the handler must run too. Work that comes after the handler has ended starts no
    * wait, because it may be another request's, which has merely inherited this context.
    */
-  override pendingOutcome(): Promise<unknown> | undefined {
-    if (this.#hasAsked || !this.isEnded || !this.handler?.isRunning || this.isRollbackOnly) return this.#pending
-    this.#hasAsked = true
-    return (this.#pending = this.complete()
+  override get isOutcomeAhead(): boolean {
+    if (this.#learning) return this.#learning !== 'over'
+    return this.isEnded && this.handler?.isRunning === true && !this.isRollbackOnly
+  }
+
+  override awaitOutcome(): Promise<unknown> {
+    this.#learning ??= this.complete()
       .then(() => this.#learnOutcome())
       // The work then finds that the transaction has ended.
       .catch(() => {})
-      .finally(() => (this.#pending = undefined)))
+      .finally(() => (this.#learning = 'over'))
+    return Promise.resolve(this.#learning)
   }
 
   async #learnOutcome(): Promise<void> {

@@ -1,8 +1,8 @@
 // What a launcher and a participant have in common: the context, the work in progress, and a decision that is made only
 // once.
 
-import type { AsyncLocalStorage } from 'node:async_hooks'
 import type { Span } from '@opentelemetry/api'
+import { invariant } from '../../../tc-core/base/invariant.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import { inline } from '../../../tc-core/base/texts.ts'
@@ -12,7 +12,9 @@ import { type Outcome, SeataError } from '../common/errors.ts'
 import { messageOf, reasonOf } from '../common/reasons.ts'
 import type { Running } from '../common/running.ts'
 import { inSpan } from '../common/tracing.ts'
+import { Abortion } from './abortion.ts'
 import { CallLog } from './call-log.ts'
+import type { Context, Entered } from './context.ts'
 import { ForeignBranches } from './foreign-branches.ts'
 import type { WarnOfLabel } from './labels.ts'
 import type { LateWork } from './late-work.ts'
@@ -25,7 +27,7 @@ export interface Shared {
   readonly applicationId: string
   /** See writers.ts. */
   readonly writerName: string
-  readonly storage: AsyncLocalStorage<Scope | AfterFailure | undefined>
+  readonly context: Context<Scope>
   readonly open: Running<Scope>
   readonly requests: Requests
   readonly clock: Clock
@@ -36,20 +38,31 @@ export interface Shared {
   calledFor(xid: string): Outcome
 }
 
-/** The context of code that handles the failure of a launcher's work: see `enterAfterFailure`. */
-export interface AfterFailure {
-  readonly failed: Scope
-  readonly cause: unknown
-}
-
 export interface Decision {
   readonly outcome: Outcome
   /** What `complete` rejects with. */
   readonly error?: SeataError
 }
 
+/**
+ * The states of a scope. It only moves forward, and may skip `waiting`.
+ * - `working`: the work runs.
+ * - `waiting`: the work has returned, but some of what it has started still runs, and may add more.
+ * - `preparing`: no work is admitted any more. The open branches are prepared, and one that fails prevents the commit.
+ * - `deciding`: the commit or the rollback is being carried out.
+ * - `decided`: `outcome` is set. A participant's is `unknown`, until late work has learned it.
+ */
+const NEXT_STATES = {
+  working: ['waiting', 'preparing'],
+  waiting: ['preparing'],
+  preparing: ['deciding'],
+  deciding: ['decided'],
+  decided: []
+} as const
+type State = keyof typeof NEXT_STATES
+
 /** The part of a transaction that runs in one piece of work. */
-export abstract class Scope implements ManagedTransaction {
+export abstract class Scope implements Entered<Scope> {
   readonly xid: string
   abstract readonly isLauncher: boolean
   readonly isNested: boolean = false
@@ -63,6 +76,7 @@ export abstract class Scope implements ManagedTransaction {
   isVetoed = false
   hasWorkAfterFailure = false
   hasKey = false
+  isCallerOurs = false
   readonly secondAttempts: Scope[] = []
   /** The app has called `commit()` itself, which only a launcher allows. */
   isCommittedEarly = false
@@ -70,12 +84,8 @@ export abstract class Scope implements ManagedTransaction {
   /** Set when the transaction can no longer commit. */
   #doom: { readonly cause: unknown } | undefined
   #decision: Promise<Decision> | undefined
-  /** Created on demand, because a signal is expensive, and most transactions need none. */
-  #controller: AbortController | undefined
-  #abortion: { readonly reason: unknown } | undefined
-  #onAbort: Set<(reason: unknown) => void> | undefined
-  /** `waiting`: the work has returned, but some of what it has started still runs. */
-  #phase: 'working' | 'waiting' | 'ended' = 'working'
+  #state: State = 'working'
+  readonly #abortion = new Abortion()
   readonly #activity = new Activity()
   #onWait: Set<() => void> | undefined
   #ended: PromiseWithResolvers<void> | undefined
@@ -103,13 +113,27 @@ export abstract class Scope implements ManagedTransaction {
   abstract commit(): Promise<void>
 
   get isEnded(): boolean {
-    return this.#phase === 'ended'
+    return this.#hasEnded
   }
 
-  pendingOutcome(): Promise<unknown> | undefined {
-    if (!this.isLauncher || this.outcome) return undefined
-    // The work of an error handler waits for the rollback, because it may need the same rows.
-    return (this.isEnded && !this.#doom) || isAfterFailure(this.shared.storage.getStore()) ? this.#decision : undefined
+  /** Unlike `isEnded`, this does not look at an outer scope. */
+  get #hasEnded(): boolean {
+    return this.#state !== 'working' && this.#state !== 'waiting'
+  }
+
+  #moveTo(next: State): void {
+    const allowed: readonly State[] = NEXT_STATES[this.#state]
+    invariant(allowed.includes(next), 'a scope passes its states in order, and each only once', this.xid)
+    this.#state = next
+  }
+
+  get isOutcomeAhead(): boolean {
+    return this.#hasEnded && this.#state !== 'decided' && !this.#doom
+  }
+
+  awaitOutcome(): Promise<unknown> {
+    // The decision calls other code before its promise has been assigned.
+    return Promise.resolve().then(() => this.#decision)
   }
 
   get log(): Logger {
@@ -136,7 +160,6 @@ export abstract class Scope implements ManagedTransaction {
     return undefined
   }
 
-  /** The scope that applies to code that was started in this one. After a commit there is none. */
   get effective(): Scope | undefined {
     return this.outcome === 'committed' && !this.#doom ? undefined : this
   }
@@ -146,19 +169,16 @@ export abstract class Scope implements ManagedTransaction {
   }
 
   get signal(): AbortSignal {
-    this.#controller ??= new AbortController()
-    if (this.#abortion) this.#controller.abort(this.#abortion.reason)
-    return this.#controller.signal
+    return this.#abortion.signal
   }
 
   /** Calls `listener` when the work is to be given up. Returns a function that removes it. */
   onAbort(listener: (reason: unknown) => void): () => void {
-    const listeners = (this.#onAbort ??= new Set()).add(listener)
-    return () => void listeners.delete(listener)
+    return this.#abortion.listen(listener)
   }
 
   onWait(listener: () => void): () => void {
-    if (this.#phase !== 'working') listener()
+    if (this.#state !== 'working') listener()
     const listeners = (this.#onWait ??= new Set()).add(listener)
     return () => void listeners.delete(listener)
   }
@@ -166,7 +186,7 @@ export abstract class Scope implements ManagedTransaction {
   async whenWorkIsOver(): Promise<boolean> {
     if (!this.isEnded) await (this.#ended ??= Promise.withResolvers()).promise
     if (!this.isCommittedEarly && !this.handler?.isRunning) return true
-    await this.pendingOutcome()
+    if (this.isOutcomeAhead) await this.awaitOutcome()
     if (this.outcome !== 'committed') return true
     if (this.isCommittedEarly || !this.handler?.isAsync) return false
     await this.handler.whenEnded()
@@ -190,6 +210,11 @@ export abstract class Scope implements ManagedTransaction {
 
   markFailed(cause: unknown): void {
     if (!this.isLauncher || !this.isEnded) this.#doom ??= { cause }
+  }
+
+  forbidCommit(cause: unknown): void {
+    this.noteBranch()
+    this.markFailed(cause)
   }
 
   /**
@@ -251,14 +276,18 @@ export abstract class Scope implements ManagedTransaction {
   }
 
   assertOpen(): void {
-    if (!this.isEnded) return
+    if (this.isEnded) throw this.refuseLateWork()
+  }
+
+  refuseLateWork(): SeataError {
     this.noteLateWork()
     const details = { xid: this.xid, cause: this.#doom?.cause }
-    throw new SeataError('SEATA_TRANSACTION_ENDED', `the transaction ${this.xid} has ended`, details)
+    return new SeataError('SEATA_TRANSACTION_ENDED', `the transaction ${this.xid} has ended`, details)
   }
 
   enter<T>(callback: () => T): T {
-    return this.shared.storage.run(this, inSpan, this.isLauncher ? this.span : undefined, callback) as T
+    const span = this.isLauncher ? this.span : undefined
+    return this.shared.context.within({ entered: this, failure: undefined }, () => inSpan(span, callback))
   }
 
   enterAfterFailure<T>(_cause: unknown, callback: () => T): T {
@@ -287,8 +316,7 @@ export abstract class Scope implements ManagedTransaction {
   }
 
   endNestedCallers(): void {
-    const context = this.shared.storage.getStore()
-    if (context instanceof Scope) context.endUpTo(this)
+    this.shared.context.place().marks.entered?.endUpTo(this)
   }
 
   /** Completes this scope and those around it, as far as they are nested in `outermost`. */
@@ -308,14 +336,14 @@ export abstract class Scope implements ManagedTransaction {
    * rollback as well.
    */
   abandon(cause: unknown): Promise<Decision> {
-    if (this.#phase !== 'ended') this.#doom ??= { cause }
+    if (!this.#hasEnded) this.#doom ??= { cause }
     this.#stopWaiting?.()
     return (this.#decision ??= this.#decide(false))
   }
 
   async #decide(waits = true): Promise<Decision> {
     if (waits && this.#activity.isBusy) {
-      this.#phase = 'waiting'
+      this.#moveTo('waiting')
       // A handler may answer inside a local transaction, which it still awaits.
       const isAwaited = this.isNested || (this.handler?.isRunning && this.awaitedLocals.size > 0)
       if (!isAwaited) this.noteLateWork()
@@ -325,19 +353,22 @@ export abstract class Scope implements ManagedTransaction {
     if (this.#activity.isBusy) this.noteBranch()
     this.#stopListening?.()
     this.beforeDecision()
-    this.#phase = 'ended'
+    this.#moveTo('preparing')
     this.#ended?.resolve()
     const branches = this.#openBranches && [...this.#openBranches.values()]
     if (branches && !this.#doom) await Promise.all(branches.map((branch) => this.#prepare(branch)))
+    this.#moveTo('deciding')
     const doom = this.#doom
     if (branches && doom) for (const branch of branches) void branch.abort()
     const deciding = doom ? this.fail(doom.cause) : this.succeed()
     // Listeners may call this object, so they run only after `#decision` has been assigned.
-    if (doom) queueMicrotask(() => this.#abort(doom.cause))
+    if (doom) queueMicrotask(() => this.#abortion.abort(doom.cause))
     const decision = await deciding
     if (branches) await this.settleBranches(decision.outcome)
+    invariant(!doom || decision.error, 'work that has failed never ends as a success', this.xid)
+    this.#moveTo('decided')
     this.outcome = decision.outcome
-    if (decision.outcome === 'rolledBack') this.#abort(decision.error)
+    if (decision.outcome === 'rolledBack') this.#abortion.abort(decision.error)
     this.shared.open.delete(this)
     return decision
   }
@@ -354,15 +385,4 @@ export abstract class Scope implements ManagedTransaction {
 
   /** The last chance to make the transaction rollback-only. */
   protected beforeDecision(): void {}
-
-  #abort(reason: unknown): void {
-    if (this.#abortion) return
-    this.#abortion = { reason }
-    for (const listener of this.#onAbort ?? []) listener(reason)
-    this.#controller?.abort(reason)
-  }
-}
-
-export function isAfterFailure(context: Scope | AfterFailure | undefined): context is AfterFailure {
-  return context !== undefined && !(context instanceof Scope)
 }

@@ -1,6 +1,5 @@
-// The TM of a client: finds the transaction of the calling code, applies the propagation, and runs work.
+// The TM of a client: applies the propagation, and runs work.
 
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { EventEmitter } from 'node:events'
 import { clientClosed, hasCode, invalidOption, SeataError } from '../common/errors.ts'
 import { checkKeys, checkPositive } from '../common/options.ts'
@@ -9,12 +8,13 @@ import { Running } from '../common/running.ts'
 import { activeSpan, checkSdk, endSpan, inSpan, startSpan, traceparentOf } from '../common/tracing.ts'
 import { checkXid } from '../common/xid.ts'
 import type { Servers } from '../connection/servers.ts'
+import { Context } from './context.ts'
 import { LabelSet } from './labels.ts'
 import { LateWork } from './late-work.ts'
 import { Launcher } from './launcher.ts'
 import { LockCheck, NestedParticipant, Participant } from './participant.ts'
 import { Requests } from './requests.ts'
-import { isAfterFailure, type Scope, type Shared } from './scope.ts'
+import type { Scope, Shared } from './scope.ts'
 import {
   checkWork,
   type JoinOptions,
@@ -40,25 +40,22 @@ const IGNORE_OUTER: readonly unknown[] = ['requiresNew', 'notSupported']
 /** The clients of this process that have not closed. */
 const managers = new Set<TransactionManager>()
 
-/** Like `working`, because a transaction of one client may call `inject` on the app of another. */
+/** A transaction of one client may call `inject` on the app of another. */
 export function workingInAnyClient(): Scope | undefined {
-  return Array.from(managers, (one) => one.working()).find(Boolean)
+  return Array.from(managers, (one) => one.place()).find(({ kind }) => kind === 'working')?.transaction
 }
 
-export class TransactionManager implements Transactions {
+export class TransactionManager extends Context<Scope> implements Transactions {
   readonly requests: Requests
   readonly standingLockCheck: Scope
   readonly #shared: Shared
   readonly #beginning = new Running<object>()
-  readonly #phaseOne = new AsyncLocalStorage<{ readonly xid: string; onNested(): void }>()
-  readonly #lockChecks = new AsyncLocalStorage<Scope>()
-  readonly #served = new AsyncLocalStorage<string>()
-  readonly #suspended = new AsyncLocalStorage<readonly Scope[]>()
   readonly #joins = new EventEmitter().setMaxListeners(0)
   #isClosing = false
   #isAbandoned = false
 
   constructor(servers: Servers, calledFor: Shared['calledFor']) {
+    super()
     managers.add(this)
     this.requests = new Requests(servers)
     const { runtime: clock, settings } = servers
@@ -67,7 +64,7 @@ export class TransactionManager implements Transactions {
     this.#shared = {
       applicationId: settings.applicationId,
       writerName: writerName(settings.applicationId),
-      storage: new AsyncLocalStorage(),
+      context: this,
       open: new Running(),
       requests,
       clock,
@@ -83,112 +80,37 @@ export class TransactionManager implements Transactions {
     this.standingLockCheck = new LockCheck({ ...this.#shared, open: new Running() })
   }
 
-  current(): Scope | undefined {
-    const context = this.#shared.storage.getStore()
-    if (!isAfterFailure(context)) return context?.effective
-    context.failed.hasWorkAfterFailure = true
-    // The rollback comes only now, so that an error handler can still call `commit()`.
-    void context.failed.rollback(context.cause)
-    return this.peek()
+  /** For `seata.current()`. Work that has called `commit` itself still finds its transaction. */
+  shownToApp(): Transaction | undefined {
+    const { kind, marks, transaction } = this.place()
+    return kind !== 'afterFailure' && marks.entered?.isCommittedEarly ? marks.entered : transaction
   }
 
-  peek(): Scope | undefined {
-    const context = this.#shared.storage.getStore()
-    if (!isAfterFailure(context)) return context?.effective
-    return context.failed.outcome ? undefined : context.failed
-  }
-
-  working(): Scope | undefined {
-    const scope = this.#entered?.effective
-    return scope?.isEnded ? undefined : scope
-  }
-
-  get isAfterFailure(): boolean {
-    return isAfterFailure(this.#shared.storage.getStore())
-  }
-
-  /** The scope that the calling code has entered, whatever has become of it. */
-  get #entered(): Scope | undefined {
-    const context = this.#shared.storage.getStore()
-    return isAfterFailure(context) ? undefined : context
-  }
-
-  /** Like `peek`, but work that has called `commit` itself still finds its transaction. */
-  visible(): Scope | undefined {
-    const scope = this.#entered
-    return scope?.isCommittedEarly ? scope : this.peek()
-  }
-
-  required(action?: string): Scope {
-    const scope = this.#entered?.effective ?? this.#entered
-    if (!scope) throw noTransaction(action)
-    scope.assertOpen()
-    return scope
-  }
-
-  outside<T>(callback: () => T): T {
-    return this.#shared.storage.run(undefined, callback)
+  assertWorking(action?: string): Scope {
+    const { kind, marks, transaction = marks.entered } = this.place()
+    if (!transaction || kind === 'afterFailure') throw noTransaction(action)
+    transaction.assertOpen()
+    return transaction
   }
 
   async checkingLocks<T>(work: () => T | PromiseLike<T>): Promise<T> {
     checkWork(work)
-    const pending = this.current()?.pendingOutcome()
-    if (pending) await pending
-    if (this.current() ?? this.lockCheck()) return await work()
-    const scope = new LockCheck(this.#shared)
-    return this.#lockChecks.run(scope, async () => await work()).finally(() => scope.complete())
-  }
-
-  lockCheck(): Scope | undefined {
-    const scope = this.#lockChecks.getStore()
-    return scope?.isEnded ? undefined : scope
-  }
-
-  onBehalfOf<T>(xid: string, callback: () => T): T {
-    return this.#served.run(xid, callback)
-  }
-
-  get servedXid(): string {
-    return this.#served.getStore() ?? ''
-  }
-
-  get suspendedXids(): string[] {
-    return this.#stillSuspended().map(({ xid }) => xid)
-  }
-
-  #stillSuspended(): Scope[] {
-    return this.#suspended.getStore()?.filter(({ isEnded }) => !isEnded) ?? []
-  }
-
-  inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T {
-    return this.#phaseOne.run({ xid, onNested }, callback)
-  }
-
-  get isAfterCommit(): boolean {
-    const scope = this.#entered
-    return scope !== undefined && !scope.effective
-  }
-
-  readonly noteLateWork = (): void => this.#entered?.noteLateWork()
-
-  get isInPhaseOne(): boolean {
-    const xid = this.peek()?.xid
-    return xid !== undefined && this.#phaseOne.getStore()?.xid === xid
-  }
-
-  extending(xid: string): void {
-    const phaseOne = this.#phaseOne.getStore()
-    if (phaseOne?.xid === xid) phaseOne.onNested()
+    const run = async () => await work()
+    return await this.admit((transaction) => {
+      if (transaction ?? this.place().lockCheck) return run()
+      const lockCheck = new LockCheck(this.#shared)
+      return this.within({ lockCheck }, run).finally(() => lockCheck.complete())
+    })
   }
 
   /** The trace context for the requests of the calling code. */
   traceparent(): string {
-    return traceparentOf(activeSpan() ?? this.peek()?.span)
+    return traceparentOf(activeSpan() ?? this.place().transaction?.span)
   }
 
   /** Notes that the calling code waits for the coordinator. Returns a function that ends the wait. */
   awaitCoordinator(xid: string | undefined): ((isConflict: boolean) => void) | undefined {
-    const scope = this.peek()
+    const scope = this.place().transaction
     return scope && scope.xid === xid ? scope.callLog.awaitCoordinator() : undefined
   }
 
@@ -202,19 +124,26 @@ export class TransactionManager implements Transactions {
     checkTransactionOptions(options)
     checkWork(work)
     const { propagation = 'required' } = options
-    const context = this.#shared.storage.getStore()
-    const failed = isAfterFailure(context) ? context.failed : undefined
+    const place = this.place()
+    const failed = place.kind === 'afterFailure' ? place.marks.entered : undefined
     // An error handler's new transaction may need the rows of the failed one.
     const waits = failed ? propagation !== 'notSupported' : !IGNORE_OUTER.includes(propagation)
-    const pending = waits && this.current()?.pendingOutcome()
-    if (pending) await pending
-    if (this.isAfterCommit && waits) this.noteLateWork()
-    if (failed && propagation === 'required') checkSecondAttempt(failed)
-    const outer = this.peek()
+    if (!waits) return await this.#run(options, work)
+    return await this.admit(() => {
+      if (place.kind === 'committed') this.noteLateWork()
+      if (failed && propagation === 'required') checkSecondAttempt(failed)
+      return this.#run(options, work, failed)
+    })
+  }
+
+  /** @param failed the transaction whose error handler is calling */
+  async #run<T>(options: TransactionOptions, work: Work<T, Transaction | undefined>, failed?: Scope): Promise<T> {
+    const place = this.place()
+    const outer = place.transaction
     const scope = await this.#open(options, outer)
     if (scope?.isLauncher) failed?.secondAttempts.push(scope)
     const run = () => (scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined)))
-    return await (outer && !scope?.isNested ? this.#suspended.run([...this.#stillSuspended(), outer], run) : run())
+    return await (outer && !scope?.isNested ? this.within({ suspended: [...place.suspended, outer] }, run) : run())
   }
 
   async join<T>(xid: string, work: Work<T>, options: JoinOptions = {}): Promise<T> {
@@ -223,7 +152,7 @@ export class TransactionManager implements Transactions {
     checkKeys('the options of join', options, ['independent'])
     checkTransactionOptions(options)
     this.#joins.emit(`join ${xid}`)
-    const current = this.peek()
+    const current = this.place().transaction
     return await runToEnd(this.#join(current?.xid === xid ? current : xid, options), work)
   }
 
@@ -298,8 +227,8 @@ export class TransactionManager implements Transactions {
 
   /** The calling code is the rest of a called route whose first part is committed, and `drain` waits for it. */
   #isLateWork(): boolean {
-    const scope = this.#entered
-    return scope?.outcome === 'committed' && this.#shared.open.get(scope) !== undefined
+    const { kind, marks } = this.place()
+    return kind === 'committed' && this.#shared.open.get(marks.entered!) !== undefined
   }
 
   /** Refuses new transactions, and resolves when the running ones have ended. */

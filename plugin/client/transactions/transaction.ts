@@ -96,20 +96,17 @@ export interface ManagedTransaction extends Transaction {
    * The transaction is being decided, or has been. For a participant: its work has ended, including all tracked work.
    */
   readonly isEnded: boolean
-  /**
-   * For work that comes after the end. If this returns a promise, which never rejects, the work waits for it, and then
-   * asks for the current transaction again.
-   */
-  pendingOutcome(): Promise<unknown> | undefined
   readonly isRollbackOnly: boolean
   /** The app itself has called `setRollbackOnly`. */
   readonly isMarked: boolean
   /** After `enterAfterFailure`, an operation has run outside, and may have committed. */
-  readonly hasWorkAfterFailure: boolean
+  hasWorkAfterFailure: boolean
   /** The transactions that have begun after `enterAfterFailure`. */
   readonly secondAttempts: readonly ManagedTransaction[]
   /** The request has an idempotency key, which a second attempt would not store. */
   hasKey: boolean
+  /** The request comes from our client, which passes on the names of writers and obeys the headers of the answer. */
+  isCallerOurs: boolean
   readonly log: Logger
   /** See `noteBranch`. */
   readonly hasBranches: boolean
@@ -146,8 +143,12 @@ export interface ManagedTransaction extends Transaction {
   handler: Handler | undefined
   /** Makes the work rollback-only, because a part of it has failed. Only the app calls `setRollbackOnly`. */
   markFailed(cause: unknown): void
+  /** Like `markFailed`, for work that may have left something. Then no caller may commit: see `forbidsCommit`. */
+  forbidCommit(cause: unknown): void
   /** Throws SEATA_TRANSACTION_ENDED if `isEnded`. */
   assertOpen(): void
+  /** Returns the error of `assertOpen`. */
+  refuseLateWork(): Error
   /** Like a listener of `signal`, which is expensive to create. Returns a function that removes it. */
   onAbort(listener: (reason: unknown) => void): () => void
   /**
@@ -241,21 +242,65 @@ export interface TransactionRequests {
   outcome(xid: string): Promise<Verdict>
 }
 
-export interface Transactions {
-  readonly requests: TransactionRequests
+/** Where code runs. Reading it changes nothing, and it follows the progress of its transaction. */
+export interface Place {
   /**
-   * The transaction for an operation of the calling code. It may have ended, but a committed one is not returned. After
-   * `enterAfterFailure`, this call begins the rollback.
+   * - `outside`: in no transaction.
+   * - `working`: in an open transaction, whose rollback undoes the code's work.
+   * - `deciding`: its work has ended, and the outcome is ahead. An operation waits for that.
+   * - `committed`: the transaction has committed, so operations run outside.
+   * - `ended`: it has failed, or its outcome cannot be learned. Operations are refused.
+   * - `afterFailure`: see `enterAfterFailure`. Operations run outside, but only after the rollback.
    */
-  current(): ManagedTransaction | undefined
-  /** Like `current`, for code that only looks. It begins no rollback. */
-  peek(): ManagedTransaction | undefined
-  /** The open transaction whose rollback the calling code expects to undo its work. */
-  working(): ManagedTransaction | undefined
-  /** The calling code runs outside its transaction because of `enterAfterFailure`. */
-  readonly isAfterFailure: boolean
-  /** Like `current`, but throws SEATA_NO_TRANSACTION or SEATA_TRANSACTION_ENDED. */
-  required(action?: string): ManagedTransaction
+  readonly kind: 'outside' | 'working' | 'deciding' | 'committed' | 'ended' | 'afterFailure'
+  /** Undefined where an operation runs outside at once. */
+  readonly transaction: ManagedTransaction | undefined
+  /** Whether `admit` would wait. */
+  readonly mustWait: boolean
+  /** The stand-in for a transaction inside `checkingLocks`. Its XID is empty. */
+  readonly lockCheck: ManagedTransaction | undefined
+  readonly isInPhaseOne: boolean
+  /** The XID that `onBehalfOf` has set, or an empty text. */
+  readonly servedXid: string
+  /** The open transactions that the code has left with `requiresNew` or `notSupported`. */
+  readonly suspended: readonly ManagedTransaction[]
+  hasSuspended(xid: string | undefined): boolean
+}
+
+export interface Places {
+  /** Where the calling code is. */
+  place(): Place
+  /**
+   * Runs an operation of the calling code: at once, or when the outcome that it must wait for is known. The operation
+   * gets the transaction that then applies, which may have ended.
+   */
+  admit<T>(operation: (transaction: ManagedTransaction | undefined) => T): T | Promise<Awaited<T>>
+  /**
+   * The first step of `admit`, for an operation that may not need the rest. In the place `afterFailure`, it begins the
+   * rollback.
+   */
+  giveUpFailed(): void
+  /** Warns that code does something after the end of its transaction that would have been a part of it. */
+  noteLateWork(): void
+  outside<T>(callback: () => T): T
+  /**
+   * Calls an action's handler for the transaction `xid`. The handler's writes must not wait for that transaction's own
+   * rows.
+   */
+  onBehalfOf<T>(xid: string, callback: () => T): T
+  /**
+   * Calls phase one of an action. The listener is told whenever that adds a further branch to the transaction, or
+   * passes its XID on.
+   */
+  inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T
+  /** Notes that the calling code adds a branch to this transaction, or passes its XID on. See `inPhaseOne`. */
+  extending(xid: string): void
+}
+
+export interface Transactions extends Places {
+  readonly requests: TransactionRequests
+  /** Returns the open transaction of the calling code, or throws SEATA_NO_TRANSACTION or SEATA_TRANSACTION_ENDED. */
+  assertWorking(action?: string): ManagedTransaction
   /**
    * Applies the propagation: begins a transaction, joins `incomingXid`, or resolves with undefined for work without a
    * transaction. It ignores the context of the caller. The caller must end the result with `complete` or `rollback`,
@@ -265,32 +310,8 @@ export interface Transactions {
   open(options: TransactionOptions, incomingXid?: string, traceparent?: string): Promise<ManagedTransaction | undefined>
   /** Calls `listener` whenever the app calls `join` with this XID. Returns a function that removes it. */
   onJoin(xid: string, listener: () => void): () => void
-  outside<T>(callback: () => T): T
   /** Runs work whose writes check global locks, unless it is in a transaction. */
   checkingLocks<T>(work: () => T | PromiseLike<T>): Promise<T>
-  /** The stand-in for a transaction inside `checkingLocks`. Its XID is empty. */
-  lockCheck(): ManagedTransaction | undefined
   /** The stand-in for pools that always respect locks. It never ends. */
   readonly standingLockCheck: ManagedTransaction
-  /**
-   * Calls an action's handler for the transaction `xid`. The handler's writes must not wait for that transaction's own
-   * rows.
-   */
-  onBehalfOf<T>(xid: string, callback: () => T): T
-  /** The XID that `onBehalfOf` has set for the calling code, or an empty text. */
-  readonly servedXid: string
-  /** The open transactions that the calling code has left with `requiresNew` or `notSupported`. */
-  readonly suspendedXids: readonly string[]
-  /**
-   * Calls phase one of an action. The listener is told whenever that adds a further branch to the transaction, or
-   * passes its XID on.
-   */
-  inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T
-  readonly isInPhaseOne: boolean
-  /** The calling code was started in a transaction that has committed since. */
-  readonly isAfterCommit: boolean
-  /** Warns that code with `isAfterCommit` does something that would have been a part of the transaction. */
-  noteLateWork(): void
-  /** Notes that the calling code adds a branch to this transaction, or passes its XID on. See `inPhaseOne`. */
-  extending(xid: string): void
 }

@@ -63,13 +63,14 @@ export class BypassGuard {
    * transaction, such as a hook that saves a session, is no part of it.
    */
   get #bypassed(): ManagedTransaction | undefined {
-    const transaction = this.#transactions.current()
-    return transaction && !transaction.isEnded && !this.#transactions.isInPhaseOne ? transaction : undefined
+    const place = this.#transactions.place()
+    return place.kind === 'working' && !place.isInPhaseOne ? place.transaction : undefined
   }
 
   /** Each query of the pool comes here too. */
   #take(take: Method, [callback]: unknown[]): unknown {
     const isOwn = isOwnUse()
+    if (!isOwn) this.#transactions.giveUpFailed()
     const transaction = isOwn ? undefined : this.#bypassed
     if (transaction) {
       const error = this.#refuse(transaction, 'the original pool was used')
@@ -111,6 +112,7 @@ export class BypassGuard {
    */
   #send(connection: object, send: Method, args: unknown[]): unknown {
     if (!this.#isWithApp.get(connection)) return send(...args)
+    this.#transactions.giveUpFailed()
     const transaction = this.#bypassed
     if (!transaction && !currentBan()) return send(...args)
     const statement = args[0] as Statement

@@ -56,7 +56,9 @@ export class Loan implements Interceptor {
     return this.#inner.owner
   }
 
+  /** Each statement of the borrower comes here first. */
   passes(sql: string, isStream?: boolean): boolean {
+    this.#mode.transactions.giveUpFailed()
     if (this.isTakenBack || this.#banOn(sql) || !this.#inner.passes(sql, isStream)) return false
     this.#end()
     return true
@@ -93,7 +95,7 @@ export class Loan implements Interceptor {
   /** A write that joins a global transaction is undone with it, so no ban applies. */
   #banOn(sql: string): WriteBan | undefined {
     const ban = banOn(sql, this.#dialect)
-    return ban && !this.owner?.xid && !this.#mode.transactions.current() ? ban : undefined
+    return ban && !this.owner?.xid && !this.#mode.transactions.place().transaction ? ban : undefined
   }
 
   #refuseBanned(sql: string): Promise<never> | undefined {
@@ -106,7 +108,7 @@ export class Loan implements Interceptor {
     const transaction = this.#mode.current() ?? this.owner
     const isOutside = transaction?.outermost !== this.#transaction
     // Only the borrower's own `requiresNew` or `notSupported` may still give the connection up after a refusal.
-    if (isOutside && !this.#mode.transactions.suspendedXids.includes(this.#transaction?.xid ?? '')) this.#end()
+    if (isOutside && !this.#mode.transactions.place().hasSuspended(this.#transaction?.xid)) this.#end()
     const failed = (error: unknown) => {
       noteFailure(transaction, error)
       if (isOutside && error instanceof SeataError) noteFailure(this.#transaction, error)

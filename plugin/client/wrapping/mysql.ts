@@ -33,13 +33,13 @@ interface Prepared {
 
 /** @returns the members that replace those of `given`, which is `pool` or its form with promises */
 export function mysqlMembers(given: object, pool: Pool, mode: Mode): Record<string, unknown> {
+  const { transactions } = mode
   // The wrapper of a connection stays the same, because ORMs recognize their connections by it.
   const known = new WeakMap<Connection, WrappedConnection>()
 
   function getConnection(callback: (error: unknown, connection?: WrappedConnection) => void): void {
     // Late work takes its connection only after the outcome, because the caller may need one before it can decide.
-    const pending = mode.current()?.pendingOutcome()
-    if (pending) return void deliver(pending, () => getConnection(callback))
+    if (transactions.place().mustWait) return void transactions.admit(() => getConnection(callback))
     const borrowed = mode
       .borrow?.()
       ?.then((one) => new BorrowedConnection(one.connection as Connection, pool, mode, one.interceptor))
@@ -55,6 +55,7 @@ export function mysqlMembers(given: object, pool: Pool, mode: Mode): Record<stri
 
   function send(method: Method, given: Arguments): Command {
     const text = String((given[0] as Command)?.sql ?? given[0])
+    transactions.giveUpFailed()
     if (mode.passes(text)) return callPlainly((...args) => (pool as unknown as Sender)[method](...args), given)
     const args = argumentsAtCall(given, pool)
     const statement = new Statement(commandOf(pool, args), callbackOf(args), mode.transactionFor(text))
@@ -78,6 +79,7 @@ export function mysqlMembers(given: object, pool: Pool, mode: Mode): Record<stri
 
   const members = {
     getConnection(callback: Callback) {
+      transactions.giveUpFailed()
       const lend = (error: unknown, wrapped?: WrappedConnection) => {
         wrapped?.interceptor.lend()
         callback(error, wrapped?.wrapper)

@@ -40,6 +40,7 @@ const ignore = () => {}
 
 /** @returns the members that replace those of the pool */
 export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
+  const { transactions } = mode
   // The wrapper of a client stays the same, because ORMs recognize their connections by it.
   const known = new WeakMap<Client, Wrapped>()
 
@@ -50,12 +51,14 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
 
   // Late work takes its connection only after the outcome, because the caller may need one before it can decide.
   const borrow = (): Promise<Wrapped> | undefined =>
-    mode.current()?.pendingOutcome()?.then(take) ??
-    mode.borrow?.()?.then(({ connection, interceptor }) => wrap(connection as Client, mode, interceptor, true))
-  const take = () => borrow() ?? ownUse(() => pool.connect()).then(wrapped)
+    transactions.place().mustWait
+      ? transactions.admit(take)
+      : mode.borrow?.()?.then(({ connection, interceptor }) => wrap(connection as Client, mode, interceptor, true))
+  const take = (): Promise<Wrapped> => borrow() ?? ownUse(() => pool.connect()).then(wrapped)
 
   return {
     connect(callback?: Connected) {
+      transactions.giveUpFailed()
       if (!callback) return take().then(lend)
       const borrowed = borrow()
       if (borrowed)
@@ -71,6 +74,7 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
 
     query(...args: Arguments) {
       const config = args[0] as Config
+      transactions.giveUpFailed()
       if (mode.passes(String(config?.text ?? config), config?.submit !== undefined))
         return pool.query(...withBoundCallback(args))
       const { sql, callback, send, isStream } = queryOf(argumentsAtCall(args, pool))

@@ -50,7 +50,7 @@ export class Prisma {
   }
 
   #ownTick(): Promise<unknown> {
-    const transaction = this.#transactions.current() ?? this.#transactions.lockCheck()
+    const { lockCheck, transaction = lockCheck } = this.#transactions.place()
     const tick = this.#ticks.get(transaction) ?? setImmediate().then(() => this.#ticks.delete(transaction))
     this.#ticks.set(transaction, tick)
     return tick

@@ -16,8 +16,8 @@
 // - A statement that concerns no global transaction `passes`: it goes to the driver at once, and unchanged.
 // - Any other statement is sent later, with a copy of its arguments (databases/arguments.ts).
 // - Work that comes after the end of its transaction runs outside it if that is known to have committed, and is refused
-//   otherwise. A ROLLBACK or a reset of settings may still pass. While a commit is pending (`pendingOutcome`), the work
-//   waits. It takes no new connection meanwhile, because the decision may need one.
+//   otherwise. A ROLLBACK or a reset of settings may still pass. While a commit is pending, `admit` lets the work
+//   wait. It takes no new connection meanwhile, because the decision may need one.
 // - A statement that the mode cannot follow is refused, and never sent outside the transaction. If it may have been the
 //   clean-up of its session, its connection is closed at the release.
 // - A connection goes back to its pool only after its intercepted statements have ended. If it is released in the

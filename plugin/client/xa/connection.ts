@@ -88,7 +88,13 @@ export class XaConnection implements Interceptor {
 
   passes(sql: string): boolean {
     if (this.#failedSetting) return false
-    if (this.#queued > 0 || this.#isReleased || this.#open || this.#isShared || this.#branches.transactions.current())
+    if (
+      this.#queued > 0 ||
+      this.#isReleased ||
+      this.#open ||
+      this.#isShared ||
+      this.#branches.transactions.place().transaction
+    )
       return false
     this.#notePlain(this.#read(sql))
     return true
@@ -100,7 +106,7 @@ export class XaConnection implements Interceptor {
 
   run(sql: string, send: Send, isStream = false): Promise<unknown> {
     if (this.#isReleased) return Promise.reject(unsupported('the connection has been released'))
-    const transaction = this.#branches.transactions.current() ?? this.owner
+    const transaction = this.#branches.transactions.place().transaction ?? this.owner
     const stopHolding = transaction && !transaction.isEnded ? transaction.hold() : ignore
     if (this.#open && this.#queued === 1 && kindOf(this.#read(sql)) === 'rollback') this.#open.local.isAbandoned = true
     this.#queued++
@@ -121,9 +127,11 @@ export class XaConnection implements Interceptor {
    * wait, because it would keep the connection from other requests.
    */
   async #awaitOutcome(transaction: ManagedTransaction, sql: Sql): Promise<void> {
-    const needsOutcome = transaction.isLauncher || !(isEnd(kindOf(sql)) || (await this.#isCleanUp(sql)))
-    const pending = needsOutcome && transaction.pendingOutcome()
-    if (pending) await pending.finally(this.#branches.holdFor(transaction))
+    const { transactions } = this.#branches
+    if (!transaction.isLauncher && (isEnd(kindOf(sql)) || (await this.#isCleanUp(sql)))) return
+    const wait = () => transactions.place().mustWait && transactions.admit(this.#branches.holdFor(transaction))
+    // A statement in an open local transaction belongs to its owner, even if the calling code is outside.
+    await (transactions.place().transaction ? wait() : transaction.enter(wait))
   }
 
   async runOnce(
@@ -151,7 +159,7 @@ export class XaConnection implements Interceptor {
 
   refuse(reason: string): Error {
     this.#mustClose = true
-    return refuse(reason, this.#branches.transactions.current() ?? this.owner)
+    return refuse(reason, this.#branches.transactions.place().transaction ?? this.owner)
   }
 
   release(release: (mustClose: boolean) => void, isClosing = false): void {
@@ -183,7 +191,7 @@ export class XaConnection implements Interceptor {
 
   async #step(sql: Sql, send: Send, isStream: boolean): Promise<unknown> {
     const { engine, catalog, transactions } = this.#branches
-    const transaction = transactions.current() ?? this.owner
+    const transaction = transactions.place().transaction ?? this.owner
     const kind = kindOf(sql)
     if (this.#failedSetting && !(transaction && isEnd(kind))) throw this.#failedSetting
     if (!transaction || (this.#isInPlainLocal && isEnd(kind))) return this.#stepOutside(sql, send, isStream)

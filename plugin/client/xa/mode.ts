@@ -33,7 +33,7 @@ export class XaMode implements Mode, Branches {
   }
 
   current(): ManagedTransaction | undefined {
-    return this.transactions.current()
+    return this.transactions.place().transaction
   }
 
   transactionFor(): ManagedTransaction | undefined {
@@ -47,7 +47,8 @@ export class XaMode implements Mode, Branches {
   }
 
   noteOutside(sql: string): void {
-    if (this.transactions.isAfterCommit && readSql(sql, this.engine.dialect).isWriting) this.transactions.noteLateWork()
+    const isLate = this.transactions.place().kind === 'committed'
+    if (isLate && readSql(sql, this.engine.dialect).isWriting) this.transactions.noteLateWork()
   }
 
   holdFor({ xid }: ManagedTransaction): () => void {
@@ -71,11 +72,10 @@ export class XaMode implements Mode, Branches {
   }
 
   async statement<T>(sql: string, run: (transaction?: ManagedTransaction) => Promise<T>): Promise<T> {
-    const pending = this.current()?.pendingOutcome()
-    if (pending) await pending
-    const transaction = this.current()
-    if (transaction) this.assertInTime(transaction, sql)
-    return transaction ? transaction.track(() => run(transaction)) : run()
+    return await this.transactions.admit((transaction) => {
+      if (transaction) this.assertInTime(transaction, sql)
+      return transaction ? transaction.track(() => run(transaction)) : run()
+    })
   }
 
   intercept(connection: object): XaConnection {
@@ -105,9 +105,9 @@ export class XaMode implements Mode, Branches {
    */
   #needsSpare(xid = ''): boolean {
     if (!this.#resource.pools.app.isExhausted) return false
-    const { servedXid, suspendedXids } = this.transactions
+    const { servedXid, suspended } = this.transactions.place()
     const { holders } = this.#parts.databases
-    return [xid, servedXid, ...suspendedXids].some((one) => holders.lockTimeoutOf(one) !== undefined)
+    return [xid, servedXid, ...suspended.map((one) => one.xid)].some((one) => holders.lockTimeoutOf(one) !== undefined)
   }
 
   #poolFor({ xid, isLauncher }: ManagedTransaction): Database | Promise<Database> {

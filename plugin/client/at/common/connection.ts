@@ -5,7 +5,7 @@ import { hasCode, SeataError } from '../../common/errors.ts'
 import type { Dialect } from '../../databases/database.ts'
 import type { LocalTransaction, LocalTransactions } from '../../databases/local-transactions.ts'
 import { type Kind, readSql, type Sql } from '../../databases/sql/sql.ts'
-import { isLockCheck, type ManagedTransaction } from '../../transactions/transaction.ts'
+import { isLockCheck, type ManagedTransaction, type Transactions } from '../../transactions/transaction.ts'
 import { type Interceptor, isRefusal, type Mode, type Send, unsupported } from '../../wrapping/mode.ts'
 import { type Capture, type Captured, NotInstalled, type Reader, type UndoRecord, Unrecordable } from './engine.ts'
 
@@ -14,7 +14,9 @@ export type Held = 'nothing' | 'connection' | 'rows'
 
 /** What a connection needs from its resource. */
 export interface Branches {
+  readonly transactions: Transactions
   readonly locals: LocalTransactions
+  /** The transaction of the calling code, or the stand-in of its lock check. */
   current(): ManagedTransaction | undefined
   /**
    * Returns the stand-in for a transaction (see `isLockCheck`) if this statement has to respect global locks although
@@ -100,7 +102,7 @@ class AtConnection implements Interceptor {
    * outcome.
    */
   get isBehindCommit(): boolean {
-    return !this.owner && this.#branches.current()?.pendingOutcome() !== undefined
+    return !this.owner && this.#branches.transactions.place().mustWait
   }
 
   /**
@@ -132,8 +134,9 @@ class AtConnection implements Interceptor {
     if (isCalledRoute && transaction.isEnded && !this.owner && onlySets(readSql(sql, this.#dialect)))
       return this.#runStep(undefined, sql, send, kind)
     if (this.isBehindCommit) {
+      const admitted = this.#branches.transactions.admit(ignore)
       return this.#enqueue(async () => {
-        await transaction.pendingOutcome()
+        await admitted
         this.#branches.current()?.assertOpen()
         return this.#step(undefined, sql, send, kind)
       })
@@ -404,13 +407,11 @@ class AtConnection implements Interceptor {
   }
 }
 
-export function atMode(
-  branches: Branches,
-  dialect: Dialect,
-  captureOf: (connection: object) => Capture
-): Omit<Mode, 'transactions'> {
+export function atMode(branches: Branches, dialect: Dialect, captureOf: (connection: object) => Capture): Mode {
+  const { transactions } = branches
   const transactionFor = (sql: string) => branches.current() ?? branches.lockCheckFor(sql)
   return {
+    transactions,
     current: () => branches.current(),
     transactionFor,
     intercept: (connection) => new AtConnection(captureOf(connection), branches, dialect),
@@ -422,15 +423,14 @@ export function atMode(
     },
 
     // Each attempt takes a connection, so none is held while the statement waits for a row.
-    async statement(sql, run) {
-      const pending = branches.current()?.pendingOutcome()
-      if (pending) await pending
-      const transaction = transactionFor(sql)
-      if (!transaction) return run()
-      // The source of an import is used up by the first attempt.
-      if (readSql(sql, dialect).isImport) return transaction.track(() => run(transaction))
-      return transaction.track(() => branches.retry(transaction, 'nothing', () => run(transaction)))
-    }
+    statement: async (sql, run) =>
+      await transactions.admit(() => {
+        const transaction = transactionFor(sql)
+        if (!transaction) return run()
+        // The source of an import is used up by the first attempt.
+        if (readSql(sql, dialect).isImport) return transaction.track(() => run(transaction))
+        return transaction.track(() => branches.retry(transaction, 'nothing', () => run(transaction)))
+      })
   }
 }
 

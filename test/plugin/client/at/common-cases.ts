@@ -233,7 +233,7 @@ atTest('work after a rollback throws, and a statement that nobody awaits is wait
   const service = await database.service()
   let ended: any
   await service.commit(() => void service.pool.query(TAKE))
-  await service.rollBack(() => (ended = service.transactions.current()))
+  await service.rollBack(() => (ended = service.transactions.place().transaction))
   t.deepEqual(await amounts(database), [99, 100, 100])
   await t.throwsAsync(
     ended.run(() => service.pool.query(TAKE)),

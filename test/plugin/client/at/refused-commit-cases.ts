@@ -104,7 +104,7 @@ atTest('the global commit waits for a local one that comes after the answer', as
   await onConnection((one) =>
     commit(async () => {
       for (const sql of ['BEGIN', take(1)]) await one.query(sql)
-      transactions.required().onWait(() => one.query('COMMIT'))
+      transactions.assertWorking().onWait(() => one.query('COMMIT'))
     })
   )
   t.deepEqual(await database.sql('SELECT free FROM stock WHERE id = 1'), [{ free: 9 }])

@@ -119,9 +119,9 @@ test('work that outlives a rollback or an unknown outcome throws, unless it asks
     await gate.promise
     const ended = { code: 'SEATA_TRANSACTION_ENDED' }
     t.is(t.throws<any>(api.headers, ended).xid, api.current()!.xid)
-    t.throws(() => client.transactions.required(), ended)
+    t.throws(() => client.transactions.assertWorking(), ended)
     await t.throwsAsync(
-      client.transactions.current()!.track(async () => t.fail()),
+      client.transactions.place().transaction!.track(async () => t.fail()),
       ended
     )
     for (const propagation of ['required', 'supports', 'mandatory'] as const)

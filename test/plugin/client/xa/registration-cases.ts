@@ -135,7 +135,7 @@ postgresTest("a launcher's own branch is not taken for the work of a failed call
   const [{ pool, rollBack, transactions }, callee] = [await service(), await service()]
   recordOnlyWhenAwaited(t)
   await rollBack(async (xid) => {
-    const { foreignBranches } = transactions.required()
+    const { foreignBranches } = transactions.assertWorking()
     await pool.query(add(1))
     t.is(await foreignBranches.find(), 'none')
     await t.throwsAsync(callee.api.join(xid, () => callee.pool.query(add(2)).then(() => Promise.reject(BROKEN))))
