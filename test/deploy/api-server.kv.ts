@@ -13,11 +13,11 @@ import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
 import { skipUnless, withPrograms } from '../support/skip.ts'
-import { checkout, LAST } from '../upgrade/released.ts'
+import { RELEASES as COMMITS, checkout, LAST } from '../upgrade/released.ts'
 import { CHART, helm, render } from './chart.ts'
 
 const TOKEN = 'test-token'
-const lastChart = () => join(checkout(LAST), 'examples/helm')
+const chartOf = (commit: string) => join(checkout(commit), 'examples/helm')
 
 async function startKubernetes(t: ExecutionContext, ...moreControllers: string[]) {
   const etcd = await EtcdServers.start(1)
@@ -168,13 +168,10 @@ declare('releases of the last chart are upgraded and rolled back, and keep their
   const { api, kubeconfig } = await startKubernetes(t)
   for (const [name, [values]] of Object.entries(RELEASES)) {
     const key = async () => (await api(`/api/v1/namespaces/default/secrets/${name}`)).data['cluster-key']
-    helm(['install', name, lastChart(), '--kubeconfig', kubeconfig], values)
+    helm(['install', name, chartOf(LAST), '--kubeconfig', kubeconfig], values)
     const before = await key()
     for (const flag of ['--reuse-values', '--reset-values'])
-      helm(['upgrade', name, CHART, '--kubeconfig', kubeconfig, flag], {
-        ...values,
-        ...(name === 'generated' && { open: ['etcd'] })
-      })
+      helm(['upgrade', name, CHART, '--kubeconfig', kubeconfig, flag], values)
     t.is(await key(), before, name)
     execFileSync('helm', ['rollback', name, '1', '--kubeconfig', kubeconfig])
   }
@@ -219,7 +216,8 @@ async function startRelease(t: ExecutionContext) {
 
 declare('an etcd without TLS and a short key stop an upgrade before any pod changes', async (t: ExecutionContext) => {
   const { api, set, nodes, refuses, uninstall, claims } = await startRelease(t)
-  set('mode=cluster,clusterKey.value=short', lastChart())
+  // Only this chart has allowed both. No process of that release runs here.
+  set('mode=cluster,clusterKey.value=short', chartOf(COMMITS['1.0.0']))
   const before = await nodes()
   for (const values of ['open={etcd}', 'open={etcd},clusterKey.value=']) refuses(values, /fewer than 32 characters/)
   const key = `clusterKey.value=${'k'.repeat(32)}`

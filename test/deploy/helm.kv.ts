@@ -309,11 +309,11 @@ test('neither Helm nor Argo CD deletes the volume of a restore', (t) => {
   }
 })
 
-longHelmTest('with open, the pods of the last chart are replaced one by one, and go back', async (t) => {
+longHelmTest('the pods of the last chart are replaced one by one, and go back', async (t) => {
   const released = checkout(LAST)
   const values = { mode: 'cluster', ports: await freePorts(), gateways: { replicas: 1 } }
   const before = new Pods(t, render(values, join(released, 'examples/helm')))
-  const after = new Pods(t, render({ ...values, etcd: {}, open: ['etcd'] }), before.folder)
+  const after = new Pods(t, render(values), before.folder)
   for (const pod of before.all) before.start(pod, released)
   for (const pod of before.all) await pod.ready()
   const replace = async (from: Pods, to: Pods, version?: string) => {

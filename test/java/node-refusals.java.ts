@@ -5,8 +5,6 @@ import { findTool } from '../interop/processes.ts'
 import { type AtDatabase, atTest } from '../plugin/client/at/harness.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { longUnless } from '../support/long-test.ts'
-import { ServerProcess } from '../support/processes.ts'
-import { checkout, RELEASES } from '../upgrade/released.ts'
 import { buildJavaClient, Dialogue } from './java-client.ts'
 import { startJavaServers } from './java-servers.ts'
 
@@ -30,13 +28,8 @@ const WITHOUT_VETO = {
 
 type Start = (t: ExecutionContext, database: AtDatabase) => Promise<{ port: number }> | { port: number }
 
-const FLAGS = ['start', '--kv', 'memory:', '--port', '0', '--http-port', '0']
 const SERVERS: Record<string, [start: Start, expected: typeof WITH_VETO]> = {
   'our coordinator': [(_, database) => database, WITH_VETO],
-  'our coordinator of 1.0.0': [
-    (t) => new ServerProcess(t, FLAGS, {}, undefined, checkout(RELEASES['1.0.0'])).ready(),
-    WITHOUT_VETO
-  ],
   "Java's server": [(t) => startJavaServers(t, 'file'), WITHOUT_VETO]
 }
 

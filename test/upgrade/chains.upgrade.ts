@@ -1,8 +1,7 @@
-// Chains of services in which each has the client of 1.0.0 or ours. The last service works, and may then fail. The
-// launcher goes on whatever it is told.
+// Chains of services in which each has the client of the last release or ours. The last service works, and may then
+// fail. The launcher goes on whatever it is told.
 //
-// - If the last service is ours, no failed attempt keeps its work.
-// - If it is of 1.0.0, no work commits that a chain of 1.0.0 rolls back.
+// - No failed attempt keeps its work.
 // - A launcher that reports a rollback has committed nothing, and a plain success commits in every chain.
 import from from '@fastify/reply-from'
 import type { ExecutionContext } from 'ava'
@@ -12,7 +11,7 @@ import type { Client } from '../../plugin/client/index.ts'
 import { addClient } from '../../plugin/client/routes/plugin.ts'
 import { type Kind, pathOf, startWallet } from '../e2e/wallet.ts'
 import { type AtDatabase, atTest } from '../plugin/client/at/harness.ts'
-import { clientOf } from '../plugin/client/released.ts'
+import { releasedAddClient } from '../plugin/client/released.ts'
 import { createService, TRANSACTIONAL } from '../plugin/client/routes/service.ts'
 import { longUnless } from '../support/long-test.ts'
 import { firstOrAll } from '../support/runs.ts'
@@ -66,10 +65,10 @@ const MIDDLES: Record<string, Pass | undefined> = {
   'a proxy': (url, reply) => reply.from(url)
 }
 
-/** Starts both versions of each service. The first chain has only those of 1.0.0. */
+/** Starts both versions of each service. */
 async function startChains(t: ExecutionContext, database: AtDatabase, pass: Pass | undefined) {
   const server = `127.0.0.1:${database.port}`
-  const clients = { old: await clientOf('1.0'), new: addClient }
+  const clients = { old: await releasedAddClient(), new: addClient }
   const chains = []
   for (const last of VERSIONS) {
     const wallet = await startWallet(t, database, [server], clients[last])
@@ -85,7 +84,7 @@ async function startChains(t: ExecutionContext, database: AtDatabase, pass: Pass
       for (const first of VERSIONS) {
         const { app } = await createService(t, server, { propagateTo: [origin] }, {}, clients[first])
         await app.ready()
-        chains.push({ name: [first, middle, last].filter(Boolean).join('-'), last, wallet, origin, seata: app.seata })
+        chains.push({ name: [first, middle, last].filter(Boolean).join('-'), wallet, origin, seata: app.seata })
       }
     }
   }
@@ -108,8 +107,7 @@ for (const [title, pass] of Object.entries(MIDDLES))
         )
       )
       const faults: string[] = []
-      let keptByOld: Set<string> | undefined
-      for (const { name, last, wallet, origin, seata } of await startChains(t, database, pass)) {
+      for (const { name, wallet, origin, seata } of await startChains(t, database, pass)) {
         const committed = new Set<string>()
         for (const { kind, send, statuses, how, id } of cases) {
           // Two versions in one process wrap each other's dispatcher again at every transaction.
@@ -124,12 +122,11 @@ for (const [title, pass] of Object.entries(MIDDLES))
         }
         const own = [...(await wallet.kept())].filter((work) => work.startsWith(`${name}-`))
         const kept = new Set(own.map((work) => work.slice(name.length + 1)))
-        keptByOld ??= kept
         t.log(`${name}: ${committed.size} of ${cases.length} orders have committed`)
         for (const { statuses, id } of cases)
           for (const [attempt, status] of statuses.entries()) {
             const work = `${id}/${attempt}`
-            const mayStay = committed.has(id) && (last === 'new' ? status < 400 : keptByOld.has(work))
+            const mayStay = committed.has(id) && status < 400
             if (kept.has(work) && !mayStay) faults.push(`${name} keeps ${work}`)
             if (!kept.has(work) && status === 200 && attempt === 0) faults.push(`${name} loses ${work}`)
           }

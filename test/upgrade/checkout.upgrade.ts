@@ -40,7 +40,7 @@ async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = as
       return branchId
     }
     const replica = {
-      pool: api.at(plain, openClient === ours.openClient ? { versionColumns: ['version'] } : {}),
+      pool: api.at(plain, openClient === ours.openClient || commit === LAST ? { versionColumns: ['version'] } : {}),
       keys: actions.requestKeys(plain),
       announce: api.afterCommit('announce', { outbox: plain, run: () => events.push('mail') }),
       charge: api.step('charge', {
@@ -76,10 +76,11 @@ async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = as
 for (const [version, commit] of storedSince('0.4.0'))
   longAtTest(`the steps, messages and keys of ${version} end, before and after migrate`, async (t, database) => {
     const { old, current, events, branches } = await startReplicas(t, database, undefined, commit)
-    // Only the last release runs beside this version, and so must also end our branches.
-    const beside = commit === LAST ? ([current, old] as const) : ([old, current] as const)
+    // Only the last release runs beside this version. So only it must end our branches, and work after our migration.
+    const [forward, back] = [[old, current] as const, [current, old] as const]
+    const rounds = commit === LAST ? [forward, back, forward] : [forward, forward]
     let count = 0
-    for (const [first, second] of [[old, current], beside, [old, current]] as const) {
+    for (const [first, second] of rounds) {
       for (const decision of ['commit', 'rollback'] as const) {
         const id = String(++count)
         await first.open(async () => {

@@ -5,6 +5,8 @@ import type { ExecutionContext } from 'ava'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { STEP_MS } from '../../tc-core/base/wall-clock.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { BranchReport } from '../../tc-core/wire/messages/index.ts'
+import { VETO } from '../../tc-core/wire/own-client.ts'
 import type { SeataClient } from '../client/client.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
@@ -25,6 +27,7 @@ export interface Stored {
   /** Of an open transaction its status, of one that has ended its outcome. */
   readonly status: number
   readonly branches: readonly StoredBranch[]
+  readonly isVetoed?: boolean | undefined
 }
 
 export interface Counts {
@@ -55,6 +58,8 @@ export interface Contents {
   readonly counts: Counts
   readonly open: readonly Stored[]
   readonly ended: readonly Stored[]
+  /** Whether the whole store is on hold, and the undecided transactions that an operator has paused. */
+  readonly hold?: { readonly isOn: boolean; readonly paused: readonly string[] }
 }
 
 const LONG = {
@@ -73,6 +78,7 @@ type Planned = readonly [type: number, resourceId: string, lockKey?: string, app
 const OPEN: readonly {
   readonly name: string
   readonly branches: readonly Planned[]
+  readonly isVetoed?: boolean
   readonly end?: 'commit' | 'rollback' | 'timeout'
   readonly says?: number | 'silent'
   /** The status in which it stays. */
@@ -124,6 +130,22 @@ const OPEN: readonly {
     end: 'timeout',
     says: BranchStatus.PhaseTwo_RollbackFailed_Retryable,
     status: GlobalStatus.TimeoutRollbacking
+  },
+  {
+    name: 'vetoed',
+    branches: [
+      [AT, 'db-1', 'account:40'],
+      [TCC, 'pay']
+    ],
+    isVetoed: true
+  },
+  {
+    name: 'commit refused',
+    branches: [[TCC, 'pay']],
+    isVetoed: true,
+    end: 'commit',
+    says: 'silent',
+    status: GlobalStatus.TimeoutRollbacking
   }
 ]
 const HOUR = 3_600_000
@@ -148,6 +170,12 @@ async function endOne(client: SeataClient, i: number): Promise<string> {
   return xid
 }
 
+async function veto(client: SeataClient, xid: string): Promise<void> {
+  const report = { xid, ...VETO, branchStatus: BranchStatus.PhaseOne_Failed, applicationData: 'HTTP 409 in wallet' }
+  const answer = await client.request<{ type: number; resultCode: number }>({ type: BranchReport.code, ...report })
+  if (answer.resultCode !== 1) throw new Error(`the veto of ${xid} is refused`)
+}
+
 /** Whether another transaction would get these rows. */
 async function lockable(client: SeataClient, other: string, branch: Pick<StoredBranch, 'resourceId' | 'lockKey'>) {
   const { resourceId, lockKey } = branch
@@ -158,8 +186,14 @@ async function lockable(client: SeataClient, other: string, branch: Pick<StoredB
 /**
  * Some transactions end before those that stay open begin, and some after, so that both are in snapshots and in records.
  * @param counts what the health of the coordinator at `port` says
+ * @param options `hasVetoes` is false for a release that knows none
  */
-export async function fill(t: TestContext, port: number, counts: () => Promise<Counts>, many = 40): Promise<Contents> {
+export async function fill(
+  t: TestContext,
+  port: number,
+  counts: () => Promise<Counts>,
+  { many = 40, hasVetoes = true } = {}
+): Promise<Contents> {
   const client = await register(t, port)
   const says = new Map<string, number | 'silent'>()
   const agrees = client.onBranch
@@ -170,7 +204,8 @@ export async function fill(t: TestContext, port: number, counts: () => Promise<C
   }
   await endSome()
   const open: Stored[] = []
-  for (const { name, branches, end, says: word, status } of OPEN) {
+  for (const { name, branches, isVetoed, end, says: word, status } of OPEN) {
+    if (isVetoed && !hasVetoes) continue
     const { xid } = await client.begin(name, end === 'timeout' ? SOON : HOUR)
     if (word !== undefined) says.set(xid, word)
     const registered: StoredBranch[] = []
@@ -179,6 +214,7 @@ export async function fill(t: TestContext, port: number, counts: () => Promise<C
       if (resultCode !== 1) throw new Error(`${name}: ${msg}`)
       registered.push({ branchId: `${branchId}`, branchType, resourceId, applicationData, lockKey, locked: false })
     }
+    if (isVetoed) await veto(client, xid)
     // Some are answered when their RMs have.
     if (end === 'commit' || end === 'rollback') void client[end](xid).catch(() => {})
     const reached = async () => {
@@ -186,13 +222,14 @@ export async function fill(t: TestContext, port: number, counts: () => Promise<C
       return status === undefined ? globalStatus !== GlobalStatus.Begin || end === undefined : globalStatus === status
     }
     await eventually(reached, `${name} in its state`)
-    open.push({ xid, status: 0, branches: registered })
+    open.push({ xid, status: 0, branches: registered, isVetoed })
   }
   await endSome()
   const { xid: other } = await client.begin('other', HOUR)
   open.push({ xid: other, status: 0, branches: [] })
-  const asTold = async ({ xid, branches }: Stored): Promise<Stored> => ({
+  const asTold = async ({ xid, branches, isVetoed }: Stored): Promise<Stored> => ({
     xid,
+    isVetoed,
     status: (await client.status(xid)).globalStatus,
     branches: await Promise.all(
       branches.map(async (b) => ({ ...b, locked: b.lockKey !== '' && !(await lockable(client, other, b)) }))
@@ -217,9 +254,10 @@ export function whenClockReaches(time: number): Promise<unknown> {
 export async function expectAll(
   t: ExecutionContext,
   port: number,
-  { open, ended, counts: expected }: Contents,
+  contents: Contents,
   counts: () => Promise<Counts>
 ): Promise<void> {
+  const { open, ended, counts: expected } = contents
   const tm = await connect(t, { port })
   await tm.registerTM()
   // A coordinator is ready before it has read all logs. If the counts never agree, the assertion shows the difference.
@@ -236,27 +274,43 @@ export async function expectAll(
     }
   }
   await tm.commit(other)
+  await expectEnd(t, port, contents, counts, async ({ xid, isVetoed }, kind) => {
+    const answer = await tm[isVetoed ? 'commit' : kind](xid)
+    t.is(answer.resultCode, 1, answer.msg)
+  })
+}
 
+/**
+ * Every open transaction comes to its end, and each of its branches is called.
+ * @param decide ends an undecided transaction. A vetoed one must roll back, whatever is asked for
+ */
+export async function expectEnd(
+  t: ExecutionContext,
+  port: number,
+  { open }: Contents,
+  counts: () => Promise<Counts>,
+  decide: (transaction: Stored, kind: 'commit' | 'rollback') => Promise<void>
+): Promise<void> {
   // Of a saga its whole is called, and not its branches.
   const expectedCalls = open.flatMap(({ xid, branches }) =>
     branches.map(({ lockKey: _, locked: __, ...branch }) => (branch.branchType === SAGA ? [xid] : [xid, branch]))
   )
   const called = new Map<string, unknown[]>()
+  const committed = new Set<string>()
   const rm = await connect(t, { port })
   rm.onBranch = ({ xid, branchId, branchType, resourceId, applicationData }, kind) => {
     const branch = { branchId: `${branchId}`, branchType, resourceId, applicationData }
     called.set(`${xid} ${branchId}`, branchType === SAGA ? [xid] : [xid, branch])
+    if (kind === 'commit') committed.add(xid)
     return kind === 'commit' ? BranchStatus.PhaseTwo_Committed : BranchStatus.PhaseTwo_Rollbacked
   }
   await rm.registerTM()
   await rm.registerRM(...RESOURCES)
-  for (const [i, { xid, status }] of open.entries()) {
-    if (status !== GlobalStatus.Begin) continue
-    const answer = await (i % 2 === 0 ? tm.commit(xid) : tm.rollback(xid))
-    t.is(answer.resultCode, 1, answer.msg)
-  }
+  for (const [i, transaction] of open.entries())
+    if (transaction.status === GlobalStatus.Begin) await decide(transaction, i % 2 === 0 ? 'commit' : 'rollback')
   await eventually(async () => (await counts()).transactions === 0, 'the end of every transaction')
   t.is((await counts()).locks, 0)
+  for (const { xid, isVetoed } of open) if (isVetoed) t.false(committed.has(xid), `the veto of ${xid}`)
   const sorted = (calls: Iterable<unknown[]>) => [...calls].map((call) => JSON.stringify(call)).sort()
   t.deepEqual(sorted(called.values()), sorted(expectedCalls))
 }

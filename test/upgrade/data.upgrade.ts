@@ -9,7 +9,7 @@ import { longTest } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { SqlServer } from '../support/sql-server.ts'
 import { countsAt, expectAll, fill } from './contents.ts'
-import { checkout, STORED, WITH_SQL } from './released.ts'
+import { checkout, STORED, storedSince, WITH_SQL } from './released.ts'
 
 /** Enough for several snapshots with what is live in them, and for records after the last one. */
 const ENDED = 300
@@ -43,7 +43,8 @@ for (const commit of STORED) {
       if (WITH_SQL.includes(commit)) args.push('--peers=false')
       const old = new ServerProcess(t, args, {}, undefined, checkout(commit))
       const there = await old.ready()
-      const contents = await fill(t, there.port, () => countsAt(there.httpPort), ENDED)
+      const hasVetoes = storedSince('2.0.0').some(([, since]) => since === commit)
+      const contents = await fill(t, there.port, () => countsAt(there.httpPort), { many: ENDED, hasVetoes })
       await old.kill('SIGKILL')
       const here = await new ServerProcess(t, args).ready()
       await expectAll(t, here.port, contents, () => countsAt(here.httpPort))

@@ -69,7 +69,8 @@ test('a program that takes everything does with this version what it does with t
   )) as typeof import('../../plugin/config/options/options.ts')
   const all = OPTIONS.filter((option) => hasOption('plugin', option) && !isRemovedOption(option))
   const defaults = Object.fromEntries(all.map((option) => [option.key, defaultOf('plugin', option)]))
-  const options = { ...defaults, port: 0, kv: 'memory:', prefix: '/seata' }
+  // The table has the default of `open` as an empty text, which a program writes as a list.
+  const options = { ...defaults, open: [], port: 0, kv: 'memory:', prefix: '/seata' }
   for (const made of [theirs, ours]) {
     copyFileSync(PROGRAM, join(made, 'user/program.ts'))
     // Each option by its name, so that the compiler sees it.

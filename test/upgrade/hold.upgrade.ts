@@ -1,77 +1,65 @@
-// Version 1.0.0 knows no hold, so it must refuse a store on which anything is on hold, and open every other one.
+// What a release has put on hold stays on hold with this version, until an operator settles it.
+import '../support/time-of-day.ts'
+
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import test, { type ExecutionContext } from 'ava'
-import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { startApp } from '../support/app.ts'
 import { runCommand } from '../support/command.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
-import { connect, ServerProcess } from '../support/processes.ts'
-import { checkout, RELEASES } from './released.ts'
+import { connect } from '../support/processes.ts'
+import { setTime } from '../support/time-of-day.ts'
+import { countsIn, expectEnd, whenClockReaches } from './contents.ts'
+import { LAST } from './released.ts'
+import { type DataSet, HOLDS, load, putFiles } from './stored.ts'
 
-const start = (t: ExecutionContext, kv: string, folder?: string, ...flags: string[]) =>
-  new ServerProcess(t, ['start', '--port', '0', '--http-port', '0', '--kv', kv, ...flags], {}, undefined, folder)
-const startReleased = (t: ExecutionContext, kv: string, ...flags: string[]) =>
-  start(t, kv, checkout(RELEASES['1.0.0']), ...flags)
-
-async function clientOf(t: ExecutionContext, server: ServerProcess) {
-  const client = await connect(t, await server.ready())
-  await client.registerTM()
-  return client
-}
-
-/** Restores a backup of 1.0.0 that has an undecided transaction. */
-async function restored(t: ExecutionContext, ...flags: string[]) {
+async function storeWith(t: ExecutionContext, scheme: string, files: DataSet['values']): Promise<string> {
   const folder = temporaryDirectory(t)
-  const [old, kv, file] = [`sqlite:${folder}/old`, `sqlite:${folder}/new`, join(folder, 'backup')]
-  const server = startReleased(t, old)
-  const client = await clientOf(t, server)
-  const { xid } = await client.begin('open', 3_600_000)
-  await client.register(xid, 'db', BranchType.AT, 't:1')
-  await server.kill('SIGKILL')
-  await runCommand(['backup', file, '--kv', old])
-  await runCommand(['restore', file, '--kv', kv, ...flags])
-  return { kv, xid }
+  putFiles(folder, files)
+  if (scheme !== 'backup') return `${scheme}:${folder}`
+  const kv = `sqlite:${folder}/data`
+  await runCommand(['restore', join(folder, 'backup'), '--planned-move', '--kv', kv])
+  return kv
 }
 
-async function isRefused(t: ExecutionContext, kv: string, ...flags: string[]): Promise<void> {
-  const server = startReleased(t, kv, ...flags)
-  await eventually(() => /is on hold|is not known to this version/.test(server.stderr), 'the refusal')
-  t.regex(server.stderr, /is on hold.*start version 2\.0 or later/)
-  t.not((await server.exited).code, 0)
-}
-
-async function operate(t: ExecutionContext, kv: string, ...commands: string[][]): Promise<void> {
-  const server = start(t, kv)
-  const at = `127.0.0.1:${(await server.ready()).httpPort}`
-  for (const words of commands) await runCommand([...words, '--reason', 'a test', '--yes', '--at', at])
-  await server.kill('SIGTERM')
-}
-
-test.serial('1.0.0 refuses a store until nothing is on hold any more', async (t) => {
-  const { kv, xid } = await restored(t)
-  await isRefused(t, kv)
-  // Workers, like nodes, would add fragments that have no hold.
-  await isRefused(t, kv, '--workers', '2')
-  await operate(t, kv, ['tx', 'pause', xid], ['end-hold'])
-  await isRefused(t, kv)
-  await operate(t, kv, ['tx', 'declare', xid, '--outcome', 'committed', '--confirm', xid])
-  const client = await clientOf(t, startReleased(t, kv))
-  t.like(await client.commit(xid), { globalStatus: GlobalStatus.Committed })
+test('the last release has stored a hold, a backup of it, and transactions that stay paused after a hold', (t) => {
+  const holdIn = (store: string) => load(`${LAST}-${store}-hold`).contents.hold!.isOn
+  t.deepEqual(['sqlite', 'backup', 'lmdb'].map(holdIn), [true, true, false])
 })
 
-test.serial('1.0.0 refuses both stores of a planned move that was made on hold', async (t) => {
-  const { kv } = await restored(t)
-  const folder = temporaryDirectory(t)
-  const [moved, file] = [`sqlite:${folder}/moved`, join(folder, 'backup')]
-  await runCommand(['backup', file, '--final', '--kv', kv])
-  await runCommand(['restore', file, '--planned-move', '--kv', moved])
-  await isRefused(t, moved)
-  await runCommand(['accept-loss', '--yes', '--kv', kv])
-  await isRefused(t, kv)
+test('the store that 2.0.0 has put on hold has its mark in the halt note', (t) => {
+  t.true([...load('340a523-sqlite-hold').values.values()].some((file) => file.includes('"node":"the hold"')))
 })
 
-test.serial('1.0.0 opens the store of a planned move', async (t) => {
-  const { kv, xid } = await restored(t, '--planned-move')
-  const client = await clientOf(t, startReleased(t, kv))
-  t.like(await client.commit(xid), { globalStatus: GlobalStatus.Committed })
-})
+const sets = HOLDS.map((name) => ({ name, ...load(name) }))
+
+for (const { name, contents, values } of sets.sort((a, b) => a.contents.writtenAt - b.contents.writtenAt))
+  test.serial(`${name} opens on hold, and an operator ends all of it`, async (t) => {
+    setTime(contents.writtenAt)
+    await whenClockReaches(contents.writtenAt)
+    const { app, port } = await startApp(t, { kv: await storeWith(t, name.split('-')[1]!, values) })
+    const at = await app.listen({ host: '127.0.0.1', port: 0 })
+    const operate = (...words: string[]) => runCommand([...words, '--reason', 'a test', '--yes', '--at', at])
+    const counts = async () => countsIn((await app.inject('/health/detail')).json())
+    await eventually(async () => isDeepStrictEqual(await counts(), contents.counts), 'all transactions and locks')
+    const client = await connect(t, { port })
+    await client.registerTM()
+    const { isOn, paused } = contents.hold!
+    const undecided = contents.open.filter(({ status }) => status === GlobalStatus.Begin)
+    if (isOn) {
+      t.regex((await client.begin()).msg, /on hold/)
+      // The hold ends only if the earlier pauses count too.
+      for (const { xid } of undecided) if (!paused.includes(xid)) await operate('tx', 'pause', xid)
+      await operate('end-hold')
+    }
+    t.like(await client.commit((await client.begin()).xid), { globalStatus: GlobalStatus.Committed })
+    for (const { xid, status } of contents.ended) t.is((await client.outcome(xid)).globalStatus, status, xid)
+    await expectEnd(t, port, contents, counts, async ({ xid, isVetoed }, kind) => {
+      t.regex((await client.commit(xid)).msg, /on hold/)
+      const declare = (outcome: string) => operate('tx', 'declare', xid, '--outcome', outcome, '--confirm', xid)
+      if (isVetoed) await t.throwsAsync(declare('committed'), { message: /cannot be committed/ })
+      await declare(kind === 'commit' && !isVetoed ? 'committed' : 'rolled-back')
+    })
+  })

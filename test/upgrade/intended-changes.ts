@@ -15,62 +15,7 @@ export interface IntendedChange {
   readonly engines?: { readonly node: string }
 }
 
-export const INTENDED_CHANGES: readonly IntendedChange[] = [
-  { what: 'The packages need Node.js 26.', engines: { node: '>=26.10' } },
-  {
-    what: 'An action with a fence must state its effects.',
-    types: [
-      {
-        file: 'plugin/client/branches/definitions.d.ts',
-        from: "effects?: 'local' | 'external' | undefined",
-        to: "effects: 'local' | 'external'"
-      }
-    ]
-  },
-  {
-    what: 'A migration must state its mode.',
-    types: [
-      {
-        file: 'plugin/client/instance/migrate.d.ts',
-        from: "mode?: 'at' | 'xa' | 'tcc' | undefined",
-        to: "mode: 'at' | 'xa' | 'tcc'"
-      },
-      { file: 'plugin/client/instance/migrate.d.ts', from: 'options?: MigrateOptions', to: 'options: MigrateOptions' }
-    ]
-  },
-  {
-    what: 'A transaction has the method `label`.',
-    types: [
-      { file: 'plugin/client/transactions/transaction.d.ts', from: 'label?: any', to: 'label(labels: object): void' }
-    ]
-  },
-  {
-    what: 'The option `shardingStrategy` had no effect.',
-    types: [{ file: 'plugin/config/plugin-options.d.ts', from: 'shardingStrategy?: string;', to: '' }],
-    options: ['shardingStrategy']
-  },
-  {
-    what: 'The fields `sampled` and `sample` of the figures of traces said nothing.',
-    surface: /\/api\/v1\/traces(\S* → |\.get\.\S+\.schema\.properties)\.sampled?\b/
-  },
-  {
-    what: 'Only gateways of 0.4 read the fields `thinnings` and `weight` of spans.',
-    surface: /\/api\/v1\/spans → \.items\[\]\.(thinnings|parts\[\]\.head\.weight)\b/
-  },
-  {
-    what: 'A duration that is not known is null, and no longer 0.',
-    surface: /\/api\/v1\/traces(\/\{xid\})?\.get\.\S+\.properties\.(ms|p50|p99)\.(type|minimum):/
-  },
-  { what: 'A failed XA branch prevents the commit.', defaults: { rollbackFailedXa: true } },
-  { what: 'The console no longer signs requests, so it needs no path.', surface: /\/ui\/settings\.json → \.path\b/ },
-  { what: 'With a certificate, whatever needs a credential needs TLS.', defaults: { tls: 'auto' } },
-  {
-    what: 'The check of `Host` needs no option.',
-    types: [{ file: 'plugin/config/plugin-options.d.ts', from: 'checkHost?: Switch;', to: '' }],
-    options: ['checkHost'],
-    surface: /--help → (--check-host|SEATA_CHECK_HOST)$/
-  }
-]
+export const INTENDED_CHANGES: readonly IntendedChange[] = []
 
 export const NEW_DEFAULTS = Object.assign({}, ...INTENDED_CHANGES.map(({ defaults }) => defaults))
 

@@ -65,7 +65,6 @@ test('the peers of the last guide to production are upgraded under load without 
     '/etc/fastify-seata': '.',
     ' --host': ` --port ${port} --http-port ${httpPort} --host`,
     ':7091': `:${httpPort}`,
-    '"KEY"': 'k'.repeat(64),
     '"SECRET"': SECRET
   })
   const install = (version: string) =>
@@ -77,8 +76,8 @@ test('the peers of the last guide to production are upgraded under load without 
   const secrets = await guide.run('echo a long password | fastify-seata password; fastify-seata token')
   const printed = (name: string) => new RegExp(`^${name}: (.*)`, 'm').exec(secrets)![1]!
   Object.assign(guide.words, {
-    '"PASSWORD"': printed('password'),
-    '"HASH"': printed('hash'),
+    PASSWORD: `password: ${printed('password')}`,
+    HASH: `hash: ${printed('hash')}`,
     '=TOKEN': `=${printed('token')}`
   })
   const [access, config] = blocksOf(page, 'yaml')
@@ -98,7 +97,7 @@ test('the peers of the last guide to production are upgraded under load without 
     }
     let output = ''
     for (const command of commands.slice(firstCheck + 1)) output += await guide.run(command)
-    t.regex(output, /this needs a login or a token.*"storeId":"/s)
+    t.regex(output, /"storeId":"/)
   }
   await check()
 

@@ -26,7 +26,9 @@ export async function emptyDatabase(t: TestContext, store: SqlStore): Promise<st
 
 export function dumpOf(store: SqlStore, url: string): Map<string, Buffer> {
   const dump =
-    store === 'postgres' ? run('pg_dump', [url]) : run('mariadb-dump', [...mariaDbArguments(url), '--hex-blob'])
+    store === 'postgres'
+      ? run('pg_dump', [url])
+      : run('mariadb-dump', [...mariaDbArguments(url), '--hex-blob', '--routines'])
   return new Map([[FILE, dump]])
 }
 

@@ -15,8 +15,16 @@ export interface DataSet {
 const names = readdirSync(folder).map((name) => basename(name, '.json.gz'))
 /** `COMMIT-backup` of each set that is one backup file, named `backup`. */
 export const BACKUPS: readonly string[] = names.filter((name) => name.endsWith('-backup'))
+/** `COMMIT-STORE-hold` of each set in which something is on hold. Its store may also be `backup`. */
+export const HOLDS: readonly string[] = names.filter((name) => name.endsWith('-hold'))
+/** `COMMIT-DATABASE-at` of each set with a dump of a service's database, beside the files of its coordinator. */
+export const AT_DATABASES: readonly string[] = names.filter((name) => name.endsWith('-at'))
+/** What the services of these sets have recorded in their databases. */
+export const AT_RESOURCE_ID = 'jdbc:example://db.example/shop'
 /** `COMMIT-STORE` of the others. */
-export const DATA_SETS: readonly string[] = names.filter((name) => !BACKUPS.includes(name))
+export const DATA_SETS: readonly string[] = names.filter(
+  (name) => ![...BACKUPS, ...HOLDS, ...AT_DATABASES].includes(name)
+)
 
 export function save(name: string, { contents, values }: DataSet): void {
   const texts = [...values].map(([key, value]) => [key, value.toString('base64')] as const)

@@ -1,22 +1,22 @@
-// One peer of this version and one of 1.0.0, which knows no veto, share a store.
+// One peer of this version and one of the last release share a store.
 import { startCarelessLauncher } from '../e2e/careless-launcher.ts'
 import { Peers } from '../e2e/peers.ts'
 import { pathOf, startWallet } from '../e2e/wallet.ts'
 import { atTest } from '../plugin/client/at/harness.ts'
 import { longUnless } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
-import { checkout, RELEASES } from './released.ts'
+import { checkout, LAST } from './released.ts'
 
 for (const signal of ['SIGKILL', 'SIGTERM'] as const)
   atTest(
-    `a veto holds when a peer of 1.0.0 takes over after ${signal}`,
+    `a veto holds when a peer of the last release takes over after ${signal}`,
     async (t, database) => {
-      // This database does not flush its commits. 1.0.0 ignores the parameter.
+      // This database does not flush its commits.
       const kv = `${await database.server.createDatabase()}?durable=no`
       const peers = new Peers(t, kv)
       const ours = await peers.start()
       const flags = ['start', '--kv', kv, '--port', '0', '--http-port', '0']
-      const old = await peers.add(new ServerProcess(t, flags, {}, undefined, checkout(RELEASES['1.0.0'])))
+      const old = await peers.add(new ServerProcess(t, flags, {}, undefined, checkout(LAST)))
       await peers.settled()
       t.is(await peers.leader(), ours)
       // The vetoes also have to pass through the old peer.

@@ -1,8 +1,7 @@
 // The client of the last release. The judges ask it whether a case that is refused now used to work.
-import { join } from 'node:path'
 import type { NeedsOperator } from '../../../plugin/client/index.ts'
 import type { addClient } from '../../../plugin/client/routes/plugin.ts'
-import { checkout, RELEASES } from '../../upgrade/released.ts'
+import { LAST, moduleOf } from '../../upgrade/released.ts'
 
 export type AddClient = typeof addClient
 export interface Client {
@@ -10,21 +9,18 @@ export interface Client {
   readonly NeedsOperator: typeof NeedsOperator
 }
 
-const COMMITS = { '1.0': RELEASES['1.0.0'] }
-export type Version = keyof typeof COMMITS
-export const VERSIONS = Object.keys(COMMITS) as Version[]
 /** Where timing decides, any version is right now and then. So only a difference that shows in every round counts. */
 const ROUNDS = 8
 /** A release hangs in some cases. Giving up too early on it can hide a break, but never fails a test. */
 export const RELEASE_PATIENCE_MS = 3_000
 
-export async function clientOf(version: Version): Promise<AddClient> {
-  return (await import(join(checkout(COMMITS[version]), 'plugin/client/routes/plugin.ts'))).addClient
+export async function releasedAddClient(): Promise<AddClient> {
+  return (await moduleOf<Client>(LAST, 'plugin/client/routes/plugin.ts')).addClient
 }
 
-export async function releasedClient(version: Version): Promise<Client> {
-  const { NeedsOperator } = await import(join(checkout(COMMITS[version]), 'plugin/client/index.ts'))
-  return { addClient: await clientOf(version), NeedsOperator }
+export async function releasedClient(): Promise<Client> {
+  const { NeedsOperator } = await moduleOf<Client>(LAST, 'plugin/client/index.ts')
+  return { addClient: await releasedAddClient(), NeedsOperator }
 }
 
 /** Whether a release gets a case right that the working tree refuses. */

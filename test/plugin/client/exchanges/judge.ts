@@ -27,7 +27,7 @@ export function waitsForEvents(exchange: Exchange): boolean {
 }
 
 /** The gateway trusts no caller. Only requests that would not join anyway, or only read, pass with a caller's XID. */
-export function isRefusedForXid(exchange: Exchange): boolean {
+function isRefusedForXid(exchange: Exchange): boolean {
   return exchange.kind === 'foreignXid' && beginsTransaction(exchange)
 }
 

@@ -11,7 +11,7 @@ import { startApp } from '../../../../support/app.ts'
 import { runs } from '../../../../support/runs.ts'
 import { RELEASE_PATIENCE_MS, releasedClient } from '../../released.ts'
 import { generate } from './case.ts'
-import { brokenByHangUp, brokenRules, losesConditional, wasRight } from './rules.ts'
+import { brokenByHangUp, brokenRules, wasRight } from './rules.ts'
 import { type Seen, startShop } from './shop.ts'
 
 const FIRST = Number(process.env.SEED ?? 0)
@@ -27,7 +27,7 @@ for (let first = FIRST; first < END; first += BATCH) {
     const [earlier, without] = [await startShop(t, server, cases), await startShop(t, server, cases)]
     const current = await startShop(t, server, cases, { addClient, NeedsOperator })
     const left = await startShop(t, server, cases, { addClient, NeedsOperator })
-    const released = await startShop(t, server, cases, await releasedClient('1.0'))
+    const released = await startShop(t, server, cases, await releasedClient())
     const ends: string[] = []
     const failed: number[] = []
     for (const one of cases) {
@@ -41,7 +41,7 @@ for (let first = FIRST; first < END; first += BATCH) {
       ends.push(`${one.joins ? 'joined and ' : ''}${seen.fate} with ${String(seen.status)[0]}xx`)
       const old = await released(one, etag, { patience: RELEASE_PATIENCE_MS })
       if (!wasRight(one, plain, old)) ends.push('wrong in the release')
-      else if (endOf(old) !== endOf(seen) && !losesConditional(one)) faults.push(`the release gave ${endOf(old)}`)
+      else if (endOf(old) !== endOf(seen)) faults.push(`the release gave ${endOf(old)}`)
       if (faults.length === 0) continue
       failed.push(one.seed)
       console.error(

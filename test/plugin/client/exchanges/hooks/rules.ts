@@ -11,7 +11,7 @@ const deniesCommit = (status: number) => status === 503 || (status >= 400 && sta
  * A 304 would hide a streamed body. So that `commitIf` can read it, such a route ignores If-None-Match, and a mutation
  * fails instead.
  */
-export const losesConditional = (one: Case): boolean =>
+const losesConditional = (one: Case): boolean =>
   (one.hasCommitIf || one.isMutation) &&
   one.isConditional &&
   (forwards(one) || one.way === 'Response' || (one.isMutation && one.way === 'bound'))
@@ -37,18 +37,9 @@ function isSuccess(one: Case, plain: Seen): boolean | undefined {
   return answer === 'reported' && way !== 'proxied' && plain.acts.some(hides) ? undefined : answer === 'success'
 }
 
-/**
- * Whether the release has kept today's rules, so that its status and outcome must stay. It was also wrong where a hook
- * has hidden a reported failure from its `commitIf`.
- */
+/** Whether the release has kept today's rules, so that its status and outcome must stay. */
 export function wasRight(one: Case, plain: Seen, old: Seen): boolean {
-  const tookForSuccess = old.fate === 'committed' || (one.commit === 'forbidden' && plain.body === '')
-  const isHidden = one.answer === 'reported' && one.commit !== 'early' && tookForSuccess
-  // A second attempt now rolls back, so that a later hook cannot commit any more.
-  const commitsAfterRetry = old.hookCommits && old.secondFate !== undefined
-  // A hook's commit used to include the work of an upstream that had refused.
-  const keepsRefused = forwards(one) && one.answer !== 'success' && old.fate === 'committed'
-  return !isHidden && !commitsAfterRetry && !keepsRefused && [...brokenRules(one, plain, old)].length === 0
+  return [...brokenRules(one, plain, old)].length === 0
 }
 
 /** After a hang-up, any request may roll back. But it must end, and no failure may commit. */
