@@ -122,6 +122,7 @@ function fits(one: TransactionDetail, filter: TransactionFilter, now: number): b
     (stage === undefined || one.stage === stage) &&
     (status === undefined || one.status === status) &&
     !filter.givenUp &&
+    !filter.unconfirmed &&
     (problem === undefined || (needsAttention(one, now) && problem.split(',').includes(problemKeyOf(one)))) &&
     nameFits(one.application, application, exact) &&
     nameFits(one.group, group, exact) &&

@@ -302,7 +302,7 @@ export type PluginOptions = {
   rollbackFailedUnlockEnable?: Switch
   /**
    * Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to
-   * 2.6. See XA (docs/reference/compatibility.md#xa-with-java-24-to-26). Default: `true`.
+   * 2.6. See XA (docs/reference/compatibility.md#xa-with-java-clients). Default: `true`.
    */
   rollbackFailedXa?: Switch
   /**
@@ -334,9 +334,10 @@ export type PluginOptions = {
   lockWait?: Duration
   /**
    * If a database reports an XA branch as unknown (`XAER_NOTA`), the coordinator keeps retrying the commit or rollback
-   * for this many ms after the timeout of the transaction. Then it treats the branch as finished. A transaction whose
-   * timeout is longer than this value is retried until it is twice as old as its timeout. Allowed: a whole number of
-   * ms, 0 or more. Default: `60000`.
+   * for this many ms after the timeout of the transaction. Then a rollback counts as done, and a commit fails or is
+   * marked as unconfirmed (docs/reference/compatibility.md#xa-with-java-clients). A transaction whose timeout is longer
+   * than this value is retried until it is twice as old as its timeout. Allowed: a whole number of ms, 0 or more.
+   * Default: `60000`.
    */
   xaerNotaRetryTimeout?: Duration
   /**

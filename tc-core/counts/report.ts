@@ -39,6 +39,7 @@ export interface Counted extends Key {
   readonly begun: number
   readonly ms: number
   readonly givenUp?: true
+  readonly unconfirmed?: true
 }
 
 export interface CountReport {
@@ -119,14 +120,15 @@ export async function reportOf(
   for (const [at, own] of Map.groupBy(wanted, (line) => startOf(timeIn(line), query.step))) {
     const tallies = own.flatMap(talliesIn).flatMap((tally) => fitting(query, tally, () => (isEstimate = true)))
     const examples = tallies.flatMap(({ application, name, outcome, slowest }) =>
-      slowest.map(([ms, begun, xid, givenUp]) => ({
+      slowest.map(([ms, begun, xid, givenUp, unconfirmed]) => ({
         application,
         name,
         outcome,
         ms,
         begun,
         xid,
-        ...(givenUp && { givenUp })
+        ...(givenUp && { givenUp }),
+        ...(unconfirmed && { unconfirmed })
       }))
     )
     for (const same of Map.groupBy(examples, ({ outcome }) => outcome).values())

@@ -27,7 +27,8 @@ export interface Key {
 /** Stands for all names above the limit. */
 export const REST = { application: '', name: '(other)' } as const
 
-export type Example = readonly [ms: number, begun: number, xid: string, givenUp?: true]
+export type Example = readonly [ms: number, begun: number, xid: string, ...marks: Marks]
+type Marks = readonly [givenUp?: boolean, unconfirmed?: boolean]
 
 export interface Tally extends Key {
   count: number
@@ -57,13 +58,21 @@ export function newTally({ application, name, outcome }: Key): Tally {
 }
 
 /** Counts a transaction. Returns whether it is among the slowest so far. */
-export function countIn(tally: Tally, ms: number, begun: number, xid: string, givenUp = false): boolean {
+export function countIn(
+  tally: Tally,
+  ms: number,
+  begun: number,
+  xid: string,
+  givenUp = false,
+  unconfirmed = false
+): boolean {
   const { durations, slowest } = tally
   const bucket = bucketOf(ms)
   tally.count++
   durations[bucket] = (durations[bucket] ?? 0) + 1
   if (slowest.length === MAX_EXAMPLES && ms <= slowest[MAX_EXAMPLES - 1]![0]) return false
-  addExamples(tally, [givenUp ? [ms, begun, xid, true] : [ms, begun, xid]])
+  const marks: Marks = unconfirmed ? [givenUp, true] : givenUp ? [true] : []
+  addExamples(tally, [[ms, begun, xid, ...marks]])
   return true
 }
 

@@ -7,10 +7,14 @@ import { namesXid } from '../wire/xid.ts'
 
 type Filter = TransactionFilter & { readonly withTimeouts?: boolean; readonly cause?: string }
 
+/** Both the field and the note of an unconfirmed commit have this word. */
+const UNCONFIRMED = 'unconfirmed'
+
 /** A part of a transaction's line that has to be there if the transaction fits. */
 export function needleOf(filter: Filter): Buffer | null {
   const { xid, row, name, resource, application, group, status, cause, givenUp } = filter
   if (givenUp) return Buffer.from(GIVE_UP_NOTE)
+  if (filter.unconfirmed) return Buffer.from(UNCONFIRMED)
   // Tables and keys are separate in the line. A key may contain colons, and its last part is in it in any case.
   const key = row?.slice(row.lastIndexOf(':') + 1)
   // The most specific one first.
@@ -35,6 +39,7 @@ export function fits(filter: Filter, after: Cursor | undefined, detail: Transact
       (filter.withTimeouts === true && detail.status === `Timeout${status}`)) &&
     filter.problem === undefined &&
     (filter.givenUp === undefined || filter.givenUp === Boolean(detail.givenUp)) &&
+    (filter.unconfirmed === undefined || filter.unconfirmed === Boolean(detail.unconfirmed)) &&
     nameFits(detail.application, application, exact) &&
     nameFits(detail.group, group, exact) &&
     nameFits(detail.name, name, exact) &&

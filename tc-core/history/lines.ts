@@ -4,6 +4,7 @@ import { wasGivenUp } from '../operator/given-up.ts'
 import { withLosses } from '../operator/lost-details.ts'
 import type { BranchDetail, TransactionDetail } from '../operator/operator.ts'
 import { isShortened } from '../operator/text-search.ts'
+import { isUnconfirmedNote } from '../operator/unconfirmed.ts'
 
 /** Fields that are left out if they have this value, and get it again when the line is read. */
 const EMPTY_TRANSACTION = {
@@ -68,6 +69,10 @@ function without(copy: Record<string, unknown>, empty: Readonly<Record<string, u
 export function detailIn(line: string): TransactionDetail {
   const detail = { ...EMPTY_TRANSACTION, ...JSON.parse(line) } as TransactionDetail
   const branchList = detail.branchList.map((branch) => ({ ...EMPTY_BRANCH, ...branch }))
-  // Lines of 1.0.0 and earlier have only the event.
-  return withDuration(withLosses({ ...detail, branchList, ...(wasGivenUp(detail.events) && { givenUp: true }) }))
+  // Lines of earlier releases have only the events.
+  const marks = {
+    ...(wasGivenUp(detail.events) && { givenUp: true }),
+    ...(detail.events.some(isUnconfirmedNote) && { unconfirmed: true })
+  }
+  return withDuration(withLosses({ ...detail, branchList, ...marks }))
 }

@@ -2,6 +2,7 @@
 // one knows just what the log says: the outcome, the branches, and the notes of unusual events.
 import { GIVE_UP_NOTE } from './given-up.ts'
 import type { BranchDetail, TransactionDetail } from './operator.ts'
+import { isUnconfirmedNote } from './unconfirmed.ts'
 
 /** How the notes of the actions begin that end a branch without its service. */
 const ENDING_NOTES = [GIVE_UP_NOTE, 'mark ', 'skip ']
@@ -36,11 +37,12 @@ function recalled(detail: TransactionDetail, branch: BranchDetail): BranchDetail
 }
 
 /**
- * Whether its service has confirmed phase two. The log does not say so, but otherwise only an operator or the engine of
- * a saga can remove a branch, or end its transaction.
+ * Whether its service has confirmed phase two. The log does not say so, but it notes every other way in which a branch
+ * is removed, except by the engine of a saga.
  */
 function wasFinished({ ended, status, events, branchList }: TransactionDetail, { id, done }: BranchDetail): boolean {
   if (status === 'Finished' || branchList[0]?.mode === 'SAGA') return false
+  if (events.some((event) => event.branch === id && isUnconfirmedNote(event))) return false
   const endings = events.filter(
     ({ kind, text }) => kind === 'action' && ENDING_NOTES.some((one) => text?.startsWith(one))
   )

@@ -175,6 +175,9 @@ const optional = {
   detailsLost: flag('A crash has lost its duration, its times and its calls. Its outcome is certain'),
   failed: time('When phase two was given up; only in the stage failed'),
   givenUp: flag('An operator has ended it without finishing its branches, so its data may still need a repair'),
+  unconfirmed: flag(
+    'An XA branch has never confirmed its commit, so only its database shows whether it has the changes'
+  ),
   problem: text('In the lists of an overview: the key of its group, for the filter `problem`'),
   declared: flag('An operator has declared its outcome on hold. It may have had later branches, which are unknown'),
   server: text('The Java servers that serve it; missing if our own nodes do. It can only be shown here')
@@ -420,7 +423,8 @@ export const TRANSACTION_FILTER = object({}, 'A transaction has to fit all field
   olderThan: whole('Has lasted at least this long (ms)', SAFE),
   exact: flag('application, group, name and resource must match as a whole'),
   problem: text('The keys of groups in the overview, separated by commas'),
-  givenUp: flag('An operator has given it up. Only for ended transactions')
+  givenUp: flag('An operator has given it up. Only for ended transactions'),
+  unconfirmed: flag('An XA branch has never confirmed its commit')
 })
 /** `search`: see text-search.ts. It is only for lists, and selects nothing to act on. */
 export type TransactionFilter = TypeOf<typeof TRANSACTION_FILTER> & { readonly search?: string }

@@ -36,6 +36,7 @@ export const Attribute = {
   CauseHolder: 'seata.cause.holder',
   Work: 'seata.work',
   Console: 'seata.console.url',
+  Unconfirmed: 'seata.unconfirmed',
   Outline: 'seata.outline',
   Upstream: 'seata.upstream',
   Branches: 'seata.branches',

@@ -40,6 +40,8 @@ export interface TraceHead {
   isUntimed?: boolean | undefined
   /** An operator has ended it without finishing its branches. */
   givenUp?: boolean | undefined
+  /** An XA branch has never confirmed its commit. */
+  unconfirmed?: boolean | undefined
   /** A Java server serves the transaction. */
   isJava: boolean
   /** The transaction was not sampled, and has spans because it stands out. */
@@ -118,6 +120,7 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   }
   head.isJava ||= span.attribute(Attribute.Upstream) === 'java'
   head.isOutline ||= span.attribute(Attribute.Outline) === true
+  if (span.attribute(Attribute.Unconfirmed) === true) head.unconfirmed = true
   // A Java server does not announce a timeout, so its rollback call may be the only sign of one.
   if (name === RM_CALL.rollback) head.status ||= 'Rollbacking'
   const status = textOf(span, Attribute.Status)
@@ -158,6 +161,7 @@ export function mergeHeads(a: TraceHead, b: TraceHead): TraceHead {
     reason: a.reason || b.reason,
     isRefusedRow: a.isRefusedRow || b.isRefusedRow,
     ...((a.labels ?? b.labels) && { labels: joinLabels(a.labels, b.labels) }),
+    ...((a.unconfirmed ?? b.unconfirmed) && { unconfirmed: true }),
     trace: a.trace ?? b.trace,
     start: Math.min(a.start, b.start),
     last: Math.max(a.last, b.last),

@@ -4,6 +4,7 @@
 import type { MessageOf } from '../../tc-core/base/schema.ts'
 import {
   BranchAdded,
+  BranchChanged,
   BranchRemoved,
   type Effect,
   RowReleased,
@@ -15,8 +16,9 @@ import {
 } from '../../tc-core/core/model/effects.ts'
 import { loggedKey } from '../../tc-core/core/model/lock-key.ts'
 import { stageOf } from '../../tc-core/operator/operator.ts'
+import { UNCONFIRMED_NOTE } from '../../tc-core/operator/unconfirmed.ts'
 import { decodeRecord, RecordKind } from '../../tc-core/replication/record.ts'
-import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { BranchStatus, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { readEffects } from '../support/state.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import { rowOf, SAGA } from './names.ts'
@@ -50,6 +52,8 @@ export interface LoggedBranch {
   /** The branch may still need its rows. */
   holds: boolean
   removed: boolean
+  /** The log says that it has never confirmed its commit. */
+  unconfirmed?: boolean
 }
 
 export interface Logged {
@@ -70,6 +74,8 @@ export interface Logged {
 export interface Watcher {
   decided(xid: string, decision: Decision): void
   ended(transaction: Logged): void
+  /** The commit of the branch is left to an operator. */
+  failed(xid: string, branchId: bigint): void
   /** Phase two goes on after a pause. */
   wentOn(xid: string): void
   /** The branch needs its rows no more. */
@@ -175,6 +181,10 @@ export class History {
         }
         return
       }
+      case BranchChanged.code:
+        if (effect.status === BranchStatus.PhaseTwo_CommitFailed_Unretryable)
+          this.#watcher.failed(effect.xid, effect.branchId)
+        return
       case BranchRemoved.code: {
         const logged = this.#of(effect.xid)
         const branch = logged.branches.get(effect.branchId)
@@ -190,6 +200,7 @@ export class History {
       }
       case SessionNoted.code:
         if (effect.who !== '') this.#of(effect.xid).reasons.add(effect.reason)
+        if (effect.text === UNCONFIRMED_NOTE) this.#of(effect.xid).branches.get(effect.branchId)!.unconfirmed = true
         return
       case RowReleased.code:
         return this.#released(effect)

@@ -60,6 +60,9 @@ export class Judges {
   readonly #compensating = new Set<string>()
   /** The reasons of acknowledged actions, by transaction. */
   readonly #acted = new Map<string, Set<string>>()
+  /** XA branches that their database has lost, and branches whose RM has refused phase two for good. */
+  readonly #lost = new Set<bigint>()
+  readonly #refusing = new Set<bigint>()
   readonly #called = new Map<bigint, Set<Decision>>()
   /** When every fragment had served again after the last fault (ms); until then, Infinity. Rows stay locked while a fragment has no leader. */
   recoveredAt = Number.POSITIVE_INFINITY
@@ -83,6 +86,10 @@ export class Judges {
         if (decision === 'commit') for (const [id, held] of this.#held) if (held.xid === xid) this.#held.delete(id)
       },
       ended: (transaction) => this.#carriedOut(transaction),
+      failed: (xid, branchId) => {
+        if (this.#known.get(branchId)?.isXa && !this.#lost.has(branchId) && !this.#refusing.has(branchId))
+          throw new Breach(`${xid}: an operator is called for the healthy XA branch ${branchId}`)
+      },
       wentOn: (xid) => {
         if (!this.excuses.goesOn(xid)) throw new Breach(`${xid} was paused, and goes on though nobody wanted that`)
       },
@@ -147,6 +154,20 @@ export class Judges {
   /** The coordinator has acknowledged that the branch cannot be committed. */
   refused(branchId: bigint): void {
     this.#known.get(branchId)!.refused = true
+  }
+
+  /** The database has lost the XA branch before its prepare. */
+  lost(branchId: bigint): void {
+    this.#lost.add(branchId)
+  }
+
+  refusesForGood(branchId: bigint): void {
+    this.#refusing.add(branchId)
+  }
+
+  /** Whether this is an XA branch that its database does not know any more. */
+  isMissingXa(branchId: bigint): boolean {
+    return this.#lost.has(branchId) || (this.#known.get(branchId)?.isXa === true && this.#called.has(branchId))
   }
 
   /** The coordinator has acknowledged that the transaction will never commit. */
@@ -225,7 +246,7 @@ export class Judges {
   #xaIsCommitted(xid: string, { branches }: Logged): void {
     for (const id of branches.keys()) {
       const known = this.#known.get(id)
-      if (known?.isXa && !known.failed && !this.#called.has(id) && !this.excuses.branch(xid, id))
+      if (known?.isXa && !known.failed && !this.isMissingXa(id) && !this.excuses.branch(xid, id))
         throw new Breach(`${xid}: a branch commits before its XA branch ${id}`)
     }
   }
@@ -267,9 +288,9 @@ export class Judges {
   #carriedOut({ xid, decision, branches }: Logged): void {
     if (decision === 'commit' && this.#compensating.has(xid))
       throw new Breach(`${xid} has ended as if it were committed, and its engine goes back`)
-    for (const branchId of branches.keys()) {
+    for (const { branchId, unconfirmed } of branches.values()) {
       const known = this.#known.get(branchId)
-      if (this.excuses.branch(xid, branchId)) continue
+      if (this.excuses.branch(xid, branchId) || (unconfirmed && this.isMissingXa(branchId))) continue
       if (known && !known.failed && !this.#called.get(branchId)?.has(decision!))
         throw new Breach(`${xid} has ended, and the RM of branch ${branchId} did not ${decision} it`)
     }

@@ -13,6 +13,8 @@ const QUICK: readonly Mutation[] = [
   'told-outcome',
   'only-branches',
   'logged-veto',
+  'xa-never-clean',
+  'xa-certain-loss',
   'remote-action',
   'own-action',
   'one-provider',

@@ -42,6 +42,8 @@ export interface Situation {
   readonly xa: boolean
   /** Further services have TCC actions with equal names, and one calls the action of another. */
   readonly remote: boolean
+  /** Databases do not know XA branches that are committed already. If there is an operator, they also lose some. */
+  readonly missingXa: boolean
 }
 
 /** The share of runs with each condition. */
@@ -65,7 +67,8 @@ const SHARES: Readonly<Record<keyof Situation, number>> = {
   tables: 0.5,
   backedUp: 0.3,
   xa: 0.15,
-  remote: 0.2
+  remote: 0.2,
+  missingXa: 0.3
 }
 
 export function situationOf(random: Random, wanted: Partial<Situation> = {}): Situation {

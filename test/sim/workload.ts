@@ -61,6 +61,8 @@ export interface WorkloadOptions {
   readonly numbers?: CallNumbers | undefined
   /** Most branches are XA's. */
   readonly xa?: boolean
+  /** A database answers XAER_NOTA for an XA branch that it has committed or lost. */
+  readonly missingXa?: boolean
   /** Status requests ask for the outcome, and some commits list their branches or follow a veto. Older nodes differ. */
   readonly asksOutcomes?: boolean
   /** A request got no answer, although its connection stayed open. */
@@ -112,17 +114,21 @@ export class App {
     const chance = this.reliable ? 1 : random.next()
     const isNever = this.#options.operated && chance > 0.06 && chance <= 0.1
     const done = chance > 0.06 && !isNever
+    let isMissing = false
     const [good, retry] = OUTCOMES[kind]
     const bad = isNever ? NEVER[kind] : retry
     const act = () => {
-      trace(`${this.name} is told to ${kind} ${message.branchId} of ${message.xid}${done ? '' : ', and cannot'}`)
-      judges.called(kind, message.xid, message.branchId, done)
+      isMissing = kind === 'commit' && this.#options.missingXa === true && judges.isMissingXa(message.branchId)
+      const result = isMissing ? ', and does not find it' : done ? '' : ', and cannot'
+      trace(`${this.name} is told to ${kind} ${message.branchId} of ${message.xid}${result}`)
+      judges.called(kind, message.xid, message.branchId, done && !isMissing)
+      if (isNever && !isMissing) judges.refusesForGood(message.branchId)
     }
     const say = () => {
       if (chance < 0.02) this.unanswered++
       else {
         judges.answers(kind, message.xid, message.branchId)
-        answer(done ? good : bad)
+        answer(isMissing ? BranchStatus.PhaseTwo_CommitFailed_XAER_NOTA_Retryable : done ? good : bad)
       }
     }
     const [acts, says] = this.#pace()
@@ -166,7 +172,7 @@ export class App {
   }
 
   async #transaction(): Promise<void> {
-    const { random, longTransactions, xa } = this.#options
+    const { random, longTransactions, xa, missingXa, operated } = this.#options
     const isSaga = random.next() < 0.04 && !this.#options.called
     const xid = await this.begin((longTransactions ? 3_000 : 600) + random.below(2_400), isSaga ? SAGA : '')
     if (!xid) return
@@ -187,6 +193,9 @@ export class App {
       // The TM does not know of the failure and continues.
       if (branchId !== null && type === BranchType.XA && random.next() < (xa ? 0.03 : 0.2))
         await this.#report(xid, branchId, BranchStatus.PhaseOne_PrepareFailed)
+      // The branch is gone, and nobody reports that.
+      if (branchId !== null && type === BranchType.XA && missingXa && operated && random.next() < 0.03)
+        this.#options.judges.lost(branchId)
       if (random.next() < 0.1) await this.#machine.sleep(random.below(150))
       if (random.next() < (longTransactions ? 0.6 : 0.01)) await this.#machine.sleep(random.below(2_000))
     }

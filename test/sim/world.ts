@@ -157,6 +157,7 @@ class World implements Stage {
         backedUp: false,
         xa: false,
         remote: false,
+        missingXa: false,
         ...SITUATION_OF[aim]
       }
     )
@@ -172,6 +173,7 @@ class World implements Stage {
     const settings: Partial<Settings> = {
       retryPeriod: 200 + draw.below(400),
       rpcTcRequestTimeout: 1_500,
+      xaerNotaRetryTimeout: 500,
       lockWait: LOCK_WAIT_MS,
       ...(core && { without: core })
     }
@@ -222,6 +224,7 @@ class World implements Stage {
         longTransactions,
         operated,
         xa: this.#situation.xa,
+        missingXa: this.#situation.xa && this.#situation.missingXa && !options.released,
         asksOutcomes: this.#situation.xa && !options.released,
         planted,
         numbers,

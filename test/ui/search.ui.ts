@@ -70,7 +70,7 @@ test.serial('order 4711 and its cause are found in XA and TCC, after both peers 
   const [file] = await Promise.all([page.waitForEvent('download'), csv.click()])
   t.regex(
     await readFile(await file.path(), 'utf8'),
-    /,labels,givenUp,match\r\n.*,"order=4711\ncustomer=C-208",false,Label: order=4711\r\n/
+    /,labels,givenUp,unconfirmed,match\r\n.*,"order=4711\ncustomer=C-208",false,false,Label: order=4711\r\n/
   )
 
   t.true(page.url().endsWith('#/search?q=4711'))

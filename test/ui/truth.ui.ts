@@ -5,6 +5,7 @@ import type { Page } from 'playwright-core'
 import { encodeInput } from '../../plugin/client/branches/input.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { accessFile, PASSWORD, userOf } from '../plugin/security/access-files.ts'
+import { commitUnconfirmed, IMPATIENT } from '../support/unconfirmed.ts'
 import { closeBrowser, open, violations } from './browser.ts'
 import { RESOURCE, startCoordinator } from './coordinator.ts'
 
@@ -38,6 +39,21 @@ test.serial("the Overview's links select their own group and no more", async (t)
   t.deepEqual(problems, [])
 })
 
+test.serial('an unconfirmed commit is marked on every page and in the CSV', async (t) => {
+  const coordinator = await startCoordinator(t, IMPATIENT)
+  const xid = await commitUnconfirmed(coordinator, RESOURCE)
+  const { page, problems } = await open(t, `${coordinator.url}#/transactions?ended=true&unconfirmed=true`)
+  await page.getByRole('link', { name: xid }).waitFor()
+  const download = page.waitForEvent('download')
+  await page.getByRole('button', { name: 'Export as CSV' }).click()
+  t.regex(readFileSync(await (await download).path(), 'utf8'), /,unconfirmed\r\n.*never confirmed.*,false,true\r\n$/)
+  for (const hash of ['search?q=buy', 'traces', `traces/${xid}`, `transactions/${xid}`]) {
+    const { page } = await open(t, `${coordinator.url}#/${hash}`)
+    await page.getByText('An XA branch never confirmed its commit').first().waitFor()
+  }
+  t.deepEqual(problems, [])
+})
+
 test.serial('a given-up transaction is marked on every page and in the CSV, and shows its key', async (t) => {
   const { url, client, dirty, act } = await startCoordinator(t)
   await act(await dirty('stock:1'), { action: 'mark', outcome: 'rolled-back' })
@@ -52,7 +68,10 @@ test.serial('a given-up transaction is marked on every page and in the CSV, and 
   t.deepEqual(await listed(page), [xid])
   const download = page.waitForEvent('download')
   await page.getByRole('button', { name: 'Export as CSV' }).click()
-  t.regex(readFileSync(await (await download).path(), 'utf8'), /,givenUp\r\n.*An operator gave it up.*,true\r\n$/)
+  t.regex(
+    readFileSync(await (await download).path(), 'utf8'),
+    /,givenUp,unconfirmed\r\n.*An operator gave it up.*,true,false\r\n$/
+  )
   for (const hash of ['search?q=payment', 'traces', `traces/${xid}`, `transactions/${xid}`]) {
     const { page } = await open(t, `${url}#/${hash}`)
     await page.getByText('An operator gave it up').first().waitFor()

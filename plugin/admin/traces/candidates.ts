@@ -232,11 +232,20 @@ const isStuckRollback = (head: TraceHead) => stateOf(head) === 'stuck' && head.s
 
 const STATUS = { committed: 'Committed', 'rolled-back': 'Rollbacked', finished: 'Finished', stuck: '' } as const
 
-function exampleOf({ xid, name, application, outcome, begun, ms, givenUp }: Counted, filter: TraceFilter): Candidate {
+function exampleOf(counted: Counted, filter: TraceFilter): Candidate {
+  const { xid, name, application, outcome, begun, ms, givenUp, unconfirmed } = counted
   const end = { status: STATUS[outcome], isHindered: outcome === 'stuck', last: begun + ms, ended: begun + ms }
   // The counts have applied the filter by application.
   return {
-    head: { ...newHead(xid, begun), name, application, applications: [filter.application ?? ''], givenUp, ...end }
+    head: {
+      ...newHead(xid, begun),
+      name,
+      application,
+      applications: [filter.application ?? ''],
+      givenUp,
+      unconfirmed,
+      ...end
+    }
   }
 }
 

@@ -91,7 +91,7 @@ function pageOfRollbacks({ rolledBack, searchedTo, anyRollbacks }: Candidates, {
 
 function pointsOf(byDuration: readonly Candidate[]): TraceSummary[] {
   const shuffled = byDuration.toSorted((a, b) => a.head.rank - b.head.rank)
-  const unusual = shuffled.filter(({ head }) => stateOf(head) !== 'committed' || head.givenUp)
+  const unusual = shuffled.filter(({ head }) => stateOf(head) !== 'committed' || head.givenUp || head.unconfirmed)
   const points = new Set([...byDuration.slice(0, NOTABLE_POINTS), ...unusual.slice(0, NOTABLE_POINTS), ...shuffled])
   return [...points].slice(0, MAX_POINTS).map(({ head }) => summaryOf(head))
 }

@@ -60,7 +60,8 @@ const summary = {
   ms: orNull(number('Until its caller had the outcome, or so far; null if a crash has lost that'))
 }
 const givenUp = flag('An operator has ended it without finishing its branches')
-const SUMMARY = object(summary, 'A trace', { cause: CAUSE, labels: LABELS, givenUp })
+const unconfirmed = flag('An XA branch has never confirmed its commit')
+const SUMMARY = object(summary, 'A trace', { cause: CAUSE, labels: LABELS, givenUp, unconfirmed })
 
 const offset = number('After the start of the trace (ms)')
 const ROW = object(
@@ -119,7 +120,7 @@ export const TRACE = object(
     unavailable
   },
   'The trace of a transaction',
-  { labels: LABELS, givenUp }
+  { labels: LABELS, givenUp, unconfirmed }
 )
 
 const latency = { p50: number('Median duration (ms)'), p99: number('99th percentile (ms)') }

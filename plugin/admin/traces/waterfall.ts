@@ -29,7 +29,7 @@ export function outcomeOf(head: TraceHead): TraceSummary['outcome'] {
 }
 
 export function summaryOf(head: TraceHead): TraceSummary {
-  const { xid, name, application, status, start, labels, givenUp } = head
+  const { xid, name, application, status, start, labels, givenUp, unconfirmed } = head
   return {
     xid,
     name,
@@ -37,6 +37,7 @@ export function summaryOf(head: TraceHead): TraceSummary {
     status,
     ...(labels && { labels }),
     ...(givenUp && { givenUp }),
+    ...(unconfirmed && { unconfirmed }),
     outcome: outcomeOf(head),
     state: stateOf(head),
     start: rounded(start),

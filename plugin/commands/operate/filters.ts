@@ -78,11 +78,12 @@ export function filterOf(
     const text = options[field]
     return text === undefined ? [] : [[field, read ? read(String(text), now) : text]]
   })
-  const { search, givenUp } = options
+  const { search, givenUp, unconfirmed } = options
   const filter = {
     ...Object.fromEntries(given),
     ...(search !== undefined && { search }),
-    ...(givenUp === true && { givenUp })
+    ...(givenUp === true && { givenUp }),
+    ...(unconfirmed === true && { unconfirmed })
   }
   const futile = whyFutile(filter, scope, now)
   if (futile) throw invalid(futile)

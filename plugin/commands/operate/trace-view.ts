@@ -2,7 +2,7 @@
 import { msText } from '../../admin/traces/sentences.ts'
 import type { Lane, SpanRow, TraceView } from '../../admin/traces/views.ts'
 import { plain, short, table } from '../common/terminal.ts'
-import { GIVEN_UP, labelsText, statusText } from './views.ts'
+import { labelsText, markTexts, statusText } from './views.ts'
 
 const WIDTH = 30
 
@@ -32,7 +32,7 @@ export function traceText(trace: TraceView): string[] {
   const head = [
     `${plain(xid)}: ${plain(name)} of ${plain(application)}, ${statusText({ ...trace, status: status || outcome })}, ${ms === null ? 'duration unknown' : `${msText(ms)} ms`}`,
     `${plain(cause.text)}.`,
-    ...(trace.givenUp ? [GIVEN_UP] : []),
+    ...markTexts(trace),
     ...(trace.labels ? [`Labels: ${labelsText(trace)}`] : [])
   ]
   if (ms === null) return head

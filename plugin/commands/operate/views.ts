@@ -17,12 +17,24 @@ export function labelsText({ labels = {} }: Pick<TransactionSummary, 'labels'>):
     .join(' ')
 }
 
-/** A given-up transaction has the status of a clean end, so that status never stands alone. */
-export function statusText({ status, givenUp }: { readonly status: string; readonly givenUp?: boolean }): string {
-  return givenUp ? `${status} (given up)` : status
-}
+/** A transaction with one of these marks has the status of a clean end, so that status never stands alone. */
+const MARKS = [
+  { field: 'givenUp', label: 'given up', text: 'An operator gave it up, so its data may still need a repair.' },
+  {
+    field: 'unconfirmed',
+    label: 'unconfirmed',
+    text: 'An XA branch never confirmed its commit, so its changes may be missing.'
+  }
+] as const
+type Marked = Pick<TransactionSummary, (typeof MARKS)[number]['field']>
 
-export const GIVEN_UP = 'An operator gave it up, so its data may still need a repair.'
+const marksOf = (transaction: Marked) => MARKS.filter(({ field }) => transaction[field])
+
+export const markTexts = (transaction: Marked): string[] => marksOf(transaction).map(({ text }) => text)
+
+export function statusText(transaction: Marked & { readonly status: string }): string {
+  return [transaction.status, ...marksOf(transaction).map(({ label }) => `(${label})`)].join(' ')
+}
 
 const DETAILS_LOST = 'A crash has lost its times and calls. Its outcome is certain.'
 
@@ -38,8 +50,8 @@ export function transactionTable(items: readonly TransactionSummary[], now: numb
     BRANCHES: ({ branches, server, match }) => (server && match && branches === 0 ? '' : String(branches)),
     LABELS: items.some(({ labels }) => labels) && ((one) => short(labelsText(one), 60)),
     'FOUND IN': items.some(({ match }) => match) && (({ match }) => plain(`${match?.field} ${match?.text}`)),
-    PROBLEM: ({ trouble, cause, server, givenUp }) =>
-      short((givenUp && GIVEN_UP) || trouble || cause?.reason || (server ? `shown only, at ${server}` : ''), 120)
+    PROBLEM: ({ trouble, cause, server, ...marks }) =>
+      short(trouble || markTexts(marks)[0] || cause?.reason || (server ? `shown only, at ${server}` : ''), 120)
   }
   const shown = Object.entries(columns).flatMap(([head, cell]) => (cell ? { head, cell } : []))
   return table(
@@ -62,7 +74,7 @@ export function causeText({ kind, branch, row, holder, by, reason }: Cause): str
 const at = (ms: number) => new Date(ms).toISOString()
 
 export function transactionText(transaction: TransactionDetail, now: number): string[] {
-  const { xid, givenUp, application, group, name, begun, timeout, ended, cause, trouble } = transaction
+  const { xid, application, group, name, begun, timeout, ended, cause, trouble } = transaction
   const { server = '', trace, branchList, events, nextAttempt, missing, actions, attempts } = transaction
   const veto = branchList.find(({ resource }) => resource === VETO.resourceId)
   const facts: [string, string][] = [
@@ -77,7 +89,7 @@ export function transactionText(transaction: TransactionDetail, now: number): st
     ['cause', cause ? causeText(cause) : ''],
     ['declared', transaction.declared ? 'by an operator, on hold. Later branches are unknown' : ''],
     ['cannot commit', veto ? `a called service has failed after its work: ${plain(veto.applicationData)}` : ''],
-    ['problem', givenUp ? GIVEN_UP : plain(trouble)],
+    ['problem', [plain(trouble), ...markTexts(transaction)].join(' ').trim()],
     ['attempts', attempts === 0 ? '' : String(attempts)],
     ['next attempt', nextAttempt === null ? '' : at(nextAttempt)],
     ['no RM for', missing.map(plain).join(', ')],

@@ -525,7 +525,7 @@ const TABLE = [
     key: 'rollbackFailedXa',
     type: 'boolean',
     default: DEFAULT_POLICY.rollbackFailedXa,
-    doc: 'Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to 2.6. See [XA](reference/compatibility.md#xa-with-java-24-to-26).',
+    doc: 'Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to 2.6. See [XA](reference/compatibility.md#xa-with-java-clients).',
     of: CORE
   },
   {
@@ -565,7 +565,7 @@ const TABLE = [
     DEFAULT_POLICY.xaerNotaRetryTimeout,
     0,
     MAX,
-    'If a database reports an XA branch as unknown (`XAER_NOTA`), the coordinator keeps retrying the commit or rollback for this many ms after the timeout of the transaction. Then it treats the branch as finished. A transaction whose timeout is longer than this value is retried until it is twice as old as its timeout.',
+    'If a database reports an XA branch as unknown (`XAER_NOTA`), the coordinator keeps retrying the commit or rollback for this many ms after the timeout of the transaction. Then a rollback counts as done, and a commit [fails or is marked as unconfirmed](reference/compatibility.md#xa-with-java-clients). A transaction whose timeout is longer than this value is retried until it is twice as old as its timeout.',
     CORE,
     'ms'
   ),

@@ -8,6 +8,7 @@ import { shownResource } from '../../wire/shown-resource.ts'
 import type { Branch, Session } from '../model/global-session.ts'
 import { loggedKey, type Row } from '../model/lock-key.ts'
 import type { Holding } from '../model/lock-owner.ts'
+import { isUnconfirmed } from '../step/logged-notes.ts'
 import { stageIn } from '../step/stage.ts'
 import { attentionOf, troubledOf } from './overview.ts'
 
@@ -29,7 +30,8 @@ export const TRANSACTION_FIELDS: Kinds<TransactionFilter> = {
   olderThan: 'number',
   exact: 'flag',
   problem: 'text',
-  givenUp: 'flag'
+  givenUp: 'flag',
+  unconfirmed: 'flag'
 }
 
 export const LOCK_FIELDS: Kinds<LockFilter> = {
@@ -85,6 +87,7 @@ export function matcherOf(filter: TransactionFilter, now: number): Matcher {
   if (name !== undefined) tests.push(({ transactionName }) => nameFits(transactionName, name, exact))
   if (resource !== undefined) tests.push((session) => usesResource(session, resource, exact))
   if (givenUp !== undefined) tests.push(({ notes }) => wasGivenUp(notes?.list ?? []) === givenUp)
+  if (filter.unconfirmed !== undefined) tests.push((session) => isUnconfirmed(session) === filter.unconfirmed)
   if (problem !== undefined) {
     const keys = new Set(problem.split(','))
     first.push((session) => stageIn(session) !== 'open')

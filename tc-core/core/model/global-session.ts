@@ -116,6 +116,11 @@ export interface Branch {
   took: number
   /** Leader's note: the phase-two call to its RM, which may still be at work on it. */
   call?: Call | null
+  /**
+   * Leader's note on the commit of an XA branch, see transactions/missing-xa.ts. `uncommitted`: no call can have
+   * committed it so far. `lost`: it is called again only if an operator asks for that.
+   */
+  xa?: 'uncommitted' | 'lost' | undefined
 }
 
 /**
@@ -341,6 +346,7 @@ export class Session implements Timed {
     for (const branch of this.branches) {
       branch.round = null
       if (branch.call) branch.call = null
+      if (branch.xa) branch.xa = undefined
     }
     for (const debt of this.debts) debt.told = false
   }

@@ -26,6 +26,11 @@ export function isXa({ branchType }: Branch): boolean {
   return branchType === BranchType.XA
 }
 
+/** Whether the branch is missing in its database, and left to an operator: see transactions/missing-xa.ts. */
+export function isLost({ xa }: Branch): boolean {
+  return xa === 'lost'
+}
+
 export function isFailedXa({ branchType, status }: Pick<Branch, 'branchType' | 'status'>): boolean {
   return branchType === BranchType.XA && status === BranchStatus.PhaseOne_Failed
 }

@@ -5,7 +5,7 @@ import type { Action, ActionName } from '../../operator/operator.ts'
 import { BranchType, GlobalStatus } from '../../wire/messages/codes.ts'
 import { StatusChanged } from '../model/effects.ts'
 import { type Branch, canCommitAsync, type Direction, type Session } from '../model/global-session.ts'
-import { isXa, needsNoCommit, needsNoRollback } from '../model/modes.ts'
+import { isLost, isXa, needsNoCommit, needsNoRollback } from '../model/modes.ts'
 import type { Context } from '../step/context.ts'
 import { decisionOf, directionOf, endStatus, isPaused, PAUSED, rollbackRetryStatus } from '../step/direction.ts'
 import { logLastAnswer } from '../step/logged-notes.ts'
@@ -97,6 +97,7 @@ function goOn(f: Context, session: Session, done: Branch | null): Change {
       if (done) finishBranch(f, session, done, kind)
       if (session.status !== status) f.emit({ type: StatusChanged.code, xid: session.xid, status })
       session.isTried = false
+      for (const branch of branches) if (isLost(branch)) branch.xa = undefined
       startPass(f, session, { kind, retrying: true, waiting: [] }, 'confirmed')
     }
   }

@@ -104,20 +104,22 @@ export function endStatus({ status }: Pick<Session, 'status'>): number {
   return isTimeout(status) ? GlobalStatus.TimeoutRollbacked : GlobalStatus.Rollbacked
 }
 
+/** Whether the time is over in which an XA branch that its database does not know is retried. */
+export function isOverdue(f: Context, session: Session): boolean {
+  return f.now > session.deadline + Math.max(f.settings.xaerNotaRetryTimeout, session.timeout)
+}
+
 /**
- * Interprets an RM's answer. Long after the end of the transaction, an XA branch that is unknown to its database counts
- * as done. The exception is the commit of a branch whose prepare failed: it was rolled back and will never be
- * committed.
+ * Interprets an RM's answer that its database does not know an XA branch. An overdue rollback counts as done. A branch
+ * whose prepare failed will never be committed. transactions/missing-xa.ts judges all other commits.
  */
 export function effectiveStatus(f: Context, session: Session, branch: Branch, branchStatus: number): number {
   if (branch.branchType !== BranchType.XA) return branchStatus
-  const isLate = f.now > session.deadline + Math.max(f.settings.xaerNotaRetryTimeout, session.timeout)
   switch (branchStatus) {
     case BranchStatus.PhaseTwo_CommitFailed_XAER_NOTA_Retryable:
-      if (mustNotCommit(branch)) return BranchStatus.PhaseTwo_CommitFailed_Unretryable
-      return isLate ? BranchStatus.PhaseTwo_Committed : branchStatus
+      return mustNotCommit(branch) ? BranchStatus.PhaseTwo_CommitFailed_Unretryable : branchStatus
     case BranchStatus.PhaseTwo_RollbackFailed_XAER_NOTA_Retryable:
-      return isLate ? BranchStatus.PhaseTwo_Rollbacked : branchStatus
+      return isOverdue(f, session) ? BranchStatus.PhaseTwo_Rollbacked : branchStatus
     default:
       return branchStatus
   }

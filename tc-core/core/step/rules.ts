@@ -43,6 +43,8 @@ export const PHASE_TWO_RULES = {
   'one-direction': "an RM's late answer counts only where the transaction still goes the way that the RM was told",
   'xa-first': 'XA branches are called before all others, which may need their rows, announce them, or keep failing',
   'xa-all-done': 'other branches commit only when every XA branch has succeeded, whichever of them answered last',
+  'xa-never-clean': 'an XA branch that has not confirmed its commit waits for an operator, or marks its transaction',
+  'xa-certain-loss': 'an unknown XA branch waits for an operator only if no earlier call can have committed it',
   'own-rollback': 'a commit after a rollback raises no error only for the client that has asked for that rollback',
   'late-rollback': 'a rollback that may stand for a late commit gets the status of a timeout, also when repeated',
   'told-outcome': 'an RM that asks for the outcome of an ended transaction hears the one in the log',

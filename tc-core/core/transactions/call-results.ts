@@ -6,6 +6,7 @@ import { note } from '../model/notes.ts'
 import type { Context } from '../step/context.ts'
 import { DONE } from '../step/direction.ts'
 import { logAttempts, logCause } from '../step/logged-notes.ts'
+import { applyVerdict, callEnded, VERDICTS, verdictOf } from './missing-xa.ts'
 import { answered, answeredLate, failed, retrySoon } from './phase-two.ts'
 import { sagaAnswered, sagaAnsweredLate } from './saga-engine.ts'
 
@@ -30,15 +31,17 @@ const tookOf = (f: Context, { sentAt }: Call) => Math.max(0, (f.now - sentAt) | 
 function finish(f: Context, call: Call, branchStatus: number, text: string): void {
   const { session, branch, request } = call
   const isDone = branchStatus === DONE[request.kind]
-  if (!isDone) noteFailure(f, call, 'answer', branchStatus, text)
+  const verdict = verdictOf(f, call, branchStatus)
+  if (!isDone) noteFailure(f, call, 'answer', branchStatus, verdict ? VERDICTS[verdict] : text)
   else if (branch) {
     branch.until = f.now - session.beginTime
     branch.took = tookOf(f, call)
   }
   const isAwaited = f.calls.finish(call, isDone)
   if (branch) {
-    if (isAwaited) answered(f, session, branch, branchStatus)
-    else answeredLate(f, session, branch, request.kind, branchStatus)
+    const status = verdict ? applyVerdict(f, session, branch, verdict) : branchStatus
+    if (isAwaited) answered(f, session, branch, status)
+    else answeredLate(f, session, branch, request.kind, status)
   } else if (isAwaited) sagaAnswered(f, session, branchStatus)
   else sagaAnsweredLate(f, session, request.kind, branchStatus)
 }
@@ -47,6 +50,7 @@ export function callFailed(f: Context, id: number, reason: CallFailure): void {
   const call = f.calls.find(id)
   if (!call) return
   const { session, branch, request } = call
+  callEnded(call, reason === 'not-connected')
   noteFailure(f, call, 'no-answer', 0, reason)
   if (f.calls.fail(call, reason)) failed(f, session, branch, request, reason)
   // No pass waits for the call, and no RM is at work on it any more.

@@ -5,6 +5,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { Clock } from '../../base/runtime.ts'
 import { withDeadline } from '../../base/timing.ts'
 import type { Branch, Session } from '../../core/model/global-session.ts'
+import { isUnconfirmed } from '../../core/step/logged-notes.ts'
 import { MemoryCounts } from '../../counts/memory-counts.ts'
 import { type CountQuery, type CountReport, reportOf } from '../../counts/report.ts'
 import { addService, countIn, outcomeOf, type Tally } from '../../counts/tally.ts'
@@ -93,7 +94,7 @@ export class LeaderCounts {
     this.#addServices(tally, branches)
     if (notes?.done) this.#addServices(tally, notes.done)
     const givenUp = notes !== null && notes.list.length > 0 && wasGivenUp(notes.list)
-    if (!countIn(tally, ms, beginTime, xid, givenUp) || ms < SLOW_MS) return null
+    if (!countIn(tally, ms, beginTime, xid, givenUp, isUnconfirmed(session)) || ms < SLOW_MS) return null
     return noteLongest(series, ms) ? 'hour' : 'minute'
   }
 

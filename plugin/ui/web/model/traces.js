@@ -37,8 +37,9 @@ export function exact(ms) {
   return ms < 60_000 ? t('unit.ms', { n: figure(ms) }) : duration(ms)
 }
 
-/** The classes of a transaction's dot. @param {{ state: string, givenUp?: boolean | undefined }} trace */
-export const dotOf = ({ state, givenUp }) => `dot ${givenUp ? 'given-up' : state}`
+/** The classes of a transaction's dot. @param {{ state?: string } & import('./marks.js').Marked} trace */
+export const dotOf = ({ state, givenUp, unconfirmed }) =>
+  `dot ${givenUp ? 'given-up' : unconfirmed ? 'unconfirmed' : state}`
 
 /** Formats a share as a CSS percentage. @param {number} share */
 export const percent = (share) => `${(share * 100).toFixed(3)}%`

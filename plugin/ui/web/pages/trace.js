@@ -1,9 +1,10 @@
 // One trace: its timeline and its spans.
 
 import { download } from '../model/export.js'
+import { marksOf, markTone } from '../model/marks.js'
 import { statusText } from '../model/sentences.js'
 import { exact, tracePath } from '../model/traces.js'
-import { Copy, GivenUp, Name, Notice, Time, Trouble } from '../parts/basic.js'
+import { Copy, Marks, Name, Notice, Time, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
 import { LabelsFact } from '../parts/labels.js'
 import { Timeline } from '../parts/timeline.js'
@@ -43,8 +44,8 @@ export function TracePage({ xid }) {
   return html`
     <div class="title">
       <h1><${Name} text=${name || data.xid} whole /></h1>
-      <span class=${`badge ${data.givenUp ? 'bad' : TONES[state]}`}>${status === '' ? t(`traceOutcome.${state}`) : visible(statusText(status))}</span>
-      <${GivenUp} of=${data} />
+      <span class=${`badge ${markTone(data) ?? TONES[state]}`}>${status === '' ? t(`traceOutcome.${state}`) : visible(statusText(status))}</span>
+      <${Marks} of=${data} />
       <span class="grow"></span>
       <div class="buttons">${toTransaction}<button type="button" disabled=${saving.busy || data.ms === null} onClick=${save}>${t('trace.save')}</button></div>
     </div>
@@ -57,7 +58,7 @@ export function TracePage({ xid }) {
       <div><dt>${t('trace.id')}</dt><dd class="mono whole">${data.trace}</dd></div>
     </dl>
     ${trouble}
-    ${data.givenUp && html`<${Notice} tone="warn">${t('givenUp.about')}<//>`}
+    ${marksOf(data).map((mark) => html`<${Notice} key=${mark} tone="warn">${t(`${mark}.about`)}<//>`)}
     ${saving.error !== '' && html`<${Notice} tone="bad">${saving.error}<//>`}
     <${Timeline} of=${data} />
     ${

@@ -1,5 +1,6 @@
 // The page Traces: an overview of where the time of recent transactions went, with links to each trace.
 
+import { END_MARKS, markOf } from '../model/marks.js'
 import { causeText, dotOf, exact, filtered, waterfallLink } from '../model/traces.js'
 import { Name, Notice, Time, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
@@ -189,7 +190,7 @@ function Panels({ of, query, busy }) {
         ${of.points.length > 0 && html`<${Scatter} of=${of} onPeriod=${zoom} />`}
         <p class="legend">
           ${OUTCOMES.map((one) => html`<span key=${one}><i class=${`dot ${one}`}></i>${t(`traceOutcome.${one}`)}</span>`)}
-          ${of.points.some(({ givenUp }) => givenUp) && html`<span><i class="dot given-up"></i>${t('givenUp')}</span>`}
+          ${END_MARKS.map((mark) => of.points.some((point) => point[mark]) && html`<span key=${mark}><i class=${dotOf({ [mark]: true })}></i>${t(mark)}</span>`)}
           <span class="grow"></span>
           ${t('traces.plotHint')}
         </p>
@@ -220,16 +221,17 @@ function Panels({ of, query, busy }) {
 function List({ of }) {
   if (of.length === 0) return html`<p class="empty">${t('traces.noneFound')}</p>`
   return html`<ol class="traces">
-    ${of.map(
-      ({ xid, name, state, start, ms, cause, labels, givenUp }) => html`<li key=${xid}>
+    ${of.map(({ xid, name, state, start, ms, cause, labels, ...marks }) => {
+      const mark = markOf(marks)
+      return html`<li key=${xid}>
         <a href=${waterfallLink(xid)}>
-          <i class=${dotOf({ state, givenUp })} role="img" aria-label=${t(givenUp ? 'givenUp' : `traceOutcome.${state}`)}></i>
+          <i class=${dotOf({ state, ...marks })} role="img" aria-label=${t(mark ?? `traceOutcome.${state}`)}></i>
           <${Name} text=${[name, ...labelTexts({ labels })].join(' · ')} />
           <b>${exact(ms)}</b>
-          <span class="why"><${Name} text=${givenUp ? t('givenUp.about') : cause ? causeText(cause) : xid} /></span>
+          <span class="why"><${Name} text=${mark ? t(`${mark}.about`) : cause ? causeText(cause) : xid} /></span>
           <${Time} at=${start} />
         </a>
       </li>`
-    )}
+    })}
   </ol>`
 }

@@ -2,6 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks'
 import { choicesOf, keyOf } from '../model/choices.js'
+import { marksOf, markTone } from '../model/marks.js'
 import { dirtyBranches } from '../model/repair.js'
 import { causeOf, outlook } from '../model/sentences.js'
 import { waterfallLink } from '../model/traces.js'
@@ -142,11 +143,11 @@ function Summary({ of, isLocking, until = now.value }) {
   // What Java servers do next is not known here.
   const next = of.server === undefined ? outlook(of, until, MARKS) : null
   const isStopped = of.stage === 'failed' || of.stage === 'paused'
-  const tone = of.stage === 'failed' || of.givenUp ? 'bad' : of.trouble !== '' ? 'warn' : ''
+  const tone = of.stage === 'failed' ? 'bad' : (markTone(of) ?? (of.trouble !== '' ? 'warn' : ''))
   return html`<dl class=${`summary ${tone}`}>
     ${cause !== null && html`<dt>${t('why')}</dt><dd>${cause}</dd>`}
     ${of.trouble !== '' && html`<dt>${t('trouble')}</dt><dd><${Linked} text=${of.trouble} /></dd>`}
-    ${of.givenUp && html`<dt>${t('trouble')}</dt><dd>${t('givenUp.about')}</dd>`}
+    ${marksOf(of).map((mark) => html`<dt>${t('trouble')}</dt><dd>${t(`${mark}.about`)}</dd>`)}
     ${next !== null && html`<dt>${t('next')}</dt><dd>${next}${isStopped && isLocking && t('next.locked')}</dd>`}
   </dl>`
 }

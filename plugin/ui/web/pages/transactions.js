@@ -142,7 +142,8 @@ export function TransactionsPage() {
 function tabLink(query, isEnded) {
   const rest = new URLSearchParams(query)
   const isOther = isEnded !== (query.get('ended') === 'true')
-  for (const name of isOther ? ['stage', 'status', 'olderThan', 'problem', 'givenUp'] : []) rest.delete(name)
+  for (const name of isOther ? ['stage', 'status', 'olderThan', 'problem', 'givenUp', 'unconfirmed'] : [])
+    rest.delete(name)
   for (const name of ['after', 'ended']) rest.delete(name)
   if (isEnded) rest.set('ended', 'true')
   return link('transactions', rest)

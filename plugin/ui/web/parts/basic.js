@@ -1,5 +1,7 @@
 // Small parts of all pages: texts of clients, XIDs, statuses, times, buttons that copy, notices.
+
 import { useState } from 'preact/hooks'
+import { marksOf, markTone } from '../model/marks.js'
 import { statusText } from '../model/sentences.js'
 import { transactionLink } from '../state/route.js'
 import { now } from '../state/state.js'
@@ -35,26 +37,29 @@ export function Linked({ text }) {
 }
 
 /**
- * @param {{ stage: Stage, status: string, givenUp?: boolean }} transaction
+ * @param {{ stage: Stage, status: string } & import('../model/marks.js').Marked} transaction
  * @returns {string}
  */
-export function toneOf({ stage, status, givenUp }) {
-  if (givenUp) return 'bad'
+export function toneOf({ stage, status, ...marks }) {
+  const marked = stage === 'ended' && markTone(marks)
+  if (marked) return marked
   if (stage === 'ended') return /^(Committed|Finished)$/.test(status) ? 'good' : 'back'
   return { open: 'open', committing: 'busy', 'rolling-back': 'warn', paused: 'held', failed: 'bad' }[stage]
 }
 
-/** @param {{ of: Pick<TransactionSummary, 'stage' | 'status' | 'server' | 'givenUp'> }} props */
+/** @param {{ of: Pick<TransactionSummary, 'stage' | 'status' | 'server' | 'givenUp' | 'unconfirmed'> }} props */
 export function Status({ of }) {
   const { status, server } = of
-  return html`<span class=${`badge ${toneOf(of)}`} title=${visible(status)}>${visible(statusText(status))}</span><${GivenUp} of=${of} />${
+  return html`<span class=${`badge ${toneOf(of)}`} title=${visible(status)}>${visible(statusText(status))}</span><${Marks} of=${of} />${
     server !== undefined && html` <span class="badge" title=${visible(server)}>Java</span>`
   }`
 }
 
-/** A given-up transaction has the status of a clean end. @param {{ of: { givenUp?: boolean } }} props */
-export function GivenUp({ of: { givenUp } }) {
-  return givenUp ? html` <span class="badge bad" title=${t('givenUp.about')}>${t('givenUp')}</span>` : null
+/** @param {{ of: import('../model/marks.js').Marked }} props */
+export function Marks({ of }) {
+  return marksOf(of).map(
+    (mark) => html` <span class=${`badge ${markTone({ [mark]: true })}`} title=${t(`${mark}.about`)}>${t(mark)}</span>`
+  )
 }
 
 /** @param {{ at: number, precise?: boolean }} props */

@@ -1,5 +1,6 @@
 // The filter of the list of transactions.
 
+import { END_MARKS } from '../model/marks.js'
 import { statusText } from '../model/sentences.js'
 import { STATUSES } from '../model/statuses.js'
 import { go, link, transactionLink } from '../state/route.js'
@@ -36,7 +37,7 @@ export function Filter({ query, onEdit }) {
   const isMore = ['resource', 'group', 'from', 'to', 'olderThan', 'status', 'exact'].some((key) => query.has(key))
   return html`<form class="filter" role="search" aria-label=${t('filter')} onSubmit=${apply} onInput=${edit}>
     ${!isEnded && html`<${Choice} name="stage" value=${value('stage')} onChange=${apply} options=${STAGES.map((stage) => [stage, named('stage', stage)])} />`}
-    ${isEnded && html`<${Choice} name="givenUp" value=${value('givenUp')} onChange=${apply} options=${[['true', t('filter.yes')], ['false', t('filter.no')]]} />`}
+    ${isEnded && END_MARKS.map((mark) => html`<${Choice} key=${mark} name=${mark} value=${value(mark)} onChange=${apply} options=${[['true', t('filter.yes')], ['false', t('filter.no')]]} />`)}
     ${TEXTS.slice(0, 4).map((name) => html`<${Field} key=${name} name=${name} value=${value(name)} />`)}
     <details class="more" open=${isMore}>
       <summary>${t('filter.more')}</summary>
@@ -78,7 +79,7 @@ function Field({ name, value }) {
 }
 
 /**
- * @param {{ name: 'stage' | 'status' | 'olderThan' | 'givenUp' | 'exact', value: string, none?: string,
+ * @param {{ name: 'stage' | 'status' | 'olderThan' | 'givenUp' | 'unconfirmed' | 'exact', value: string, none?: string,
  *   options: readonly (readonly [string, string])[], onChange: (event: Event) => void }} props
  */
 function Choice({ name, value, none = t('filter.all'), options, onChange }) {

@@ -26,7 +26,7 @@ const optionsOf = (/** @type {typeof USUAL} */ choices) =>
   choices.map(keyOf).map((key) => html`<option key=${key} value=${key}>${named('action', key)}</option>`)
 /** The fields of the filter that are not texts. */
 const NUMBERS = ['from', 'to', 'olderThan']
-const FLAGS = ['exact', 'givenUp']
+const FLAGS = ['exact', 'givenUp', 'unconfirmed']
 
 /**
  * Converts the filter in the URL to the form that the API needs.

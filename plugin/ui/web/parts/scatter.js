@@ -1,5 +1,7 @@
 // Plots duration over time, with a link for each trace. Users without a pointer use the lists beside it.
+
 import { useMemo, useState } from 'preact/hooks'
+import { markOf } from '../model/marks.js'
 import { dotOf, exact, percent, ticksOf, waterfallLink } from '../model/traces.js'
 import { time } from '../texts/format.js'
 import { t } from '../texts/text.js'
@@ -47,7 +49,7 @@ export function Scatter({ of, onPeriod }) {
       near &&
       html`<div class=${`tip ${x(near.start) > 0.5 ? 'before' : ''}`} style=${{ left: percent(x(near.start)), top: y(near.ms) }}>
         <strong><${Name} text=${near.name} /></strong>
-        <span>${exact(near.ms)} · ${t(near.givenUp ? 'givenUp' : `traceOutcome.${near.state}`)} · ${time(near.start)}</span>
+        <span>${exact(near.ms)} · ${t(markOf(near) ?? `traceOutcome.${near.state}`)} · ${time(near.start)}</span>
       </div>`
     }
   </div>`

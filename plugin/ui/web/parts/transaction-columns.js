@@ -1,11 +1,12 @@
 // The columns of lists of transactions, for the page and for exports.
 
+import { END_MARKS, markOf } from '../model/marks.js'
 import { causeText } from '../model/sentences.js'
 import { saved, serverTime } from '../state/state.js'
 import { duration, fullTime, lasted } from '../texts/format.js'
 import { fromServer } from '../texts/server-text.js'
 import { t } from '../texts/text.js'
-import { Duration, GivenUp, Name, Status, Time, Xid } from './basic.js'
+import { Duration, Marks, Name, Status, Time, Xid } from './basic.js'
 import { html } from './html.js'
 import { Labels, labelTexts } from './labels.js'
 
@@ -107,19 +108,20 @@ export function transactionColumns(until) {
       cell: (row) => html`<${Labels} of=${row} />`,
       raw: (row) => labelTexts(row).join('\n')
     },
-    {
-      key: 'givenUp',
-      label: t('givenUp'),
-      kind: 'tight',
-      cell: (row) => html`<${GivenUp} of=${row} />`,
-      raw: ({ givenUp = false }) => givenUp
-    }
+    ...END_MARKS.map((mark) => ({
+      key: mark,
+      label: t(mark),
+      kind: /** @type {const} */ ('tight'),
+      cell: (/** @type {TransactionSummary} */ row) => html`<${Marks} of=${{ [mark]: row[mark] }} />`,
+      raw: (/** @type {TransactionSummary} */ row) => row[mark] ?? false
+    }))
   ]
 }
 
 /** @param {TransactionSummary} row */
 function noteOf(row) {
-  return row.givenUp ? t('givenUp.about') : fromServer(row.trouble) || causeText(row)
+  const mark = markOf(row)
+  return fromServer(row.trouble) || (mark ? t(`${mark}.about`) : causeText(row))
 }
 
 /**

@@ -2,8 +2,10 @@
 import test from 'ava'
 import { encodeInput } from '../../../../plugin/client/branches/input.ts'
 import { detailIn } from '../../../../tc-core/history/lines.ts'
+import { UNCONFIRMED_NOTE } from '../../../../tc-core/operator/unconfirmed.ts'
 import { BranchStatus, BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { slowTest } from '../../../support/slow-test.ts'
+import { commitUnconfirmed, IMPATIENT } from '../../../support/unconfirmed.ts'
 import { type Api, at, RESOURCE, startApi } from './app.ts'
 
 const xidsAt = async ({ get }: Api, query: string): Promise<string[]> =>
@@ -24,6 +26,27 @@ test('a given-up transaction is marked in every answer, and a filter finds it', 
   for (const path of [at(givenUp), `/traces/${givenUp}`]) t.true((await get(path)).body.givenUp, path)
   t.deepEqual(await xidsAt(api, 'ended=true&givenUp=true'), [givenUp])
   t.deepEqual(await xidsAt(api, 'ended=true&givenUp=false'), [repaired])
+})
+
+slowTest('an unconfirmed commit is marked in every answer, a filter finds it, and it is no problem', async (t) => {
+  const api = await startApi(t, IMPATIENT)
+  const { get, client } = api
+  const xid = await commitUnconfirmed(api, RESOURCE)
+  const clean = (await client.begin('buy')).xid
+  await client.commit(clean)
+  for (const path of [at(xid), `/traces/${xid}`]) t.true((await get(path)).body.unconfirmed, path)
+  t.is((await get(at(xid))).body.branchList[0].status, 'Registered')
+  t.deepEqual(await xidsAt(api, 'ended=true&unconfirmed=true'), [xid])
+  t.deepEqual(await xidsAt(api, 'ended=true&unconfirmed=false&status=Committed'), [clean])
+  const { failed, retrying } = (await get('/overview')).body
+  t.deepEqual([...failed, ...retrying], [])
+})
+
+test('an unconfirmed commit keeps its mark if 2.0.0 writes the history, and its branch is not shown as committed', (t) => {
+  const events = [{ at: 1, kind: 'answer', branch: '7', text: UNCONFIRMED_NOTE }]
+  const branchList = ['7', '8'].map((id) => ({ id, mode: 'XA', status: 'Registered', done: true }))
+  const detail = detailIn(JSON.stringify({ status: 'Committed', ended: 2, detailsLost: true, events, branchList }))
+  t.like(detail, { unconfirmed: true, branchList: [{ status: 'Registered' }, { status: 'PhaseTwo_Committed' }] })
 })
 
 test('the history of 1.0.0 shows a given-up transaction too', (t) => {

@@ -7,6 +7,7 @@ import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { runCommand } from '../../../support/command.ts'
 import { longTest } from '../../../support/long-test.ts'
 import { slowTest } from '../../../support/slow-test.ts'
+import { commitUnconfirmed, IMPATIENT } from '../../../support/unconfirmed.ts'
 import { type Api, RESOURCE, startApi } from '../../admin/api/app.ts'
 
 interface Shell {
@@ -162,6 +163,17 @@ test('a given-up transaction is marked, and shows the key of its action', async 
   ])
     t.regex((await run(args)).join('\n'), /Rollbacked \(given up\)/, args.join(' '))
   t.true((await run(['show', xid])).includes(`key           ${xid}:${branchId} for ${RESOURCE}`))
+})
+
+slowTest('an unconfirmed commit is marked', async (t) => {
+  const { api, run } = await start(t, IMPATIENT)
+  const xid = await commitUnconfirmed(api, RESOURCE)
+  for (const args of [
+    ['list', '--unconfirmed'],
+    ['show', xid],
+    ['trace', xid]
+  ])
+    t.regex((await run(args)).join('\n'), /Committed \(unconfirmed\).*never confirmed its commit/s, args.join(' '))
 })
 
 test('with --json, the answers of the API are printed', async (t) => {

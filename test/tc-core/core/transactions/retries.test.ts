@@ -212,9 +212,9 @@ test('giving up: commits and rollbacks after the times that the operator set', (
   t.is(h.calls.length, 0)
 })
 
-test('XA: a branch that its database does not know counts as done, long enough after the timeout', (t) => {
+test('XA: a branch that its database does not know is judged long enough after the timeout', (t) => {
   for (const [kind, nota, done] of [
-    ['commit', PhaseTwo_CommitFailed_XAER_NOTA_Retryable, GlobalStatus.Committed],
+    ['commit', PhaseTwo_CommitFailed_XAER_NOTA_Retryable, GlobalStatus.CommitFailed],
     ['rollback', PhaseTwo_RollbackFailed_XAER_NOTA_Retryable, GlobalStatus.Rollbacked]
   ] as const) {
     const h = new Harness()
