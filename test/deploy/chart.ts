@@ -19,8 +19,7 @@ export function helm(args: readonly string[], values: object = {}): { stdout: st
 
 /** The objects of the release `seata` in the namespace `shop`. */
 export function render(values: object, chart = CHART): any[] {
-  const secrets = chart === CHART ? SECRETS : KEY
-  return objectsIn(helm(['template', 'seata', chart, '--namespace', 'shop'], { ...secrets, ...values }).stdout)
+  return objectsIn(helm(['template', 'seata', chart, '--namespace', 'shop'], { ...SECRETS, ...values }).stdout)
 }
 
 export function objectsIn(manifest: string): any[] {
