@@ -51,6 +51,8 @@ export interface Exchange {
   readonly worksBeforeRefusal: boolean
   /** The service books nothing. Otherwise it does that even for a GET. */
   readonly onlyReads: boolean
+  /** Of how many branches its work consists. */
+  readonly branches: number
   /** The service answers while the caller still holds back half of the upload. */
   readonly answersEarly: boolean
   /** It hits only the first attempt. */
@@ -122,7 +124,8 @@ export function generate(seed: number): Exchange {
     answersEarly,
     mishap,
     worksBeforeRefusal: below(2) === 0,
-    onlyReads: !WRITES.includes(method) && below(2) === 0
+    onlyReads: !WRITES.includes(method) && below(2) === 0,
+    branches: 1 + below(3)
   }
 }
 

@@ -39,6 +39,7 @@ function carriesXid(exchange: Exchange): boolean {
 export function judge(exchange: Exchange, plain: Seen, seen: Seen): string[] {
   if (seen.hangs) return ['the caller gets no answer']
   if (seen.work.includes('pending')) return ['the transaction stays open']
+  if (seen.work.includes('torn')) return ['the branches of one request end differently']
   if (isRefusedForXid(exchange) && seen.attempts.length > 0) return ["a request with an outsider's XID is forwarded"]
   // The rest of an upload can reset the connection of a refused request.
   if (isRefusedForXid(exchange) && seen.status === 0) return []

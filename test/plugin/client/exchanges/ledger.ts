@@ -15,7 +15,7 @@ import { type Break, type Exchange, halvesOf, type Point, type Setup } from './e
 export interface Attempt {
   readonly headers: IncomingHttpHeaders
   upload?: string
-  work?: Promise<Fate | 'final' | 'refused' | 'pending'>
+  work?: Promise<Fate | 'final' | 'refused' | 'pending' | 'torn'>
 }
 
 /** One exchange through one gateway. */
@@ -42,21 +42,25 @@ export async function startLedger(t: TestContext, coordinator: string): Promise<
   const sockets = new Map<string, Socket>()
   const portsOf = ({ localPort, remotePort }: Socket) => `${localPort} ${remotePort}`
 
-  async function book(attempt: Attempt): Promise<void> {
+  async function book(attempt: Attempt, branches: number): Promise<void> {
     const xid = attempt.headers.tx_xid as string | undefined
     attempt.work = Promise.resolve('final')
     if (!xid) return
     const booked = service.app.seata.join(xid, async () => {
-      const index = service.xids.length
-      await service.work()
-      return index
+      const first = service.xids.length
+      await Promise.all(Array.from({ length: branches }, service.work))
+      return Array.from({ length: branches }, (_, i) => first + i)
     })
-    attempt.work = booked.then(service.fate, () => 'refused' as const).catch(() => 'pending')
+    async function fateOf(indexes: number[]): Promise<Fate | 'torn'> {
+      const fates = await Promise.all(indexes.map((index) => service.fate(index)))
+      return new Set(fates).size === 1 ? fates[0]! : 'torn'
+    }
+    attempt.work = booked.then(fateOf, () => 'refused' as const).catch(() => 'pending')
     await booked
   }
 
   async function serve(visit: Visit, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { answer, firstStatus, answersEarly, worksBeforeRefusal, onlyReads } = visit.exchange
+    const { answer, firstStatus, answersEarly, worksBeforeRefusal, onlyReads, branches } = visit.exchange
     const attempt: Attempt = { headers: request.headers }
     const isFirst = visit.attempts.push(attempt) === 1
     const socket = sockets.get(portsOf(request.socket))!
@@ -76,7 +80,7 @@ export async function startLedger(t: TestContext, coordinator: string): Promise<
     if (!(await survives('beforeWork'))) return
     const status = (isFirst && firstStatus) || answer.status
     const invitesRetry = status === 429 || status >= 500
-    if (!onlyReads && (!invitesRetry || worksBeforeRefusal)) await book(attempt)
+    if (!onlyReads && (!invitesRetry || worksBeforeRefusal)) await book(attempt, branches)
     if (!(await survives('beforeHead'))) return
     if (isFirst && firstStatus) return void response.writeHead(firstStatus).end()
     response.writeHead(answer.status, {

@@ -1,4 +1,4 @@
-// Runs generated programs on two services, a coordinator and PostgreSQL, and judges them by the accounts and by the coordinator's own record.
+// Runs generated programs on four services, a coordinator and PostgreSQL, and judges them by the accounts and by the coordinator's own record.
 
 import { isDeepStrictEqual } from 'node:util'
 import pg from 'pg'
@@ -21,7 +21,7 @@ import { startClient } from '../../../support/node-client.ts'
 import { freePort } from '../../../support/ports.ts'
 import { losingAnswers } from '../lossy-proxy.ts'
 import { HOUR_MS } from '../routes/service.ts'
-import type { Program } from './program.ts'
+import { CALLEES, MAX_HOPS, type Program } from './program.ts'
 import { Run } from './run.ts'
 import { createService, type Mode } from './service.ts'
 
@@ -67,14 +67,17 @@ export async function openBank(t: TestContext, mode: Mode) {
     run.onTimeout = then
     return () => (run.onTimeout = undefined)
   }
-  const calleePort = await freePort()
-  const callee = `http://127.0.0.1:${calleePort}`
+  const redirecting = new Agent().compose(interceptors.redirect({ maxRedirections: MAX_HOPS }))
+  t.teardown(() => redirecting.destroy())
+  const ports: number[] = []
+  while (ports.length < CALLEES) ports.push(await freePort())
+  const callees = ports.map((port) => `http://127.0.0.1:${port}`)
   const logger = recordingLog()
   async function start(applicationId: string) {
     const options = {
       applicationId,
       servers: [`127.0.0.1:${lossy}`],
-      propagateTo: [callee],
+      propagateTo: callees,
       logger,
       trust: () => true,
       connectTimeout: PATIENCE_MS
@@ -82,7 +85,8 @@ export async function openBank(t: TestContext, mode: Mode) {
     const service = await createService({
       run: () => run,
       plain,
-      callee,
+      callees,
+      redirecting,
       mode,
       addClient: (app) => addClient(app, options, { runtime: { ...systemRuntime, timer } })
     })
@@ -90,7 +94,7 @@ export async function openBank(t: TestContext, mode: Mode) {
     await service.app.ready()
     return service
   }
-  await (await start('callee')).app.listen({ host: '127.0.0.1', port: calleePort })
+  for (const [i, port] of ports.entries()) await (await start(`callee-${i}`)).app.listen({ host: '127.0.0.1', port })
   const { launch } = await start('launcher')
 
   async function trueEnd(): Promise<End> {
@@ -168,7 +172,7 @@ function* faultsOf(
     yield `later work ${later ? 'runs' : 'fails'} when it is ${end}`
   if (end === 'stuck' && spent.length === 0) yield 'stuck without a plain writer'
   if (end === 'stuck' || end === 'open') return
-  if (moved.reduce((sum, amount) => sum + amount) !== 0) yield `money does not add up when it is ${end}`
+  if (moved.reduce((sum, amount) => sum + amount, 0) !== 0) yield `money does not add up when it is ${end}`
   if (rows.some(({ held }) => held !== 0)) yield 'money stays reserved'
   for (const write of program.writes) {
     const first = write.entries[0]!.account

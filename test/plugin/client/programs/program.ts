@@ -1,4 +1,5 @@
 // Generates application programs that move money. Each is correct by the manual, however carelessly it is written.
+import { crc32 } from 'node:zlib'
 import { type Random, random } from '../../../tc-core/core/random.ts'
 
 /**
@@ -36,6 +37,11 @@ export type Node =
    * and its caller goes on.
    */
   | { readonly type: 'call'; readonly body: Node; readonly trouble?: 'lost' | 'retries' | 'refuses' | undefined }
+  /** One call, whose parts each run in a request of their own, which redirects to the next. */
+  | { readonly type: 'redirected'; readonly parts: readonly Node[] }
+
+export const CALLEES = 3
+export const MAX_HOPS = 3
 
 export interface Program {
   readonly seed: number
@@ -78,6 +84,12 @@ export function generate(seed: number): Program {
   const whole = (depth: number): Node =>
     next() < 0.5 ? atomic(0.4) : { type: 'nested', body: next() < 0.5 ? transfer(0.3) : node(depth) }
 
+  /** Only some of its hops work. */
+  const redirected = (): Node => ({
+    type: 'redirected',
+    parts: Array.from({ length: 2 + below(MAX_HOPS - 1) }, () => (next() < 0.4 ? atomic(0.06) : { type: 'pause' }))
+  })
+
   function node(depth: number): Node {
     if (depth === 0) return next() < 0.5 ? atomic(0.06) : transfer(0.04)
     return pick<() => Node>([
@@ -88,6 +100,8 @@ export function generate(seed: number): Program {
       () => ({ type: 'unawaited', body: whole(depth - 1) }),
       () => ({ type: 'call', body: node(depth - 1), trouble: maybe(0.3, 'lost', 'retries') }),
       () => ({ type: 'call', body: node(depth - 1), trouble: 'refuses' }),
+      redirected,
+      () => ({ type: 'call', body: redirected(), trouble: 'refuses' }),
       () => ({ type: 'mayFail', body: { type: 'call', body: next() < 0.5 ? transfer(0.5) : whole(depth - 1) } }),
       () => ({ type: 'mayFail', body: { type: 'call', body: atomic(0.5), trouble: maybe(0.5, 'lost') } })
     ])()
@@ -109,6 +123,11 @@ export function writesIn(node: Node): Write[] {
   return node.type === 'write'
     ? [node]
     : ('parts' in node ? node.parts : 'body' in node ? [node.body] : []).flatMap(writesIn)
+}
+
+/** The number of the service that does this work. It follows from the work, so that a repeated call goes there again. */
+export function calleeOf(node: Node): number {
+  return crc32(JSON.stringify(node)) % CALLEES
 }
 
 export function show(node: Node): string {

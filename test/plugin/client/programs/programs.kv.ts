@@ -1,9 +1,10 @@
 // Generated application programs keep the money together, and learn their true outcome. SEED and PROGRAMS choose others.
 //
-// This tests the client for Node.js with random applications, which move money between two services on PostgreSQL, once
-// with AT and once with XA. They combine all kinds of branches with caught errors, missing `await`, refusals, retries, timeouts,
-// version columns, writers outside transactions, and lost answers. In the end, the money must add up, the caller must
-// have learned the true outcome, and no transaction may be open. A seed reproduces a program, but not its timing.
+// This tests the client for Node.js with random applications, which move money between four services on PostgreSQL,
+// once with AT and once with XA. They combine all kinds of branches with caught errors, missing `await`, refusals,
+// retries, redirects, timeouts, version columns, writers outside transactions, and lost answers. In the end, the money
+// must add up, the caller must have learned the true outcome, and no transaction may be open. A seed reproduces a
+// program, but not its timing.
 import test from 'ava'
 import { runs } from '../../../support/runs.ts'
 import { openBank } from './bank.ts'

@@ -1,9 +1,10 @@
 // A service that runs generated programs, as their launcher or as a callee.
 import Fastify, { type FastifyInstance } from 'fastify'
 import type { Pool } from 'pg'
+import { type Dispatcher, request } from 'undici'
 import { PATIENCE_MS, turns } from '../../../support/eventually.ts'
 import { HOUR_MS } from '../routes/service.ts'
-import { type Entry, type Node, type Write, writesIn } from './program.ts'
+import { calleeOf, type Entry, type Node, type Write, writesIn } from './program.ts'
 import type { Run } from './run.ts'
 
 export type Mode = 'at' | 'xa'
@@ -11,7 +12,9 @@ export type Mode = 'at' | 'xa'
 export interface Surroundings {
   run(): Run
   readonly plain: Pool
-  readonly callee: string
+  readonly callees: readonly string[]
+  /** Follows redirects. */
+  readonly redirecting: Dispatcher
   readonly mode: Mode
   addClient(app: FastifyInstance): void
 }
@@ -19,7 +22,7 @@ export interface Surroundings {
 type Queryable = Pick<Pool, 'query'>
 
 /** Resolves with the app, and with a function that runs the current program and gives the code of its error, or `committed`. */
-export async function createService({ run, plain, callee, mode, addClient }: Surroundings) {
+export async function createService({ run, plain, callees, redirecting, mode, addClient }: Surroundings) {
   const app = Fastify({ forceCloseConnections: true, pluginTimeout: 0 })
   addClient(app)
   await app.after()
@@ -134,6 +137,9 @@ export async function createService({ run, plain, callee, mode, addClient }: Sur
 
   const execute = (node: Node): Promise<unknown> => run().watch(interpret(node))
 
+  const urlOf = (hops: readonly Node[]) =>
+    `${callees[calleeOf(hops[0]!)]}/hops?${new URLSearchParams({ hops: JSON.stringify(hops) })}`
+
   async function interpret(node: Node): Promise<unknown> {
     switch (node.type) {
       case 'write':
@@ -171,37 +177,55 @@ export async function createService({ run, plain, callee, mode, addClient }: Sur
           )
         )
       }
+      case 'redirected': {
+        const { statusCode, body } = await request(urlOf(node.parts), {
+          method: 'POST',
+          dispatcher: redirecting.compose(seata.interceptor)
+        })
+        const text = await body.text()
+        if (statusCode !== 200) throw new Error(text)
+        return
+      }
       case 'call': {
-        const response = await fetch(callee, { method: 'PUT', headers: { node: JSON.stringify(node) } })
+        const response = await fetch(callees[calleeOf(node)]!, {
+          method: 'PUT',
+          headers: { node: JSON.stringify(node) }
+        })
         const text = await response.text()
         if (!response.ok && response.status !== 409) throw new Error(text)
       }
     }
   }
 
-  app.put(
-    '/',
-    { config: { transaction: { propagation: 'mandatory', independent: true } } },
-    async ({ headers, socket }, reply) => {
-      const text = String(headers.node)
-      const { body, trouble } = JSON.parse(text)
-      if (mode === 'xa' && trouble === 'lost' && body.kind === 'at') run().unanswered.add(body.entries[0].account)
-      const giveUp = () => writesIn(body).forEach(({ entries }) => void run().givenUp.add(entries[0]!.account))
-      await execute(body)
-        .finally(() => trouble === 'lost' && socket.destroy())
-        .catch((error) => {
-          giveUp()
-          throw error
-        })
-      if (trouble === 'refuses') {
-        giveUp()
-        reply.code(409)
-      }
-      if (trouble === 'retries' && !run().retried.has(text)) reply.code(503)
-      run().retried.add(text)
-      return 'done'
+  const giveUp = (node: Node) => writesIn(node).forEach(({ entries }) => void run().givenUp.add(entries[0]!.account))
+  const joining = { config: { transaction: { propagation: 'mandatory', independent: true } } } as const
+  app.post<{ Querystring: { hops: string } }>('/hops', joining, async ({ query }, reply) => {
+    const [own, ...rest] = JSON.parse(query.hops)
+    await execute(own).catch((error) => {
+      giveUp(own)
+      throw error
+    })
+    return rest.length > 0 ? reply.redirect(urlOf(rest), 307) : 'done'
+  })
+
+  app.put('/', joining, async ({ headers, socket }, reply) => {
+    const text = String(headers.node)
+    const { body, trouble } = JSON.parse(text)
+    if (mode === 'xa' && trouble === 'lost' && body.kind === 'at') run().unanswered.add(body.entries[0].account)
+    await execute(body)
+      .finally(() => trouble === 'lost' && socket.destroy())
+      .catch((error) => {
+        giveUp(body)
+        throw error
+      })
+    if (trouble === 'refuses') {
+      giveUp(body)
+      reply.code(409)
     }
-  )
+    if (trouble === 'retries' && !run().retried.has(text)) reply.code(503)
+    run().retried.add(text)
+    return 'done'
+  })
 
   async function work() {
     run().launches++

@@ -111,9 +111,18 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
   const config = { transaction: { timeout: HOUR_MS } }
   app.setErrorHandler((error: any, _, reply) => reply.code(error.statusCode ?? 500).send(causesOf(error)))
   app.get('/plain', (_, reply) => handle(reply))
-  app.get('/begins', { config }, (_, reply) => handle(reply))
-  app.get('/calls', { config }, async (_, reply) => {
-    const { statusCode, body } = await app.inject({ url: '/begins', headers: app.seata.headers() })
+  /** What has become of the branch of each caller. */
+  const fates: string[] = []
+  const addBranch = app.seata.tcc('hop', {
+    fence: false,
+    prepare: (index: number) => void (fates[index] = 'open'),
+    commit: (index) => void (fates[index] = 'committed'),
+    rollback: (index) => void (fates[index] = 'rolled back')
+  })
+  app.get('/hops/0', { config }, (_, reply) => handle(reply))
+  app.get<{ Params: { hops: number } }>('/hops/:hops', { config }, async ({ params }, reply) => {
+    await addBranch(params.hops - 1)
+    const { statusCode, body } = await app.inject({ url: `/hops/${params.hops - 1}`, headers: app.seata.headers() })
     return reply.code(statusCode).send(body)
   })
   await app.ready()
@@ -121,7 +130,7 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
   async function isFinished(): Promise<boolean> {
     for (const sql of [...UNFINISHED[dialect], ...(mode === 'at' ? [UNDO_LOGS] : [])])
       if (await firstValue(admin, sql)) return false
-    return true
+    return !fates.includes('open')
   }
 
   async function resultOf({ body, skipsRelease }: Program, path: string, pool: any, hangUpAt?: number) {
@@ -163,7 +172,7 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
     await admin.query(CLEAR)
     const rows: string[] = (content.rows ?? content[0]).map(({ line }: any) => line)
     const result = { status: answer!.statusCode, text: answer!.body, seen: run.seen.sort(), rows: rows.sort() }
-    return { result, steps: run.begun, hasHungUpEarly }
+    return { result, steps: run.begun, hasHungUpEarly, callers: fates.splice(0) }
   }
 
   async function hasLeftTenant(pool: any): Promise<boolean> {
@@ -176,7 +185,7 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
 
   return async (program, hangUps) => {
     const pool = program.mustWork && mode === 'xa' ? patient : hasty
-    const path = program.joins ? '/calls' : '/begins'
+    const path = `/hops/${program.hops}`
     const { result: expected, steps } = await resultOf(program, '/plain', control)
     const afterHangUps: string[] = []
     for (const step of hangUps?.(steps) ?? []) {
@@ -186,7 +195,7 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
       if (await hasLeftTenant(pool)) afterHangUps.push(`a tenant leaks after a hang-up before step ${step}`)
     }
     if (mode === 'at') return { end: 'hungUp', text: '', faults: afterHangUps }
-    const { result: actual } = await resultOf(program, path, pool)
+    const { result: actual, callers } = await resultOf(program, path, pool)
     const end = actual.status < 400 ? 'same' : actual.text === expected.text ? 'declined' : 'refused'
     const faults = [
       expected.status >= 400 && !expected.text.includes(DECLINED) && `the program is wrong: ${expected.text}`,
@@ -194,6 +203,7 @@ async function openJudge(t: TestContext, server: DatabaseServer, add: typeof add
         !isDeepStrictEqual(actual, expected) &&
         `${JSON.stringify(actual)}, not ${JSON.stringify(expected)}`,
       end !== 'same' && actual.rows.length > 0 && `a failed request has committed ${actual.rows}`,
+      callers.some((fate) => (fate === 'committed') !== (end === 'same')) && `its callers' branches are ${callers}`,
       end === 'refused' && (program.mustWork || !CLEAR_ERROR.test(actual.text)) && `it fails with ${actual.text}`,
       actual.status === 503 && `it invites a retry after ${actual.text}`,
       (await hasLeftTenant(pool)) && 'a tenant leaks to the next request'

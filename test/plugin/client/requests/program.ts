@@ -23,8 +23,8 @@ export interface Stream {
 
 export interface Program {
   readonly body: Step
-  /** It runs in a called service. */
-  readonly joins: boolean
+  /** How many calls lie between the launcher and the program. Each caller has a branch of its own. */
+  readonly hops: number
   /** The manual promises that such a program works, so even a clear error is a fault. */
   readonly mustWork: boolean
   /** Like Drizzle after a failed BEGIN, it skips a release after an error that a plain pool never gives. */
@@ -208,7 +208,8 @@ export function generate(seed: number, dialect: Dialect): Program {
   if (next() < 0.45) steps.push(earlyReply())
   // The request fails while its other work still runs.
   else if (!mustWork && next() < 0.2) steps.push(all(daring(), inTurn(pick([PAUSE, audit()]), THROW)))
-  return { body: inTurn(...steps), joins: next() < 0.5, mustWork, skipsRelease: next() < 0.5 }
+  const [joins, skipsRelease] = [next() < 0.5, next() < 0.5]
+  return { body: inTurn(...steps), hops: joins ? 1 + below(3) : 0, mustWork, skipsRelease }
 }
 
 export function show(step: Step): string {
