@@ -41,7 +41,7 @@ export type Node =
   | { readonly type: 'redirected'; readonly parts: readonly Node[] }
 
 export const CALLEES = 3
-export const MAX_HOPS = 3
+export const MAX_HOPS = 4
 
 export interface Program {
   readonly seed: number
@@ -84,11 +84,13 @@ export function generate(seed: number): Program {
   const whole = (depth: number): Node =>
     next() < 0.5 ? atomic(0.4) : { type: 'nested', body: next() < 0.5 ? transfer(0.3) : node(depth) }
 
-  /** Only some of its hops work. */
-  const redirected = (): Node => ({
-    type: 'redirected',
-    parts: Array.from({ length: 2 + below(MAX_HOPS - 1) }, () => (next() < 0.4 ? atomic(0.06) : { type: 'pause' }))
-  })
+  /** One of its hops works, and few others do, so that no later work covers for work that is forgotten. */
+  function redirected(): Node {
+    const length = 2 + below(MAX_HOPS - 1)
+    const worker = below(length - 1)
+    const hop = (_: unknown, i: number): Node => (i === worker || next() < 0.15 ? atomic(0.06) : { type: 'pause' })
+    return { type: 'redirected', parts: Array.from({ length }, hop) }
+  }
 
   function node(depth: number): Node {
     if (depth === 0) return next() < 0.5 ? atomic(0.06) : transfer(0.04)
