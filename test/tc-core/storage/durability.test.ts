@@ -43,3 +43,11 @@ test('a store becomes durable only when the last silent shard has answered', asy
   }
   t.is(store.whyNotDurable, null)
 })
+
+test('callers that ask a waiting store at the same time share one round', async (t) => {
+  const store = await storeOf(['silent'])
+  t.teardown(() => store.close())
+  const [first, second] = await Promise.all([store.members!(), store.members!()])
+  t.is(first, second)
+  t.not(await store.members!(), first)
+})

@@ -442,6 +442,13 @@ test('a hold that an interrupted command has begun reaches the other fragments',
   t.true((await store.read(1)).state.hold.isOn)
 })
 
+test('without a loss in these data, the hold of one fragment is told, and does not spread', async (t) => {
+  const store = new WrittenStore().write([HOLD])
+  await store.report(1, [], { id: 'of other data' })
+  t.true((await store.accept())!.loss.isOnHold)
+  t.deepEqual([(await store.read(0)).state.hold.isOn, (await store.read(1)).state.hold.isOn], [true, false])
+})
+
 test('a pause behind a gap keeps its transaction on hold', async (t) => {
   const store = new WrittenStore().write([
     begin(A),
