@@ -104,3 +104,20 @@ export function clientClosed(xid?: string): SeataError {
 export class NeedsOperator extends Error {
   override readonly name = 'NeedsOperator'
 }
+
+/**
+ * Makes `instanceof` also accept the errors of another copy of the client. One app can load two, because both of our
+ * packages contain it. Subclasses keep the ordinary test.
+ */
+function brand(type: { readonly prototype: object }, name: string): void {
+  const mark = Symbol.for(`fastify-seata.${name}`)
+  Object.defineProperty(type.prototype, mark, { value: true })
+  Object.defineProperty(type, Symbol.hasInstance, {
+    value(this: object, error: unknown): boolean {
+      return this === type ? mark in Object(error) : Function.prototype[Symbol.hasInstance].call(this, error)
+    }
+  })
+}
+
+brand(SeataError, 'SeataError')
+brand(NeedsOperator, 'NeedsOperator')
