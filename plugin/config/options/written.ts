@@ -6,7 +6,7 @@ export type Choice<Word extends string> = Word | Uppercase<Word> | Capitalize<Wo
 export type Choices<Word extends string> = Choice<Word> | `${Choice<Word>}${',' | ';' | ' '}${string}` | readonly Word[]
 /** An array, or a text with commas or spaces between the items. */
 export type List = string | readonly string[]
-export type Switch = boolean | Choice<'true' | 'false' | 'yes' | 'no' | 'on' | 'off' | 'y' | 'n' | '1' | '0'>
+export type Switch = boolean | Choice<'true' | 'false' | 'yes' | 'no' | 'on' | 'off' | '1' | '0'>
 /** A whole number, also as text: `'8091'`, `'8_091'`. */
 export type Integer = number | `${number}` | `${number}_${string}`
 /** A number of bytes, or a text such as `'64MB'` or `'64Mi'`. */
