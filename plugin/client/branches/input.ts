@@ -60,8 +60,10 @@ export function encode(what: string, value: object, xid: string): string {
 export interface Progress {
   /** The row of the fence is committed. Undefined if phase one would not report that, as in the branches of 0.3.0. */
   readonly fenced?: boolean | undefined
-  /** The transaction commits only if phase one has succeeded, so a commit must find the row. */
+  /** Phase one has succeeded, or the transaction commits only if it does. So a commit must find the row as Tried. */
   readonly required?: boolean | undefined
+  /** Phase one has external effects, and reports only its end. Until then, a missing row may have been lost. */
+  readonly mayHaveRun?: true | undefined
   /** The caller of phase one got an error. */
   readonly failed?: boolean | undefined
 }

@@ -9,7 +9,7 @@ import type { Queries, Statement } from '../databases/database.ts'
 import { type WriteBan, withWriteBan } from '../databases/write-ban.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import type { BranchContext, PrepareContext, RollbackContext } from './definitions.ts'
-import type { Fence } from './fence/fence.ts'
+import type { Fence, HadRow } from './fence/fence.ts'
 import { decodeInput, encodeInput, type Progress, progressOf, withProgress } from './input.ts'
 import { keepInput } from './input-copy.ts'
 
@@ -85,16 +85,18 @@ export class TccAction implements Resource {
   }
 
   async call(transaction: ManagedTransaction, input: unknown): Promise<unknown> {
-    const { fence, handlers, transactions } = this.#parts
+    const { fence, handlers, isExternal, transactions } = this.#parts
     const encoded = encodeInput(this.id, input, transaction.xid)
     const inputAtCall = handlers.hasEmptyPrepare ? () => undefined : keepInput(this.id, input, transaction.xid, encoded)
     // Without the table, the branch could not even be rolled back.
     await this.ready()
     transactions.extending(transaction.xid)
-    const progress = handlers.isPrecondition && transaction.isLauncher ? { required: true } : {}
+    // A launcher knows now that it will not commit after a failure of such a branch. Another caller may tolerate one.
+    const progress = (handlers.isPrecondition || isExternal) && transaction.isLauncher ? { required: true } : {}
+    const mayHaveRun = (isExternal && !transaction.isLauncher) || undefined
     const branch = await this.#register(
       transaction,
-      (fence && withProgress(encoded, { fenced: false, ...progress })) ?? encoded
+      (fence && withProgress(encoded, { fenced: false, mayHaveRun, ...progress })) ?? encoded
     )
     const attempt: Attempt = {
       transaction,
@@ -115,7 +117,7 @@ export class TccAction implements Resource {
       return result
     } catch (error) {
       await this.#preventCommit(attempt, error)
-      if (fence && this.#parts.isExternal && attempt.hasRun) await this.#repeatEarlyRollback(fence, branch)
+      if (fence && isExternal && attempt.hasRun) await this.#repeatEarlyRollback(fence, branch)
       throw error
     } finally {
       this.#attempts.delete(keyOf(branch))
@@ -143,20 +145,21 @@ export class TccAction implements Resource {
 
   /**
    * The coordinator learns that the fence has a row, so that phase two can tell a lost row from a prepare that never
-   * ran.
+   * ran. With external effects, phase two must also tell a lost success from a crash. One report does for both: a
+   * launcher sends it before the handler, because its branch is `required` anyway, and a participant afterwards.
    */
   async #prepare(attempt: Attempt, inputAtCall: () => unknown): Promise<unknown> {
     const { fence, isExternal } = this.#parts
     const run = (client?: unknown, session?: Queries) => this.#runPrepare(attempt, inputAtCall(), client, session)
-    const reportRow = () => this.#report(attempt, { fenced: true })
+    const { branch, transaction } = attempt
     if (!fence) return run()
-    if (isExternal)
-      return fence.prepareExternal(attempt.branch, run, async () => {
-        await reportRow()
-        if (attempt.transaction.signal.aborted) attempt.transaction.assertOpen()
-      })
-    const result = await fence.prepare(attempt.branch, run)
-    if (!attempt.progress.required) await reportRow()
+    const onRow = async () => {
+      attempt.progress = { ...attempt.progress, fenced: true }
+      if (transaction.isLauncher) await this.#report(attempt, {})
+      if (transaction.signal.aborted) transaction.assertOpen()
+    }
+    const result = await (isExternal ? fence.prepareExternal(branch, run, onRow) : fence.prepare(branch, run))
+    if (!attempt.progress.required) await this.#report(attempt, { fenced: true, required: isExternal || undefined })
     return result
   }
 
@@ -224,7 +227,7 @@ export class TccAction implements Resource {
     const { fence, resources, log } = this.#parts
     const { branch } = attempt
     attempt.progress = { ...attempt.progress, ...progress }
-    const applicationData = withProgress(branch.applicationData, attempt.progress)
+    const applicationData = withProgress(branch.applicationData, { ...attempt.progress, mayHaveRun: undefined })
     if (!applicationData) return false
     // Without a fence, only this report keeps phase two from committing the branch.
     const isVital = progress.failed && !fence
@@ -288,9 +291,9 @@ export class TccAction implements Resource {
    * succeed is rolled back then.
    */
   async #commit(branch: Branch): Promise<PhaseTwoResult> {
-    const { fence, handlers, isExternal } = this.#parts
+    const { fence, handlers, isExternal, log } = this.#parts
     if (this.#attempts.get(keyOf(branch))) return 'again'
-    const { failed, fenced, required } = progressOf(branch.applicationData)
+    const { failed, required } = progressOf(branch.applicationData)
     if (failed) return this.#rollback(branch)
     const commit = this.#handler('commit', branch)
     if (!fence) return commit().then(() => 'done')
@@ -299,9 +302,18 @@ export class TccAction implements Resource {
       if (await fence.markCommitted(branch, work)) return 'done'
     } else if (isExternal && (await fence.finishExternal(branch, 'commit', commit))) return 'done'
     const result = await fence.commit(branch, commit)
-    return result === 'unprepared'
-      ? fence.cancel(branch, this.#handler('rollback', branch), required || fenced)
-      : result
+    if (result !== 'unprepared') return result
+    if (required && isExternal)
+      throw new NeedsOperator(
+        'phase one has succeeded, but the database has lost that: repeat its SQL, and give its row in tcc_fence_log the status 1'
+      )
+    const undo = this.#handler('rollback', branch)
+    const about = { xid: branch.xid, key: keyOf(branch), action: this.id }
+    const warnAndUndo: PhaseTwoHandler = (...args) => {
+      log.warn(about, 'a branch of a committed transaction is rolled back, because its phase one has not ended')
+      return undo(...args)
+    }
+    return fence.cancel(branch, warnAndUndo, required || hadRow(branch))
   }
 
   async #rollback(branch: Branch): Promise<PhaseTwoResult> {
@@ -312,7 +324,7 @@ export class TccAction implements Resource {
       if (await fence.finishExternal(branch, 'rollback', rollback)) return 'done'
     }
     if (!fence) return rollback().then(() => 'done')
-    const result = await fence.rollback(branch, rollback, progressOf(branch.applicationData).fenced)
+    const result = await fence.rollback(branch, rollback, hadRow(branch))
     // The fence skips the handler if its row was deleted, so run it here. A precondition's rollback may be repeated.
     if (result === 'done' && this.#parts.handlers.isPrecondition) await rollback(undefined, fence.database, false)
     return result
@@ -335,6 +347,11 @@ export class TccAction implements Resource {
 
 function keyOf({ xid, branchId }: Branch): string {
   return `${xid}:${branchId}`
+}
+
+function hadRow({ applicationData }: Branch): HadRow | undefined {
+  const { fenced, mayHaveRun } = progressOf(applicationData)
+  return mayHaveRun ? 'mayHaveRun' : fenced
 }
 
 function contextOf(branch: Branch, client: unknown): BranchContext<unknown> {

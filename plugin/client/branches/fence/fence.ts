@@ -19,6 +19,7 @@
 // "run" calls the handler, and a status is the one that the row gets. With "again", the coordinator repeats the call.
 // `cancel` is the second half of a commit that has found no successful prepare (see tcc-action.ts).
 // 1. If phase one is known to have written a row (`hadRow`), that row was lost, and the branch needs an operator.
+//    If a handler with external effects may have run unreported (`mayHaveRun`), a missing row counts as Started.
 // 2. If phase one would not have reported its row, a missing row proves nothing, and the answer is "again".
 //
 // The database cannot undo a handler with external effects, and no connection should be held while such a handler runs.
@@ -51,6 +52,8 @@ export type FencedBranch = Pick<Branch, 'xid' | 'branchId' | 'resourceId'>
  * transaction of that SQL, so the status tells this even after a crash
  */
 type PhaseTwoHandler = (client: unknown, queries: Queries, isSqlKept: boolean) => unknown
+/** Whether phase one is known to have written its row. See `Progress` in input.ts. */
+export type HadRow = boolean | 'mayHaveRun'
 /** Stands in for the status of a row that has a lease, because a handler with external effects may be running. */
 const LEASED = -1
 /**
@@ -209,7 +212,9 @@ export class Fence {
    * alone does not show that, because a COMMIT may have lost only its answer.
    */
   suspend(branch: FencedBranch): Promise<boolean> {
-    return this.database.transaction(async (session) => (await this.#lockOrSuspend(session, branch)) === Suspended)
+    return this.database.transaction(
+      async (session) => (await this.#lockOrInsert(session, branch, Suspended)) === Suspended
+    )
   }
 
   commit(branch: FencedBranch, handler: PhaseTwoHandler): Promise<PhaseTwoResult | 'unprepared'> {
@@ -227,9 +232,9 @@ export class Fence {
 
   /**
    * Ends an unprepared branch of a committed transaction, and keeps a late prepare out.
-   * @param hadRow whether phase one is known to have written its row. Undefined if it would not have reported that
+   * @param hadRow undefined if phase one would not have reported its row
    */
-  cancel(branch: FencedBranch, rollback: PhaseTwoHandler, hadRow: boolean | undefined): Promise<PhaseTwoResult> {
+  cancel(branch: FencedBranch, rollback: PhaseTwoHandler, hadRow: HadRow | undefined): Promise<PhaseTwoResult> {
     return this.#phaseTwo(async (session) => {
       const status = await (hadRow === undefined
         ? this.#lock(session, branch)
@@ -242,7 +247,7 @@ export class Fence {
     })
   }
 
-  rollback(branch: FencedBranch, handler: PhaseTwoHandler, hadRow = false): Promise<PhaseTwoResult> {
+  rollback(branch: FencedBranch, handler: PhaseTwoHandler, hadRow: HadRow = false): Promise<PhaseTwoResult> {
     return this.#phaseTwo(async (session) => {
       const status = await this.#lockToUndo(session, branch, hadRow)
       if (status === RolledBack || status === Suspended || status === Cancelled) return 'done'
@@ -258,10 +263,14 @@ export class Fence {
 
   /**
    * Deletes some rows of an action whose branches ended at least `age` ms ago. Resolves with whether there may be more.
+   * @param isPattern `action` is a pattern for LIKE
    */
-  clean(action: string, age: number): Promise<boolean> {
+  clean(action: string, age: number, isPattern = false): Promise<boolean> {
     return this.#phaseTwo(async (session) => {
-      const keys = await session.query(this.#sql.old, [Math.ceil(age / 1000), action])
+      const keys = await session.query(isPattern ? this.#sql.oldByPattern : this.#sql.old, [
+        Math.ceil(age / 1000),
+        action
+      ])
       // One by one: a DELETE of a range would lock the gaps between the rows, and wait for running branches.
       for (const key of keys) await session.query(this.#sql.delete, key.map(String))
       return keys.length === CLEAN_BATCH
@@ -319,9 +328,10 @@ export class Fence {
     )
   }
 
-  async #lockToUndo(session: Session, branch: FencedBranch, hadRow: boolean): Promise<number | undefined> {
-    const status = await this.#lockOrSuspend(session, branch).catch(explainMissingTable)
-    if (status !== Suspended || !hadRow) return status
+  async #lockToUndo(session: Session, branch: FencedBranch, hadRow: HadRow): Promise<number | undefined> {
+    const ifMissing = hadRow === 'mayHaveRun' ? Started : Suspended
+    const status = await this.#lockOrInsert(session, branch, ifMissing).catch(explainMissingTable)
+    if (status !== Suspended || hadRow !== true) return status
     throw new NeedsOperator(
       'phase one has run, but has no row in tcc_fence_log: that was deleted, or the handler failed after a write beside its client'
     )
@@ -339,8 +349,8 @@ export class Fence {
    * Inserts before it locks. In the other order MySQL locks the gap of a missing row, and rollbacks of different
    * branches deadlock.
    */
-  async #lockOrSuspend(session: Session, branch: FencedBranch): Promise<number | undefined> {
-    await session.query(this.#sql.insertIfAbsent, [...keyOf(branch), branch.resourceId, Suspended])
+  async #lockOrInsert(session: Session, branch: FencedBranch, status: number): Promise<number | undefined> {
+    await session.query(this.#sql.insertIfAbsent, [...keyOf(branch), branch.resourceId, status])
     return this.#lock(session, branch)
   }
 

@@ -27,6 +27,8 @@ export function statementsOf(dialect: Dialect, table: string) {
   const isFree = `gmt_modified < ${leaseNow}`
   const renew = `UPDATE ${table} SET gmt_modified = ${leaseEnd} WHERE ${row} AND status = ?`
   const age = isMysql ? 'INTERVAL ? SECOND' : 'make_interval(secs => ?)'
+  const old = (action: string) =>
+    `SELECT xid, CONCAT(branch_id, '') FROM ${table} WHERE gmt_modified < ${NOW} - ${age} AND ${action} AND ${FINAL} ORDER BY gmt_modified LIMIT ${CLEAN_BATCH}`
   return {
     check: `SELECT xid, branch_id, action_name, status, gmt_create, gmt_modified FROM ${table} WHERE 1 = 0`,
     insert,
@@ -44,7 +46,8 @@ export function statementsOf(dialect: Dialect, table: string) {
     update: `UPDATE ${table} SET status = ?, gmt_modified = ${NOW} WHERE ${row} AND status = ?`,
     /** Only for PostgreSQL. */
     commitMany: `UPDATE ${table} SET status = ${Committed}, gmt_modified = ${NOW} WHERE xid = ? AND branch_id = ANY(?) AND status = ${Tried} RETURNING branch_id::text`,
-    old: `SELECT xid, CONCAT(branch_id, '') FROM ${table} WHERE gmt_modified < ${NOW} - ${age} AND action_name = ? AND ${FINAL} ORDER BY gmt_modified LIMIT ${CLEAN_BATCH}`,
+    old: old('action_name = ?'),
+    oldByPattern: old('action_name LIKE ?'),
     delete: `DELETE FROM ${table} WHERE ${row} AND ${FINAL}`
   }
 }
