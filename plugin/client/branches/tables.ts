@@ -40,6 +40,13 @@ END $$;`,
   'GRANT USAGE ON SCHEMA seata TO PUBLIC;'
 ]
 
+/** The index by which reports find the oldest unsent messages, without reading all others. */
+const UNSENT_INDEX = {
+  postgres:
+    'CREATE INDEX IF NOT EXISTS outbox_unsent ON seata.outbox (application, name, created) WHERE expires IS NULL;',
+  mysql: 'KEY unsent (application, name, expires, created)'
+}
+
 export type TableName = keyof typeof TABLES
 
 /**
@@ -61,11 +68,25 @@ export function tablesSql(database: Dialect): string[] {
       ]
     const parts = [
       ...columns.map((column) => column.replace('TEXT', 'LONGTEXT')),
-      ...Object.values(indexes).map((on) => `KEY (${on})`)
+      ...Object.values(indexes).map((on) => `KEY (${on})`),
+      ...(name === 'outbox' ? [UNSENT_INDEX.mysql] : [])
     ]
     return `${create(parts)} ENGINE = InnoDB DEFAULT CHARSET = utf8mb4 COLLATE = utf8mb4_bin;`
   })
-  return [fence, ...(database === 'postgres' ? SCHEMA : []), ...tables]
+  return database === 'postgres' ? [fence, ...SCHEMA, ...tables, UNSENT_INDEX.postgres] : [fence, ...tables]
+}
+
+/**
+ * The statements that add what the tables of 2.0.0 lack on MySQL, which has no `IF NOT EXISTS` for an index. This only
+ * reads the database.
+ */
+export async function missingIndexSql(database: Database): Promise<string[]> {
+  if (database.dialect !== 'mysql') return []
+  const indexes = await database.query(
+    "SELECT index_name FROM information_schema.statistics WHERE table_schema = DATABASE() AND table_name = 'seata_outbox'"
+  )
+  const isMissing = indexes.length > 0 && !indexes.some(([name]) => String(name) === 'unsent')
+  return isMissing ? [`ALTER TABLE seata_outbox ADD ${UNSENT_INDEX.mysql}`] : []
 }
 
 /** The parts of statements that differ between the databases. */

@@ -6,16 +6,19 @@ import type { ManagedTransaction } from '../transactions/transaction.ts'
 import type { Sql } from './sql/sql.ts'
 
 export class LocalTransactions {
-  readonly #open = new Set<LocalTransaction>()
+  readonly #byXid = new Map<string, Set<LocalTransaction>>()
 
   begin(owner: ManagedTransaction): LocalTransaction {
-    const local: LocalTransaction = new LocalTransaction(owner, () => this.#open.delete(local))
-    this.#open.add(local)
+    const open = this.#byXid.getOrInsert(owner.xid, new Set())
+    const local: LocalTransaction = new LocalTransaction(owner, () => {
+      if (open.delete(local) && open.size === 0) this.#byXid.delete(owner.xid)
+    })
+    open.add(local)
     return local
   }
 
   noteMessage(xid: string, name: string): void {
-    for (const local of this.#open) if (local.owner.xid === xid) local.noteMessage(name)
+    for (const local of this.#byXid.get(xid) ?? []) local.noteMessage(name)
   }
 }
 

@@ -2,7 +2,7 @@
 // application.
 
 import { atSql } from '../at/migration.ts'
-import { tablesSql } from '../branches/tables.ts'
+import { missingIndexSql, tablesSql } from '../branches/tables.ts'
 import { invalidOption } from '../common/errors.ts'
 import { checkKeys } from '../common/options.ts'
 import type { Connection, DatabasePool } from '../databases/database.ts'
@@ -49,7 +49,8 @@ function readOptions(options: Partial<MigrateOptions> = {}): MigrateOptions {
 }
 
 async function statementsFor(pool: DatabasePool, { mode, tables, adaptTriggers }: MigrateOptions): Promise<string[]> {
-  const own = tablesSql(databaseOf(pool).dialect).map((sql) => sql.replace(/;$/, ''))
+  const database = databaseOf(pool)
+  const own = [...tablesSql(database.dialect).map((sql) => sql.replace(/;$/, '')), ...(await missingIndexSql(database))]
   return mode !== 'at' ? own : [...own, ...(await atSql(pool, tables, { adaptTriggers }))]
 }
 

@@ -16,8 +16,11 @@ import { banOn, type WriteBan } from '../databases/write-ban.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type Interceptor, type Mode, resultOf, type Send } from './mode.ts'
 
-/** The connections that may be taken back, by the outermost transaction in which they were borrowed. */
-const loans = new WeakMap<ManagedTransaction, Set<Loan>>()
+/**
+ * The connections that may be taken back, by the outermost transaction in which they were borrowed. Each set has only
+ * those to which such an error would be news, because a timeout can refuse thousands of statements at once.
+ */
+const loans = new WeakMap<ManagedTransaction, Record<'conflict' | 'refusal', Set<Loan>>>()
 const SESSION_LOCK = /\b(pg_(try_)?advisory_lock(_shared)?|get_lock)\s*\(/i
 
 /** Stands in front of the mode's interceptor for one connection, through all of its loans. */
@@ -44,8 +47,15 @@ export class Loan implements Interceptor {
 
   /** Call it in the context of the borrower. */
   lend(): void {
-    const transaction = (this.#transaction = this.#mode.current()?.outermost)
-    if (transaction) loans.set(transaction, (loans.get(transaction) ?? new Set<Loan>()).add(this))
+    this.#transaction = this.#mode.current()?.outermost
+    this.#awaitRefusal()
+  }
+
+  #awaitRefusal(): void {
+    this.#refusal = undefined
+    if (!this.#transaction) return
+    const sets = loans.getOrInsertComputed(this.#transaction, () => ({ conflict: new Set(), refusal: new Set() }))
+    for (const set of Object.values(sets)) set.add(this)
   }
 
   get isTakenBack(): boolean {
@@ -104,7 +114,7 @@ export class Loan implements Interceptor {
   }
 
   #watch(sql: string, start: () => Promise<unknown>): Promise<unknown> {
-    if (this.#refusal && !this.#isCleanUp(sql)) this.#refusal = undefined
+    if (this.#refusal && !this.#isCleanUp(sql)) this.#awaitRefusal()
     const transaction = this.#mode.current() ?? this.owner
     const isOutside = transaction?.outermost !== this.#transaction
     // Only the borrower's own `requiresNew` or `notSupported` may still give the connection up after a refusal.
@@ -128,11 +138,13 @@ export class Loan implements Interceptor {
   async noteRefusal(refusal: SeataError): Promise<void> {
     const transaction = this.#transaction!
     const isConflict = hasCode(refusal, 'SEATA_LOCK_CONFLICT')
-    if (isConflict && this.#refusal) return
+    if (isConflict) loans.get(transaction)!.conflict.delete(this)
+    else this.#leaveLoans()
     this.#refusal = refusal
     if (!(await transaction.whenWorkIsOver()) || (isConflict && !transaction.isRollbackOnly)) return
     for (let last: unknown; last !== this.#last; await setImmediate()) await (last = this.#last)
-    if (this.#refusal !== refusal || !this.#leaveLoans()) return
+    if (this.#refusal !== refusal || this.isTakenBack) return
+    this.#leaveLoans()
     // The refusal is not the cause of this error, or a conflict that is long over would invite a retry.
     this.#takenBack = new SeataError(
       'SEATA_CONNECTION_TAKEN_BACK',
@@ -142,8 +154,8 @@ export class Loan implements Interceptor {
     this.#inner.release(this.#close, true)
   }
 
-  #leaveLoans(): boolean | undefined {
-    return this.#transaction && loans.get(this.#transaction)!.delete(this)
+  #leaveLoans(): void {
+    if (this.#transaction) for (const set of Object.values(loans.get(this.#transaction)!)) set.delete(this)
   }
 
   #end(): void {
@@ -167,6 +179,7 @@ export function watched<T>(transaction: ManagedTransaction | undefined, result: 
 
 /** A refusal concerns all connections of its transaction, because the error passes through the code that holds them. */
 export function noteFailure(transaction: ManagedTransaction | undefined, error: unknown): void {
-  if (transaction && error instanceof SeataError)
-    for (const loan of loans.get(transaction.outermost) ?? []) void loan.noteRefusal(error)
+  if (!transaction || !(error instanceof SeataError)) return
+  const kind = error.code === 'SEATA_LOCK_CONFLICT' ? 'conflict' : 'refusal'
+  for (const loan of loans.get(transaction.outermost)?.[kind] ?? []) void loan.noteRefusal(error)
 }

@@ -27,6 +27,8 @@ export class Catalog {
   readonly #dialect: Dialect
   readonly #fetch: () => Promise<readonly Definition[]>
   #byName = new Map<string, Definition[]>()
+  /** By table: the columns whose change runs a definition. */
+  #columnsOf = new Map<string, Set<string>>()
   readonly #effects = new WeakMap<Definition, Effects>()
   /** Names that the database did not define when they were first used, such as keywords and aliases. */
   readonly #absent = new Set<string>()
@@ -39,9 +41,17 @@ export class Catalog {
 
   load(): Promise<void> {
     return (this.#loading ??= this.#fetch()
-      .then((definitions) => definitions.flatMap(withAnyColumn))
-      .then((definitions) => void (this.#byName = Map.groupBy(definitions, ([, name]) => name.toLowerCase())))
+      .then((definitions) => this.#index(definitions.flatMap(withAnyColumn)))
       .finally(() => (this.#loading = undefined)))
+  }
+
+  #index(definitions: readonly Definition[]): void {
+    this.#byName = Map.groupBy(definitions, ([, name]) => name.toLowerCase())
+    this.#columnsOf = new Map()
+    // A quoted name may have dots of its own, so any dot may be the one between the table and the column.
+    for (const name of this.#byName.keys())
+      for (const { index } of name.matchAll(/\./g))
+        this.#columnsOf.getOrInsert(name.slice(0, index), new Set()).add(name.slice(index + 1))
   }
 
   /**
@@ -66,38 +76,62 @@ export class Catalog {
 
   #expand(sql: Sql, values: unknown): Effects {
     const all = new Effects().add(sql.effects)
-    const hiddenTables: string[] = []
-    const followed = new Set<string>()
-    const follow = (occasion: Occasion, names: Iterable<string>, reading: Access = 'reads') => {
-      for (const name of names) {
-        const key = `${occasion} ${reading} ${name}`
-        const found = this.#byName.get(name)?.filter((one) => one[0] === occasion) ?? []
-        if (found.length === 0 || followed.has(key)) continue
-        followed.add(key)
-        for (const hidden of found.map((definition) => this.#read(definition))) {
-          all.add(hidden, reading)
-          hiddenTables.push(...hidden.tables)
-        }
-      }
-    }
-    for (let count = -1; count < followed.size;) {
-      count = followed.size
-      for (const access of ACCESSES) follow('alias', all[access], access)
-      follow('call', all.calls)
-      follow('use', all.tables)
-      follow('insert', [...all.inserts, ...all.changes])
-      follow('change', all.changes)
-      for (const column of [...all.assigned])
-        follow(
-          'change',
-          [...all.changes].map((table) => `${table}.${column}`)
-        )
-      if (all.mayDelete) follow('delete', all.changes)
+    const hiddenTables = new Set<string>()
+    for (const [definition, reading] of this.#reachedBy(all)) {
+      const hidden = this.#read(definition)
+      all.add(hidden, reading)
+      for (const table of hidden.tables) hiddenTables.add(table)
     }
     const [table, second] = sql.effects.tables
-    if (table && !second && sql.effects.inserts.size === 0 && !hiddenTables.includes(table))
+    if (table && !second && sql.effects.inserts.size === 0 && !hiddenTables.has(table))
       all.findRow = this.#rowFinder(sql, table, values)
     return all
+  }
+
+  /**
+   * The definitions that run for these effects, each with the kind of access under which its reads count. The caller
+   * adds their effects to `all` meanwhile. Each name is followed once, so the cost is that of the definitions reached.
+   */
+  *#reachedBy(all: Effects): Generator<[Definition, Access]> {
+    const reached: [Definition, Access][] = []
+    const followed = new Set<string>()
+    const follow = (occasion: Occasion, name: string, reading: Access = 'reads') => {
+      const key = `${occasion} ${reading} ${name}`
+      const found = followed.has(key) ? undefined : this.#byName.get(name)
+      if (!found) return
+      followed.add(key)
+      for (const definition of found) if (definition[0] === occasion) reached.push([definition, reading])
+    }
+    /** By column: the changed tables that have a definition for it, until that column is assigned. */
+    const waiting = new Map<string, string[]>()
+    const noteChange = (table: string) => {
+      for (const occasion of ['insert', 'change'] as const) follow(occasion, table)
+      for (const column of this.#columnsOf.get(table) ?? []) {
+        if (all.assigned.has(column)) follow('change', `${table}.${column}`)
+        else waiting.getOrInsert(column, []).push(table)
+      }
+    }
+    const noteAssigned = (column: string) => {
+      for (const table of waiting.get(column) ?? []) follow('change', `${table}.${column}`)
+    }
+    const noteAccess = (access: Access) => (table: string) => {
+      follow('alias', table, access)
+      follow('use', table)
+    }
+    const noteDeletes = forEachNew(all.changes, (table) => follow('delete', table))
+    const steps = [
+      ...ACCESSES.map((access) => forEachNew(all[access], noteAccess(access))),
+      forEachNew(all.calls, (name) => follow('call', name)),
+      forEachNew(all.inserts, (table) => follow('insert', table)),
+      forEachNew(all.changes, noteChange),
+      forEachNew(all.assigned, noteAssigned),
+      () => all.mayDelete && noteDeletes()
+    ]
+    for (;;) {
+      for (const step of steps) step()
+      if (reached.length === 0) return
+      yield* reached.splice(0)
+    }
   }
 
   #rowFinder(sql: Sql, table: string, values: unknown): Effects['findRow'] {
@@ -120,4 +154,14 @@ function withAnyColumn(definition: Definition): Definition[] {
   const [occasion, name, sql] = definition
   if (occasion !== 'change' || !name.includes('.')) return [definition]
   return [definition, [occasion, name.replace(/[^.]*$/, ANY_COLUMN), sql]]
+}
+
+/** Returns a function that visits the names which the set has gained since its last call. */
+function forEachNew(names: ReadonlySet<string>, visit: (name: string) => void): () => void {
+  // The iterator of a set also finds later additions, unless it has reported its end.
+  const iterator = names.values()
+  let count = 0
+  return () => {
+    for (; count < names.size; count++) visit(iterator.next().value!)
+  }
 }

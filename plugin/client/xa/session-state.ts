@@ -8,12 +8,18 @@ class User {
   /** Another connection has sent a statement since this one's last INSERT. */
   isDisturbed = false
   hasLostDiagnostics = false
-  /** The tables that this connection has inserted into, each with whether another has done so later. */
-  readonly inserted = new Map<string, boolean>()
+  /** How many statements the session had run when this connection last used it. */
+  statementsSeen: number
+  /** The tables into which another connection has inserted after this one. */
+  readonly overtaken = new Set<string>()
   /** The values of its settings. */
   readonly settings = new Map<string, string | undefined>()
   /** The settings that it has reset. Another connection of the pool may still have an earlier request's values. */
   readonly resets = new Set<string>()
+
+  constructor(statementsSeen: number) {
+    this.statementsSeen = statementsSeen
+  }
 }
 
 const LAST_RESULT =
@@ -39,6 +45,11 @@ export class SessionState {
   /** The settings that are not reset yet. They stay in the session when their connection is released. */
   readonly #changed = new Set<string>()
   readonly #users = new Map<object, User>()
+  /** The users that have settings. A request may have thousands of users, and few of them do. */
+  readonly #setters = new Map<object, User>()
+  /** By table: the user that has inserted last. */
+  readonly #inserters = new Map<string, User>()
+  #statements = 0
   #reservedFor: object | undefined
 
   /**
@@ -82,7 +93,8 @@ export class SessionState {
    */
   admit(sender: object, sql: Sql, effects: Effects): string | undefined {
     const user = this.#userOf(sender)
-    if ((user.isDisturbed || [...user.inserted.values()].includes(true)) && sql.has(LAST_RESULT))
+    user.isDisturbed ||= user.statementsSeen < this.#statements
+    if ((user.isDisturbed || user.overtaken.size > 0) && sql.has(LAST_RESULT))
       return `${SHARED} another has used it meanwhile: take the id or count from the result of the statement`
     if (user.hasLostDiagnostics && sql.has(DIAGNOSTICS))
       return `${SHARED} it no longer tells of this one's last statement: take the count from the result of the statement`
@@ -99,12 +111,14 @@ export class SessionState {
       if (value === '') user.resets.add(name)
       this.#noteChange(name, value)
     }
+    if (user.settings.size > 0) this.#setters.set(sender, user)
+    else this.#setters.delete(sender)
+    user.statementsSeen = ++this.#statements
     this.#noteInserts(user, sql)
   }
 
   #userOf(sender: object): User {
-    if (!this.#users.has(sender)) this.#users.set(sender, new User())
-    return this.#users.get(sender)!
+    return this.#users.getOrInsertComputed(sender, () => new User(this.#statements))
   }
 
   #noteChange(name: string, value: string | undefined): void {
@@ -116,11 +130,11 @@ export class SessionState {
   }
 
   #noteInserts(user: User, sql: Sql): void {
-    const { inserts } = sql.effects
     if (sql.has(/^\s*insert\b|\blast_insert_id\s*\(\s*[^\s)]/i)) user.isDisturbed = false
-    for (const one of this.#users.values()) {
-      one.isDisturbed ||= one !== user
-      for (const table of inserts) if (one === user || one.inserted.has(table)) one.inserted.set(table, one !== user)
+    for (const table of sql.effects.inserts) {
+      this.#inserters.get(table)?.overtaken.add(table)
+      this.#inserters.set(table, user)
+      user.overtaken.delete(table)
     }
   }
 
@@ -135,11 +149,12 @@ export class SessionState {
   }
 
   #settingsBeside(sender: object): [string, string | undefined][] {
-    return [...this.#users].flatMap(([one, { settings }]) => (one === sender ? [] : [...settings]))
+    return [...this.#setters].flatMap(([one, { settings }]) => (one === sender ? [] : [...settings]))
   }
 
   forget(sender: object): void {
     this.#users.delete(sender)
+    this.#setters.delete(sender)
     if (this.#reservedFor === sender) this.#reservedFor = undefined
   }
 }

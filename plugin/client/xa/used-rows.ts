@@ -30,7 +30,8 @@ export class UsedRows {
   #add(table: string, more: Finder[] | 'all'): void {
     const used = this.#byTable.get(table) ?? []
     const isAll = used === 'all' || more === 'all' || used.length + more.length > MAX_KEYED_STATEMENTS
-    this.#byTable.set(table, isAll ? 'all' : [...used, ...more])
+    if (!isAll) used.push(...more)
+    this.#byTable.set(table, isAll ? 'all' : used)
   }
 
   /** Whether the statement may use one of these rows, in one of these tables. */

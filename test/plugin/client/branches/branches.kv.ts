@@ -2,6 +2,8 @@
 import './fence-cases.ts'
 import './action-cases.ts'
 import '../routes/context-cases.ts'
+import './lost-write-cases.ts'
+import './backlog-cases.ts'
 import './page-cases.ts'
 import './checkout-cases.ts'
 import './stated-cases.ts'
