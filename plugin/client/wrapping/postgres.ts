@@ -36,16 +36,19 @@ interface Wrapped {
   readonly wrapper: Client
 }
 
+/** Returns an error for a query that must not reach the mode. Only queries with promises can get one. */
+type RefusalOf = (query: unknown) => Error | undefined
+
 const ignore = () => {}
 
 /** @returns the members that replace those of the pool */
-export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
+export function pgMembers(pool: Pool, mode: Mode, refusalOf: RefusalOf): Record<string, unknown> {
   const { transactions } = mode
   // The wrapper of a client stays the same, because ORMs recognize their connections by it.
   const known = new WeakMap<Client, Wrapped>()
 
   function wrapped(client: Client): Wrapped {
-    if (!known.has(client)) known.set(client, wrap(client, mode, mode.intercept(client)))
+    if (!known.has(client)) known.set(client, wrap(client, mode, refusalOf, mode.intercept(client)))
     return known.get(client)!
   }
 
@@ -53,7 +56,9 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
   const borrow = (): Promise<Wrapped> | undefined =>
     transactions.place().mustWait
       ? transactions.admit(take)
-      : mode.borrow?.()?.then(({ connection, interceptor }) => wrap(connection as Client, mode, interceptor, true))
+      : mode
+          .borrow?.()
+          ?.then(({ connection, interceptor }) => wrap(connection as Client, mode, refusalOf, interceptor, true))
   const take = (): Promise<Wrapped> => borrow() ?? ownUse(() => pool.connect()).then(wrapped)
 
   return {
@@ -75,6 +80,8 @@ export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
     query(...args: Arguments) {
       const config = args[0] as Config
       transactions.giveUpFailed()
+      const refusal = refusalOf(config)
+      if (refusal) return watched(mode.current(), Promise.reject(refusal))
       if (mode.passes(String(config?.text ?? config), config?.submit !== undefined))
         return pool.query(...withBoundCallback(args))
       const { sql, callback, send, isStream } = queryOf(argumentsAtCall(args, pool))
@@ -105,7 +112,7 @@ function lend({ interceptor, wrapper }: Wrapped): Client {
   return wrapper
 }
 
-function wrap(client: Client, mode: Mode, inner: Interceptor, isShared = false): Wrapped {
+function wrap(client: Client, mode: Mode, refusalOf: RefusalOf, inner: Interceptor, isShared = false): Wrapped {
   // The query waits behind a running cursor, whose reader would hang if its connection were closed.
   const close = () =>
     client
@@ -113,13 +120,19 @@ function wrap(client: Client, mode: Mode, inner: Interceptor, isShared = false):
       .then(ignore, ignore)
       .then(() => client.release(true))
   const interceptor = new Loan(inner, mode, 'postgres', close)
-  return { client, interceptor, wrapper: withMembers(client, clientMembers(client, mode, interceptor), isShared) }
+  return {
+    client,
+    interceptor,
+    wrapper: withMembers(client, clientMembers(client, mode, refusalOf, interceptor), isShared)
+  }
 }
 
-function clientMembers(client: Client, mode: Mode, interceptor: Interceptor) {
+function clientMembers(client: Client, mode: Mode, refusalOf: RefusalOf, interceptor: Interceptor) {
   return {
     query(...args: Arguments) {
       const { sql, isStream } = queryOf(args)
+      const refusal = refusalOf(args[0])
+      if (refusal) return watched(mode.current(), Promise.reject(refusal))
       if (interceptor.passes(sql, isStream)) return client.query(...withBoundCallback(args))
       const { callback, send } = queryOf(argumentsAtCall(args, client))
       if (!isStream) return deliver(interceptor.run(sql, send(client)), callback)

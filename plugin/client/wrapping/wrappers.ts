@@ -25,7 +25,6 @@
 //
 // The original pool takes no part, so a global transaction may not use it (bypass.ts).
 
-import type { EventEmitter } from 'node:events'
 import { formatAddress } from '../../../tc-core/base/address.ts'
 import { mysqlPoolOf } from '../databases/mysql.ts'
 import type { Pool as MysqlPool } from '../databases/mysql-driver.ts'
@@ -50,9 +49,10 @@ export class Wrappers {
 
   wrap<Pool extends object>(pool: Pool, mode: Mode, name: 'at' | 'xa'): Pool {
     const inner = mysqlPoolOf(pool) as MysqlPool | undefined
-    const members = inner ? mysqlMembers(pool, inner, mode) : pgMembers(pool as PgPool, mode)
-    const on = this.prisma.watch(pool as unknown as EventEmitter, (): unknown => wrapper)
-    const wrapper = withMembers(pool, { ...members, on, [PLAIN_POOL]: pool })
+    const code = name === 'at' ? 'SEATA_AT_UNAVAILABLE' : 'SEATA_XA_UNAVAILABLE'
+    const refusalOf = (query: unknown) => this.prisma.refusalOf(query, code)
+    const members = inner ? mysqlMembers(pool, inner, mode) : pgMembers(pool as PgPool, mode, refusalOf)
+    const wrapper = withMembers(pool, { ...members, [PLAIN_POOL]: pool })
     this.#guards.unshift(new BypassGuard(inner ?? pool, inner ? 'mysql' : 'postgres', name, this.#transactions))
     return wrapper
   }

@@ -83,7 +83,6 @@ export class XaMode implements Mode, Branches {
   }
 
   branchOf(transaction: ManagedTransaction): XaBranch {
-    this.#parts.wrappers.prisma.check('SEATA_XA_UNAVAILABLE')
     return transaction.openBranch(this, (owner) => new XaBranch(owner, this.#resource))
   }
 

@@ -2,11 +2,12 @@
 import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import pg from 'pg'
-import client from '../../../../../plugin/client/index.ts'
+import client, { migrate } from '../../../../../plugin/client/index.ts'
 import { eventually } from '../../../../support/eventually.ts'
+import { startClient } from '../../../../support/node-client.ts'
 import { IS_LONG } from '../../../../support/runs.ts'
 import { install } from '../../libraries/install.ts'
-import { type AtDatabase, atTest, longAtTest } from '../harness.ts'
+import { type AtDatabase, atTest, longAtTest, serviceOf, valuesOf } from '../harness.ts'
 import { asDocumented, manualTransaction, ORMS, type Orm, requireIn } from './orms.ts'
 import { WALLETS } from './wallets.ts'
 
@@ -159,17 +160,36 @@ for (const [name, open] of Object.entries(WALLETS)) {
 
 async function prismaWithoutExtension(t: ExecutionContext, database: AtDatabase): Promise<void> {
   await database.migrate('CREATE TABLE entry (id INT PRIMARY KEY)')
-  const { pool, commit } = await database.service()
-  const { db, insert } = await ORMS.Prisma!(pool, 'postgres', { prismaExtension: () => ({}) })
-  await insert(db, 1)
-  await t.throwsAsync(
-    commit(() => insert(db, 2)),
-    { message: /prismaExtension/ }
-  )
-  t.deepEqual(await database.sql('SELECT id FROM entry'), [{ id: 1 }])
+  const [at, plain, xa] = [await database.service(), database.pool(), await startClient(t, database.port)]
+  await migrate(plain, { mode: 'xa' })
+  let id = 0
+  for (const { api, pool, commit } of [at, serviceOf(xa, xa.api.xa(plain), plain)]) {
+    const { db, insert, has, batch, transaction } = await ORMS.Prisma!(pool, 'postgres', {
+      prismaExtension: () => ({})
+    })
+    const extended = db.$extends(api.prismaExtension())
+    await insert(db, ++id)
+    await commit(() => insert(extended, ++id))
+    const uses = [
+      async () => insert(db, 0),
+      async () => has!(db, 1),
+      () => batch!([insert(db, 0)]),
+      () => transaction(async (one) => insert(one, 0)),
+      () => Promise.resolve(insert(db, 0)).catch(() => {})
+    ]
+    for (const use of uses) await t.throwsAsync(commit(use), { message: /prismaExtension/ })
+    // Other code on the same pool may bring parsers of its own.
+    const types = { getTypeParser: () => String }
+    await commit(() => pool.query({ text: 'INSERT INTO entry VALUES ($1)', values: [++id], rowMode: 'array', types }))
+  }
+  t.deepEqual(await valuesOf(database, 'entry'), [[1], [2], [3], [4], [5], [6]])
 }
 
-longAtTest('Prisma is refused without the extension', prismaWithoutExtension, 'postgres')
+atTest(
+  'a client of Prisma without the extension is refused, also beside an extended one',
+  prismaWithoutExtension,
+  'postgres'
+)
 
 atTest("Fastify's own plugin for the database takes part", async (t, database) => {
   const { dialect, url } = database
